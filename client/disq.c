@@ -32,7 +32,7 @@ static int init_client(struct disq *client, const struct disq_options *user_opti
     if (options->count_origins &&
         (client->origins.counter = disq_counter_new(options->origin_window_ms * 1000)) == NULL)
         return DISQ_NO_MEMORY;
-    for (const char *list = options->nodes; (list = disq_address_next(list, address)) != NULL;)
+    for (const char *list = options->nodes; (list = disq_address_list_next(list, address)) != NULL;)
         if (disq_pool_add(client, address) != 0)
             return DISQ_NO_MEMORY;
     return 0;

@@ -53,7 +53,7 @@ static bool reserve_output(struct disq_conn *conn, size_t size)
     return out != NULL;
 }
 
-int disq_conn_push(struct disq_conn *conn, struct disq_expected *expected, const char *bytes, size_t size)
+int disq_conn_enqueue(struct disq_conn *conn, struct disq_expected *expected, const char *bytes, size_t size)
 {
     assert(size > 0);
     if (!reserve_output(conn, size))

@@ -55,7 +55,7 @@ int disq_conn_open(const struct disq_env *env, const char *address, const char *
                    const struct disq_options *options, struct disq_conn **conn);
 
 /* Buffers a request and appends `expected` to the outstanding replies. Returns 0 or DISQ_NO_MEMORY. */
-int disq_conn_push(struct disq_conn *conn, struct disq_expected *expected, const char *bytes, size_t size);
+int disq_conn_enqueue(struct disq_conn *conn, struct disq_expected *expected, const char *bytes, size_t size);
 
 static inline bool disq_conn_has_output(const struct disq_conn *conn)
 {

@@ -24,17 +24,17 @@ void disq_counter_free(struct disq_counter *counter);
 int disq_counter_add(struct disq_counter *counter, const char *prefix, int64_t now_us);
 
 /* Returns the number of jobs in the window for the node with this prefix. */
-int64_t disq_counter_count(struct disq_counter *counter, const char *prefix, int64_t now_us);
+int64_t disq_counter_get_job_count(struct disq_counter *counter, const char *prefix, int64_t now_us);
 
 /* Stores the node with the most jobs in *max. Ties go to the node that was added first. Returns false and
  * leaves *max unchanged if the window is empty. */
-bool disq_counter_max(struct disq_counter *counter, int64_t now_us, struct disq_origin *max);
+bool disq_counter_get_top_origin(struct disq_counter *counter, int64_t now_us, struct disq_origin *max);
 
 /* Stores up to `size` nodes in `origins`, in insertion order. Returns the total number of nodes. */
 size_t disq_counter_list_origins(struct disq_counter *counter, int64_t now_us, struct disq_origin *origins,
                                  size_t size);
 
 /* Returns the counter's memory usage in bytes. */
-size_t disq_counter_size_bytes(const struct disq_counter *counter);
+size_t disq_counter_memory_usage(const struct disq_counter *counter);
 
 #endif

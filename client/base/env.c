@@ -113,7 +113,7 @@ static const char *unix_socket_path(const char *address)
     return strncmp(address, "unix:", 5) == 0 ? address + 5 : NULL;
 }
 
-bool disq_env_is_address(const char *address)
+bool disq_env_is_valid_address(const char *address)
 {
     const char *path = unix_socket_path(address);
     char text[DISQ_ADDRESS_SIZE];
@@ -342,7 +342,7 @@ static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t
 }
 
 /* Implements env->recv_until. Signals interrupt the wait so that a worker can stop promptly. */
-static ssize_t receive_until(void *ctx, int handle, void *bytes, size_t size, int64_t deadline_us)
+static ssize_t receive_with_deadline(void *ctx, int handle, void *bytes, size_t size, int64_t deadline_us)
 {
     struct disq_ready ready = {.handle = handle, .events = DISQ_READABLE};
     int rc;
@@ -372,6 +372,6 @@ void disq_env_default(struct disq_env *env)
         .close = close_handle,
         .wait = wait_ready,
         .resolve = resolve_address,
-        .recv_until = receive_until,
+        .recv_until = receive_with_deadline,
     };
 }

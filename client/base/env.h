@@ -7,7 +7,7 @@
 #include "client/disq.h"
 
 /* Returns true if `address` has the form "host", "host:port", "[ipv6]:port" or "unix:/path". */
-bool disq_env_is_address(const char *address);
+bool disq_env_is_valid_address(const char *address);
 
 enum { DISQ_HOSTS_MAX = 8 }; /* maximum number of addresses to try per host name */
 

@@ -74,7 +74,7 @@ bool disq_error_is_retriable(int error)
     return find_error_row(error)->is_retriable;
 }
 
-bool disq_error_is_reply(int error)
+bool disq_error_is_from_server(int error)
 {
     return find_error_row(error)->reply_code != NULL;
 }

@@ -16,6 +16,6 @@ int disq_format_error(char *text, int error, const char *format, ...) __attribut
 int disq_error_from_reply(const char *line, size_t size);
 
 /* Returns true if `error` represents an error reply from Disque rather than a client-side error. */
-bool disq_error_is_reply(int error);
+bool disq_error_is_from_server(int error);
 
 #endif

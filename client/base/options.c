@@ -46,7 +46,7 @@ static const struct option table[] = {
 
 #define OPTION_COUNT (sizeof(table) / sizeof(table[0]))
 
-bool disq_number_normalize(const struct disq_number *number, void *options, char *error)
+bool disq_normalize_number_option(const struct disq_number *number, void *options, char *error)
 {
     int64_t *value = (int64_t *)(void *)((char *)options + number->offset);
 
@@ -120,7 +120,7 @@ int disq_options_set(struct disq_options *options, const char *name, const char 
 static bool normalize_numbers(struct disq_options *options, char *error)
 {
     for (size_t i = 0; i < OPTION_COUNT; i++)
-        if (table[i].kind >= NUMBER && !disq_number_normalize(&table[i].field, options, error))
+        if (table[i].kind >= NUMBER && !disq_normalize_number_option(&table[i].field, options, error))
             return false;
     return true;
 }
@@ -129,7 +129,7 @@ static bool normalize_numbers(struct disq_options *options, char *error)
 
 static const char url_scheme[] = "disque://";
 
-const char *disq_address_next(const char *list, char *address)
+const char *disq_address_list_next(const char *list, char *address)
 {
     size_t size = strcspn(list, ",");
 
@@ -151,8 +151,8 @@ static int check_addresses(const char *list, bool is_default_env, char *error)
 
     if (list[0] == '\0' || list[strlen(list) - 1] == ',')
         return disq_format_error(error, DISQ_INVALID, "nodes: missing address at the end of \"%s\"", list);
-    for (; (next = disq_address_next(list, address)) != NULL; list = next)
-        if (address[0] == '\0' || (is_default_env && !disq_env_is_address(address)))
+    for (; (next = disq_address_list_next(list, address)) != NULL; list = next)
+        if (address[0] == '\0' || (is_default_env && !disq_env_is_valid_address(address)))
             return disq_format_error(
                 error, DISQ_INVALID,
                 "nodes: expected host, host:port, [ipv6]:port or unix:/path, got \"%.*s\"",

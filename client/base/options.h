@@ -31,7 +31,7 @@ int64_t disq_settings_backoff_us(const struct disq_settings *settings, unsigned 
 
 /* Copies the first address in `list` to `address` (DISQ_ADDRESS_SIZE bytes), or stores "" if the address is
  * too long. Returns the rest of the comma-separated list, or NULL if `list` is empty. */
-const char *disq_address_next(const char *list, char *address);
+const char *disq_address_list_next(const char *list, char *address);
 
 /* Describes a numeric field in an options struct. */
 struct disq_number {
@@ -43,7 +43,7 @@ struct disq_number {
 };
 
 /* Replaces 0 with the default and -1 with 0. Returns false and sets `error` if the value is out of range. */
-bool disq_number_normalize(const struct disq_number *number, void *options, char *error);
+bool disq_normalize_number_option(const struct disq_number *number, void *options, char *error);
 
 /* Returns `number` doubled `times` times, capped at `max`. */
 int64_t disq_exponential_backoff(int64_t number, int64_t times, int64_t max);

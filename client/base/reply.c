@@ -196,7 +196,7 @@ static void *create_nil(const redisReadTask *task)
 }
 
 /* Does nothing, because replies are freed along with their arena. */
-static void free_object_noop(void *object)
+static void noop_free_object(void *object)
 {
 }
 
@@ -220,7 +220,7 @@ static redisReplyObjectFunctions *get_reader_callbacks(void)
         .createArray = create_array,
         .createInteger = create_integer,
         .createNil = create_nil,
-        .freeObject = free_object_noop,
+        .freeObject = noop_free_object,
 #if HIREDIS_MAJOR >= 1
         .createDouble = create_double,
         .createBool = create_bool,

@@ -3,8 +3,8 @@
 
 #include <assert.h>
 
-int disq_call_begin_single(struct disq *client, const struct disq_command *command, struct disq_call **call,
-                           struct disq_writer **writer)
+int disq_call_create_with_request(struct disq *client, const struct disq_command *command,
+                                  struct disq_call **call, struct disq_writer **writer)
 {
     struct disq_request *request;
     int rc = disq_call_create(client, command, call);
@@ -31,7 +31,7 @@ int disq_call_start(struct disq *client, const struct disq_command *command, con
             return disq_format_error(disq_get_error_buffer(client), DISQ_INVALID,
                                      "argument %zu of %s is NULL", i + 1,
                                      command->name[0] != '\0' ? command->name : "the command");
-    if ((rc = disq_call_begin_single(client, command, &call, &writer)) != 0)
+    if ((rc = disq_call_create_with_request(client, command, &call, &writer)) != 0)
         return rc;
     for (size_t i = 0; i < count; i++)
         disq_writer_add(writer, args[i].data, args[i].size);

@@ -10,8 +10,8 @@ enum { DISQ_NUMBER_SIZE = 24 }; /* buffer size for a 64-bit integer in decimal *
 
 /* Creates a call with one request and sets *writer so that the caller can append arguments to it. Returns 0
  * or the same errors as disq_call_create. */
-int disq_call_begin_single(struct disq *client, const struct disq_command *command, struct disq_call **call,
-                           struct disq_writer **writer);
+int disq_call_create_with_request(struct disq *client, const struct disq_command *command,
+                                  struct disq_call **call, struct disq_writer **writer);
 
 /* Starts a command on the home node. Returns 0 or an error, such as DISQ_INVALID for a NULL argument. */
 int disq_call_start(struct disq *client, const struct disq_command *command, const struct disq_bytes *args,

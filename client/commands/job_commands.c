@@ -5,8 +5,8 @@
 #include "client/dispatch/routes.h"
 #include "client/state/job.h"
 
-static int start_id_command(struct disq *client, const struct disq_command *command, const char *const *ids,
-                            size_t count)
+static int start_job_id_command(struct disq *client, const struct disq_command *command,
+                                const char *const *ids, size_t count)
 {
     struct disq_call *call;
     int rc = disq_call_create(client, command, &call);
@@ -44,7 +44,7 @@ static int on_job_count_reply(struct disq_request *request, struct disq_conn *co
     {                                                                                                        \
         static const struct disq_command command = {verb, flags, DISQ_RESULT_NUMBER, on_job_count_reply};              \
                                                                                                              \
-        return start_id_command(client, &command, ids, count);                                                 \
+        return start_job_id_command(client, &command, ids, count);                                                 \
     }
 
 START_IDS(ackjob, "ACKJOB", DISQ_IDEMPOTENT | DISQ_ACKS)
@@ -62,7 +62,7 @@ static const struct disq_command working = {"WORKING", DISQ_IDEMPOTENT, DISQ_RES
 
 int disq_working_start(struct disq *client, const char *id)
 {
-    return start_id_command(client, &working, &id, 1);
+    return start_job_id_command(client, &working, &id, 1);
 }
 
 static int on_show_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
@@ -76,5 +76,5 @@ static const struct disq_command show = {"SHOW", DISQ_IDEMPOTENT, DISQ_RESULT_RE
 
 int disq_show_start(struct disq *client, const char *id)
 {
-    return start_id_command(client, &show, &id, 1);
+    return start_job_id_command(client, &show, &id, 1);
 }

@@ -53,7 +53,7 @@ int disq_addjob_start(struct disq *client, const char *queue, const void *body, 
                                  queue == NULL ? "queue" : "body");
     if (!disq_addjob_is_valid(options, disq_get_error_buffer(client)))
         return DISQ_INVALID;
-    if ((rc = disq_call_begin_single(client, &addjob, &call, &writer)) != 0)
+    if ((rc = disq_call_create_with_request(client, &addjob, &call, &writer)) != 0)
         return rc;
     timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : call->timeout_ms;
     call->timeout_ms = timeout_ms < 0 ? DISQ_NO_TIMEOUT : timeout_ms + DISQ_GRACE_US / 1000;
@@ -100,7 +100,7 @@ static int on_getjob(struct disq_request *request, struct disq_conn *conn, const
         return 0;
     }
     call->client->suspicion.job_at_us = call->client->now_us;
-    disq_origins_record(call->client, conn->node, call->jobs);
+    disq_origins_record_jobs(call->client, conn->node, call->jobs);
     return 0;
 }
 
@@ -127,7 +127,7 @@ int disq_getjob_start(struct disq *client, const char *queue, const struct disq_
     options = options != NULL ? options : &(struct disq_getjob_options){0};
     if (!disq_getjob_is_valid(queue, options, disq_get_error_buffer(client)))
         return DISQ_INVALID;
-    if ((rc = disq_call_begin_single(client, &getjob, &call, &writer)) != 0)
+    if ((rc = disq_call_create_with_request(client, &getjob, &call, &writer)) != 0)
         return rc;
     if (client->origins.counter != NULL)
         disq_origins_choose(client);

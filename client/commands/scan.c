@@ -54,7 +54,7 @@ int disq_qscan_start(struct disq *client, const char *cursor, const struct disq_
         !disq_check_number(error, "max_length", options->max_length, 0, INT64_MAX) ||
         !disq_check_number(error, "import_rate", options->import_rate, 0, INT64_MAX))
         return DISQ_INVALID;
-    if ((rc = disq_call_begin_single(client, &qscan, &call, &writer)) != 0)
+    if ((rc = disq_call_create_with_request(client, &qscan, &call, &writer)) != 0)
         return rc;
     disq_writer_add_word(writer, cursor);
     disq_writer_add_option(writer, "COUNT", options->count);
@@ -90,7 +90,7 @@ int disq_jscan_start(struct disq *client, const char *cursor, const struct disq_
         !disq_check_number(error, "count", options->count, 0, INT64_MAX) ||
         !disq_check_number(error, "states", options->states, 0, DISQ_STATE_ALL))
         return DISQ_INVALID;
-    if ((rc = disq_call_begin_single(client, &jscan, &call, &writer)) != 0)
+    if ((rc = disq_call_create_with_request(client, &jscan, &call, &writer)) != 0)
         return rc;
     disq_writer_add_word(writer, cursor);
     disq_writer_add_option(writer, "COUNT", options->count);

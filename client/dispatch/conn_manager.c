@@ -45,10 +45,10 @@ static int send_handshake(const struct disq *client, struct disq_conn *conn, int
 
     conn->auth.deadline_us = conn->setname.deadline_us = conn->hello.deadline_us = deadline_us;
     if ((conn->needs_auth &&
-         disq_conn_push(conn, &conn->auth, auth->buffer + auth->begin, auth->end - auth->begin) != 0) ||
+         disq_conn_enqueue(conn, &conn->auth, auth->buffer + auth->begin, auth->end - auth->begin) != 0) ||
         (!conn->is_ready && name->end > 0 &&
-         disq_conn_push(conn, &conn->setname, name->buffer + name->begin, name->end - name->begin) != 0) ||
-        disq_conn_push(conn, &conn->hello, hello, sizeof(hello) - 1) != 0)
+         disq_conn_enqueue(conn, &conn->setname, name->buffer + name->begin, name->end - name->begin) != 0) ||
+        disq_conn_enqueue(conn, &conn->hello, hello, sizeof(hello) - 1) != 0)
         return DISQ_NO_MEMORY;
     conn->needs_auth = false;
     conn->hello_at_us = client->now_us;
@@ -57,7 +57,7 @@ static int send_handshake(const struct disq *client, struct disq_conn *conn, int
 
 /* Sends HELLO if the node list is stale, and AUTH if the node now requires a password. The next request's
  * deadline covers both commands. If memory runs out, they are retried before a later request. */
-void disq_conns_refresh(struct disq *client, struct disq_conn *conn)
+void disq_conns_refresh_handshake(struct disq *client, struct disq_conn *conn)
 {
     int64_t age_us = client->now_us - conn->hello_at_us;
     bool is_stale = age_us >= client->settings.options.hello_interval_ms * 1000;
@@ -177,7 +177,7 @@ int disq_conns_connect(struct disq *client, struct disq_node *node, int64_t dead
     return connect_next_host(client, node);
 }
 
-int disq_conns_probe(struct disq *client, struct disq_node *node, int64_t deadline_us)
+int disq_conns_probe_node(struct disq *client, struct disq_node *node, int64_t deadline_us)
 {
     if (!disq_conns_check_ready(client, node))
         return disq_conns_connect(client, node, deadline_us);
@@ -189,7 +189,7 @@ int disq_conns_probe(struct disq *client, struct disq_node *node, int64_t deadli
 
 /* Notifies outstanding requests that the connection closed. A timeout or protocol error is reported only to
  * the request that caused it, and the other requests get DISQ_CLOSED. */
-static void notify_requests(struct disq_conn *conn, int reason)
+static void notify_requests_of_disconnect(struct disq_conn *conn, int reason)
 {
     struct disq_expected *next;
 
@@ -214,7 +214,7 @@ static void on_failed_handshake(struct disq *client, struct disq_conn *conn, int
     disq_emit_event(client, DISQ_EVENT_UNREACHABLE, NULL, conn->address, reason);
     if (node->conn != NULL) /* the node already has another connection */
         return;
-    if (disq_error_is_reply(reason) && node->hosts_tried == node->host_count)
+    if (disq_error_is_from_server(reason) && node->hosts_tried == node->host_count)
         start_backoff(client, node);
     else
         connect_next_host(client, node);
@@ -239,7 +239,7 @@ void disq_conns_drop(struct disq *client, struct disq_conn *conn, int reason)
     } else {
         on_failed_handshake(client, conn, reason);
     }
-    notify_requests(conn, reason);
+    notify_requests_of_disconnect(conn, reason);
     disq_conn_close(conn, disq_get_env(client));
 }
 
@@ -354,7 +354,7 @@ void disq_conns_process(struct disq *client, struct disq_conn *conn)
         rc = read;
     due = conn->due;
     if (due != NULL && due->request != NULL && conn->used_at_us == client->now_us)
-        disq_request_start_timeout(due->request); /* the previous request just got its reply */
+        disq_request_set_deadline(due->request); /* the previous request just got its reply */
     if (rc == 0 && due != NULL && due->deadline_us <= client->now_us)
         rc = DISQ_TIMEOUT;
     if (rc != 0)

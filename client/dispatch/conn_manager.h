@@ -13,7 +13,7 @@
 int disq_conns_connect(struct disq *client, struct disq_node *node, int64_t deadline_us);
 
 /* Sends HELLO on the node's connection, which must be idle, or on a new one. Returns 0 or an error. */
-int disq_conns_probe(struct disq *client, struct disq_node *node, int64_t deadline_us);
+int disq_conns_probe_node(struct disq *client, struct disq_node *node, int64_t deadline_us);
 
 /* Reads and dispatches replies, then checks for a timeout. May close and free the connection. */
 void disq_conns_process(struct disq *client, struct disq_conn *conn);
@@ -32,6 +32,6 @@ bool disq_conns_check_ready(struct disq *client, struct disq_node *node);
 int disq_set_password(struct disq *client, const char *password);
 
 /* Resends AUTH and HELLO if necessary. Call this before adding a request to the output buffer. */
-void disq_conns_refresh(struct disq *client, struct disq_conn *conn);
+void disq_conns_refresh_handshake(struct disq *client, struct disq_conn *conn);
 
 #endif

@@ -50,7 +50,7 @@ static struct disq_node *pick_node(const struct disq *client, size_t *candidates
     return NULL;
 }
 
-static void start_round(struct disq *client)
+static void start_discovery_round(struct disq *client)
 {
     const struct disq_env *env = disq_get_env(client);
 
@@ -76,7 +76,7 @@ static int set_home_node(struct disq *client, struct disq_node *node)
 
 /* Ends a round in which no node was reachable, and starts or schedules the next one. Returns 0, or an error
  * if discovery should stop. */
-static int end_round(struct disq *client)
+static int end_discovery_round(struct disq *client)
 {
     struct disq_discovery *discovery = &client->discovery;
     int64_t attempts = client->settings.options.connect_attempts;
@@ -84,7 +84,7 @@ static int end_round(struct disq *client)
 
     discovery->rounds++;
     if (was_empty && discovery->rounds == 1) { /* no known healthy nodes, so try the rest */
-        start_round(client);
+        start_discovery_round(client);
         return 0;
     }
     if (was_empty || discovery->failure == DISQ_NOAUTH || (attempts > 0 && discovery->rounds >= attempts))
@@ -104,7 +104,7 @@ static int try_next_node(struct disq *client)
     int rc = 0;
 
     if (node == NULL)
-        return end_round(client);
+        return end_discovery_round(client);
     node->tried_round = discovery->round;
     discovery->tried++;
     if (!disq_conns_check_ready(client, node) && node->conn == NULL)
@@ -128,7 +128,7 @@ int disq_discovery_step(struct disq *client)
         discovery->rounds = 0;
         discovery->failure = DISQ_CANNOT_CONNECT;
         discovery->node = NULL;
-        start_round(client);
+        start_discovery_round(client);
     }
     for (;;) {
         const struct disq_conn *conn = discovery->node != NULL ? discovery->node->conn : NULL;
@@ -149,7 +149,7 @@ int disq_discovery_step(struct disq *client)
         if (client->now_us < discovery->pause_until_us)
             return DISQ_AGAIN;
         if (discovery->pause_until_us > 0)
-            start_round(client);
+            start_discovery_round(client);
         rc = try_next_node(client);
     }
 }

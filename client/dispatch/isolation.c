@@ -51,14 +51,14 @@ bool disq_isolation_probe(struct disq *client)
             if (node != suspicion->node && has_pending_hello(node))
                 return true;
         witness = pick_probe_node(client);
-        if (witness == NULL || disq_conns_probe(client, witness, suspicion->until_us) == DISQ_NO_MEMORY)
+        if (witness == NULL || disq_conns_probe_node(client, witness, suspicion->until_us) == DISQ_NO_MEMORY)
             break;
     }
     suspicion->node = NULL;
     return false;
 }
 
-int64_t disq_isolation_deadline(const struct disq *client)
+int64_t disq_isolation_probe_deadline(const struct disq *client)
 {
     const struct disq_suspicion *suspicion = &client->suspicion;
 

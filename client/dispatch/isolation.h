@@ -15,6 +15,6 @@
 bool disq_isolation_probe(struct disq *client);
 
 /* Returns the time at which disq_isolation_probe must run even without I/O, or DISQ_NEVER. */
-int64_t disq_isolation_deadline(const struct disq *client);
+int64_t disq_isolation_probe_deadline(const struct disq *client);
 
 #endif

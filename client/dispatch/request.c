@@ -29,7 +29,7 @@ void disq_request_complete(struct disq_request *request, int rc)
     disq_call_complete(call, call_rc);
 }
 
-void disq_request_start_timeout(struct disq_request *request)
+void disq_request_set_deadline(struct disq_request *request)
 {
     const struct disq_call *call = request->call;
     int64_t deadline_us = disq_deadline_from_ms(call->client, call->timeout_ms);

@@ -8,7 +8,7 @@
 #include "client/state/call.h"
 
 /* Starts the reply timeout. Call this when the node is able to start processing the request. */
-void disq_request_start_timeout(struct disq_request *request);
+void disq_request_set_deadline(struct disq_request *request);
 
 /* Handles the reply to a request. Returns 0, or an error if the connection must be closed. */
 int disq_request_on_reply(struct disq_request *request, struct disq_conn *conn,

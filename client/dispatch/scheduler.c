@@ -146,7 +146,7 @@ int64_t disq_next_deadline(const struct disq *client)
         return DISQ_NEVER;
     if (client->runnable != NULL)
         return client->now_us;
-    deadline_us = disq_min(disq_discovery_deadline(client), disq_isolation_deadline(client));
+    deadline_us = disq_min(disq_discovery_deadline(client), disq_isolation_probe_deadline(client));
     for (const struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next)
         if (conn->due != NULL)
             deadline_us = disq_min(deadline_us, conn->due->deadline_us);

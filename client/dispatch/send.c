@@ -49,11 +49,11 @@ static void send_request(struct disq_request *request, struct disq_conn *conn)
     int rc = update_timeout(request);
 
     assert(conn->is_ready && !request->is_unrouted);
-    disq_conns_refresh(client, conn);
-    disq_request_start_timeout(request);
+    disq_conns_refresh_handshake(client, conn);
+    disq_request_set_deadline(request);
     if (rc == 0)
-        rc = disq_conn_push(conn, &request->reply, writer->buffer + writer->begin,
-                            writer->end - writer->begin);
+        rc = disq_conn_enqueue(conn, &request->reply, writer->buffer + writer->begin,
+                               writer->end - writer->begin);
     if (rc != 0) {
         disq_request_complete(request, disq_request_get_abort_error(request, rc));
         return;
@@ -64,7 +64,7 @@ static void send_request(struct disq_request *request, struct disq_conn *conn)
                         request->rejection != 0 ? request->rejection : DISQ_CLOSED);
 }
 
-static bool is_unpinned_read(const struct disq_request *request)
+static bool is_read_from_any_node(const struct disq_request *request)
 {
     return request->node == NULL && (request->call->command->flags & DISQ_READS);
 }
@@ -74,7 +74,7 @@ static struct disq_node *get_destination(const struct disq_request *request)
 {
     const struct disq *client = request->call->client;
 
-    if (is_unpinned_read(request))
+    if (is_read_from_any_node(request))
         return disq_get_read_node(client);
     return request->node != NULL ? request->node : client->home;
 }
@@ -111,7 +111,7 @@ static bool advance_request(struct disq_request *request)
     if (node == client->suspicion.node && request->node == NULL && disq_isolation_probe(client))
         return false;
     if (disq_conns_check_ready(client, node)) {
-        if (node == client->origins.target && is_unpinned_read(request))
+        if (node == client->origins.target && is_read_from_any_node(request))
             disq_switch_read_node(client);
         send_request(request, node->conn);
         return true;
@@ -124,20 +124,20 @@ static bool advance_request(struct disq_request *request)
     if (node->retry_at_us <= client->now_us && /* skip a node that is still in backoff */
         disq_conns_connect(client, node, disq_min(limit_us, client->now_us + DISQ_GRACE_US)) == 0)
         return true;
-    if (is_unpinned_read(request))
+    if (is_read_from_any_node(request))
         client->origins.target = NULL;
     else
         use_fallback_node(request);
     return true;
 }
 
-static struct disq_heap **get_blocked_heap(const struct disq_request *request)
+static struct disq_heap **get_blocked_request_heap(const struct disq_request *request)
 {
     struct disq *client = request->call->client;
 
     if (request->node != NULL)
         return &request->node->blocked;
-    return is_unpinned_read(request) ? &client->blocked_on_reading_node : &client->blocked_on_home;
+    return is_read_from_any_node(request) ? &client->blocked_on_reading_node : &client->blocked_on_home;
 }
 
 static void unblock_oldest_request(struct disq *client, struct disq_heap *blocked)
@@ -157,15 +157,15 @@ void disq_send_requests(struct disq *client)
     }
     while (client->runnable != NULL) {
         struct disq_request *request = DISQ_HEAP_ENTRY(client->runnable, struct disq_request, unsent);
-        struct disq_heap **blocked = get_blocked_heap(request);
+        struct disq_heap **blocked = get_blocked_request_heap(request);
 
         disq_heap_remove(&request->unsent);
         while (advance_request(request) && request->state == DISQ_REQUEST_WAITING)
             continue;
-        if (request->state != DISQ_REQUEST_WAITING || get_blocked_heap(request) != blocked)
+        if (request->state != DISQ_REQUEST_WAITING || get_blocked_request_heap(request) != blocked)
             unblock_oldest_request(client, *blocked);
         if (request->state == DISQ_REQUEST_WAITING) {
-            disq_heap_insert(get_blocked_heap(request), &request->unsent, request->unsent.key);
+            disq_heap_insert(get_blocked_request_heap(request), &request->unsent, request->unsent.key);
             client->has_blocked = true;
         }
     }

@@ -60,7 +60,7 @@ static void on_event(void *ctx, const char *line)
 }
 
 /* Reports that the wait budget is exhausted and prints the diagnoses. Only the first call has an effect. */
-static void report_budget_exhausted(struct lab_state *state)
+static void report_wait_budget_exhausted(struct lab_state *state)
 {
     if (state->budget_exhausted)
         return;
@@ -86,7 +86,7 @@ static int64_t now_us(void *ctx)
         mockd_advance(state->lab.cluster, step_us);
         state->waited_us += step_us;
         if (state->waited_us > state->lab.wait_budget_us) {
-            report_budget_exhausted(state);
+            report_wait_budget_exhausted(state);
             abort();
         }
     }
@@ -247,7 +247,7 @@ static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t
 
     state->waited_us += mockd_now_us(state->lab.cluster) - start_us;
     if (rc == MOCKD_TIMEOUT && is_limited)
-        report_budget_exhausted(state);
+        report_wait_budget_exhausted(state);
     else if (rc == 0 || rc == MOCKD_TIMEOUT)
         return waiting.ready_count;
     return DISQ_TIMEOUT;

@@ -17,7 +17,7 @@ size_t disq_origins(struct disq *client, struct disq_origin *origins, size_t siz
 
 /* ---- Delivery tracking ---- */
 
-static size_t hash_to_delivery_slot(uint64_t key)
+static size_t delivery_slot_for_hash(uint64_t key)
 {
     return (size_t)(key >> 32) % DISQ_DELIVERIES;
 }
@@ -25,19 +25,19 @@ static size_t hash_to_delivery_slot(uint64_t key)
 struct disq_node *disq_get_delivery_node(const struct disq *client, const char *id)
 {
     uint64_t key = disq_job_id_hash(id);
-    const struct disq_delivery *delivery = &client->origins.deliveries[hash_to_delivery_slot(key)];
+    const struct disq_delivery *delivery = &client->origins.deliveries[delivery_slot_for_hash(key)];
 
     return delivery->node != NULL && delivery->key == key ? delivery->node : NULL;
 }
 
-void disq_origins_record(struct disq *client, struct disq_node *by, const struct disq_job *jobs)
+void disq_origins_record_jobs(struct disq *client, struct disq_node *by, const struct disq_job *jobs)
 {
     struct disq_counter *counter = client->origins.counter;
 
     for (const struct disq_job *job = jobs; job != NULL; job = job->next) {
         uint64_t key = disq_job_id_hash(job->id);
 
-        client->origins.deliveries[hash_to_delivery_slot(key)] =
+        client->origins.deliveries[delivery_slot_for_hash(key)] =
             (struct disq_delivery){.key = key, .node = by};
         if (counter != NULL) /* ignore allocation failures, which can only delay a node switch */
             disq_counter_add(counter, job->id + DISQ_ID_PREFIX_AT, client->now_us);
@@ -76,10 +76,10 @@ __attribute__((noinline)) void disq_origins_choose(struct disq *client)
     struct disq_node *node;
 
     if (current == NULL || client->now_us < client->origins.may_move_at_us ||
-        !disq_counter_max(counter, client->now_us, &best) ||
+        !disq_counter_get_top_origin(counter, client->now_us, &best) ||
         memcmp(best.prefix, current->id, DISQ_PREFIX_SIZE) == 0 ||
         !should_switch_node(&client->settings.options, best.jobs,
-                            disq_counter_count(counter, current->id, client->now_us)))
+                            disq_counter_get_job_count(counter, current->id, client->now_us)))
         return;
     node = disq_pool_find(client, best.prefix, DISQ_PREFIX_SIZE);
     if (is_node_usable(client, node))

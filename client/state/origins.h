@@ -8,7 +8,7 @@
 #include "client/state/client.h"
 
 /* Records that the node `by` delivered `jobs`, and updates the per-origin job counts. */
-void disq_origins_record(struct disq *client, struct disq_node *by, const struct disq_job *jobs);
+void disq_origins_record_jobs(struct disq *client, struct disq_node *by, const struct disq_job *jobs);
 
 /* Decides whether to switch the reading node. Called before each GETJOB if options.count_origins is set. */
 void disq_origins_choose(struct disq *client);

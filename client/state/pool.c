@@ -183,7 +183,7 @@ void disq_pool_mark_suspect(struct disq *client, struct disq_node *node)
 }
 
 /* Handles a peer's verdict on the suspected node, and switches away from the node if it has failed. */
-static void clear_suspicion(struct disq *client)
+static void resolve_suspected_failure(struct disq *client)
 {
     const struct disq_node *node = client->suspicion.node;
 
@@ -213,7 +213,7 @@ int disq_pool_update(struct disq *client, const struct disq_hello *hello)
             strcpy(node->listed_address, row->address);
     }
     if (suspect != NULL && strcmp(suspect->id, hello->id) != 0)
-        clear_suspicion(client);
+        resolve_suspected_failure(client);
     prune_nodes(client);
     client->has_node_list = true;
     return rc;

@@ -32,7 +32,7 @@ static bool normalize_options(struct disq_worker_options *options, char *error)
     if (!DISQ_CHECK_RESERVED(error, options))
         return false;
     for (size_t i = 0; i < DISQ_ARRAY_LEN(numeric_options); i++)
-        if (!disq_number_normalize(&numeric_options[i], options, error))
+        if (!disq_normalize_number_option(&numeric_options[i], options, error))
             return false;
     if (options->in_flight == 0)
         options->in_flight = options->batch;
@@ -75,7 +75,7 @@ static bool copy_queue_names(struct disq_worker *worker)
 }
 
 /* Returns true and sets an error if dead_queue is also an input queue, which would recycle jobs forever. */
-static bool has_dead_queue_conflict(const struct disq_worker *worker)
+static bool is_dead_letter_queue_an_input(const struct disq_worker *worker)
 {
     const struct disq_bytes *dead = worker->dead_queue;
 
@@ -107,7 +107,7 @@ struct disq_worker *disq_worker_new(struct disq *client, const struct disq_worke
         worker->ids = disq_arena_alloc(&worker->memory, worker->held_size * sizeof(*worker->ids));
         worker->finished = calloc(DISQ_FINISHED_IDS, sizeof(*worker->finished));
         if (worker->held != NULL && worker->buckets != NULL && worker->finished != NULL &&
-            worker->ids != NULL && copy_queue_names(worker) && !has_dead_queue_conflict(worker)) {
+            worker->ids != NULL && copy_queue_names(worker) && !is_dead_letter_queue_an_input(worker)) {
             client->start_error[0] = '\0';
             return worker;
         }

@@ -59,20 +59,20 @@ bool disq_worker_should_dead_letter(const struct disq_worker *worker, const stru
            1 + job->nacks + job->additional_deliveries > worker->options.deliveries_max;
 }
 
-static char *get_finished_id_slot(const struct disq_worker *worker, const char *id)
+static char *get_finished_job_slot(const struct disq_worker *worker, const char *id)
 {
     return worker->finished[(disq_job_id_hash(id) >> 32) % DISQ_FINISHED_IDS];
 }
 
 void disq_worker_finish_job(struct disq_worker *worker, struct held *held)
 {
-    memcpy(get_finished_id_slot(worker, held->job->id), held->job->id, DISQ_ID_SIZE);
+    memcpy(get_finished_job_slot(worker, held->job->id), held->job->id, DISQ_ID_SIZE);
     disq_worker_set_job_state(worker, held, HELD_TO_ACK);
 }
 
 bool disq_worker_has_finished_job(const struct disq_worker *worker, const struct disq_job *job)
 {
-    return memcmp(get_finished_id_slot(worker, job->id), job->id, DISQ_ID_SIZE) == 0;
+    return memcmp(get_finished_job_slot(worker, job->id), job->id, DISQ_ID_SIZE) == 0;
 }
 
 /* ---- Finishing calls ---- */
@@ -143,7 +143,7 @@ static void finish_fetch(struct disq_worker *worker)
 
 /* Returns true if a stopping worker should abandon its unsent outcomes, because no node is reachable or too
  * many calls have failed. Disque redelivers those jobs after their retry time. */
-static bool should_abandon_outcomes(const struct disq_worker *worker, int rc)
+static bool should_drop_unsent_results(const struct disq_worker *worker, int rc)
 {
     enum { MAX_SHUTDOWN_FAILURES = 3 };
 
@@ -152,12 +152,12 @@ static bool should_abandon_outcomes(const struct disq_worker *worker, int rc)
 
 /* Handles the result of a job's ADDJOB, ACKJOB or NACK. Only acknowledgments are retried. After any other
  * failure, the worker drops the job and lets Disque redeliver it. */
-static void on_outcome_reply(struct disq_worker *worker, struct held *held, int rc)
+static void on_job_result_reply(struct disq_worker *worker, struct held *held, int rc)
 {
     assert(held->state >= HELD_TO_ADD && worker->sent_count > 0);
     held->call = 0;
     worker->sent_count--;
-    if (held->state == HELD_TO_ACK && rc != 0 && !should_abandon_outcomes(worker, rc)) {
+    if (held->state == HELD_TO_ACK && rc != 0 && !should_drop_unsent_results(worker, rc)) {
         disq_worker_set_job_state(worker, held, HELD_TO_ACK);
         return;
     }
@@ -209,7 +209,7 @@ void disq_worker_finish_calls(struct disq_worker *worker)
         if (held != NULL && held->heartbeat_call == call->serial)
             finish_heartbeat(worker, held, rc, call->number);
         while ((held = peek_held_job(worker->sent)) != NULL && held->call == call->serial)
-            on_outcome_reply(worker, held, rc);
+            on_job_result_reply(worker, held, rc);
     }
 }
 
@@ -399,7 +399,7 @@ void disq_worker_start_calls(struct disq_worker *worker)
     disq_worker_start_heartbeats(worker);       /* after the outcomes, whose jobs no longer need heartbeats */
     if (worker->in_state[HELD_TO_NACK] != NULL) /* a retry delay has just expired */
         start_batch(worker, HELD_TO_NACK, disq_nack_start);
-    for (int state = HELD_TO_ADD; state <= HELD_TO_NACK && should_abandon_outcomes(worker, 0); state++) {
+    for (int state = HELD_TO_ADD; state <= HELD_TO_NACK && should_drop_unsent_results(worker, 0); state++) {
         while (worker->in_state[state] != NULL) { /* abandon jobs whose call failed to start */
             worker->counts.unacked += state != HELD_TO_ACK;
             disq_worker_release_job(worker, peek_held_job(worker->in_state[state]));

@@ -33,12 +33,12 @@ bool bytes_list_contains(struct bytes list, char separator, const char *word)
     return false;
 }
 
-bool bytes_are_similar(struct bytes a, struct bytes b)
+bool bytes_differ_by_typo(struct bytes a, struct bytes b)
 {
     size_t matched = 0; /* length of the common prefix */
 
     if (a.size > b.size)
-        return bytes_are_similar(b, a);
+        return bytes_differ_by_typo(b, a);
     while (matched < a.size && a.data[matched] == b.data[matched])
         matched++;
     a = bytes_skip_prefix(a, matched);

@@ -71,7 +71,7 @@ bool bytes_list_contains(struct bytes list, char separator, const char *word);
 /* Returns true if one word is a likely typo of the other: two adjacent letters are transposed, a letter other
  * than the last is missing, or an interior letter differs. Words that differ in a digit, such as job2 and
  * job12, are not considered typos. */
-bool bytes_are_similar(struct bytes a, struct bytes b);
+bool bytes_differ_by_typo(struct bytes a, struct bytes b);
 
 /* Returns true if `bytes` equals `word`, ignoring case. strncasecmp is not used because its running time
  * depends on where its arguments are in memory. */

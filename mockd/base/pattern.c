@@ -78,7 +78,7 @@ static bool parse_regex(struct word *regex, struct cursor *cursor)
 /* ---- Patterns ---- */
 
 /* Parses the text of a status or error. Inside an array, the text ends at a comma or closing bracket. */
-static struct bytes parse_line_text(struct cursor *cursor, bool is_in_array)
+static struct bytes parse_status_or_error_text(struct cursor *cursor, bool is_in_array)
 {
     const char *begin = ++cursor->at, *end;
 
@@ -107,7 +107,7 @@ static struct bytes error_excerpt(const struct cursor *cursor, const char *at)
     return (struct bytes){at, (size_t)(end - at)};
 }
 
-static bool fail_expected_value(struct cursor *cursor, const char *at)
+static bool report_missing_value(struct cursor *cursor, const char *at)
 {
     struct bytes word = error_excerpt(cursor, at);
 
@@ -140,7 +140,7 @@ static bool parse_constant(struct pattern *pattern, struct cursor *cursor)
 static bool bind_capture_variable(struct pattern *pattern, struct cursor *cursor, const char *at)
 {
     if (memchr(pattern->text.data, '.', pattern->text.size) != NULL)
-        return cursor_check_name(cursor, at, pattern->text);
+        return cursor_check_variable_defined(cursor, at, pattern->text);
     if (!vars_get(cursor->names, pattern->text, NULL))
         vars_bind(cursor->names, pattern->text, bytes_of(""));
     return true;
@@ -159,7 +159,7 @@ static bool parse_variable(struct pattern *pattern, struct cursor *cursor)
 static bool parse_status(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     const char *at = cursor->at;
-    struct bytes text = parse_line_text(cursor, depth > 0), name = {0};
+    struct bytes text = parse_status_or_error_text(cursor, depth > 0), name = {0};
 
     if (cursor->names != NULL && text.size > 1 && text.data[0] == '$')
         name = scan_variable_name(text.data + 1, text.data + text.size);
@@ -173,7 +173,7 @@ static bool parse_status(struct pattern *pattern, struct cursor *cursor, int dep
     return bind_capture_variable(pattern, cursor, at);
 }
 
-static bool parse_failure(struct pattern *pattern, struct cursor *cursor, int depth)
+static bool parse_failure_pattern(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     const char *at = cursor->at++;
 
@@ -231,7 +231,7 @@ static bool parse_item(struct pattern *pattern, struct cursor *cursor, int depth
         return true;
     if (key->kind == PATTERN_NAME && vars_checkpoint(cursor->names) > mark) { /* keys cannot bind variables */
         vars_rollback(cursor->names, mark);
-        return cursor_check_name(cursor, at, key->text);
+        return cursor_check_variable_defined(cursor, at, key->text);
     }
     if (!cursor_consume(cursor, ":"))
         return cursor_fail(cursor, end, "expected \":\" and a value after the map key");
@@ -272,7 +272,7 @@ static bool parse_collection(struct pattern *pattern, struct cursor *cursor, int
     }
 }
 
-static bool dispatch_value(struct pattern *pattern, struct cursor *cursor, int depth)
+static bool parse_value_by_prefix(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     bool is_error = cursor->end - cursor->at > 1 && isupper((unsigned char)cursor->at[1]);
 
@@ -292,12 +292,12 @@ static bool dispatch_value(struct pattern *pattern, struct cursor *cursor, int d
     case '-':
         if (!is_error)
             return parse_range(pattern, cursor);
-        pattern->text = parse_line_text(cursor, depth > 0);
+        pattern->text = parse_status_or_error_text(cursor, depth > 0);
         pattern->kind =
             memchr(pattern->text.data, ' ', pattern->text.size) != NULL ? PATTERN_ERROR : PATTERN_ERROR_CODE;
         return true;
     case '!':
-        return parse_failure(pattern, cursor, depth);
+        return parse_failure_pattern(pattern, cursor, depth);
     case '[':
     case '{':
         return parse_collection(pattern, cursor, depth);
@@ -312,8 +312,8 @@ static bool parse_value(struct pattern *pattern, struct cursor *cursor, int dept
     if (cursor_is_at_end(cursor))
         return cursor_fail(cursor, cursor->at, "expected a value");
     pattern->source.data = cursor->at;
-    if (!dispatch_value(pattern, cursor, depth))
-        return fail_expected_value(cursor, pattern->source.data); /* does not overwrite an earlier error */
+    if (!parse_value_by_prefix(pattern, cursor, depth))
+        return report_missing_value(cursor, pattern->source.data); /* does not overwrite an earlier error */
     pattern->source.size = (size_t)(cursor->at - pattern->source.data);
     return true;
 }
@@ -342,7 +342,7 @@ bool pattern_to_reply(const struct pattern *pattern, struct cursor *cursor, stru
         reply_integer(out, pattern->low);
         break;
     case PATTERN_BULK:
-        reply_bulk(out, word_text(&pattern->string, NULL, cursor->arena));
+        reply_bulk(out, word_to_string(&pattern->string, NULL, cursor->arena));
         break;
     case PATTERN_STATUS:
         reply_status_bytes(out, pattern->text);
@@ -362,5 +362,5 @@ bool pattern_to_reply(const struct pattern *pattern, struct cursor *cursor, stru
     default:
         is_literal = false;
     }
-    return is_literal || fail_expected_value(cursor, pattern->source.data);
+    return is_literal || report_missing_value(cursor, pattern->source.data);
 }

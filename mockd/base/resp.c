@@ -163,7 +163,7 @@ static void reset_request(struct resp *resp)
         buffer_fini(&resp->in);
 }
 
-enum resp_result resp_next(struct resp *resp, const struct bytes **argv, size_t *argc)
+enum resp_result resp_next_request(struct resp *resp, const struct bytes **argv, size_t *argc)
 {
     enum resp_result result;
 

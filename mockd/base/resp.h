@@ -40,7 +40,7 @@ void resp_feed(struct resp *resp, const void *bytes, size_t size);
 
 /* Parses the next request. Empty requests are skipped, so *argc is at least 1. The arguments remain valid
  * until the next call on this parser. */
-enum resp_result resp_next(struct resp *resp, const struct bytes **argv, size_t *argc);
+enum resp_result resp_next_request(struct resp *resp, const struct bytes **argv, size_t *argc);
 
 /* After RESP_ERROR, returns input that reproduces the error on a new connection. This is the client's own
  * input, except for quoting errors, where in-place unescaping has overwritten the original. */

@@ -8,17 +8,17 @@
 
 #define DEPTH_MAX 32 /* maximum array nesting depth */
 
-struct value value_integer(int64_t integer)
+struct value value_make_integer(int64_t integer)
 {
     return (struct value){.kind = VALUE_INTEGER, .integer = integer};
 }
 
-struct value value_string(struct arena *arena, enum value_kind kind, struct bytes text)
+struct value value_make_string(struct arena *arena, enum value_kind kind, struct bytes text)
 {
     return (struct value){.kind = kind, .text = arena_copy(arena, text)};
 }
 
-struct value value_array(struct arena *arena, size_t count)
+struct value value_make_array(struct arena *arena, size_t count)
 {
     return (struct value){
         .kind = VALUE_ARRAY, .items = arena_new(arena, count, sizeof(struct value)), .count = count};
@@ -34,9 +34,9 @@ static int parse_reply(struct bytes *bytes, struct arena *arena, struct value *v
     if (rc <= 0)
         return rc;
     if (token.type == ':') {
-        *value = value_integer(token.number);
+        *value = value_make_integer(token.number);
     } else if (token.type != '*' && (token.type != '$' || token.number >= 0)) {
-        *value = value_string(arena, kinds[(int)token.type], token.text);
+        *value = value_make_string(arena, kinds[(int)token.type], token.text);
     } else if (token.number < 0) {
         *value = (struct value){.kind = token.type == '$' ? VALUE_NIL : VALUE_NIL_ARRAY};
     } else {

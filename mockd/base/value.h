@@ -28,13 +28,13 @@ struct value {
     size_t count;        /* number of array elements */
 };
 
-struct value value_integer(int64_t integer);
+struct value value_make_integer(int64_t integer);
 
 /* Creates a status, error, bulk string or failure value. `text` is copied into the arena. */
-struct value value_string(struct arena *arena, enum value_kind kind, struct bytes text);
+struct value value_make_string(struct arena *arena, enum value_kind kind, struct bytes text);
 
 /* Creates an array of `count` elements, each initialized to nil. */
-struct value value_array(struct arena *arena, size_t count);
+struct value value_make_array(struct arena *arena, size_t count);
 
 /* Parses the first reply in `bytes`. Returns its length, 0 if it is incomplete, or -1 if it is invalid. */
 ssize_t value_parse(struct bytes bytes, struct arena *arena, struct value *value);

@@ -29,7 +29,7 @@ void error_add_suggestion(char *error, size_t size, struct bytes word, const cha
     for (int i = 0; (line = usage(i)) != NULL; i++) {
         struct bytes name = {line, strcspn(line, " =")};
 
-        if (bytes_are_similar(word, name))
+        if (bytes_differ_by_typo(word, name))
             snprintf(error + used, size - used, "; did you mean %.*s?", BYTES_ARG(name));
     }
 }
@@ -91,7 +91,7 @@ size_t scan_lowercase_name(const char *text)
     return islower((unsigned char)text[0]) ? strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789_-") : 0;
 }
 
-bool cursor_check_name(struct cursor *cursor, const char *at, struct bytes name)
+bool cursor_check_variable_defined(struct cursor *cursor, const char *at, struct bytes name)
 {
     assert(cursor->names != NULL);
     return vars_get(cursor->names, name, NULL) ||
@@ -146,11 +146,11 @@ void word_add(struct word *word, struct cursor *cursor, struct bytes bytes)
 }
 
 /* Appends a variable reference to the word. Records an error at `at` if the variable is not bound. */
-static bool add_name(struct word *word, struct cursor *cursor, const char *at, struct bytes name,
-                     enum name_form form)
+static bool add_variable_reference(struct word *word, struct cursor *cursor, const char *at,
+                                   struct bytes name, enum name_form form)
 {
     add_word_part(word, cursor, (struct word_part){.text = name, .is_name = true, .form = form});
-    return cursor_check_name(cursor, at, name);
+    return cursor_check_variable_defined(cursor, at, name);
 }
 
 /* Returns the name in a ${name} reference at the cursor, or an empty string if there is no reference. */
@@ -174,7 +174,7 @@ bool word_parse_char(struct word *word, struct cursor *cursor, enum name_form fo
     assert(!cursor_is_at_end(cursor));
     if (name.size > 0) {
         cursor->at = name.data + name.size + 1;
-        return add_name(word, cursor, at, name, form);
+        return add_variable_reference(word, cursor, at, name, form);
     }
     if (at[0] == '\\' && cursor->end - at > 1 && at[1] == '$')
         cursor->at++;
@@ -227,7 +227,7 @@ bool string_parse(const char *quoted, struct arena *arena, struct bytes *text)
 
     if (!word_parse_quoted(&string, &cursor) || !cursor_is_at_end(&cursor))
         return false;
-    *text = word_text(&string, NULL, arena);
+    *text = word_to_string(&string, NULL, arena);
     return true;
 }
 
@@ -278,7 +278,7 @@ void word_expand(const struct word *word, const struct vars *vars, struct buffer
     }
 }
 
-struct bytes word_text(const struct word *word, const struct vars *vars, struct arena *arena)
+struct bytes word_to_string(const struct word *word, const struct vars *vars, struct arena *arena)
 {
     struct buffer text = {0};
 
@@ -327,7 +327,7 @@ static struct bytes peek_bare_name(const struct cursor *cursor)
 }
 
 /* Returns the key if the cursor is at a KEY=VALUE option, or an empty string otherwise. */
-static struct bytes peek_key(const struct cursor *cursor)
+static struct bytes peek_option_key(const struct cursor *cursor)
 {
     const char *p = cursor->at;
 
@@ -345,13 +345,13 @@ static bool parse_word(struct words *words, struct cursor *cursor, bool allow_ke
 
     assert(!cursor_is_at_end(cursor) && !is_space(*cursor->at));
     word->is_quoted = *cursor->at == '"' || *cursor->at == '\'';
-    word->key = allow_key ? peek_key(cursor) : bytes_of("");
+    word->key = allow_key ? peek_option_key(cursor) : bytes_of("");
     if (word->key.size > 0)
         cursor->at += word->key.size + 1;
     name = peek_bare_name(cursor);
     if (name.size > 0) {
         cursor->at = name.data + name.size;
-        if (!add_name(word, cursor, name.data - 1, name, NAME_PLAIN))
+        if (!add_variable_reference(word, cursor, name.data - 1, name, NAME_PLAIN))
             return false;
     }
     while (cursor->at < cursor->end && !is_space(*cursor->at)) {
@@ -385,23 +385,23 @@ enum lex_state {
     IN_OTHER, /* after a string, or inside or after any other value */
 };
 
-static bool is_one_of(char c, const char *characters)
+static bool is_char_in_set(char c, const char *characters)
 {
     return c != '\0' && strchr(characters, c) != NULL;
 }
 
 static enum lex_state next_lexer_state(enum lex_state state, char c, int *depth)
 {
-    bool ends_line = *depth > 0 && is_one_of(c, ",]}");
+    bool ends_line = *depth > 0 && is_char_in_set(c, ",]}");
 
     if (state == IN_REGEX || is_space(c) || (state == IN_LINE && !ends_line))
         return state;
     if (state == IN_STRING)
         return c == '"' ? IN_OTHER : IN_STRING;
     *depth += (c == '[' || c == '{') - (c == ']' || c == '}');
-    if (is_one_of(c, "[{,:"))
+    if (is_char_in_set(c, "[{,:"))
         return AT_VALUE;
-    if (state == AT_VALUE && is_one_of(c, "\"+-/"))
+    if (state == AT_VALUE && is_char_in_set(c, "\"+-/"))
         return c == '"' ? IN_STRING : c == '/' ? IN_REGEX : IN_LINE;
     return IN_OTHER;
 }
@@ -433,13 +433,13 @@ static bool parse_pattern_variable(struct word *word, struct cursor *cursor, enu
     if (name.size == 0)
         return word_parse_char(word, cursor, state == IN_STRING ? NAME_ESCAPED : NAME_PLAIN);
     cursor->at = name.data + name.size;
-    return add_name(word, cursor, at, name, state == AT_VALUE ? NAME_QUOTED : NAME_PLAIN);
+    return add_variable_reference(word, cursor, at, name, state == AT_VALUE ? NAME_QUOTED : NAME_PLAIN);
 }
 
 static bool parse_pattern_word(struct words *words, struct cursor *cursor)
 {
     struct word *word = words_add(words, cursor);
-    bool is_line = is_one_of(*cursor->at, "+-");
+    bool is_line = is_char_in_set(*cursor->at, "+-");
     const char *end = is_line ? find_status_end(cursor) : cursor->end;
     enum lex_state state = AT_VALUE;
     int depth = 0;
@@ -473,7 +473,7 @@ static bool is_pattern_expected(const struct words *words, char next)
     if (next == '\'') /* a single-quoted pattern is parsed as an ordinary word */
         return false;
     if (words->count > 0 && word_equals_nocase(&words->list[0], "expect"))
-        return is_one_of(next, "\"/$");
+        return is_char_in_set(next, "\"/$");
     for (size_t i = 0; i + 1 < words->count; i++)
         if (word_equals_nocase(&words->list[i], ":"))
             return word_equals_nocase(&words->list[words->count - 1], "reply");
@@ -491,11 +491,11 @@ bool words_parse_step(struct words *words, struct cursor *cursor)
     return ok;
 }
 
-const char *const *words_text(const struct words *words, const struct vars *vars, struct arena *arena)
+const char *const *words_to_strings(const struct words *words, const struct vars *vars, struct arena *arena)
 {
     const char **texts = arena_new(arena, words->count + 1, sizeof(*texts));
 
     for (size_t i = 0; i < words->count; i++)
-        texts[i] = word_text(&words->list[i], vars, arena).data;
+        texts[i] = word_to_string(&words->list[i], vars, arena).data;
     return texts;
 }

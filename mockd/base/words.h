@@ -56,7 +56,7 @@ struct bytes scan_variable_name(const char *at, const char *end);
 size_t scan_lowercase_name(const char *text);
 
 /* Returns true if `name` is bound. Otherwise, records an error at `at` and returns false. */
-bool cursor_check_name(struct cursor *cursor, const char *at, struct bytes name);
+bool cursor_check_variable_defined(struct cursor *cursor, const char *at, struct bytes name);
 
 /* Parses an optionally negative decimal integer. Returns false if there are no digits or on overflow. */
 bool cursor_parse_integer(struct cursor *cursor, int64_t *integer);
@@ -99,7 +99,7 @@ bool word_parse_quoted(struct word *word, struct cursor *cursor);
 void word_expand(const struct word *word, const struct vars *vars, struct buffer *out);
 
 /* Like word_expand, but returns a NUL-terminated string allocated in `arena`. */
-struct bytes word_text(const struct word *word, const struct vars *vars, struct arena *arena);
+struct bytes word_to_string(const struct word *word, const struct vars *vars, struct arena *arena);
 
 bool word_is_literal(const struct word *word);
 
@@ -124,7 +124,7 @@ bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys);
 bool words_parse_step(struct words *words, struct cursor *cursor);
 
 /* Expands all words and returns a NULL-terminated array of strings allocated in `arena`. */
-const char *const *words_text(const struct words *words, const struct vars *vars, struct arena *arena);
+const char *const *words_to_strings(const struct words *words, const struct vars *vars, struct arena *arena);
 
 /* Parses a quoted string into `arena`. Returns false if the input is not exactly one quoted string. */
 bool string_parse(const char *quoted, struct arena *arena, struct bytes *string);

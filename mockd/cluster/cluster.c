@@ -129,7 +129,7 @@ static void init_bus(struct mockd *cluster, const struct cluster_options *params
 
 #ifndef NDEBUG
 /* Checks the invariants of all nodes. Nodes with many jobs are checked less often to keep tests fast. */
-static void check_nodes(void *ctx)
+static void check_all_node_invariants(void *ctx)
 {
     struct mockd *cluster = ctx;
 
@@ -149,7 +149,7 @@ static void init_loop(struct mockd *cluster, const struct cluster_options *param
     cluster->loop = params->loop != NULL ? params->loop : loop_new();
     loop_restart(cluster->loop, cluster->clock, cluster->client_faults);
 #ifndef NDEBUG
-    cluster->loop->on_instant = check_nodes;
+    cluster->loop->on_instant = check_all_node_invariants;
     cluster->loop->instant_ctx = cluster;
 #endif
     cluster->loop->bus = cluster->bus;
@@ -270,7 +270,7 @@ void cluster_fini(struct mockd *cluster)
 
 const char *cluster_find_unfinished_step(const struct mockd *cluster, const char **reason)
 {
-    const struct activity *entry = activity_first_unfinished(&cluster->activities);
+    const struct activity *entry = activity_find_oldest_unfinished(&cluster->activities);
 
     if (entry != NULL) {
         *reason = entry->unfinished;
@@ -306,12 +306,12 @@ int mockd_node_count(const struct mockd *cluster)
 
 const char *mockd_node_name(const struct mockd *cluster, int index)
 {
-    return cluster_has_node(cluster, index) ? bus_name(cluster->bus, index) : NULL;
+    return cluster_has_node(cluster, index) ? bus_node_name(cluster->bus, index) : NULL;
 }
 
 const char *mockd_node_id(const struct mockd *cluster, int index)
 {
-    return cluster_has_node(cluster, index) ? process_id(&cluster->processes[index])->text : NULL;
+    return cluster_has_node(cluster, index) ? process_get_node_id(&cluster->processes[index])->text : NULL;
 }
 
 const char *mockd_node_host(const struct mockd *cluster, int index)
@@ -336,7 +336,7 @@ int mockd_node_index(const struct mockd *cluster, const char *name)
 
     for (int i = 0; i < cluster->process_count; i++) {
         snprintf(address, sizeof(address), "%s:%d", cluster->bus->nodes[i].host, cluster->bus->nodes[i].port);
-        if (strcmp(name, address) == 0 || bytes_equal(node, bytes_of(bus_name(cluster->bus, i))))
+        if (strcmp(name, address) == 0 || bytes_equal(node, bytes_of(bus_node_name(cluster->bus, i))))
             return i;
     }
     return -1;
@@ -372,7 +372,7 @@ struct mockd_conn *mockd_connect(struct mockd *cluster, const char *name)
 {
     int index = cluster->log.in_callback ? -1 : mockd_node_index(cluster, name);
 
-    return index >= 0 ? process_connect(&cluster->processes[index], cluster_conn_name(name)) : NULL;
+    return index >= 0 ? process_open_connection(&cluster->processes[index], cluster_conn_name(name)) : NULL;
 }
 
 void mockd_record_refused(struct mockd *cluster, const char *name, const void *data, size_t size)
@@ -381,7 +381,7 @@ void mockd_record_refused(struct mockd *cluster, const char *name, const void *d
     int node = mockd_node_index(cluster, name);
 
     if (node >= 0 && log_is_enabled(&cluster->log))
-        session_log_unread(&cluster->log, bus_name(cluster->bus, node), name, "refused with", request);
+        session_log_unread(&cluster->log, bus_node_name(cluster->bus, node), name, "refused with", request);
     if (node >= 0 && cluster->recording != NULL)
         recording_add_refused_request(cluster->recording, node, cluster_conn_name(name), request);
 }

@@ -219,7 +219,7 @@ void delivery_check_on_event(struct delivery_check *check, int64_t now_us, int n
     }
 }
 
-void delivery_check_report(struct delivery_check *check, int64_t now_us, struct delivery_report *report)
+void delivery_check_get_report(struct delivery_check *check, int64_t now_us, struct delivery_report *report)
 {
     check->now_us = now_us;
     *report = check->totals;

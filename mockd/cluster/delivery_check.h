@@ -99,7 +99,7 @@ struct delivery_check *delivery_check_new(int64_t link_delay_us, delivery_no_fau
 /* Frees the checker. Does nothing if `check` is NULL. */
 void delivery_check_free(struct delivery_check *check);
 
-void delivery_check_report(struct delivery_check *check, int64_t now_us, struct delivery_report *report);
+void delivery_check_get_report(struct delivery_check *check, int64_t now_us, struct delivery_report *report);
 
 /* Processes a node event (see node_event_fn). Events unrelated to delivery are ignored. */
 void delivery_check_on_event(struct delivery_check *check, int64_t now_us, int node, enum node_event event,

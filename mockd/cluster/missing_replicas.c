@@ -24,7 +24,7 @@ static const char *find_failure_reason(const struct mockd *cluster, const struct
         return "is unreachable";
     if (!node_can_store_jobs(node))
         return node->self->is_leaving ? "is leaving" : "is out of memory";
-    return (queue_get_pause((struct node *)node, job_queue_name(job)) & PAUSED_IN) != 0
+    return (queue_get_pause_state((struct node *)node, job_queue_name(job)) & PAUSED_IN) != 0
                ? "has paused the queue"
                : NULL;
 }
@@ -43,7 +43,7 @@ bool explain_missing_replicas(const struct mockd *cluster, const struct job *job
             (reason = find_failure_reason(cluster, job, node->peers[i])) == NULL)
             continue;
         buffer_printf(out, "%s%s %s", listed++ == 0 ? ", but " : ", and ",
-                      bus_name(cluster->bus, node->peers[i]->address.bus_index), reason);
+                      bus_node_name(cluster->bus, node->peers[i]->address.bus_index), reason);
     }
     if (listed == 0) {
         out->size = begin;

@@ -39,7 +39,7 @@ static void on_node_event(void *ctx, enum node_event event, const struct job_id 
                                 id);
 }
 
-static void notify_accept_state(const struct process *process, bool is_accepting)
+static void report_accepting_state(const struct process *process, bool is_accepting)
 {
     const struct mockd *cluster = process->cluster;
 
@@ -94,12 +94,12 @@ const char *process_start(struct process *process)
     start_node(process);
     record_fault_time(process);
     if (process->error != NULL) {
-        log_event(&cluster->log, EVENT_NODE, .node = bus_name(cluster->bus, process->index),
+        log_event(&cluster->log, EVENT_NODE, .node = bus_node_name(cluster->bus, process->index),
                   .word = "cannot start:", .text = process->error);
         return process->error;
     }
     log_event(&cluster->log, EVENT_NODE, .node = process->node->name, .word = "up");
-    notify_accept_state(process, true);
+    report_accepting_state(process, true);
     return NULL;
 }
 
@@ -121,14 +121,14 @@ void process_set_frozen(struct process *process, bool is_frozen)
         node_resume(node);
 }
 
-void process_set_refuses_clients(struct process *process, bool is_refusing)
+void process_set_refusing_clients(struct process *process, bool is_refusing)
 {
     assert(process->node != NULL);
     if (is_refusing != process->node->is_refusing)
         log_event(&process->cluster->log, EVENT_NODE, .node = process->node->name,
                   .word = is_refusing ? "refuses" : "accepts");
     process->node->is_refusing = is_refusing;
-    notify_accept_state(process, !is_refusing);
+    report_accepting_state(process, !is_refusing);
 }
 
 void process_set_clock_skew(struct process *process, int64_t skew_us)
@@ -142,7 +142,7 @@ void process_set_clock_skew(struct process *process, int64_t skew_us)
     snprintf(text, sizeof(text), "%" PRId64, skew_us);
     log_event(&process->cluster->log, EVENT_NODE, .node = process->node->name, .word = "skew", .text = text,
               .skew_us = skew_us - process->node->skew_us);
-    node_set_clock_skew(process->node, skew_us);
+    node_skew_clock(process->node, skew_us);
 }
 
 /* Disconnects the node from its peers before freeing it, so that freeing its clients and jobs sends no
@@ -162,7 +162,7 @@ void process_stop(struct process *process, bool is_crash)
     loop_close_sessions(process->cluster->loop, node, is_crash);
     node_free(node);
     process->node = NULL;
-    notify_accept_state(process, false);
+    report_accepting_state(process, false);
 }
 
 static void on_exit_timer(struct timer *timer)
@@ -188,7 +188,7 @@ void process_init(struct process *process, struct mockd *cluster, int index, str
                         : disk_get_contents(process->disk, DISK_JOBS).size;
     process->command_counts = xcalloc(command_count, sizeof(*process->command_counts));
     if (config != NULL && !disk_file_exists(process->disk, DISK_CONFIG))
-        disk_replace(process->disk, DISK_CONFIG, bytes_of(config));
+        disk_replace_file(process->disk, DISK_CONFIG, bytes_of(config));
     start_node(process);
 }
 
@@ -200,14 +200,14 @@ void process_fini(struct process *process)
     free(process->command_counts);
 }
 
-struct mockd_conn *process_connect(struct process *process, const char *name)
+struct mockd_conn *process_open_connection(struct process *process, const char *name)
 {
     if (process->node == NULL || process->node->is_refusing)
         return NULL;
     return memory_conn_open(process->cluster->loop, process->node, name);
 }
 
-const struct node_id *process_id(struct process *process)
+const struct node_id *process_get_node_id(struct process *process)
 {
     if (process->node != NULL)
         process->id = process->node->self->id;

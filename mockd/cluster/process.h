@@ -16,7 +16,7 @@ struct process {
     const char *error; /* reason the node failed to start or exited, or NULL */
     struct disk *disk; /* points to own_disk or to a disk owned by the cluster's creator */
     struct disk own_disk;
-    struct node_id id;        /* cached node ID; use process_id to read it */
+    struct node_id id;        /* cached node ID; use process_get_node_id to read it */
     int64_t skew_us;          /* the node's clock skew, preserved across restarts */
     uint64_t runs;            /* number of times the node has been started */
     uint64_t *command_counts; /* per-command request counts, used by the `expect` step */
@@ -42,15 +42,15 @@ void process_stop(struct process *process, bool is_crash);
 /* Freezes or thaws a running node, simulating SIGSTOP or SIGCONT. */
 void process_set_frozen(struct process *process, bool is_frozen);
 
-void process_set_refuses_clients(struct process *process, bool is_refusing);
+void process_set_refusing_clients(struct process *process, bool is_refusing);
 
 /* Sets the offset of a running node's wall clock from the cluster clock. */
 void process_set_clock_skew(struct process *process, int64_t skew_us);
 
 /* Opens an in-memory client connection. Returns NULL if the node is down or is refusing connections. */
-struct mockd_conn *process_connect(struct process *process, const char *name);
+struct mockd_conn *process_open_connection(struct process *process, const char *name);
 
 /* Returns the node's ID, even if the node is down. The pointer is valid for the lifetime of the process. */
-const struct node_id *process_id(struct process *process);
+const struct node_id *process_get_node_id(struct process *process);
 
 #endif

@@ -21,7 +21,7 @@ static void free_conn_if_unused(struct recorded_conn *conn)
     free(conn);
 }
 
-void recording_drop(struct recording *recording, struct recorded_event *event)
+void recording_drop_event(struct recording *recording, struct recorded_event *event)
 {
     struct recorded_conn *conn = event->conn;
 
@@ -46,7 +46,7 @@ static void evict_oldest_events(struct recording *recording)
             continue;
         recording->dropped_requests += event->kind == RECORDED_REQUEST;
         recording->dropped_until_us = event->at_us;
-        recording_drop(recording, event);
+        recording_drop_event(recording, event);
     }
 }
 
@@ -134,8 +134,8 @@ static struct recorded_conn *find_or_create_conn(struct recording *recording, st
 
 /* Records client input. Input sent while the node was suspended is inserted at the connection's placeholder
  * to preserve the arrival order, which determines the order in which the node reads its connections. */
-static void add_input(struct recording *recording, struct recorded_conn *conn, enum recorded_kind kind,
-                      struct bytes data)
+static void record_client_input(struct recording *recording, struct recorded_conn *conn,
+                                enum recorded_kind kind, struct bytes data)
 {
     struct recorded_event *event = add_event(recording, conn, kind, data);
 
@@ -151,13 +151,13 @@ static void on_request(void *ctx, struct session *session, const struct bytes *a
     struct buffer words = {0};
 
     reply_bulk_array(&words, argv, argc);
-    add_input(ctx, find_or_create_conn(ctx, session), RECORDED_REQUEST, buffer_bytes(&words));
+    record_client_input(ctx, find_or_create_conn(ctx, session), RECORDED_REQUEST, buffer_bytes(&words));
     buffer_fini(&words);
 }
 
 static void on_bad_input(void *ctx, struct session *session, struct bytes input)
 {
-    add_input(ctx, find_or_create_conn(ctx, session), RECORDED_INPUT, input);
+    record_client_input(ctx, find_or_create_conn(ctx, session), RECORDED_INPUT, input);
 }
 
 static void add_placeholder(struct recording *recording, struct recorded_conn *conn)
@@ -175,7 +175,7 @@ static void remove_placeholder(struct recording *recording, struct recorded_conn
 
     conn->placeholder = NULL;
     if (placeholder != NULL)
-        recording_drop(recording, placeholder);
+        recording_drop_event(recording, placeholder);
     else
         free_conn_if_unused(conn);
 }
@@ -215,7 +215,7 @@ static void record_connection_end(struct recording *recording, struct recorded_c
     if (conn->ended_at != UINT64_MAX)
         return;
     if (kind == RECORDED_CLOSE)
-        add_input(recording, conn, kind, bytes_of(reason));
+        record_client_input(recording, conn, kind, bytes_of(reason));
     else
         add_event(recording, conn, kind, bytes_of(reason));
     conn->ended_at = recording->count;
@@ -321,7 +321,7 @@ struct recording *recording_new(struct mockd *cluster, const char *config)
     recording->options.config = recording->config.data;
     recording->node_ids = xcalloc(count, sizeof(*recording->node_ids));
     for (size_t i = 0; i < count; i++)
-        recording->node_ids[i] = *process_id(&cluster->processes[i]);
+        recording->node_ids[i] = *process_get_node_id(&cluster->processes[i]);
     return recording;
 }
 
@@ -330,7 +330,7 @@ void recording_free(struct recording *recording)
     if (recording == NULL)
         return;
     LIST_FOR_EACH_SAFE (struct recorded_event, event, &recording->events, in_list)
-        recording_drop(recording, event);
+        recording_drop_event(recording, event);
     assert(recording->size == 0);
     buffer_fini(&recording->config);
     free(recording->node_ids);

@@ -94,6 +94,6 @@ struct recorded_event *recording_add_step(struct recording *recording, const cha
  * save time and memory, because most recordings are never read. */
 void recording_parse_requests(struct recording *recording);
 
-void recording_drop(struct recording *recording, struct recorded_event *event);
+void recording_drop_event(struct recording *recording, struct recorded_event *event);
 
 #endif

@@ -70,7 +70,7 @@ static size_t count_required_replicas(const struct client *client, const struct 
     TOO_FEW_NODES ", since I'm unable to hold a copy of the message for the following reason: "
 
 /* Returns the error reply if the job must be rejected, or NULL if it can be added. */
-static const char *check_addjob(const struct client *client, const struct addjob *add, struct bytes name)
+static const char *validate_addjob(const struct client *client, const struct addjob *add, struct bytes name)
 {
     const struct queue *queue = queue_find(client->node, name);
     size_t needed = count_required_replicas(client, add), reachable = client->node->reachable_count;
@@ -126,7 +126,7 @@ static struct job *create_job(struct client *client, const struct addjob *add, s
     return job;
 }
 
-static void reply_id(struct client *client, const struct job *job)
+static void reply_with_job_id(struct client *client, const struct job *job)
 {
     job_emit_event(job, ADDJOB_REPLIED);
     reply_status_bytes(&client->out, job_id_bytes(&job->id));
@@ -136,15 +136,15 @@ static void add_job_nonblocking(struct client *client, struct job *job, size_t r
 {
     if (!node_can_store_jobs(client->node)) {
         job_emit_event(job, ADDED_BY_CLIENT);
-        reply_id(client, job);
+        reply_with_job_id(client, job);
         replication_send(job, remote_count, MSG_NOREPLY);
         replication_hand_off(job, &job->holders);
         job_free(job);
         return;
     }
     node_add_job(job, ADDED_BY_CLIENT);
-    reply_id(client, job);
-    job_start(job);
+    reply_with_job_id(client, job);
+    job_enqueue_or_delay(job);
     if (remote_count > 0)
         replication_send(job, remote_count, MSG_NOREPLY);
 }
@@ -155,7 +155,7 @@ static void reply_to_addjob(struct replication_waiter *waiter, struct job *job)
     struct client *client = container_of(waiter, struct client, replication_waiter);
 
     if (job != NULL)
-        reply_id(client, job);
+        reply_with_job_id(client, job);
     else
         reply_error(&client->out,
                     "NOREPL job removed (expired?) before the requested replication level was achieved");
@@ -211,7 +211,7 @@ void cmd_addjob(struct client *client, const struct bytes *argv, size_t argc)
         error = command_parse_timeout(argv[3], &add.timeout_ms);
     if (add.retry_s == -1)
         add.retry_s = add.ttl_s < 20 ? 1 : add.ttl_s < 10 * RETRY_MAX_S ? add.ttl_s / 10 : RETRY_MAX_S;
-    if (error != NULL || (error = check_addjob(client, &add, argv[1])) != NULL) {
+    if (error != NULL || (error = validate_addjob(client, &add, argv[1])) != NULL) {
         reply_error(&client->out, "%s", error);
         return;
     }

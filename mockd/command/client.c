@@ -14,7 +14,7 @@ enum { FIRST_PORT = 40000, PORT_COUNT = 20000 };
 
 /* Performs periodic work for one client. A blocked request is retried unless it has timed out or the node is
  * leaving. An unblocked client is disconnected once it exceeds the idle timeout (§1.2). */
-static void tick_client(struct client *client)
+static void run_client_cron(struct client *client)
 {
     int64_t timeout_s = config_get_number(&client->node->config, CONFIG_TIMEOUT);
     int64_t now_ms = node_now_ms(client->node);
@@ -55,7 +55,7 @@ static void on_tick(struct timer *timer)
 
     AGE_LIST_FOR_EACH (struct client, client, &node->clients, by_age)
         if (!client->is_killed)
-            tick_client(client);
+            run_client_cron(client);
     AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)
         if (client->wait != NULL || config_get_number(&node->config, CONFIG_TIMEOUT) != 0) {
             clients_arm_timer(node);
@@ -131,7 +131,7 @@ bool client_is_blocked_on(const struct client *client, struct bytes queue)
            (client->job != NULL && bytes_equal(job_queue_name(client->job), queue));
 }
 
-void client_count_input(struct client *client, size_t size)
+void client_count_input_bytes(struct client *client, size_t size)
 {
     if (client->node == NULL)
         return;
@@ -139,7 +139,7 @@ void client_count_input(struct client *client, size_t size)
     client->active_at_ms = node_now_ms(client->node);
 }
 
-void client_count_output(struct client *client, size_t size)
+void client_count_output_bytes(struct client *client, size_t size)
 {
     if (size == 0 || client->node == NULL)
         return;

@@ -88,8 +88,8 @@ void client_cancel_wait(struct client *client);
 bool client_is_blocked_on(const struct client *client, struct bytes queue);
 
 /* These functions add `size` bytes to the node's traffic statistics and reset the client's idle time. */
-void client_count_input(struct client *client, size_t size);
-void client_count_output(struct client *client, size_t size);
+void client_count_input_bytes(struct client *client, size_t size);
+void client_count_output_bytes(struct client *client, size_t size);
 
 /* Arms the client timer. The timer runs only while a client needs it, so virtual time can skip ahead. */
 void clients_arm_timer(struct node *node);

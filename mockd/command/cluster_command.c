@@ -80,7 +80,7 @@ static void cluster_forget(struct client *client, const struct bytes *argv, size
     } else if (peer == node->self) {
         reply_error(&client->out, "ERR I tried hard but I can't forget myself...");
     } else {
-        membership_forget(node, peer);
+        membership_forget_peer(node, peer);
         reply_status(&client->out, "OK");
     }
 }
@@ -146,6 +146,6 @@ void cmd_hello(struct client *client, const struct bytes *argv, size_t argc)
         reply_text(out, peer->id.text);
         reply_text(out, address->host);
         reply_bulk_integer(out, address->port);
-        reply_bulk_integer(out, membership_priority(peer));
+        reply_bulk_integer(out, membership_peer_priority(peer));
     }
 }

@@ -58,7 +58,7 @@ const struct command *command_find(struct bytes name)
     return NULL;
 }
 
-const struct command *command_find_and_count(struct client *client, struct bytes name)
+const struct command *command_find_and_count_call(struct client *client, struct bytes name)
 {
     const struct node *node = client->node;
     const struct command *command = command_find(name);
@@ -77,19 +77,19 @@ static void call_command(struct client *client, const struct command *command, c
     client->node->stats.commands++;
 }
 
-bool command_is_http(struct bytes name)
+bool command_looks_like_http(struct bytes name)
 {
     return bytes_equal_text_nocase(name, "post") || bytes_equal_text_nocase(name, "host:");
 }
 
 static void validate_and_run_command(struct client *client, const struct bytes *argv, size_t argc)
 {
-    const struct command *command = command_find_and_count(client, argv[0]);
+    const struct command *command = command_find_and_count_call(client, argv[0]);
     size_t arity = command != NULL ? (size_t)abs(command->arity) : 0;
     struct node *node = client->node;
 
     client->command = command;
-    if (command == NULL && command_is_http(argv[0]))
+    if (command == NULL && command_looks_like_http(argv[0]))
         client->is_closing = true;
     else if (command == NULL)
         reply_error(&client->out, "ERR unknown command '%.*s'", BYTES_ARG(argv[0]));

@@ -14,7 +14,7 @@ void command_run(struct client *client, const struct bytes *argv, size_t argc);
 
 /* Looks up a command and increments its request counter. Returns NULL if the command is unknown. Call this
  * directly only when an injected fault replies to the request and command_run is bypassed. */
-const struct command *command_find_and_count(struct client *client, struct bytes name);
+const struct command *command_find_and_count_call(struct client *client, struct bytes name);
 
 /* Command handler. argv[0] is the command name, and `argc` has already been checked against the arity. */
 typedef void command_fn(struct client *client, const struct bytes *argv, size_t argc);
@@ -63,7 +63,7 @@ bool command_run_subcommand(const struct subcommand *subcommands, size_t count, 
 
 /* Returns true if `name` is "POST" or "Host:", a header that browsers always send. Like Redis, mockd closes
  * such connections so that a malicious web page cannot send commands in an HTTP request body. */
-bool command_is_http(struct bytes name);
+bool command_looks_like_http(struct bytes name);
 
 /* Returns the name of the numeric ADDJOB option at `index`, e.g. "retry", or NULL if out of range. */
 const char *addjob_option_name(size_t index);

@@ -70,7 +70,7 @@ static int64_t fetch_jobs(struct client *client, const struct getjob *get)
     return fetched;
 }
 
-/* Completes a blocked GETJOB by delivering `job`. Replies nil if `job` is NULL (see waiters_flush). */
+/* Completes a blocked GETJOB by delivering `job`. Replies nil if `job` is NULL (see queues_drop_all). */
 static void reply_with_job(struct waiter *waiter, struct job *job)
 {
     struct client *client = container_of(waiter, struct client, job_waiter);

@@ -153,7 +153,7 @@ void cmd_working(struct client *client, const struct bytes *argv, size_t argc)
                     "TOOLATE Half of job TTL already elapsed, you are no longer allowed to postpone "
                     "the next delivery.");
     } else {
-        job_postpone(job);
+        job_postpone_requeue(job);
         reply_integer(&client->out, job->retry_s);
     }
 }

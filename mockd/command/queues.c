@@ -54,7 +54,7 @@ void cmd_qstat(struct client *client, const struct bytes *argv, size_t argc)
     reply_add_integer_field(out, "import-rate", federation_import_rate(queue));
     reply_add_integer_field(out, "jobs-in", (int64_t)queue->jobs_in);
     reply_add_integer_field(out, "jobs-out", (int64_t)queue->jobs_out);
-    reply_add_text_field(out, "pause", queue_pause_name(queue->pause));
+    reply_add_text_field(out, "pause", queue_pause_state_name(queue->pause));
     reply_wrap_in_array(out, start);
 }
 
@@ -70,7 +70,7 @@ void cmd_pause(struct client *client, const struct bytes *argv, size_t argc)
         is_bcast |= bytes_equal_text_nocase(argv[i], "bcast");
         if (bytes_equal_text_nocase(argv[i], "bcast") || bytes_equal_text_nocase(argv[i], "state"))
             continue;
-        while (flags <= PAUSED_ALL && !bytes_equal_text_nocase(argv[i], queue_pause_name(flags)))
+        while (flags <= PAUSED_ALL && !bytes_equal_text_nocase(argv[i], queue_pause_state_name(flags)))
             flags++;
         if (flags > PAUSED_ALL) {
             reply_error(&client->out, ERROR_SYNTAX);
@@ -81,8 +81,8 @@ void cmd_pause(struct client *client, const struct bytes *argv, size_t argc)
     }
     if (has_state)
         queue_pause(client->node, argv[1], state);
-    state = queue_get_pause(client->node, argv[1]);
+    state = queue_get_pause_state(client->node, argv[1]);
     if (is_bcast)
         message_broadcast(client->node, message_new_for_queue(MSG_PAUSE, argv[1], state));
-    reply_status(&client->out, queue_pause_name(state));
+    reply_status(&client->out, queue_pause_state_name(state));
 }

@@ -100,14 +100,14 @@ void client_fault_detach(struct session *session)
     free_fault_if_done(fault);
 }
 
-static void arm_throttle(struct throttle *throttle)
+static void arm_throttle_timer(struct throttle *throttle)
 {
     struct clock *clock = throttle->session->loop->clock;
 
     clock_arm(clock, &throttle->timer, clock_now_us(clock) + throttle->interval_us);
 }
 
-static void throttle_on_timer(struct timer *timer)
+static void on_throttle_timer(struct timer *timer)
 {
     struct throttle *throttle = container_of(timer, struct throttle, timer);
 
@@ -118,7 +118,7 @@ static void throttle_on_timer(struct timer *timer)
     }
     throttle->open += throttle->step;
     throttle->held -= throttle->step;
-    arm_throttle(throttle);
+    arm_throttle_timer(throttle);
 }
 
 /* Holds the last `size` bytes of output and releases them `step` bytes at a time. Does nothing if the fault
@@ -138,12 +138,12 @@ static void throttle_output(struct session *session, struct client_fault *fault,
                                   .held = size,
                                   .step = step,
                                   .interval_us = rule->duration_min_us,
-                                  .timer.fire = throttle_on_timer};
+                                  .timer.fire = on_throttle_timer};
     if (range_us > 0)
-        throttle->interval_us += (int64_t)rng_below(&fault->rng, range_us + 1);
+        throttle->interval_us += (int64_t)rng_next_below(&fault->rng, range_us + 1);
     session->throttle = throttle;
     session->loop->timed_faults++;
-    arm_throttle(throttle);
+    arm_throttle_timer(throttle);
 }
 
 static void inject_delay(struct session *session, struct client_fault *fault, size_t start)
@@ -209,7 +209,7 @@ struct client_faults *client_faults_new(uint64_t seed, struct activity_list *act
     return faults;
 }
 
-void client_faults_connect(struct client_faults *faults, struct session *session)
+void client_faults_register_session(struct client_faults *faults, struct session *session)
 {
     session->connection = ++faults->connections;
     session->opened_after = faults->requests;
@@ -272,7 +272,7 @@ static bool should_trigger_fault(struct client_fault *fault, const struct sessio
         return false;
     }
     return rule->probability == PROBABILITY_ONE ||
-           rng_below(&fault->rng, PROBABILITY_ONE) < rule->probability;
+           rng_next_below(&fault->rng, PROBABILITY_ONE) < rule->probability;
 }
 
 void client_fault_expand_step(const char *step, const char *node, struct buffer *out)
@@ -374,7 +374,7 @@ bool client_fault_should_run_command(const struct client_fault *fault)
     return fault->rule.run_command || fault->rule.action->sends_reply;
 }
 
-void client_fault_finish(struct session *session)
+void client_fault_apply_to_reply(struct session *session)
 {
     assert(session->fault_offset >= session->sent && session->fault_offset <= session->client.out.size);
     if (session->client_fault->rule.action != &client_fault_step)

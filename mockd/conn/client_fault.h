@@ -63,7 +63,7 @@ struct client_fault_rule {
 struct client_faults *client_faults_new(uint64_t seed, struct activity_list *activity, void *ctx);
 
 /* Registers a new connection and sets session->connection and session->opened_after. */
-void client_faults_connect(struct client_faults *faults, struct session *session);
+void client_faults_register_session(struct client_faults *faults, struct session *session);
 
 /* An action that runs a scenario step, such as `crash A`, before the reply is sent. */
 extern const struct client_fault_action client_fault_step;
@@ -79,7 +79,7 @@ void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, c
                       const char *text);
 
 /* Checks whether the request triggers a fault. If so, counts a hit and sets session->client_fault, and the
- * session must later call client_fault_finish or client_fault_detach. */
+ * session must later call client_fault_apply_to_reply or client_fault_detach. */
 void client_fault_check_request(struct client_faults *faults, struct session *session,
                                 const struct bytes *argv, size_t argc);
 
@@ -92,7 +92,7 @@ bool client_fault_should_run_command(const struct client_fault *fault);
 
 /* Applies the session's fault to the completed reply. Detaches the fault from the session unless the fault
  * delays the reply. */
-void client_fault_finish(struct session *session);
+void client_fault_apply_to_reply(struct session *session);
 
 /* Detaches the session's fault, if any, and releases the output that the fault was delaying. */
 void client_fault_detach(struct session *session);

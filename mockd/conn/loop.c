@@ -79,7 +79,7 @@ void loop_wake_with_priority(struct loop *loop, struct session *session)
  * activity, postpones the next timer to break the livelock. */
 static size_t fire_timers(struct loop *loop)
 {
-    size_t fired = clock_fire(loop->clock);
+    size_t fired = clock_fire_due_timers(loop->clock);
     struct timer *next;
 
     loop->idle_rounds = fired > 0 ? loop->idle_rounds + 1 : 0;
@@ -113,7 +113,7 @@ static size_t serve_woken_sessions(struct loop *loop, bool with_timers)
 }
 
 /* Runs one round and returns false if there was no work. Timers fire only when all sessions are idle. */
-static bool run_round(struct loop *loop)
+static bool run_loop_iteration(struct loop *loop)
 {
     size_t served;
 
@@ -122,7 +122,7 @@ static bool run_round(struct loop *loop)
     served = serve_woken_sessions(loop, false);
     if (!list_is_empty(&loop->woken) || (served > 0 && loop->host != NULL))
         return true;
-    return clock_fire(loop->clock) > 0;
+    return clock_fire_due_timers(loop->clock) > 0;
 }
 
 int loop_run(struct loop *loop, int64_t deadline_us, bool (*done)(void *ctx), void *ctx)
@@ -131,7 +131,7 @@ int loop_run(struct loop *loop, int64_t deadline_us, bool (*done)(void *ctx), vo
         int64_t next_us;
         int rounds = 0;
 
-        while (run_round(loop))
+        while (run_loop_iteration(loop))
             if (++rounds == ROUNDS_MAX)
                 return MOCKD_LIVELOCK;
         if (loop->on_instant != NULL)

@@ -30,13 +30,13 @@ static void memory_conn_send(struct session *session)
 {
     struct mockd_conn *conn = container_of(session, struct mockd_conn, session);
     struct buffer *received = &conn->received, *out = &session->client.out, empty = *received;
-    struct bytes output = session_output(session);
+    struct bytes output = session_peek_output(session);
 
     if (received->size == 0 && output.size == out->size) { /* swap buffers to avoid a copy */
         *received = *out;
         *out = empty;
         session->finished = session->fault_offset = 0;
-        client_count_output(&session->client, output.size);
+        client_count_output_bytes(&session->client, output.size);
     } else {
         buffer_add_bytes(received, output);
         session_consume_output(session, output.size);

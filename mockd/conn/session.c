@@ -66,10 +66,10 @@ void session_consume_output(struct session *session, size_t size)
     }
     if (out->size == 0 && out->capacity > RETAINED_BYTES_MAX)
         buffer_fini(out);
-    client_count_output(&session->client, size);
+    client_count_output_bytes(&session->client, size);
 }
 
-struct bytes session_output(const struct session *session)
+struct bytes session_peek_output(const struct session *session)
 {
     struct bytes output = get_output_slice(session, session->sent);
 
@@ -80,8 +80,8 @@ struct bytes session_output(const struct session *session)
 
 /* ---- Event logging and observers ---- */
 
-static void log_client(const struct session *session, enum event_kind kind, const char *word,
-                       const char *text)
+static void log_client_event(const struct session *session, enum event_kind kind, const char *word,
+                             const char *text)
 {
     if (session->client.node != NULL)
         log_event(session->client.node->log, kind, .node = session->client.node->name,
@@ -96,7 +96,7 @@ void session_log_unread(struct log *log, const char *node, const char *label, co
     size_t argc;
 
     resp_feed(&reader, requests.data, requests.size);
-    if (resp_next(&reader, &argv, &argc) == RESP_REQUEST)
+    if (resp_next_request(&reader, &argv, &argc) == RESP_REQUEST)
         log_event(log, EVENT_UNREAD, .node = node, .from = label, .by = what, .argv = argv, .argc = argc);
     resp_fini(&reader);
 }
@@ -124,7 +124,7 @@ static void log_reply(const struct session *session, struct bytes reply)
         }
     }
     buffer_add_text(&line, i < reply.size ? "..." : "");
-    log_client(session, EVENT_REPLY, "", line.data);
+    log_client_event(session, EVENT_REPLY, "", line.data);
     buffer_fini(&line);
 }
 
@@ -170,7 +170,7 @@ void session_init(struct session *session, struct loop *loop, struct node *node,
     *session = (struct session){.loop = loop, .transport = transport};
     session->observer = node != NULL ? loop->observer : NULL;
     if (node != NULL)
-        client_faults_connect(loop->client_faults, session);
+        client_faults_register_session(loop->client_faults, session);
     input_init(&session->input, read_deferred_input);
     if (node != NULL)
         inbox_open(&node->inbox, &session->input);
@@ -181,7 +181,7 @@ void session_init(struct session *session, struct loop *loop, struct node *node,
     snprintf(session->name, sizeof(session->name), "%s", name);
     if (node != NULL && log_is_enabled(node->log))
         session->client.label = make_label(session);
-    log_client(session, EVENT_CLIENT, "connected", "");
+    log_client_event(session, EVENT_CLIENT, "connected", "");
 }
 
 static void close_session(struct session *session)
@@ -192,7 +192,7 @@ static void close_session(struct session *session)
         return;
     session->is_closed = true;
     session->loop->wakes += node != NULL; /* makes `--clock auto` recheck which clients are waiting */
-    log_client(session, EVENT_CLIENT, session->end == SESSION_RESET ? "reset" : "closed", "");
+    log_client_event(session, EVENT_CLIENT, session->end == SESSION_RESET ? "reset" : "closed", "");
     client_fault_detach(session);
     session_report_change(session, SESSION_CLOSED);
     if (node != NULL)
@@ -229,7 +229,7 @@ void session_close(struct session *session, bool is_reset)
 }
 
 /* Queues the session in the node's inbox if the node is stopped or has a backlog. Returns true if queued. */
-static bool defer_to_inbox(struct session *session)
+static bool defer_input_if_backlogged(struct session *session)
 {
     struct node *node = session->client.node;
 
@@ -242,7 +242,7 @@ static bool defer_to_inbox(struct session *session)
 
 static void feed_parser(struct session *session, const void *bytes, size_t size)
 {
-    client_count_input(&session->client, size);
+    client_count_input_bytes(&session->client, size);
     resp_feed(&session->reader, bytes, size);
 }
 
@@ -256,7 +256,7 @@ void session_feed(struct session *session, const void *bytes, size_t size)
         session_unread_size(session) == 0)
         session_log_unread(client->node->log, client->node->name, client->label, "waits with",
                            (struct bytes){bytes, size});
-    if (defer_to_inbox(session))
+    if (defer_input_if_backlogged(session))
         buffer_add(&session->unread, bytes, size);
     else
         feed_parser(session, bytes, size);
@@ -268,7 +268,7 @@ void session_feed(struct session *session, const void *bytes, size_t size)
 void session_end_input(struct session *session)
 {
     session->has_input_ended = true;
-    defer_to_inbox(session);
+    defer_input_if_backlogged(session);
     loop_wake(session->loop, session);
 }
 
@@ -276,7 +276,7 @@ void session_report_disconnect(struct session *session)
 {
     if (session->end != SESSION_RESET)
         session->end = SESSION_LOST;
-    defer_to_inbox(session);
+    defer_input_if_backlogged(session);
     loop_wake(session->loop, session);
 }
 
@@ -331,7 +331,7 @@ static void finish_reply(struct session *session)
         log_end_cause(client->node->log);
     }
     if (session->client_fault != NULL && session->throttle == NULL && !client_is_blocked(client))
-        client_fault_finish(session);
+        client_fault_apply_to_reply(session);
     reply = get_output_slice(session, session->finished);
     if (reply.size == 0)
         return;
@@ -362,7 +362,7 @@ static void run_request(struct session *session, const struct bytes *argv, size_
     if (session->client_fault == NULL || client_fault_should_run_command(session->client_fault))
         command_run(client, argv, argc);
     else
-        command_find_and_count(client, argv[0]);
+        command_find_and_count_call(client, argv[0]);
     log_end_cause(client->node->log);
 }
 
@@ -402,7 +402,7 @@ static bool run_buffered_requests(struct session *session)
         if (client->is_closing || client->is_killed || client_is_suspended(client) ||
             session->throttle != NULL || session->end != SESSION_ACTIVE)
             return false;
-        result = resp_next(&session->reader, &argv, &argc);
+        result = resp_next_request(&session->reader, &argv, &argc);
         if (result == RESP_MORE)
             return false;
         handle_parse_result(session, result, argv, argc);
@@ -430,7 +430,7 @@ void session_serve(struct session *session)
     assert(!session->is_closed);
     has_more = !client_is_frozen(&session->client) && run_buffered_requests(session);
     if (client_is_frozen(&session->client)) {
-        defer_to_inbox(session);
+        defer_input_if_backlogged(session);
         return;
     }
     session->transport->send(session);

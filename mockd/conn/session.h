@@ -18,7 +18,7 @@ enum {
 
 /* I/O callbacks for a session. See server/socket.h and memory_conn.h for the implementations. */
 struct transport {
-    /* Sends as much of session_output as possible and reports the amount with session_consume_output. If
+    /* Sends as much of session_peek_output as possible and reports the amount with session_consume_output. If
      * output remains, the transport must call loop_wake when it can send more. */
     void (*send)(struct session *session);
     void (*free)(struct session *session);
@@ -125,7 +125,7 @@ bool session_can_send(const struct session *session);
 
 /* Returns the output that can be sent now. Valid until the session is served or session_consume_output is
  * called. */
-struct bytes session_output(const struct session *session);
+struct bytes session_peek_output(const struct session *session);
 void session_consume_output(struct session *session, size_t size);
 
 /* Returns the number of request bytes received but not yet executed. */

@@ -23,7 +23,7 @@ static void mark_job_acked(struct job *job)
 {
     if (job->state == JOB_ACKED)
         return;
-    aof_remove(job);
+    aof_log_job_deleted(job);
     job_dequeue(job);
     job_set_state(job, JOB_ACKED);
     schedule_gc(job);
@@ -51,18 +51,18 @@ static bool continue_job_gc(struct job *job)
     return true;
 }
 
-void ack_on_timer(struct job *job)
+void ack_handle_gc_timer(struct job *job)
 {
     if (!continue_job_gc(job))
         return;
     schedule_gc(job);
-    job_rearm(job);
+    job_rearm_timer(job);
 }
 
 static void attempt_job_gc(struct job *job)
 {
     if (continue_job_gc(job))
-        job_rearm(job);
+        job_rearm_timer(job);
 }
 
 /* Creates a dummy ACK for an unknown job, so that the acknowledgment still reaches the job's holders. */
@@ -125,7 +125,7 @@ static void send_gotack(struct node *node, struct peer *to, const struct job_id 
     message_send(node, to, message_new_for_job(MSG_GOTACK, id, 0, is_known));
 }
 
-void ack_on_setack(struct node *node, struct peer *sender, const struct message *message)
+void ack_handle_setack(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
     size_t sender_holders = message->number; /* number of holders known to the sender */
@@ -138,7 +138,7 @@ void ack_on_setack(struct node *node, struct peer *sender, const struct message 
         return;
     mark_job_acked(job);
     if (node_set_size(&job->holders) <= sender_holders) {
-        job_rearm(job);
+        job_rearm_timer(job);
         send_gotack(node, sender, &message->job_id, true);
         return;
     }
@@ -154,7 +154,7 @@ static bool has_job_gc_started(const struct job *job)
     return !node_set_is_empty(&job->nodes_confirmed);
 }
 
-void ack_on_gotack(struct node *node, struct peer *sender, const struct message *message)
+void ack_handle_gotack(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
     bool is_known = message->number != 0;
@@ -185,7 +185,7 @@ void ack_on_gotack(struct node *node, struct peer *sender, const struct message 
     }
 }
 
-void ack_on_deljob(struct node *node, struct peer *sender, const struct message *message)
+void ack_handle_deljob(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
 

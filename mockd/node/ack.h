@@ -21,8 +21,8 @@ bool ack_job(struct node *node, const struct job_id *id);
 bool ack_job_fast(struct node *node, const struct job_id *id);
 
 /* Retries garbage collection when an acknowledged job's timer fires. May free the job. */
-void ack_on_timer(struct job *job);
+void ack_handle_gc_timer(struct job *job);
 
-message_fn ack_on_setack, ack_on_gotack, ack_on_deljob;
+message_fn ack_handle_setack, ack_handle_gotack, ack_handle_deljob;
 
 #endif

@@ -32,19 +32,19 @@ static int rewrite_file(struct node *node)
     AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age)
         if (job->state == JOB_ACTIVE || job->state == JOB_QUEUED)
             write_loadjob(&file, job);
-    rc = disk_replace(node->disk, DISK_JOBS, buffer_bytes(&file));
+    rc = disk_replace_file(node->disk, DISK_JOBS, buffer_bytes(&file));
     node->aof.base_size = file.size;
     buffer_fini(&file);
     return rc;
 }
 
-void aof_add(const struct job *job)
+void aof_log_job_added(const struct job *job)
 {
     if (job_node(job)->aof.is_on)
         write_loadjob(disk_get_append_buffer(job_node(job)->disk, DISK_JOBS), job);
 }
 
-void aof_remove(const struct job *job)
+void aof_log_job_deleted(const struct job *job)
 {
     if (job_node(job)->aof.is_on)
         reply_bulk_array(disk_get_append_buffer(job_node(job)->disk, DISK_JOBS),
@@ -132,14 +132,14 @@ const char *aof_start(struct node *node)
     if (rc < 0)
         return "its append-only file is corrupt";
     if (rc == 0)
-        disk_truncate(node->disk, DISK_JOBS, valid_size);
+        disk_truncate_file(node->disk, DISK_JOBS, valid_size);
     /* Restore the RNG state and reschedule the surviving jobs. Recordings omit deleted jobs, so those jobs
      * must not affect the jitter of the others. */
     node->jitter_rng = jitter;
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
         if (job->state == JOB_ACTIVE) {
             job_schedule_replica(job);
-            job_rearm(job);
+            job_rearm_timer(job);
         }
     node->aof = (struct aof){true, valid_size};
     disk_get_append_buffer(node->disk, DISK_JOBS);

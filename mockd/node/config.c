@@ -73,19 +73,19 @@ static bool parse_size(struct bytes text, int64_t *bytes)
     return false;
 }
 
-static void set_text(struct config *config, enum config_name name, struct bytes text)
+static void set_config_string(struct config *config, enum config_name name, struct bytes text)
 {
     config->texts[name].size = 0;
     buffer_add(&config->texts[name], text.data, text.size);
 }
 
-static bool set_value(struct config *config, enum config_name name, struct bytes value)
+static bool set_config_value(struct config *config, enum config_name name, struct bytes value)
 {
     const struct parameter *parameter = &parameters[name];
     int64_t number = 0;
 
     if (parameter->text != NULL) {
-        set_text(config, name, value);
+        set_config_string(config, name, value);
         return true;
     }
     if (parameter->values[0] != NULL) {
@@ -108,7 +108,7 @@ void config_init(struct config *config)
     for (enum config_name name = 0; name < CONFIG_COUNT; name++) {
         config->numbers[name] = parameters[name].number;
         if (parameters[name].text != NULL)
-            set_text(config, name, bytes_of(parameters[name].text));
+            set_config_string(config, name, bytes_of(parameters[name].text));
     }
 }
 
@@ -132,7 +132,7 @@ enum config_result config_set(struct config *config, struct bytes word, struct b
 
     if (name < 0 || parameters[name].is_fixed)
         return CONFIG_UNSUPPORTED;
-    return set_value(config, (enum config_name)name, value) ? CONFIG_OK : CONFIG_INVALID;
+    return set_config_value(config, (enum config_name)name, value) ? CONFIG_OK : CONFIG_INVALID;
 }
 
 bool config_lines_are_valid(struct bytes lines)
@@ -246,8 +246,8 @@ struct bytes config_parse(struct config *config, struct bytes text)
         if (line.size > 0) {
             int name = parse_line(line, &value, &is_valid);
 
-            is_valid =
-                is_valid && (name < 0 || set_value(config, (enum config_name)name, buffer_bytes(&value)));
+            is_valid = is_valid &&
+                       (name < 0 || set_config_value(config, (enum config_name)name, buffer_bytes(&value)));
         }
     }
     buffer_fini(&value);
@@ -277,7 +277,7 @@ int config_save(const struct config *config, struct disk *disk)
         buffer_add_quoted(&text, buffer_bytes(&value), SIZE_MAX);
         buffer_add_text(&text, "\n");
     }
-    rc = disk_replace(disk, DISK_CONFIG, buffer_bytes(&text));
+    rc = disk_replace_file(disk, DISK_CONFIG, buffer_bytes(&text));
     buffer_fini(&text);
     buffer_fini(&value);
     return rc;

@@ -28,7 +28,7 @@ struct buffer *disk_get_append_buffer(struct disk *disk, enum disk_file file)
     return &disk->files[file].bytes;
 }
 
-void disk_truncate(struct disk *disk, enum disk_file file, size_t size)
+void disk_truncate_file(struct disk *disk, enum disk_file file, size_t size)
 {
     struct disk_backend *backend = disk->files[file].backend;
 
@@ -38,9 +38,9 @@ void disk_truncate(struct disk *disk, enum disk_file file, size_t size)
         backend->truncate(backend, size);
 }
 
-void disk_delete(struct disk *disk, enum disk_file file)
+void disk_delete_file(struct disk *disk, enum disk_file file)
 {
-    disk_truncate(disk, file, 0);
+    disk_truncate_file(disk, file, 0);
     disk->files[file].exists = false;
 }
 
@@ -64,7 +64,7 @@ bool disk_lock(struct disk *disk, enum disk_file file)
     return backend == NULL || backend->lock(backend);
 }
 
-int disk_replace(struct disk *disk, enum disk_file file, struct bytes bytes)
+int disk_replace_file(struct disk *disk, enum disk_file file, struct bytes bytes)
 {
     struct disk_backend *backend = disk->files[file].backend;
     int rc = backend != NULL ? backend->replace(backend, bytes) : 0;

@@ -59,12 +59,12 @@ int disk_flush(struct disk *disk, enum disk_file file);
  * server holds the lock. */
 bool disk_lock(struct disk *disk, enum disk_file file);
 
-void disk_truncate(struct disk *disk, enum disk_file file, size_t size);
+void disk_truncate_file(struct disk *disk, enum disk_file file, size_t size);
 
 /* Deletes a file. The host file, if any, is truncated rather than removed. */
-void disk_delete(struct disk *disk, enum disk_file file);
+void disk_delete_file(struct disk *disk, enum disk_file file);
 
 /* Replaces the file's contents. On failure, the old contents are preserved. */
-int disk_replace(struct disk *disk, enum disk_file file, struct bytes bytes);
+int disk_replace_file(struct disk *disk, enum disk_file file, struct bytes bytes);
 
 #endif

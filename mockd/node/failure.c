@@ -16,13 +16,13 @@ static void set_peer_health(struct peer *peer, bool is_suspected, bool is_failed
     membership_invalidate(peer->node);
 }
 
-void failure_mark_suspected(struct peer *peer)
+void failure_mark_peer_suspected(struct peer *peer)
 {
     if (!peer_is_failing(peer))
         set_peer_health(peer, true, false);
 }
 
-void failure_clear(struct peer *peer)
+void failure_mark_peer_healthy(struct peer *peer)
 {
     if (peer_is_failing(peer))
         set_peer_health(peer, false, false);
@@ -38,7 +38,7 @@ static struct fail_report *find_report(const struct peer *peer, const struct pee
 
 /* Records a failure report and discards reports that have expired or came from forgotten nodes. Marks the
  * peer as failed if this node suspects it and a majority of the cluster agrees. */
-void failure_add_report(struct peer *peer, const struct peer *by)
+void failure_report_add(struct peer *peer, const struct peer *by)
 {
     int64_t now_ms = node_now_ms(peer->node);
     int64_t oldest_ms = now_ms - REPORT_TIMEOUTS * node_timeout_ms(peer->node);
@@ -64,7 +64,7 @@ void failure_add_report(struct peer *peer, const struct peer *by)
     message_broadcast(peer->node, message);
 }
 
-void failure_remove_report(struct peer *peer, const struct peer *by)
+void failure_report_remove(struct peer *peer, const struct peer *by)
 {
     struct fail_report *report = find_report(peer, by);
 
@@ -73,7 +73,7 @@ void failure_remove_report(struct peer *peer, const struct peer *by)
 }
 
 /* Handles FAIL by marking the peer as failed, even if it is reachable. Its next PONG clears the flag. */
-void failure_on_fail(struct node *node, struct peer *sender, const struct message *message)
+void failure_handle_fail_message(struct node *node, struct peer *sender, const struct message *message)
 {
     struct peer *peer = peer_find_established(node, message->node_id.text);
 

@@ -51,7 +51,7 @@ static void record_job_import(struct queue *queue)
 
 /* Records that a peer supplied a job. Resets the request backoff and, for a new source, the
  * broadcast backoff. */
-static void record_source(struct queue *queue, size_t index)
+static void record_import_source(struct queue *queue, size_t index)
 {
     struct imports *imports = &queue->imports;
     size_t i = 0;
@@ -117,7 +117,7 @@ void federation_request_jobs(struct queue *queue, enum federation_reason reason)
 }
 
 /* Handles NEEDJOBS by exporting the requested number of jobs, capped at half the queue (minimum one). */
-void federation_on_needjobs(struct node *node, struct peer *sender, const struct message *message)
+void federation_handle_needjobs(struct node *node, struct peer *sender, const struct message *message)
 {
     struct queue *queue = queue_find(node, buffer_bytes(&message->data));
     size_t remaining = message->number;
@@ -132,7 +132,7 @@ void federation_on_needjobs(struct node *node, struct peer *sender, const struct
         remaining = queue->jobs.count / 2;
     for (remaining = remaining > 0 ? remaining : 1; remaining > 0 && (job = queue_fetch(queue)) != NULL;
          remaining--) {
-        wire_add_job(reply, job);
+        wire_add_job_to_message(reply, job);
         if (job->retry_s == 0)
             node_drop_job(job, GONE_HANDED_OFF);
     }
@@ -157,11 +157,11 @@ static void import_job(struct node *node, struct peer *sender, struct job *repli
     if (!job_enqueue_imported(job))
         return;
     assert(job->state == JOB_QUEUED);
-    record_source(job->in_queue, sender->index);
+    record_import_source(job->in_queue, sender->index);
     record_job_import(job->in_queue);
 }
 
-void federation_on_yourjobs(struct node *node, struct peer *sender, const struct message *message)
+void federation_handle_yourjobs(struct node *node, struct peer *sender, const struct message *message)
 {
     struct bytes jobs = buffer_bytes(&message->data);
     struct job *replica;

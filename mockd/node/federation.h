@@ -39,6 +39,6 @@ void federation_request_jobs(struct queue *queue, enum federation_reason reason)
 /* Returns the queue's recent import rate in jobs per second (§10.3). */
 uint32_t federation_import_rate(const struct queue *queue);
 
-message_fn federation_on_needjobs, federation_on_yourjobs;
+message_fn federation_handle_needjobs, federation_handle_yourjobs;
 
 #endif

@@ -46,7 +46,7 @@ static struct message *heartbeat_new(struct node *node, enum message_type type)
     node->gossip_number++;
     for (size_t draws = wanted * GOSSIP_DRAWS; draws > 0 && candidates > 0 && message->gossip_count < wanted;
          draws--) {
-        struct peer *peer = node->known[rng_below(&node->gossip_rng, node->known_count)];
+        struct peer *peer = node->known[rng_next_below(&node->gossip_rng, node->known_count)];
 
         if (peer == node->self || (draws > wanted * 2 + 1 && !peer_is_failing(peer)))
             continue;
@@ -85,9 +85,9 @@ static void process_gossip(struct peer *sender, const struct gossip *gossip)
         return;
     }
     if ((gossip->flags & (GOSSIP_SUSPECTED | GOSSIP_FAILED)) != 0)
-        failure_add_report(peer, sender);
+        failure_report_add(peer, sender);
     else
-        failure_remove_report(peer, sender);
+        failure_report_remove(peer, sender);
     /* If the gossip lists a different address for a failing peer, the peer may have moved. */
     if (peer_is_failing(peer) && !address_equal(&peer->address, &gossip->address))
         start_gossip_handshake(node, &gossip->address);
@@ -102,20 +102,20 @@ static void send_ping(struct peer *peer, enum message_type type)
     message_send(peer->node, peer, heartbeat_new(peer->node, type));
 }
 
-static bool needs_channel(const struct peer *peer)
+static bool peer_needs_connection(const struct peer *peer)
 {
     return peer != peer->node->self && !peer->has_no_address && !bus_is_open(&peer->channel);
 }
 
 /* Connects to all disconnected peers and sends each a PING or MEET. The timestamp of an outstanding PING is
  * preserved, because otherwise a node that is down would never be suspected. */
-static void open_channels(struct node *node)
+static void connect_to_peers(struct node *node)
 {
     for (size_t i = 0; i < node->known_count; i++) {
         struct peer *peer = node->known[i];
         int64_t ping_sent_at_ms = peer->ping_sent_at_ms;
 
-        if (!needs_channel(peer))
+        if (!peer_needs_connection(peer))
             continue;
         peer_connect(peer);
         send_ping(peer, peer->needs_meet ? MSG_MEET : MSG_PING);
@@ -131,7 +131,7 @@ static void ping_random_node(struct node *node)
     struct peer *oldest = NULL;
 
     for (int i = 0; i < PING_SAMPLE; i++) {
-        struct peer *peer = node->known[rng_below(&node->gossip_rng, node->known_count)];
+        struct peer *peer = node->known[rng_next_below(&node->gossip_rng, node->known_count)];
 
         if (!bus_is_open(&peer->channel) || peer->ping_sent_at_ms != 0 || peer->is_in_handshake)
             continue;
@@ -174,11 +174,11 @@ static void check_peer(struct peer *peer)
         return;
     if (bus_is_open(&peer->channel) && reconnect_deadline_ms(peer) <= now_ms) {
         log_event(peer->node->log, EVENT_LINK, .node = peer->node->name,
-                  .from = bus_name(peer->node->bus, peer->address.bus_index), .word = "lost");
+                  .from = bus_node_name(peer->node->bus, peer->address.bus_index), .word = "lost");
         bus_close(&peer->channel);
     }
     if (suspicion_deadline_ms(peer) <= now_ms)
-        failure_mark_suspected(peer);
+        failure_mark_peer_suspected(peer);
 }
 
 /* Returns the time of the peer's next heartbeat event. A time in the past means the next tick. */
@@ -186,7 +186,7 @@ static int64_t next_deadline_ms(const struct peer *peer)
 {
     int64_t suspect_ms;
 
-    if (needs_channel(peer))
+    if (peer_needs_connection(peer))
         return 0;
     if (peer->is_in_handshake)
         return handshake_deadline_ms(peer);
@@ -198,14 +198,14 @@ static int64_t next_deadline_ms(const struct peer *peer)
     return suspect_ms < reconnect_deadline_ms(peer) ? suspect_ms : reconnect_deadline_ms(peer);
 }
 
-void heartbeat_on_timer(struct timer *timer)
+void heartbeat_handle_timer(struct timer *timer)
 {
     struct node *node = container_of(timer, struct node, heartbeat);
     int64_t tick = (clock_now_us(node->clock) - node->start_at_us) / TICK_US;
     int64_t next_us = node_next_tick_time_us(node, PING_TICKS * TICK_US, 0);
 
     handshake_expire(node);
-    open_channels(node);
+    connect_to_peers(node);
     if (tick % PING_TICKS == 0)
         ping_random_node(node);
     for (size_t i = 0; i < node->known_count; i++)
@@ -275,7 +275,7 @@ void heartbeat_receive(struct node *node, struct peer *sender, const struct mess
     if (peer != NULL && message->type == MSG_PONG) {
         peer->pong_received_at_ms = node_now_ms(node);
         peer->ping_sent_at_ms = 0;
-        failure_clear(peer);
+        failure_mark_peer_healthy(peer);
     }
     if (sender == NULL)
         return;

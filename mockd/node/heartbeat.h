@@ -11,7 +11,7 @@
  * PING, suspect a peer, or ping a random node (every tenth tick). A node without peers never ticks. */
 
 /* Runs one cluster tick. This is the callback for the node->heartbeat timer. */
-void heartbeat_on_timer(struct timer *timer);
+void heartbeat_handle_timer(struct timer *timer);
 
 /* Starts the heartbeat timer at node startup. As in Disque, the peers listed in nodes.conf are assumed to be
  * reachable, and the node connects to them on the first tick, 1 ms later. */

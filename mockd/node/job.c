@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 /* Handles the job's timer (§9.1) by expiring the job, resending its ACK or requeueing it. */
-static void job_on_timer(struct timer *timer)
+static void on_job_timer(struct timer *timer)
 {
     struct job *job = container_of(timer, struct job, timer);
     struct node *node = job_node(job);
@@ -21,9 +21,9 @@ static void job_on_timer(struct timer *timer)
     if (is_expired)
         node_drop_job(job, GONE_TTL);
     else if (is_acked)
-        ack_on_timer(job);
+        ack_handle_gc_timer(job);
     else
-        replication_on_timer(job);
+        replication_handle_timer(job);
     log_end_cause(node->log);
     node_serve_and_flush(node);
 }
@@ -40,7 +40,7 @@ struct job *job_new(struct node *node, const struct job_id *id, enum job_state s
         .state = (uint8_t)state,
         .queue_size = (uint32_t)queue.size,
         .body_size = (uint32_t)body.size,
-        .timer = {.fire = job_on_timer, .group = &node->group},
+        .timer = {.fire = on_job_timer, .group = &node->group},
     };
     if (queue.size > 0)
         memcpy(job->data, queue.data, queue.size);
@@ -109,7 +109,7 @@ int64_t job_wakeup_ms(const struct job *job)
     return wakeup_ms < expire_ms ? wakeup_ms : expire_ms;
 }
 
-void job_rearm(struct job *job)
+void job_rearm_timer(struct job *job)
 {
     clock_arm(job_node(job)->clock, &job->timer, node_clock_us(job_node(job), job_wakeup_ms(job)));
 }
@@ -118,7 +118,7 @@ int64_t job_jitter_ms(const struct job *job)
 {
     struct node *node = job_node(job);
 
-    return node->no_jitter ? 0 : (int64_t)rng_below(&node->jitter_rng, 500) - 250;
+    return node->no_jitter ? 0 : (int64_t)rng_next_below(&node->jitter_rng, 500) - 250;
 }
 
 /* ---- Job table ---- */
@@ -151,7 +151,7 @@ void node_add_job(struct job *job, enum node_event reason)
               .job = job->id.text, .retry_s = job->retry_s, .delay_s = job->delay_s,
               .ttl_s = job->etime_s - node_now_s(node),
               .queue = job->queue_size > 0 ? job_queue_name(job) : (struct bytes){0});
-    job_rearm(job);
+    job_rearm_timer(job);
     memory_adjust_usage(node, job_memory_usage(job));
 }
 
@@ -171,7 +171,7 @@ void node_drop_job(struct job *job, enum node_event reason)
 
     job_emit_event(job, reason);
     if (job->state == JOB_ACTIVE || job->state == JOB_QUEUED)
-        aof_remove(job);
+        aof_log_job_deleted(job);
     if (job->state == JOB_QUEUED) {
         queue_remove(job);
     } else if (job->state == JOB_WAIT_REPL) {

@@ -106,7 +106,7 @@ int64_t job_wakeup_ms(const struct job *job);
 int64_t job_jitter_ms(const struct job *job);
 
 /* Rearms the job's timer. Call this after changing any field that job_wakeup_ms depends on. */
-void job_rearm(struct job *job);
+void job_rearm_timer(struct job *job);
 
 /* Notifies the client blocked in ADDJOB, if any, that replication succeeded or failed. The callback is
  * reply_to_addjob in command/addjob.c. */

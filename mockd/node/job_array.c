@@ -6,7 +6,7 @@
 
 #include <assert.h>
 
-static int compare_age(const struct job *a, const struct job *b)
+static int compare_jobs_by_ctime(const struct job *a, const struct job *b)
 {
     if (a->ctime_ns != b->ctime_ns)
         return a->ctime_ns < b->ctime_ns ? -1 : 1;
@@ -24,12 +24,12 @@ static size_t find_index(const struct job_array *jobs, const struct job *job)
     oldest = jobs->slots + jobs->start;
     if (oldest[0] == job)
         return 0;
-    if (compare_age(oldest[high - 1], job) < 0)
+    if (compare_jobs_by_ctime(oldest[high - 1], job) < 0)
         return high;
     while (low < high) {
         size_t middle = (low + high) / 2;
 
-        if (compare_age(oldest[middle], job) < 0)
+        if (compare_jobs_by_ctime(oldest[middle], job) < 0)
             low = middle + 1;
         else
             high = middle;

@@ -53,7 +53,7 @@ static void remove_peer(struct peer *peer)
     membership_refresh(node);
 }
 
-void membership_forget(struct node *node, struct peer *peer)
+void membership_forget_peer(struct node *node, struct peer *peer)
 {
     peer->banned_until_ms = node_now_ms(node) + BAN_DURATION_MS;
     peer_log(peer, "forgotten");
@@ -108,13 +108,13 @@ void membership_refresh(struct node *node)
         membership_invalidate(node);
 }
 
-struct peer **membership_shuffle(struct node *node, size_t *count)
+struct peer **membership_get_shuffled_peers(struct node *node, size_t *count)
 {
     struct peer **peers = xmemdup(node->reachable, node->reachable_count * sizeof(*peers));
 
     *count = node->reachable_count;
     for (size_t i = *count; i > 1; i--) {
-        size_t other = (size_t)rng_below(&node->peer_rng, i);
+        size_t other = (size_t)rng_next_below(&node->peer_rng, i);
         struct peer *swap = peers[other];
 
         peers[other] = peers[i - 1];
@@ -123,7 +123,7 @@ struct peer **membership_shuffle(struct node *node, size_t *count)
     return peers;
 }
 
-int membership_priority(const struct peer *peer)
+int membership_peer_priority(const struct peer *peer)
 {
     if (peer->is_failed || peer->is_leaving)
         return PRIORITY_BAD;

@@ -10,7 +10,7 @@
 void membership_join(struct node *node, const struct node *other);
 
 /* Implements CLUSTER FORGET: removes the peer and ignores gossip about it for one minute (§7.7). */
-void membership_forget(struct node *node, struct peer *peer);
+void membership_forget_peer(struct node *node, struct peer *peer);
 
 /* Returns true if the node ID is temporarily banned from gossip because of a recent CLUSTER FORGET. */
 bool membership_is_banned(const struct node *node, const struct node_id *id);
@@ -31,9 +31,9 @@ void membership_refresh(struct node *node);
 bool membership_is_reachable(const struct peer *peer);
 
 /* Returns the reachable peers in random order (§7.4) and sets *count. The caller must free the array. */
-struct peer **membership_shuffle(struct node *node, size_t *count);
+struct peer **membership_get_shuffled_peers(struct node *node, size_t *count);
 
 /* Returns the peer's priority as reported by HELLO. Lower values are better. */
-int membership_priority(const struct peer *peer);
+int membership_peer_priority(const struct peer *peer);
 
 #endif

@@ -117,7 +117,7 @@ static void prepare_outgoing_message(struct node *node, int to, struct message *
     message->sender_is_leaving = node->self->is_leaving;
     message->sender_port = (uint16_t)node->self->address.port;
     node->messages_sent++;
-    log_outgoing_message(node->log, node->name, bus_name(node->bus, to), message);
+    log_outgoing_message(node->log, node->name, bus_node_name(node->bus, to), message);
 }
 
 void message_receive_remote(struct message *message, struct connection *connection, const char *local_host)
@@ -129,7 +129,7 @@ void message_receive_remote(struct message *message, struct connection *connecti
 
     if (message_is_heartbeat(message))
         snprintf(message->local_host, sizeof(message->local_host), "%s", local_host);
-    log_outgoing_message(bus->log, bus_name(bus, from), bus_name(bus, to), message);
+    log_outgoing_message(bus->log, bus_node_name(bus, from), bus_node_name(bus, to), message);
     bus_send(connection, &message->base, is_reply);
 }
 
@@ -137,8 +137,8 @@ void message_log_arrival(const struct message *message, struct log *log)
 {
     const struct bus *bus = message->base.bus;
 
-    log_message(log, EVENT_ARRIVED, bus_name(bus, message->base.from), bus_name(bus, message->base.to),
-                message);
+    log_message(log, EVENT_ARRIVED, bus_node_name(bus, message->base.from),
+                bus_node_name(bus, message->base.to), message);
 }
 
 /* Only heartbeats can be sent to a peer whose handshake is still in progress. */
@@ -151,7 +151,7 @@ void message_send(struct node *node, struct peer *to, struct message *message)
         bus_send(to->channel.connection, base, false);
         return;
     }
-    log_outgoing_message(node->log, node->name, bus_name(node->bus, to->address.bus_index), message);
+    log_outgoing_message(node->log, node->name, bus_node_name(node->bus, to->address.bus_index), message);
     base->bus = node->bus;
     base->from = node->self->address.bus_index;
     base->to = to->address.bus_index;

@@ -11,19 +11,19 @@
     X(MSG_PING,      "PING",      heartbeat_receive) \
     X(MSG_PONG,      "PONG",      heartbeat_receive) \
     X(MSG_MEET,      "MEET",      heartbeat_receive) \
-    X(MSG_FAIL,      "FAIL",      failure_on_fail) \
-    X(MSG_REPLJOB,   "REPLJOB",   replication_on_repljob) \
-    X(MSG_GOTJOB,    "GOTJOB",    replication_on_gotjob) \
-    X(MSG_ENQUEUE,   "ENQUEUE",   replication_on_enqueue) \
-    X(MSG_QUEUED,    "QUEUED",    replication_on_queued_or_working) \
-    X(MSG_SETACK,    "SETACK",    ack_on_setack) \
-    X(MSG_WILLQUEUE, "WILLQUEUE", replication_on_willqueue) \
-    X(MSG_GOTACK,    "GOTACK",    ack_on_gotack) \
-    X(MSG_DELJOB,    "DELJOB",    ack_on_deljob) \
-    X(MSG_NEEDJOBS,  "NEEDJOBS",  federation_on_needjobs) \
-    X(MSG_YOURJOBS,  "YOURJOBS",  federation_on_yourjobs) \
-    X(MSG_WORKING,   "WORKING",   replication_on_queued_or_working) \
-    X(MSG_PAUSE,     "PAUSE",     queue_on_pause)
+    X(MSG_FAIL,      "FAIL",      failure_handle_fail_message) \
+    X(MSG_REPLJOB,   "REPLJOB",   replication_handle_repljob) \
+    X(MSG_GOTJOB,    "GOTJOB",    replication_handle_gotjob) \
+    X(MSG_ENQUEUE,   "ENQUEUE",   replication_handle_enqueue) \
+    X(MSG_QUEUED,    "QUEUED",    replication_handle_queued_or_working) \
+    X(MSG_SETACK,    "SETACK",    ack_handle_setack) \
+    X(MSG_WILLQUEUE, "WILLQUEUE", replication_handle_willqueue) \
+    X(MSG_GOTACK,    "GOTACK",    ack_handle_gotack) \
+    X(MSG_DELJOB,    "DELJOB",    ack_handle_deljob) \
+    X(MSG_NEEDJOBS,  "NEEDJOBS",  federation_handle_needjobs) \
+    X(MSG_YOURJOBS,  "YOURJOBS",  federation_handle_yourjobs) \
+    X(MSG_WORKING,   "WORKING",   replication_handle_queued_or_working) \
+    X(MSG_PAUSE,     "PAUSE",     queue_handle_pause_message)
 /* clang-format on */
 
 enum message_type {

@@ -29,7 +29,7 @@ struct node *node_new(const struct node *settings, int bus_index, uint64_t seed,
 
     assert(settings->clock != NULL && settings->bus != NULL && settings->log != NULL &&
            settings->disk != NULL);
-    node->name = bus_name(node->bus, bus_index);
+    node->name = bus_node_name(node->bus, bus_index);
     node->run = run;
     node->start_at_us = clock_now_us(node->clock);
     node->node_id_rng = rng_derive_stream(seed, "node id", number);
@@ -49,7 +49,7 @@ struct node *node_new(const struct node *settings, int bus_index, uint64_t seed,
     list_init(&node->signalled);
     memory_adjust_usage(node, MEMORY_NODE_BYTES);
     node->self = peer_add(node, &id, &address);
-    node->heartbeat = (struct timer){.fire = heartbeat_on_timer, .group = &node->group};
+    node->heartbeat = (struct timer){.fire = heartbeat_handle_timer, .group = &node->group};
     bus_attach(node->bus, bus_index, message_dispatch, node);
     inbox_init(&node->inbox);
     node->inbox_timer.group = &node->group;
@@ -147,11 +147,11 @@ void node_free(struct node *node)
     free(node);
 }
 
-void node_set_clock_skew(struct node *node, int64_t skew_us)
+void node_skew_clock(struct node *node, int64_t skew_us)
 {
     node->skew_us = skew_us;
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
-        job_rearm(job);
+        job_rearm_timer(job);
     queues_rearm_idle_timers(node);
     heartbeat_wake(node);
 }
@@ -162,7 +162,7 @@ void node_flush(struct node *node)
 
     while ((first = age_list_first(&node->jobs_by_age)) != NULL)
         node_drop_job(container_of(first, struct job, by_age), GONE_DISCARDED);
-    waiters_flush(node);
+    queues_drop_all(node);
 }
 
 void node_serve_and_flush(struct node *node)

@@ -145,7 +145,7 @@ static inline int64_t node_clock_us(const struct node *node, int64_t at_ms)
 }
 
 /* Sets the offset of the node's wall clock from the cluster clock and reschedules the node's timers. */
-void node_set_clock_skew(struct node *node, int64_t skew_us);
+void node_skew_clock(struct node *node, int64_t skew_us);
 
 static inline int64_t node_timeout_ms(const struct node *node)
 {

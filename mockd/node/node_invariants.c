@@ -9,7 +9,7 @@
 
 #ifndef NDEBUG
 
-static bool has_valid_indexes(const struct node *node, const struct node_set *set)
+static bool has_valid_peer_indexes(const struct node *node, const struct node_set *set)
 {
     NODE_SET_FOR_EACH (index, set)
         if (index >= node->peer_count)
@@ -24,8 +24,9 @@ static void check_job(const struct node *node, const struct job *job)
     assert(job_node(job) == node);
     assert(node_find_job(node, &job->id) == job); /* job IDs must be unique */
     assert(timer_is_armed(&job->timer));
-    assert(job->timer.at_us == wakeup_us || node->group.paused > 0); /* detects a missed job_rearm */
-    assert(has_valid_indexes(node, &job->holders) && has_valid_indexes(node, &job->nodes_confirmed));
+    assert(job->timer.at_us == wakeup_us || node->group.paused > 0); /* detects a missed job_rearm_timer */
+    assert(has_valid_peer_indexes(node, &job->holders) &&
+           has_valid_peer_indexes(node, &job->nodes_confirmed));
     assert(!job->is_dummy || (job->state == JOB_ACKED && job->queue_size == 0 && job->body_size == 0));
     switch ((enum job_state)job->state) {
     case JOB_WAIT_REPL: /* the ADDJOB client must still be blocked */

@@ -49,7 +49,7 @@ int nodes_conf_save(struct node *node)
             nodes_conf_write(&text, node->known[i], &node->known[i]->address);
     if (node->run > 0)
         buffer_printf(&text, VARS RUN "%" PRIu64 "\n", node->run);
-    rc = disk_replace(node->disk, DISK_NODES_CONF, buffer_bytes(&text));
+    rc = disk_replace_file(node->disk, DISK_NODES_CONF, buffer_bytes(&text));
     buffer_fini(&text);
     return rc;
 }

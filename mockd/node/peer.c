@@ -62,11 +62,11 @@ static void on_channel_lost(struct channel *channel)
 
     if (peer->pong_received_at_ms >= peer->connected_at_ms)
         log_event(peer->node->log, EVENT_LINK, .node = peer->node->name,
-                  .from = bus_name(peer->node->bus, peer->address.bus_index), .word = "lost");
+                  .from = bus_node_name(peer->node->bus, peer->address.bus_index), .word = "lost");
     heartbeat_wake(peer->node);
 }
 
-static void assign_index(struct peer *peer)
+static void assign_peer_index(struct peer *peer)
 {
     struct node *node = peer->node;
 
@@ -89,7 +89,7 @@ struct peer *peer_add(struct node *node, const struct node_id *id, const struct 
     peer->channel.on_lost = on_channel_lost;
     insert_known_peer(peer);
     if (id != NULL)
-        assign_index(peer);
+        assign_peer_index(peer);
     return peer;
 }
 
@@ -105,7 +105,7 @@ void peer_complete_handshake(struct peer *peer, const struct node_id *id)
     assert(peer->is_in_handshake);
     peer_set_id(peer, id);
     peer->is_in_handshake = false;
-    assign_index(peer);
+    assign_peer_index(peer);
 }
 
 static void peer_free(struct peer *peer)
@@ -230,5 +230,5 @@ void peer_set_address(struct peer *peer, struct address address)
 void peer_log(const struct peer *peer, const char *keyword)
 {
     log_event(peer->node->log, EVENT_PEER, .node = peer->node->name,
-              .from = bus_name(peer->node->bus, peer->address.bus_index), .word = keyword);
+              .from = bus_node_name(peer->node->bus, peer->address.bus_index), .word = keyword);
 }

@@ -266,7 +266,7 @@ void waiters_serve(struct node *node)
     }
 }
 
-void waiters_flush(struct node *node)
+void queues_drop_all(struct node *node)
 {
     struct age_node *first;
 
@@ -299,14 +299,14 @@ void queue_pause(struct node *node, struct bytes name, unsigned pause)
         signal_waiters(queue);
 }
 
-unsigned queue_get_pause(struct node *node, struct bytes name)
+unsigned queue_get_pause_state(struct node *node, struct bytes name)
 {
     const struct queue *queue = queue_find(node, name);
 
     return queue != NULL ? queue->pause : 0;
 }
 
-const char *queue_pause_name(unsigned pause)
+const char *queue_pause_state_name(unsigned pause)
 {
     static const char *const names[] = {
         [0] = "none", [PAUSED_IN] = "in", [PAUSED_OUT] = "out", [PAUSED_ALL] = "all"};
@@ -315,7 +315,7 @@ const char *queue_pause_name(unsigned pause)
     return names[pause];
 }
 
-void queue_on_pause(struct node *node, struct peer *sender, const struct message *message)
+void queue_handle_pause_message(struct node *node, struct peer *sender, const struct message *message)
 {
     queue_pause(node, buffer_bytes(&message->data), message->number & PAUSED_ALL);
 }

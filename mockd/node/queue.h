@@ -89,7 +89,7 @@ void waiter_fini(struct waiter *waiter);
 void waiters_serve(struct node *node);
 
 /* Drops all queues, which must be empty, and calls on_job with NULL for every blocked client. */
-void waiters_flush(struct node *node);
+void queues_drop_all(struct node *node);
 
 /* ---- PAUSE ---- */
 
@@ -97,12 +97,12 @@ void waiters_flush(struct node *node);
 void queue_pause(struct node *node, struct bytes name, unsigned pause);
 
 /* Returns the pause flags of the named queue, or 0 if the queue does not exist. */
-unsigned queue_get_pause(struct node *node, struct bytes name);
+unsigned queue_get_pause_state(struct node *node, struct bytes name);
 bool queue_is_paused(const struct queue *queue, enum queue_pause direction);
 
 /* Returns the name of a pause state: "none", "in", "out" or "all". */
-const char *queue_pause_name(unsigned pause);
+const char *queue_pause_state_name(unsigned pause);
 
-message_fn queue_on_pause;
+message_fn queue_handle_pause_message;
 
 #endif

@@ -11,7 +11,7 @@
 
 static bool is_input_paused(const struct job *job)
 {
-    return (queue_get_pause(job_node(job), job_queue_name(job)) & PAUSED_IN) != 0;
+    return (queue_get_pause_state(job_node(job), job_queue_name(job)) & PAUSED_IN) != 0;
 }
 
 /* ---- Initial replication ---- */
@@ -19,7 +19,7 @@ static bool is_input_paused(const struct job *job)
 static size_t add_random_holders(struct job *job, size_t max_new)
 {
     size_t count, added = 0;
-    struct peer **peers = membership_shuffle(job_node(job), &count);
+    struct peer **peers = membership_get_shuffled_peers(job_node(job), &count);
 
     for (size_t i = 0; i < count && added < max_new; i++) {
         if (!bus_is_open(&peers[i]->channel) || node_set_has(&job->holders, peers[i]->index))
@@ -47,13 +47,13 @@ size_t replication_send(struct job *job, size_t max_new, unsigned flags)
             continue;
         message = message_new(MSG_REPLJOB);
         message->flags = has_confirmed ? MSG_NOREPLY : flags;
-        wire_add_job(message, job);
+        wire_add_job_to_message(message, job);
         message_send(node, node->peers[index], message);
     }
     return added;
 }
 
-void replication_on_repljob(struct node *node, struct peer *sender, const struct message *message)
+void replication_handle_repljob(struct node *node, struct peer *sender, const struct message *message)
 {
     struct bytes bytes = buffer_bytes(&message->data);
     struct job *replica = wire_read_job(node, &bytes, node_now_s(node));
@@ -70,13 +70,13 @@ void replication_on_repljob(struct node *node, struct peer *sender, const struct
     } else {
         replica->flags |= JOB_WAS_QUEUED; /* the sender performs the initial enqueue */
         job_add_replica(replica, ADDED_REPLICA);
-        aof_add(replica);
+        aof_log_job_added(replica);
     }
     if ((message->flags & MSG_NOREPLY) == 0)
         message_send(node, sender, message_new_for_job(MSG_GOTJOB, &message->job_id, 0, 0));
 }
 
-void replication_on_gotjob(struct node *node, struct peer *sender, const struct message *message)
+void replication_handle_gotjob(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
 
@@ -103,7 +103,7 @@ bool replication_complete(struct job *job)
         node_drop_job(job, GONE_HANDED_OFF);
         return false;
     }
-    job_start(job);
+    job_enqueue_or_delay(job);
     return true;
 }
 
@@ -115,12 +115,12 @@ void replication_hand_off(struct job *job, const struct node_set *candidates)
     assert(!node_set_has(&job->holders, node->self->index));
     if (node_set_size(candidates) == 0)
         return;
-    for (uint64_t skip = rng_below(&node->peer_rng, node_set_size(candidates)); skip > 0; skip--)
+    for (uint64_t skip = rng_next_below(&node->peer_rng, node_set_size(candidates)); skip > 0; skip--)
         index = node_set_next(candidates, index + 1);
     message_send(node, node->peers[index], message_new_for_job(MSG_ENQUEUE, &job->id, 0, job->delay_s));
 }
 
-void replication_on_enqueue(struct node *node, struct peer *sender, const struct message *message)
+void replication_handle_enqueue(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
 
@@ -131,7 +131,7 @@ void replication_on_enqueue(struct node *node, struct peer *sender, const struct
         job_enqueue(job, QUEUED_BY_REQUEST);
     } else if (job_can_be_queued(job)) { /* false for a replica with RETRY 0 (S-08) */
         job->qtime_ms = node_now_ms(node) + job_seconds_to_ms(message->number);
-        job_rearm(job);
+        job_rearm_timer(job);
     }
 }
 
@@ -168,15 +168,15 @@ bool job_enqueue(struct job *job, enum node_event reason)
         job->flags |= JOB_WAS_QUEUED;
     }
     queue_push(queue_find_or_create(job_node(job), job_queue_name(job)), job);
-    job_rearm(job);
+    job_rearm_timer(job);
     return true;
 }
 
-void job_start(struct job *job)
+void job_enqueue_or_delay(struct job *job)
 {
     if (job->delay_s > 0 || !job_enqueue(job, QUEUED_BY_REQUEST))
-        job_rearm(job);
-    aof_add(job);
+        job_rearm_timer(job);
+    aof_log_job_added(job);
 }
 
 bool job_enqueue_imported(struct job *job)
@@ -220,7 +220,7 @@ void job_add_replica(struct job *job, enum node_event reason)
 
 /* ---- Requeueing ---- */
 
-void replication_on_timer(struct job *job)
+void replication_handle_timer(struct job *job)
 {
     int64_t now_ms = node_now_ms(job_node(job));
     bool is_due = job_can_be_queued(job) && job->qtime_ms <= now_ms;
@@ -240,11 +240,11 @@ void replication_on_timer(struct job *job)
     } else if (is_due) {
         job_enqueue(job, (job->flags & JOB_WAS_QUEUED) != 0 ? QUEUED_BY_RETRY : QUEUED_BY_DELAY);
     }
-    job_rearm(job);
+    job_rearm_timer(job);
 }
 
 /* Returns the job that a message refers to, or NULL. For an acked job, replies SETACK and returns NULL. */
-static struct job *resolve_unacked_job(struct node *node, struct peer *sender, const struct message *message)
+static struct job *find_unacked_job(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
 
@@ -254,9 +254,9 @@ static struct job *resolve_unacked_job(struct node *node, struct peer *sender, c
     return NULL;
 }
 
-void replication_on_willqueue(struct node *node, struct peer *sender, const struct message *message)
+void replication_handle_willqueue(struct node *node, struct peer *sender, const struct message *message)
 {
-    struct job *job = resolve_unacked_job(node, sender, message);
+    struct job *job = find_unacked_job(node, sender, message);
 
     if (job == NULL || job->state == JOB_WAIT_REPL)
         return;
@@ -280,9 +280,10 @@ static bool sender_wins_tiebreak(const struct job *job, const struct node_id *se
     return false;
 }
 
-void replication_on_queued_or_working(struct node *node, struct peer *sender, const struct message *message)
+void replication_handle_queued_or_working(struct node *node, struct peer *sender,
+                                          const struct message *message)
 {
-    struct job *job = resolve_unacked_job(node, sender, message);
+    struct job *job = find_unacked_job(node, sender, message);
     bool is_queued = message->type == MSG_QUEUED;
 
     if (job == NULL)
@@ -291,17 +292,17 @@ void replication_on_queued_or_working(struct node *node, struct peer *sender, co
         job_dequeue(job);
     if (job->retry_s > 0 && job_can_be_queued(job))
         reset_retry_timer(job);
-    job_rearm(job);
+    job_rearm_timer(job);
     job->nacks += is_queued && (message->flags & MSG_INCR_NACKS) != 0;
     job->redeliveries += is_queued && (message->flags & MSG_INCR_DELIV) != 0;
 }
 
-void job_postpone(struct job *job)
+void job_postpone_requeue(struct job *job)
 {
     job_dequeue(job);
     if (job->retry_s > 0) {
         reset_retry_timer(job);
-        job_rearm(job);
+        job_rearm_timer(job);
         message_send_to_holders(job, MSG_WORKING, 0);
     }
 }

@@ -43,7 +43,7 @@ void job_schedule_replica(struct job *job);
 bool job_enqueue(struct job *job, enum node_event reason);
 
 /* Queues a new job, or arms its timer if it has a DELAY. Call once, on the holder that replied to ADDJOB. */
-void job_start(struct job *job);
+void job_enqueue_or_delay(struct job *job);
 
 /* Queues an imported job. No client has received the job, so this counts as its initial enqueue. */
 bool job_enqueue_imported(struct job *job);
@@ -55,14 +55,15 @@ bool job_enqueue_if_active(struct node *node, const struct job_id *id, enum node
 bool job_dequeue(struct job *job);
 
 /* Implements WORKING: dequeues the job, resets its retry timer and notifies the other holders (§5.6). */
-void job_postpone(struct job *job);
+void job_postpone_requeue(struct job *job);
 
 /* Handles the timer of an unacknowledged job by queueing it, postponing it or sending WILLQUEUE (§9.1). */
-void replication_on_timer(struct job *job);
+void replication_handle_timer(struct job *job);
 
-message_fn replication_on_repljob, replication_on_gotjob, replication_on_enqueue, replication_on_willqueue;
+message_fn replication_handle_repljob, replication_handle_gotjob, replication_handle_enqueue,
+    replication_handle_willqueue;
 
 /* Handles QUEUED (a peer queued the job) and WORKING (a client is still processing the job). */
-message_fn replication_on_queued_or_working;
+message_fn replication_handle_queued_or_working;
 
 #endif

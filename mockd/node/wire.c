@@ -32,7 +32,7 @@ struct wire {
 };
 
 /* Encodes or decodes raw bytes. Inlined because this is a hot path and `size` is usually a constant. */
-static inline void codec_process_bytes(struct wire *wire, void *bytes, size_t size)
+static inline void encode_or_decode_bytes(struct wire *wire, void *bytes, size_t size)
 {
     if (wire->out != NULL) {
         memcpy(buffer_reserve(wire->out, size), bytes, size);
@@ -46,36 +46,36 @@ static inline void codec_process_bytes(struct wire *wire, void *bytes, size_t si
     }
 }
 
-static void codec_process_padding(struct wire *wire, size_t size)
+static void encode_or_decode_padding(struct wire *wire, size_t size)
 {
     char zeros[MY_IP_AND_UNUSED_SIZE] = {0};
 
-    codec_process_bytes(wire, zeros, size);
+    encode_or_decode_bytes(wire, zeros, size);
 }
 
 /* Encodes `value` or decodes an integer, depending on the direction. Returns the integer in either case. */
-static inline uint64_t codec_process_integer(struct wire *wire, size_t size, uint64_t value,
-                                             bool is_little_endian)
+static inline uint64_t encode_or_decode_integer(struct wire *wire, size_t size, uint64_t value,
+                                                bool is_little_endian)
 {
     uint64_t bytes = wire->out == NULL ? 0 : is_little_endian ? htole64(value) : htobe64(value);
 
-    codec_process_bytes(wire, (char *)&bytes + (is_little_endian ? 0 : sizeof(bytes) - size), size);
+    encode_or_decode_bytes(wire, (char *)&bytes + (is_little_endian ? 0 : sizeof(bytes) - size), size);
     return is_little_endian ? le64toh(bytes) : be64toh(bytes);
 }
 
 /* Encode or decode `variable` as a big-endian or little-endian integer of `size` bytes. */
 #define BIG(wire, size, variable)                                                                            \
-    ((variable) = (__typeof__(variable))codec_process_integer(wire, size, (uint64_t)(variable), false))
+    ((variable) = (__typeof__(variable))encode_or_decode_integer(wire, size, (uint64_t)(variable), false))
 #define LITTLE(wire, size, variable)                                                                         \
-    ((variable) = (__typeof__(variable))codec_process_integer(wire, size, (uint64_t)(variable), true))
+    ((variable) = (__typeof__(variable))encode_or_decode_integer(wire, size, (uint64_t)(variable), true))
 
 /* ---- Jobs ---- */
 
-static void codec_process_job_fields(struct wire *wire, struct job *job)
+static void encode_or_decode_job_fields(struct wire *wire, struct job *job)
 {
     uint8_t state = (uint8_t)(job->state | job->gc_count << 4);
 
-    codec_process_bytes(wire, job->id.text, JOB_ID_SIZE);
+    encode_or_decode_bytes(wire, job->id.text, JOB_ID_SIZE);
     LITTLE(wire, 1, state);
     LITTLE(wire, 1, job->flags);
     LITTLE(wire, 2, job->repl);
@@ -100,7 +100,7 @@ void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_
     fields.flags &= (uint8_t)~JOB_DELIVERED;
     fields.etime_s = expires_s;
     LITTLE(&wire, 4, size);
-    codec_process_job_fields(&wire, &fields);
+    encode_or_decode_job_fields(&wire, &fields);
     LITTLE(&wire, 4, fields.queue_size);
     buffer_add_bytes(out, job_queue_name(job));
     LITTLE(&wire, 4, fields.body_size);
@@ -112,7 +112,7 @@ void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_
     memcpy(out->data + start, &size, sizeof(size));
 }
 
-void wire_add_job(struct message *message, const struct job *job)
+void wire_add_job_to_message(struct message *message, const struct job *job)
 {
     int64_t ttl_s = job->etime_s - node_now_s(job_node(job));
 
@@ -174,7 +174,7 @@ struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s)
     if (!parse_job(in, &parts))
         return NULL;
     job = job_new(node, &(struct job_id){0}, JOB_ACTIVE, parts.queue, parts.body);
-    codec_process_job_fields(&(struct wire){.in = parts.fields}, job);
+    encode_or_decode_job_fields(&(struct wire){.in = parts.fields}, job);
     job->etime_s += (uint32_t)since_s;
     for (size_t at = 0; at < parts.holders.size; at += NODE_ID_SIZE) {
         const struct peer *peer = peer_find_established(node, parts.holders.data + at);
@@ -187,7 +187,7 @@ struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s)
 
 /* ---- Messages ---- */
 
-size_t wire_size(const char start[WIRE_START_SIZE])
+size_t wire_message_size(const char start[WIRE_START_SIZE])
 {
     uint32_t size;
 
@@ -199,22 +199,22 @@ size_t wire_size(const char start[WIRE_START_SIZE])
 }
 
 /* Encodes or decodes the header after the size field. Returns false for an unknown version or type. */
-static bool codec_process_header(struct wire *wire, struct message *message)
+static bool encode_or_decode_header(struct wire *wire, struct message *message)
 {
     uint16_t version = VERSION, type = (uint16_t)message->type, count = (uint16_t)message->gossip_count;
     uint16_t sender_flags = SENDER_MYSELF | (message->sender_is_leaving ? SENDER_LEAVING : 0);
 
     BIG(wire, 2, version);
-    codec_process_padding(wire, 2);
+    encode_or_decode_padding(wire, 2);
     BIG(wire, 2, type);
     BIG(wire, 2, count);
-    codec_process_bytes(wire, message->sender.text, NODE_ID_SIZE);
-    codec_process_padding(wire, MY_IP_AND_UNUSED_SIZE);
+    encode_or_decode_bytes(wire, message->sender.text, NODE_ID_SIZE);
+    encode_or_decode_padding(wire, MY_IP_AND_UNUSED_SIZE);
     BIG(wire, 2, message->sender_port);
     BIG(wire, 2, sender_flags);
-    codec_process_padding(wire, 1);
+    encode_or_decode_padding(wire, 1);
     BIG(wire, 1, message->flags);
-    codec_process_padding(wire, 2);
+    encode_or_decode_padding(wire, 2);
     message->type = (enum message_type)type;
     message->base.kind = type;
     message->gossip_count = type <= MSG_MEET ? count : 0;
@@ -222,20 +222,20 @@ static bool codec_process_header(struct wire *wire, struct message *message)
     return version == VERSION && type < MSG_TYPE_COUNT;
 }
 
-static void codec_process_gossip(struct wire *wire, struct message *message)
+static void encode_or_decode_gossip(struct wire *wire, struct message *message)
 {
     if (wire->out == NULL)
         message->gossip = xcalloc(message->gossip_count, sizeof(*message->gossip));
     for (size_t i = 0; i < message->gossip_count; i++) {
         struct gossip *entry = &message->gossip[i];
 
-        codec_process_bytes(wire, entry->id.text, NODE_ID_SIZE);
+        encode_or_decode_bytes(wire, entry->id.text, NODE_ID_SIZE);
         BIG(wire, 4, entry->ping_sent_ms);
         BIG(wire, 4, entry->pong_received_ms);
-        codec_process_bytes(wire, entry->address.host, HOST_SIZE);
+        encode_or_decode_bytes(wire, entry->address.host, HOST_SIZE);
         BIG(wire, 2, entry->address.port);
         BIG(wire, 2, entry->flags);
-        codec_process_padding(wire, 6);
+        encode_or_decode_padding(wire, 6);
         if (wire->out == NULL) {
             entry->address.host[HOST_SIZE - 1] = '\0';
             entry->address.bus_index = -1;
@@ -258,7 +258,7 @@ static void check_jobs(struct wire *wire, struct message *message)
     message->data.size -= rest.size;
 }
 
-static void codec_process_payload(struct wire *wire, struct message *message)
+static void encode_or_decode_payload(struct wire *wire, struct message *message)
 {
     size_t size = message->data.size;
 
@@ -275,37 +275,37 @@ static void codec_process_payload(struct wire *wire, struct message *message)
         check_jobs(wire, message);
 }
 
-static void codec_process_body(struct wire *wire, struct message *message)
+static void encode_or_decode_body(struct wire *wire, struct message *message)
 {
     switch (message->type) {
     case MSG_PING:
     case MSG_PONG:
     case MSG_MEET:
-        codec_process_gossip(wire, message);
+        encode_or_decode_gossip(wire, message);
         break;
     case MSG_FAIL:
-        codec_process_bytes(wire, message->node_id.text, NODE_ID_SIZE);
+        encode_or_decode_bytes(wire, message->node_id.text, NODE_ID_SIZE);
         break;
     case MSG_REPLJOB:
     case MSG_YOURJOBS:
     case MSG_NEEDJOBS:
     case MSG_PAUSE:
-        codec_process_payload(wire, message);
+        encode_or_decode_payload(wire, message);
         break;
     default:
-        codec_process_bytes(wire, message->job_id.text, JOB_ID_SIZE);
+        encode_or_decode_bytes(wire, message->job_id.text, JOB_ID_SIZE);
         BIG(wire, 4, message->number);
     }
 }
 
-struct message *wire_read(struct bytes bytes)
+struct message *wire_read_message(struct bytes bytes)
 {
     struct wire wire = {.in = bytes_skip_prefix(bytes, WIRE_START_SIZE)};
     struct message *message = message_new(MSG_IGNORED);
 
     assert(bytes.size >= HEADER_SIZE);
-    if (codec_process_header(&wire, message)) {
-        codec_process_body(&wire, message);
+    if (encode_or_decode_header(&wire, message)) {
+        encode_or_decode_body(&wire, message);
         if (!wire.is_invalid && wire.in.size == 0)
             return message;
     }
@@ -313,7 +313,7 @@ struct message *wire_read(struct bytes bytes)
     return message_new(MSG_IGNORED);
 }
 
-void wire_write(struct buffer *out, const struct message *message)
+void wire_write_message(struct buffer *out, const struct message *message)
 {
     struct wire wire = {.out = out};
     struct message copy = *message;
@@ -322,9 +322,9 @@ void wire_write(struct buffer *out, const struct message *message)
 
     assert(message->type < MSG_TYPE_COUNT);
     buffer_add(out, signature, sizeof(signature));
-    codec_process_bytes(&wire, &size, sizeof(size));
-    codec_process_header(&wire, &copy);
-    codec_process_body(&wire, &copy);
+    encode_or_decode_bytes(&wire, &size, sizeof(size));
+    encode_or_decode_header(&wire, &copy);
+    encode_or_decode_body(&wire, &copy);
     size = htobe32((uint32_t)(out->size - start));
     memcpy(out->data + start + sizeof(signature), &size, sizeof(size));
 }

@@ -14,21 +14,21 @@ enum {
 
 /* Returns the total size of a message, given its first bytes. Returns 0 if the header is invalid or the size
  * exceeds WIRE_SIZE_MAX, in which case the caller must close the connection. */
-size_t wire_size(const char start[WIRE_START_SIZE]);
+size_t wire_message_size(const char start[WIRE_START_SIZE]);
 
-/* Decodes a complete message, whose size was determined by wire_size. Malformed or unsupported messages get
- * the type MSG_IGNORED. The caller frees the result with message->base.free. */
-struct message *wire_read(struct bytes bytes);
+/* Decodes a complete message, whose size was determined by wire_message_size. Malformed or unsupported
+ * messages get the type MSG_IGNORED. The caller frees the result with message->base.free. */
+struct message *wire_read_message(struct bytes bytes);
 
 /* Encodes a message and appends it to `out`. The message type must not be MSG_IGNORED. */
-void wire_write(struct buffer *out, const struct message *message);
+void wire_write_message(struct buffer *out, const struct message *message);
 
 /* Serializes a job for a message or the append-only file. `expires_s` is the remaining TTL in a message, and
  * a Unix timestamp in the file. */
 void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_s);
 
 /* Appends the serialized job to a REPLJOB or YOURJOBS message and sets message->job_id. */
-void wire_add_job(struct message *message, const struct job *job);
+void wire_add_job_to_message(struct message *message, const struct job *job);
 
 /* Decodes one job from `in`, adding `since_s` to its expiration time and omitting unknown holders (§8.1).
  * Returns NULL if the input is malformed. The caller must pass the job to job_add_replica or job_free. */

@@ -20,7 +20,7 @@ bool cli_parse_string(const char *value, void *field)
     return value[0] != '\0';
 }
 
-const struct cli_option *cli_find(const struct cli *cli, const char *arg)
+const struct cli_option *cli_find_option(const struct cli *cli, const char *arg)
 {
     for (const struct cli_option *option = cli->options; option->name != NULL; option++)
         if (bytes_equal_text((struct bytes){arg, strcspn(arg, "=")}, option->name))
@@ -58,12 +58,12 @@ static bool reject_option(const struct cli *cli, const char *arg, FILE *errors)
 static bool set_named_option(const struct cli *cli, const char *arg, const char *value, void *values,
                              FILE *errors)
 {
-    const struct cli_option *option = cli_find(cli, arg);
+    const struct cli_option *option = cli_find_option(cli, arg);
     const char *equals = strchr(arg, '=');
 
     if (option == NULL)
         return reject_option(cli, arg, errors);
-    if (value != NULL && cli_find(cli, value) != NULL)
+    if (value != NULL && cli_find_option(cli, value) != NULL)
         value = NULL; /* the value was omitted, so getopt_long consumed the next option */
     return cli_set_option(cli, option, equals != NULL ? equals + 1 : value, values, errors);
 }

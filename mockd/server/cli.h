@@ -37,7 +37,7 @@ struct cli {
 int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors);
 
 /* Returns the option that `arg` names, as "--name" or "--name=value", or NULL if there is none. */
-const struct cli_option *cli_find(const struct cli *cli, const char *arg);
+const struct cli_option *cli_find_option(const struct cli *cli, const char *arg);
 
 /* Parses `value` into the option's field of `values`. Prints an error and returns false if a required value
  * is NULL or invalid, or if a flag is given a value. */

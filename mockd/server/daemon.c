@@ -96,13 +96,13 @@ static bool write_pidfile(struct daemon *daemon)
 
 static void on_shutdown(evutil_socket_t fd, short what, void *loop)
 {
-    host_enter(loop); /* update the clock so that the last log line has the current time */
+    host_begin_callback(loop); /* update the clock so that the last log line has the current time */
     host_stop(loop);
 }
 
 /* Polls for the exit of the parent process. PR_SET_PDEATHSIG is unsuitable because it fires when the parent
  * thread exits (see prctl(2)), and pidfd_open requires Linux 5.3. */
-static void poll_parent(evutil_socket_t fd, short what, void *ctx)
+static void check_parent_alive(evutil_socket_t fd, short what, void *ctx)
 {
     struct daemon *daemon = ctx;
     struct loop *loop = daemon->service.loop;
@@ -112,7 +112,7 @@ static void poll_parent(evutil_socket_t fd, short what, void *ctx)
     if (parent_exited)
         on_shutdown(-1, 0, loop);
     else
-        event_base_once(host_get_event_base(loop), -1, EV_TIMEOUT, poll_parent, daemon,
+        event_base_once(host_get_event_base(loop), -1, EV_TIMEOUT, check_parent_alive, daemon,
                         &(struct timeval){.tv_usec = PARENT_POLL_US});
 }
 
@@ -137,7 +137,7 @@ static bool install_shutdown_handlers(struct daemon *daemon)
         sigaddset(&signals, SIGHUP);
     sigprocmask(SIG_BLOCK, &signals, NULL);
     if (daemon->settings->exit_with_parent)
-        poll_parent(-1, 0, daemon);
+        check_parent_alive(-1, 0, daemon);
     fd = signalfd(-1, &signals, SFD_CLOEXEC);
     if (fd >= 0)
         event_base_once(host_get_event_base(loop), fd, EV_READ, on_shutdown, loop,
@@ -262,7 +262,7 @@ static int run_daemon(const struct settings *settings)
         write_pidfile(&daemon) && report_ready(&daemon)) {
         if (settings->daemonize)
             daemonize_finish(notify_fd);
-        host_serve(daemon.service.loop);
+        host_run_loop(daemon.service.loop);
         code = log_node_errors(&daemon) ? EXIT_SUCCESS : EXIT_FAILURE;
         write_log(&daemon, '#', "Disque is now ready to exit, bye bye...");
         if (!service_save(&daemon.service))

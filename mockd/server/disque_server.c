@@ -122,7 +122,7 @@ static bool apply_config(const struct disque_server *server, struct settings *se
         fprintf(stderr, "Can't chdir to '%s': %s\n", directory, strerror(errno));
         return false;
     }
-    return settings_finish(settings);
+    return settings_finalize(settings);
 }
 
 int disque_server_parse_args(struct disque_server *server, struct settings *settings, char **args)

@@ -128,7 +128,7 @@ static void on_work_timer(evutil_socket_t fd, short what, void *ctx)
     int64_t wait_us;
 
     host->loop->is_idle = host->is_base_borrowed && ++host->idle_iterations >= IDLE_ITERATIONS;
-    wait_us = host_serve_now(host->loop) - host_monotonic_us();
+    wait_us = host_run_loop_once(host->loop) - host_monotonic_us();
 
     wait_us = wait_us < 0 ? 0 : wait_us > WAIT_MAX_US ? WAIT_MAX_US : wait_us;
     event_add(host->work, &(struct timeval){wait_us / 1000000, wait_us % 1000000});
@@ -218,7 +218,7 @@ static void advance_clock(struct host *host)
 
 /* Runs once per event loop iteration, at the lowest priority. Its zero timeout keeps libevent from
  * blocking. */
-static void on_iteration(evutil_socket_t fd, short what, void *ctx)
+static void on_loop_iteration(evutil_socket_t fd, short what, void *ctx)
 {
     struct host *host = ctx;
 
@@ -230,7 +230,7 @@ static void on_iteration(evutil_socket_t fd, short what, void *ctx)
 /* Switches the program and libevent to the virtual clock. Returns NULL, or an error message. */
 static const char *start_virtual_clock(struct host *host, host_set_clock *set_clock, uint64_t seed)
 {
-    const struct real_time now = host_time(1);
+    const struct real_time now = host_sample_real_time(1);
 
     if (now.real_us ==
         now.unix_time_us) /* the monotonic and real-time clocks are equal only in virtual time */
@@ -240,7 +240,7 @@ static const char *start_virtual_clock(struct host *host, host_set_clock *set_cl
     host->set_clock = set_clock;
     host->echo_fd = open_echo_socket();
     set_clock(MOCKD_EPOCH_US, seed);
-    host->work = evtimer_new(host->base, on_iteration, host);
+    host->work = evtimer_new(host->base, on_loop_iteration, host);
     event_priority_set(host->work, event_base_get_npriorities(host->base) - 1);
     event_add(host->work, &(struct timeval){0});
     if (host_monotonic_us() != MOCKD_EPOCH_US)
@@ -270,7 +270,7 @@ const char *host_attach(struct loop *loop, struct event_base *base, host_set_clo
     return NULL;
 }
 
-void host_serve(struct loop *loop)
+void host_run_loop(struct loop *loop)
 {
     struct host *host = get_or_create_host(loop);
 
@@ -279,7 +279,7 @@ void host_serve(struct loop *loop)
         event_base_loop(host->base, EVLOOP_ONCE);
 }
 
-void host_enter(struct loop *loop)
+void host_begin_callback(struct loop *loop)
 {
     struct host *host = get_or_create_host(loop);
 

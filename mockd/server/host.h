@@ -17,7 +17,7 @@ const char *host_check_libevent(void);
 
 struct event_base *host_get_event_base(struct loop *loop);
 
-void host_serve(struct loop *loop);
+void host_run_loop(struct loop *loop);
 void host_stop(struct loop *loop);
 
 /* Serves the cluster from an event base that the program owns. Must be called before the cluster opens a
@@ -32,6 +32,6 @@ void host_set_quickack(struct loop *loop, int fd);
 
 /* Advances the cluster's clock to the current time and schedules the cluster to be served after the other
  * pending callbacks. Call this at the start of every libevent callback. */
-void host_enter(struct loop *loop);
+void host_begin_callback(struct loop *loop);
 
 #endif

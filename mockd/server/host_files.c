@@ -21,7 +21,7 @@ static bool is_regular_file_fd(int fd)
     return fstat(fd, &status) == 0 && S_ISREG(status.st_mode);
 }
 
-bool host_file_matches_fd(const char *path, int fd)
+bool host_path_refers_to_fd(const char *path, int fd)
 {
     struct stat opened, named;
 
@@ -40,7 +40,7 @@ int host_file_check_dir(const char *path)
 
 /* Opens and locks a file, creating it if necessary. `flag` is 0, or O_EXCL to require a new file. Returns
  * EWOULDBLOCK if another process holds the lock. */
-static int open_locked(const char *path, int flag, int *fd)
+static int open_and_lock_file(const char *path, int flag, int *fd)
 {
     for (;;) {
         int rc;
@@ -49,7 +49,7 @@ static int open_locked(const char *path, int flag, int *fd)
         if (*fd < 0)
             return errno;
         rc = flock(*fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
-        if (rc == 0 && host_file_matches_fd(path, *fd)) /* retry if the file was deleted or replaced */
+        if (rc == 0 && host_path_refers_to_fd(path, *fd)) /* retry if the file was deleted or replaced */
             return 0;
         close(*fd);
         if (rc != 0)
@@ -89,7 +89,7 @@ static int replace_file(struct disk_backend *backend, struct bytes bytes)
 
     buffer_printf(&temp_path, "%s.mockd-tmp", path);
     unlink(temp_path.data); /* remove any temporary file left by a killed process */
-    rc = open_locked(temp_path.data, O_EXCL, &fd);
+    rc = open_and_lock_file(temp_path.data, O_EXCL, &fd);
     if (rc == 0) {
         rc = stat(path, &old) == 0 && fchmod(fd, old.st_mode & 07777) != 0 ? errno
                                                                            : host_file_write(fd, bytes);
@@ -134,9 +134,9 @@ static bool lock_file(struct disk_backend *backend)
 {
     int fd, rc;
 
-    if (backend->fd >= 0 && host_file_matches_fd(backend->path, backend->fd))
+    if (backend->fd >= 0 && host_path_refers_to_fd(backend->path, backend->fd))
         return flock(backend->fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
-    rc = open_locked(backend->path, 0, &fd);
+    rc = open_and_lock_file(backend->path, 0, &fd);
     if (rc == 0)
         set_backend_fd(backend, fd);
     return rc != EWOULDBLOCK;
@@ -179,7 +179,7 @@ int host_file_load(struct disk *disk, enum disk_file name, const char *path)
     int rc = 0, fd;
 
     if (name == DISK_NODES_CONF) {
-        rc = open_locked(path, 0, &fd);
+        rc = open_and_lock_file(path, 0, &fd);
     } else {
         fd = open(path, (name == DISK_CONFIG ? O_RDONLY : O_RDWR | O_APPEND) | O_CLOEXEC | O_NONBLOCK);
         rc = fd < 0 && errno != ENOENT ? errno : 0;

@@ -23,6 +23,6 @@ int host_file_write(int fd, struct bytes bytes);
 /* Checks that files can be created in the parent directory of `path`. */
 int host_file_check_dir(const char *path);
 
-bool host_file_matches_fd(const char *path, int fd);
+bool host_path_refers_to_fd(const char *path, int fd);
 
 #endif

@@ -23,13 +23,13 @@ int64_t host_monotonic_us(void)
     return read_clock_us(CLOCK_MONOTONIC);
 }
 
-struct real_time host_time(double speed)
+struct real_time host_sample_real_time(double speed)
 {
     return (struct real_time){
         .speed = speed, .unix_time_us = read_clock_us(CLOCK_REALTIME), .real_us = host_monotonic_us()};
 }
 
-int64_t host_serve_now(struct loop *loop)
+int64_t host_run_loop_once(struct loop *loop)
 {
     int64_t now_us = host_monotonic_us(), wakeup_at_us = loop_run_once(loop, now_us);
 

@@ -60,7 +60,7 @@ static void abort_response(struct http_response *response)
 }
 
 /* Handles a broken connection. libevent does not free the request in this case, so it is freed here. */
-static void on_closed(struct evhttp_connection *connection, void *ctx)
+static void on_connection_closed(struct evhttp_connection *connection, void *ctx)
 {
     struct http_response *response = ctx;
 
@@ -115,7 +115,7 @@ struct http_response *http_response_new(struct http_server *server, void *reques
     *response = (struct http_response){.server = server, .request = request, .pending = evbuffer_new()};
     response->flush_timer = evtimer_new(host_get_event_base(server->loop), on_flush, response);
     list_append(&server->responses, &response->in_list);
-    evhttp_connection_set_closecb(evhttp_request_get_connection(request), on_closed, response);
+    evhttp_connection_set_closecb(evhttp_request_get_connection(request), on_connection_closed, response);
     evhttp_add_header(headers, "Content-Type", type);
     for (size_t i = 0; http_headers[i][0] != NULL; i++)
         evhttp_add_header(headers, http_headers[i][0], http_headers[i][1]);
@@ -159,12 +159,12 @@ static void on_request(struct evhttp_request *request, void *ctx)
         .body = {(const char *)evbuffer_pullup(body, -1), evbuffer_get_length(body)},
     };
 
-    host_enter(server->loop);
+    host_begin_callback(server->loop);
     http_dispatch_request(&server->site, &parsed, server, request);
 }
 
-struct http_server *http_new(struct loop *loop, const char *hosts, int port, const struct http_site *site,
-                             char *error, size_t error_size)
+struct http_server *http_server_new(struct loop *loop, const char *hosts, int port,
+                                    const struct http_site *site, char *error, size_t error_size)
 {
     struct listener *listener = listener_bind(loop, hosts, port, NULL, error, error_size);
     struct evconnlistener *socket;
@@ -188,7 +188,7 @@ struct http_server *http_new(struct loop *loop, const char *hosts, int port, con
     return server;
 }
 
-void http_free(struct http_server *server)
+void http_server_free(struct http_server *server)
 {
     if (server == NULL)
         return;
@@ -198,7 +198,7 @@ void http_free(struct http_server *server)
     free(server);
 }
 
-int http_port(const struct http_server *server)
+int http_server_port(const struct http_server *server)
 {
     return server->port;
 }

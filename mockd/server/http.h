@@ -30,13 +30,13 @@ struct http_site {
 /* Creates a server that listens on `hosts` and `port`. See listener_bind for the arguments and errors.
  * Requests must be addressed to localhost, an IP address or one of the site's host names. Borrows `loop` and
  * the data that `site` points to. */
-struct http_server *http_new(struct loop *loop, const char *hosts, int port, const struct http_site *site,
-                             char *error, size_t error_size);
+struct http_server *http_server_new(struct loop *loop, const char *hosts, int port,
+                                    const struct http_site *site, char *error, size_t error_size);
 
 /* Closes the port and all connections. The loop must not run afterwards. Does nothing if `server` is NULL. */
-void http_free(struct http_server *server);
+void http_server_free(struct http_server *server);
 
-int http_port(const struct http_server *server);
+int http_server_port(const struct http_server *server);
 
 /* Appends a copy of `chunk` to the response. Data is buffered for 100 ms before it is sent. */
 void http_response_write(struct http_response *response, struct bytes chunk);

@@ -45,7 +45,7 @@ int js_pid(void);
 
 /* ---- Time ---- */
 
-void host_enter(struct loop *loop)
+void host_begin_callback(struct loop *loop)
 {
     loop_sync_clock(loop, host_monotonic_us());
 }
@@ -118,7 +118,7 @@ void listener_drop_new_connections(struct listener *listener)
 
 EMSCRIPTEN_KEEPALIVE void on_client(struct listener *listener, int fd)
 {
-    host_enter(listener->loop);
+    host_begin_callback(listener->loop);
     if (listener->ctx != NULL)
         listener->serve(listener->loop, listener->ctx, fd);
     else
@@ -135,7 +135,7 @@ struct socket {
 static void socket_send(struct session *session)
 {
     struct socket *socket = container_of(session, struct socket, session);
-    struct bytes output = session_output(session);
+    struct bytes output = session_peek_output(session);
 
     if (session_can_send(session) && output.size > 0)
         session_consume_output(session, js_send(socket->fd, output.data, output.size));
@@ -166,7 +166,7 @@ struct session *socket_start_session(struct loop *loop, struct node *node, int f
 
 EMSCRIPTEN_KEEPALIVE void on_input(struct socket *socket, const char *bytes, size_t size)
 {
-    host_enter(socket->session.loop);
+    host_begin_callback(socket->session.loop);
     session_feed(&socket->session, bytes, size);
     if (!session_accepts_input(&socket->session))
         js_set_reading(socket->fd, false);
@@ -174,20 +174,20 @@ EMSCRIPTEN_KEEPALIVE void on_input(struct socket *socket, const char *bytes, siz
 
 EMSCRIPTEN_KEEPALIVE void on_input_end(struct socket *socket)
 {
-    host_enter(socket->session.loop);
+    host_begin_callback(socket->session.loop);
     session_end_input(&socket->session);
 }
 
 EMSCRIPTEN_KEEPALIVE void on_disconnect(struct socket *socket)
 {
-    host_enter(socket->session.loop);
+    host_begin_callback(socket->session.loop);
     session_report_disconnect(&socket->session);
 }
 
 /* Called when the socket can accept more output. */
 EMSCRIPTEN_KEEPALIVE void on_writable(struct socket *socket)
 {
-    host_enter(socket->session.loop);
+    host_begin_callback(socket->session.loop);
     loop_wake(socket->session.loop, &socket->session);
 }
 
@@ -212,8 +212,8 @@ static void accept_http_client(struct loop *loop, void *server, int fd)
     js_serve_http(server, fd);
 }
 
-struct http_server *http_new(struct loop *loop, const char *hosts, int port, const struct http_site *site,
-                             char *error, size_t error_size)
+struct http_server *http_server_new(struct loop *loop, const char *hosts, int port,
+                                    const struct http_site *site, char *error, size_t error_size)
 {
     struct listener *listener = listener_bind(loop, hosts, port, accept_http_client, error, error_size);
     struct http_server *server;
@@ -227,7 +227,7 @@ struct http_server *http_new(struct loop *loop, const char *hosts, int port, con
     return server;
 }
 
-int http_port(const struct http_server *server)
+int http_server_port(const struct http_server *server)
 {
     return server->listener->port;
 }
@@ -273,7 +273,7 @@ static void abort_response(struct http_response *response)
     http_response_end(response);
 }
 
-void http_free(struct http_server *server)
+void http_server_free(struct http_server *server)
 {
     if (server == NULL)
         return;
@@ -290,7 +290,7 @@ EMSCRIPTEN_KEEPALIVE void on_request(struct http_server *server, int request_id,
 {
     const struct http_request request = {is_post, path, host, origin, content_type, {body, size}};
 
-    host_enter(server->loop);
+    host_begin_callback(server->loop);
     http_dispatch_request(&server->site, &request, server, &request_id);
 }
 
@@ -379,7 +379,7 @@ EMSCRIPTEN_KEEPALIVE bool exits_with_parent(const struct js_host *host)
  * JavaScript must also call this function after delivering any other event. */
 EMSCRIPTEN_KEEPALIVE double on_tick(struct js_host *host)
 {
-    int64_t wakeup_at_us = host_serve_now(host->service.loop);
+    int64_t wakeup_at_us = host_run_loop_once(host->service.loop);
 
     return (double)(wakeup_at_us - host_monotonic_us()) / 1000;
 }

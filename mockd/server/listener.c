@@ -45,7 +45,7 @@ static socklen_t get_local_address(int fd, struct sockaddr_storage *address, cha
     return size;
 }
 
-static in_port_t *get_port_field(struct sockaddr_storage *address)
+static in_port_t *sockaddr_port_ptr(struct sockaddr_storage *address)
 {
     return address->ss_family == AF_INET ? &((struct sockaddr_in *)address)->sin_port
                                          : &((struct sockaddr_in6 *)address)->sin6_port;
@@ -101,7 +101,7 @@ static void on_accept(struct evconnlistener *socket, int fd, struct sockaddr *ad
 {
     struct listener *listener = ctx;
 
-    host_enter(listener->loop);
+    host_begin_callback(listener->loop);
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     listener->serve(listener->loop, listener->ctx, fd);
 }
@@ -140,7 +140,7 @@ int listener_add_host(struct listener *listener, const char *host, int port, con
         get_local_address(fd, &bound, listener->host);
         if (is_wildcard_address(listener->host))
             strcpy(listener->host, bound.ss_family == AF_INET ? "127.0.0.1" : "::1");
-        listener->port = ntohs(*get_port_field(&bound));
+        listener->port = ntohs(*sockaddr_port_ptr(&bound));
     }
     add_socket(listener, fd);
     return 0;
@@ -211,7 +211,7 @@ bool listener_is_bound_to(const struct listener *listener, const char *host)
 
 /* Opens or closes the Unix socket. Reopening creates a new socket, since listen(2) fails after
  * shutdown(2). */
-static void set_unix_socket_open(struct listener *listener, bool is_open)
+static void open_or_close_unix_socket(struct listener *listener, bool is_open)
 {
     int error;
 
@@ -234,7 +234,7 @@ void listener_open(struct listener *listener, void *ctx)
         return;
     for (size_t i = 0; i < listener->socket_count && (was_open || listener->is_ignoring); i++)
         shutdown(evconnlistener_get_fd(listener->sockets[i]), SHUT_RDWR);
-    set_unix_socket_open(listener, !was_open);
+    open_or_close_unix_socket(listener, !was_open);
     for (size_t i = 0; i < listener->socket_count; i++) {
         struct evconnlistener *socket = listener->sockets[i];
 
@@ -256,7 +256,7 @@ static int open_outbound_socket(const struct listener *listener, int family)
 
         if (local.ss_family != family || is_wildcard_address(host))
             continue;
-        *get_port_field(&local) = 0;
+        *sockaddr_port_ptr(&local) = 0;
         return bind_socket((struct sockaddr *)&local, size);
     }
     return socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);

@@ -33,9 +33,9 @@ static bool file_matches_kind(const char *path, const struct output_kind *kind)
  * or -1 otherwise. Reopening such a file would overwrite the stream's output. */
 static int output_find_stream(const char *path)
 {
-    return host_file_matches_fd(path, STDOUT_FILENO)   ? STDOUT_FILENO
-           : host_file_matches_fd(path, STDERR_FILENO) ? STDERR_FILENO
-                                                       : -1;
+    return host_path_refers_to_fd(path, STDOUT_FILENO)   ? STDOUT_FILENO
+           : host_path_refers_to_fd(path, STDERR_FILENO) ? STDERR_FILENO
+                                                         : -1;
 }
 
 /* Checks the mode bits in addition to access(2), so that even root does not overwrite a read-only file. */

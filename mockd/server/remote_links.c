@@ -75,7 +75,7 @@ static void on_event(struct bufferevent *stream, short what, void *ctx)
 {
     struct remote_link *link = ctx;
 
-    host_enter(link->links->loop);
+    host_begin_callback(link->links->loop);
     if (what & BEV_EVENT_CONNECTED)
         get_socket_host(bufferevent_getfd(stream), getsockname, link->local_host);
     if (what & (BEV_EVENT_EOF | BEV_EVENT_ERROR))
@@ -91,7 +91,7 @@ static void send_message(struct connection *connection, struct bus_message *base
     struct buffer bytes = {0};
 
     message_log_arrival(message, link->bus->log);
-    wire_write(&bytes, message);
+    wire_write_message(&bytes, message);
     bufferevent_write(link->stream, bytes.data, bytes.size);
     buffer_fini(&bytes);
     base->free(base);
@@ -104,7 +104,7 @@ static bool has_backlog(const struct connection *connection)
     return link->stream != NULL && evbuffer_get_length(bufferevent_get_output(link->stream)) > 0;
 }
 
-static void on_written(struct bufferevent *stream, void *link)
+static void on_link_drained(struct bufferevent *stream, void *link)
 {
     free_link(link);
 }
@@ -120,7 +120,7 @@ static void close_link(struct connection *connection)
         return;
     }
     bufferevent_disable(link->stream, EV_READ);
-    bufferevent_setcb(link->stream, NULL, on_written, on_event, link);
+    bufferevent_setcb(link->stream, NULL, on_link_drained, on_event, link);
 }
 
 /* ---- Messages from remote nodes ---- */
@@ -157,10 +157,11 @@ static bool process_received_messages(struct remote_link *link, struct evbuffer 
         if (evbuffer_get_length(input) < sizeof(start))
             return true;
         evbuffer_copyout(input, start, sizeof(start));
-        size = wire_size(start);
+        size = wire_message_size(start);
         if (size == 0 || evbuffer_get_length(input) < size)
             return size != 0;
-        message = wire_read((struct bytes){(const char *)evbuffer_pullup(input, (ssize_t)size), size});
+        message =
+            wire_read_message((struct bytes){(const char *)evbuffer_pullup(input, (ssize_t)size), size});
         evbuffer_drain(input, size);
         if (link->node < 0 || identify_sender(link, message->sender_port))
             message_receive_remote(message, link->connection, link->local_host);
@@ -189,7 +190,7 @@ static void on_readable(struct bufferevent *stream, void *ctx)
     struct evbuffer *input = bufferevent_get_input(stream);
     bool ok;
 
-    host_enter(link->links->loop);
+    host_begin_callback(link->links->loop);
     do
         ok = process_received_messages(link, input);
     while (ok && read_more_input(input, bufferevent_getfd(stream)));

@@ -90,7 +90,7 @@ static void start_request(evutil_socket_t fd, short what, void *ctx)
     struct mockd_server *server = ctx;
     struct request *request;
 
-    host_enter(server->loop);
+    host_begin_callback(server->loop);
     if (read(fd, &request, sizeof(request)) == sizeof(request))
         loop_start_task(server->loop, &request->task);
     event_base_once(host_get_event_base(server->loop), fd, EV_READ, start_request, server, NULL);
@@ -102,7 +102,7 @@ static void *run_thread(void *ctx)
 
     pthread_mutex_lock(&server->mutex);
     pthread_mutex_unlock(&server->mutex);
-    host_serve(server->loop);
+    host_run_loop(server->loop);
     return NULL;
 }
 
@@ -116,7 +116,7 @@ static int run_request_inline(struct mockd_server *server, struct request *reque
 
     if (server->is_busy || server->cluster->log.in_callback)
         return MOCKD_INVALID;
-    host_enter(server->loop);
+    host_begin_callback(server->loop);
     loop_start_task(server->loop, &request->task);
     while (!request->done && event_base_loop(base, EVLOOP_ONCE) >= 0)
         continue;
@@ -297,7 +297,7 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
     if (!node_ports_reserve(server->ports, config.options.nodes, error))
         return false;
     if (config.options.clock == MOCKD_WALL)
-        config.time = host_time(server->options.speed);
+        config.time = host_sample_real_time(server->options.speed);
     config.time.is_exact = server->options.set_clock != NULL;
     node_ports_configure_cluster(server->ports, &config);
     server->cluster = cluster_new(&config);

@@ -65,13 +65,13 @@ static bool load_config(const struct settings *settings, struct disk *disk, cons
     if (server->path != NULL && settings->cluster.nodes == 1)
         return load_file(disk, DISK_CONFIG, directory, server->path);
     if (server->file.data != NULL)
-        disk_replace(disk, DISK_CONFIG, buffer_bytes(&server->file));
+        disk_replace_file(disk, DISK_CONFIG, buffer_bytes(&server->file));
     return true;
 }
 
 /* Creates the node directories and loads any existing files. A single node uses settings->directory itself,
  * whereas multiple nodes each use a subdirectory. */
-static bool load_disks(struct service *service)
+static bool load_node_directories(struct service *service)
 {
     const struct settings *settings = service->settings;
     int count = settings->cluster.nodes;
@@ -137,7 +137,7 @@ static void init_cluster(struct service *service, const struct mockd_options *op
     struct cluster_options cluster_options = {.options = *options};
 
     if (options->clock == MOCKD_WALL) {
-        cluster_options.time = host_time(settings->speed != 0 ? settings->speed : 1);
+        cluster_options.time = host_sample_real_time(settings->speed != 0 ? settings->speed : 1);
         /* Report the real PID in INFO so that scripts can kill the process. This is skipped with a virtual
          * clock, where runs must be reproducible. */
         cluster_options.pid = (int)getpid();
@@ -186,7 +186,7 @@ static bool start_cluster(struct service *service)
     const struct settings *settings = service->settings;
     char error[NODE_PORTS_ERROR_SIZE];
 
-    if (!load_disks(service))
+    if (!load_node_directories(service))
         return false;
     service->loop = loop_new();
     service->loop->on_livelock = report_livelock;
@@ -301,9 +301,9 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
     cluster_fini(service->cluster);
     /* Delete the old cluster's files, unless they contain jobs from a previous process. */
     for (int i = 0; service->disks != NULL && i < service->settings->cluster.nodes; i++) {
-        disk_delete(&service->disks[i], DISK_NODES_CONF);
+        disk_delete_file(&service->disks[i], DISK_NODES_CONF);
         if (!service->has_preexisting_jobs)
-            disk_delete(&service->disks[i], DISK_JOBS);
+            disk_delete_file(&service->disks[i], DISK_JOBS);
     }
     if (fresh_ports) {
         node_ports_free(service->ports);
@@ -342,7 +342,7 @@ static bool save_recording_to_path(void *ctx, const char *path, struct buffer *r
 
 static void accept_control_client(struct loop *loop, void *control, int fd)
 {
-    socket_start_session(loop, NULL, fd, "")->handler = control_handler(control);
+    socket_start_session(loop, NULL, fd, "")->handler = control_get_request_handler(control);
 }
 
 static bool start_control(struct service *service)
@@ -379,7 +379,7 @@ void service_describe(const struct service *service, struct buffer *line)
     if (service->control_port != NULL)
         buffer_printf(line, ", \"control\": %d", service->control_port->port);
     if (service->web != NULL)
-        buffer_printf(line, ", \"web\": %d", http_port(service->web));
+        buffer_printf(line, ", \"web\": %d", http_server_port(service->web));
     if (service->salt == 0)
         buffer_printf(line, ", \"seed\": %" PRIu64 "}\n", service->settings->cluster.seed);
     else /* the IDs are salted, so no seed can reproduce this run */
@@ -403,7 +403,7 @@ bool service_stop(struct service *service)
 {
     const char *reason = NULL;
 
-    http_free(service->web);
+    http_server_free(service->web);
     listener_free(service->control_port);
     control_free(service->control);
     if (service->cluster != NULL) {

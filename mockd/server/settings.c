@@ -158,13 +158,13 @@ bool settings_print_info(const struct settings *settings)
 
 bool settings_is_option(const char *arg)
 {
-    return strchr(arg, '=') == NULL && cli_find(&cli, arg) != NULL;
+    return strchr(arg, '=') == NULL && cli_find_option(&cli, arg) != NULL;
 }
 
 int settings_parse_option(struct settings *settings, char **args)
 {
-    const struct cli_option *option = cli_find(&cli, args[0]);
-    bool has_value = option->value != NULL && args[1] != NULL && cli_find(&cli, args[1]) == NULL;
+    const struct cli_option *option = cli_find_option(&cli, args[0]);
+    bool has_value = option->value != NULL && args[1] != NULL && cli_find_option(&cli, args[1]) == NULL;
 
     if (!cli_set_option(&cli, option, has_value ? args[1] : NULL, settings, stderr))
         return 0;
@@ -189,7 +189,7 @@ void settings_init(struct settings *settings)
     };
 }
 
-bool settings_finish(struct settings *settings)
+bool settings_finalize(struct settings *settings)
 {
     struct mockd_options *cluster = &settings->cluster;
     const char *error = mockd_options_check(cluster);
@@ -219,5 +219,5 @@ bool settings_finish(struct settings *settings)
 
 bool settings_parse_args(struct settings *settings, char **args)
 {
-    return cli_parse(&cli, settings, args, stderr) == 0 && settings_finish(settings);
+    return cli_parse(&cli, settings, args, stderr) == 0 && settings_finalize(settings);
 }

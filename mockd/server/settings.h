@@ -53,6 +53,6 @@ int settings_parse_option(struct settings *settings, char **args);
 
 /* Computes the derived settings once all options have been parsed. Prints an error and returns false if the
  * options conflict. */
-bool settings_finish(struct settings *settings);
+bool settings_finalize(struct settings *settings);
 
 #endif

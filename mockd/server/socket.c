@@ -25,7 +25,7 @@ struct socket {
     bool is_reading; /* true if the `readable` event is enabled */
 };
 
-static void set_reading(struct socket *socket, bool is_reading)
+static void set_read_enabled(struct socket *socket, bool is_reading)
 {
     if (is_reading == socket->is_reading)
         return;
@@ -47,17 +47,17 @@ static void on_readable(evutil_socket_t fd, short what, void *ctx)
     char bytes[READ_SIZE];
     ssize_t size;
 
-    host_enter(socket->session.loop); /* requests are executed after this callback returns */
+    host_begin_callback(socket->session.loop); /* requests are executed after this callback returns */
     size = recv(fd, bytes, sizeof(bytes), 0);
     host_set_quickack(socket->session.loop, fd);
     if (size > 0) {
         session_feed(&socket->session, bytes, (size_t)size);
-        set_reading(socket, session_accepts_input(&socket->session));
+        set_read_enabled(socket, session_accepts_input(&socket->session));
     } else if (size == 0) {
-        set_reading(socket, false);
+        set_read_enabled(socket, false);
         session_end_input(&socket->session);
     } else if (!is_transient_error(errno)) {
-        set_reading(socket, false);
+        set_read_enabled(socket, false);
         session_report_disconnect(&socket->session);
     }
 }
@@ -66,14 +66,14 @@ static void on_writable(evutil_socket_t fd, short what, void *ctx)
 {
     struct socket *socket = ctx;
 
-    host_enter(socket->session.loop);
+    host_begin_callback(socket->session.loop);
     loop_wake(socket->session.loop, &socket->session);
 }
 
 static void socket_send(struct session *session)
 {
     struct socket *socket = container_of(session, struct socket, session);
-    struct bytes output = session_output(session);
+    struct bytes output = session_peek_output(session);
     ssize_t size;
 
     if (session_can_send(session) && output.size > 0) {
@@ -82,11 +82,11 @@ static void socket_send(struct session *session)
             session_consume_output(session, (size_t)size);
         else if (!is_transient_error(errno))
             session->end = SESSION_LOST;
-        if (session_output(session).size > 0 && session_can_send(session))
+        if (session_peek_output(session).size > 0 && session_can_send(session))
             event_add(socket->writable, NULL);
     }
     if (session_can_send(session))
-        set_reading(socket, !session->has_input_ended && session_accepts_input(session));
+        set_read_enabled(socket, !session->has_input_ended && session_accepts_input(session));
 }
 
 /* Closes the socket. Unless a reset is intended, unread input is drained first, because otherwise the kernel
@@ -135,7 +135,7 @@ struct session *socket_start_session(struct loop *loop, struct node *node, int f
     session_report_change(&socket->session, SESSION_OPENED);
     if (node != NULL)
         set_peer_address(&socket->session.client, fd);
-    set_reading(socket, true);
+    set_read_enabled(socket, true);
     return &socket->session;
 }
 

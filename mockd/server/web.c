@@ -127,7 +127,7 @@ bool web_start(struct service *service, char error[NODE_PORTS_ERROR_SIZE])
     const struct settings *settings = service->settings;
     const struct http_site site = {settings->web_hosts, resources, service};
 
-    service->web = http_new(service->loop, settings->control_hosts, settings->web_port, &site, error,
-                            NODE_PORTS_ERROR_SIZE);
+    service->web = http_server_new(service->loop, settings->control_hosts, settings->web_port, &site, error,
+                                   NODE_PORTS_ERROR_SIZE);
     return service->web != NULL;
 }

@@ -80,7 +80,7 @@ void activity_end(struct activity *entry)
         free_entry(entry);
 }
 
-const struct activity *activity_first_unfinished(const struct activity_list *activity)
+const struct activity *activity_find_oldest_unfinished(const struct activity_list *activity)
 {
     const struct activity *oldest = NULL;
 

@@ -52,6 +52,6 @@ void activity_end(struct activity *entry);
 struct activity *activity_find(const struct activity_list *activity, const char *name);
 
 /* Returns the oldest unfinished entry, or NULL. */
-const struct activity *activity_first_unfinished(const struct activity_list *activity);
+const struct activity *activity_find_oldest_unfinished(const struct activity_list *activity);
 
 #endif

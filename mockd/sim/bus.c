@@ -52,8 +52,9 @@ void bus_log_message(const struct bus_message *message, const char *what, const 
                                                            : EVENT_HELD;
 
     if (message->number != 0 && bus->log != NULL)
-        log_event(bus->log, kind, .node = bus_name(bus, message->to), .from = bus_name(bus, message->from),
-                  .word = what, .by = cause, .message = message->number);
+        log_event(bus->log, kind, .node = bus_node_name(bus, message->to),
+                  .from = bus_node_name(bus, message->from), .word = what, .by = cause,
+                  .message = message->number);
 }
 
 static void unref_connection(struct connection *connection)
@@ -122,7 +123,7 @@ static const void *find_holding_fault(const struct bus *bus, const struct bus_me
 
 /* Returns the message's latency in the absence of faults. Remote messages get none because they cross a real
  * network, and a refused connection is reported immediately. */
-static int64_t normal_delay_us(const struct bus_message *message)
+static int64_t base_latency_us(const struct bus_message *message)
 {
     const struct bus *bus = message->bus;
 
@@ -144,12 +145,12 @@ static void schedule_arrival(struct bus_message *message)
     clock_arm(message->bus->clock, &message->timer, *last_at_us);
 }
 
-static void free_signal(struct bus_message *message)
+static void free_signal_message(struct bus_message *message)
 {
     free(message);
 }
 
-static void message_on_arrival(struct timer *timer);
+static void on_message_arrival(struct timer *timer);
 
 static void enqueue_message(struct connection *connection, struct bus_message *message, bool is_reverse)
 {
@@ -162,7 +163,7 @@ static void enqueue_message(struct connection *connection, struct bus_message *m
     message->due_us = CLOCK_NEVER;
     message->held_by = NULL;
     message->late = (struct message_delay){0};
-    message->timer = (struct timer){.fire = message_on_arrival};
+    message->timer = (struct timer){.fire = on_message_arrival};
     connection->refcount++;
     list_append(&connection->bus->messages, &message->on_bus);
     list_append(&connection->messages, &message->on_connection);
@@ -175,13 +176,13 @@ static void transmit_message(struct bus_message *message)
     struct message_verdict verdict = {.is_lost = message->to < 0};
 
     if (faults->apply != NULL && is_local_message(message))
-        verdict = faults->apply(faults->ctx, message, normal_delay_us(message));
+        verdict = faults->apply(faults->ctx, message, base_latency_us(message));
     if (verdict.is_lost) {
         drop_message(message);
         return;
     }
     message->late = verdict.late;
-    message->due_us = clock_now_us(message->bus->clock) + normal_delay_us(message) + verdict.late.us;
+    message->due_us = clock_now_us(message->bus->clock) + base_latency_us(message) + verdict.late.us;
     schedule_arrival(message);
 }
 
@@ -201,7 +202,7 @@ static void notify_connection_lost(struct connection *connection)
     if (connection->channel == NULL)
         return;
     signal = xcalloc(1, sizeof(*signal));
-    *signal = (struct bus_message){.kind = BUS_SIGNAL, .free = free_signal};
+    *signal = (struct bus_message){.kind = BUS_SIGNAL, .free = free_signal_message};
     bus_send(connection, signal, true);
 }
 
@@ -232,7 +233,7 @@ static void deliver_message(struct bus_message *message)
     unref_connection(connection);
 }
 
-static void message_on_arrival(struct timer *timer)
+static void on_message_arrival(struct timer *timer)
 {
     struct bus_message *message = container_of(timer, struct bus_message, timer);
     struct inbox *inbox = message->bus->nodes[message->to].inbox;
@@ -307,7 +308,7 @@ void bus_update_held_messages(struct bus *bus)
         if (!is_connection_held(connection))
             connect_nodes(connection);
     LIST_FOR_EACH_SAFE (struct bus_message, message, &bus->messages, on_bus) {
-        int64_t earliest_us = clock_now_us(bus->clock) + normal_delay_us(message);
+        int64_t earliest_us = clock_now_us(bus->clock) + base_latency_us(message);
         bool was_held = message->held_by != NULL;
 
         if (message_has_arrived(message))
@@ -332,7 +333,7 @@ void bus_update_held_messages(struct bus *bus)
 void bus_cancel_delay(struct bus *bus, const void *cause)
 {
     LIST_FOR_EACH (struct bus_message, message, &bus->messages, on_bus) {
-        int64_t earliest_us = clock_now_us(bus->clock) + normal_delay_us(message);
+        int64_t earliest_us = clock_now_us(bus->clock) + base_latency_us(message);
 
         get_receiver_endpoint(message)->last_at_us = 0;
         if (message->late.cause == NULL || (cause != NULL && message->late.cause != cause))
@@ -353,7 +354,7 @@ void bus_cancel_delay(struct bus *bus, const void *cause)
     }
 }
 
-const char *bus_name(const struct bus *bus, int index)
+const char *bus_node_name(const struct bus *bus, int index)
 {
     assert(index < bus->node_count + bus->remote_count);
     return index >= 0 ? bus->nodes[index].name : "?";

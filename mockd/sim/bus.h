@@ -170,7 +170,7 @@ void bus_free(struct bus *bus);
 void bus_update_held_messages(struct bus *bus);
 
 /* Returns the node's name, HOST:PORT for a remote node, or "?" if `index` is negative. */
-const char *bus_name(const struct bus *bus, int index);
+const char *bus_node_name(const struct bus *bus, int index);
 
 /* Returns the index of the node at the given address. An unknown address is added as a remote node, even if
  * it is unreachable. Returns -1 if there is no transport or BUS_REMOTE_MAX has been reached. */

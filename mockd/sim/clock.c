@@ -33,7 +33,7 @@ static struct timer *heap_top(const struct heap *heap)
     return heap->count > 0 ? heap->slots[1].timer : NULL;
 }
 
-static bool is_slot_earlier(const struct heap_slot *a, const struct heap_slot *b)
+static bool heap_slot_precedes(const struct heap_slot *a, const struct heap_slot *b)
 {
     return a->at_us != b->at_us ? a->at_us < b->at_us : a->timer->order < b->timer->order;
 }
@@ -43,7 +43,7 @@ static size_t heap_parent_index(size_t index)
     return (index + CHILDREN - 2) / CHILDREN;
 }
 
-static void set_slot(struct heap *heap, size_t index, struct heap_slot slot)
+static void heap_set_slot(struct heap *heap, size_t index, struct heap_slot slot)
 {
     heap->slots[index] = slot;
     slot.timer->heap_index = (uint32_t)index;
@@ -56,7 +56,7 @@ static size_t find_earliest_child(const struct heap *heap, size_t index)
     if (first > heap->count)
         return 0;
     for (size_t child = first + 1; child < first + CHILDREN && child <= heap->count; child++)
-        if (is_slot_earlier(&heap->slots[child], &heap->slots[due]))
+        if (heap_slot_precedes(&heap->slots[child], &heap->slots[due]))
             due = child;
     return due;
 }
@@ -67,17 +67,18 @@ static void heap_sift(struct heap *heap, size_t index, struct heap_slot slot)
     size_t child;
 
     assert(index > 0 && index <= heap->count);
-    for (; index > 1 && is_slot_earlier(&slot, &heap->slots[heap_parent_index(index)]);
+    for (; index > 1 && heap_slot_precedes(&slot, &heap->slots[heap_parent_index(index)]);
          index = heap_parent_index(index))
-        set_slot(heap, index, heap->slots[heap_parent_index(index)]);
-    while ((child = find_earliest_child(heap, index)) != 0 && is_slot_earlier(&heap->slots[child], &slot)) {
-        set_slot(heap, index, heap->slots[child]);
+        heap_set_slot(heap, index, heap->slots[heap_parent_index(index)]);
+    while ((child = find_earliest_child(heap, index)) != 0 &&
+           heap_slot_precedes(&heap->slots[child], &slot)) {
+        heap_set_slot(heap, index, heap->slots[child]);
         index = child;
     }
-    set_slot(heap, index, slot);
+    heap_set_slot(heap, index, slot);
 }
 
-static void heap_put(struct heap *heap, struct timer *timer)
+static void heap_insert_or_update(struct heap *heap, struct timer *timer)
 {
     if (timer->heap_index == 0) {
         if (heap->count + 1 >= heap->capacity) {
@@ -171,7 +172,7 @@ static void move_timer(struct clock *clock, struct timer *timer, enum timer_heap
     if (timer_is_armed(timer) && timer->heap != heap)
         heap_remove(get_timer_heap(clock, timer), timer);
     timer->heap = (uint8_t)heap;
-    heap_put(get_timer_heap(clock, timer), timer);
+    heap_insert_or_update(get_timer_heap(clock, timer), timer);
 }
 
 void clock_arm(struct clock *clock, struct timer *timer, int64_t at_us)
@@ -194,7 +195,7 @@ struct timer *clock_peek_timer(const struct clock *clock)
 
     if (soon->count == 0 || later->count == 0)
         return heap_top(soon->count > 0 ? soon : later);
-    return heap_top(is_slot_earlier(&later->slots[1], &soon->slots[1]) ? later : soon);
+    return heap_top(heap_slot_precedes(&later->slots[1], &soon->slots[1]) ? later : soon);
 }
 
 int64_t clock_next_deadline_us(const struct clock *clock)
@@ -204,7 +205,7 @@ int64_t clock_next_deadline_us(const struct clock *clock)
     return first != NULL ? first->at_us : CLOCK_NEVER;
 }
 
-size_t clock_fire(struct clock *clock)
+size_t clock_fire_due_timers(struct clock *clock)
 {
     uint64_t armed_before = clock->armed;
     struct timer *first;

@@ -110,7 +110,7 @@ int64_t clock_next_deadline_us(const struct clock *clock);
 
 /* Fires all due timers and returns the number fired. Timers armed by the callbacks do not fire until the next
  * call, even if they are already due. */
-size_t clock_fire(struct clock *clock);
+size_t clock_fire_due_timers(struct clock *clock);
 
 /* Pauses or resumes a timer group. Timers that expire during a pause fire in order once the group is resumed.
  * Calls nest, so each pause requires a matching resume. */

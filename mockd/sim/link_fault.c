@@ -47,7 +47,7 @@ static void free_rule(struct rule *rule)
     free(rule);
 }
 
-static void end_rule(void *owner)
+static void cancel_rule(void *owner)
 {
     struct rule *rule = owner;
     struct bus *bus = rule->faults->bus;
@@ -94,8 +94,8 @@ static struct rule *find_rule(const struct link_faults *faults, enum link_effect
     return NULL;
 }
 
-static uint64_t draw_link_random_number(struct link_faults *faults, const struct bus_message *message,
-                                        uint64_t bound)
+static uint64_t next_random_for_link(struct link_faults *faults, const struct bus_message *message,
+                                     uint64_t bound)
 {
     size_t count = (size_t)faults->bus->node_count;
 
@@ -104,7 +104,7 @@ static uint64_t draw_link_random_number(struct link_faults *faults, const struct
         for (size_t i = 0; i < count * count; i++)
             faults->link_rngs[i] = rng_derive_stream(faults->seed, "link", i);
     }
-    return rng_below(&faults->link_rngs[(size_t)message->from * count + (size_t)message->to], bound);
+    return rng_next_below(&faults->link_rngs[(size_t)message->from * count + (size_t)message->to], bound);
 }
 
 static void record_hit(const struct rule *rule, enum link_effect effect, const struct bus_message *message)
@@ -129,13 +129,13 @@ static struct rule *try_trigger_rule(struct link_faults *faults, enum link_effec
 
     if (rule == NULL || probability == 0 ||
         (probability < PROBABILITY_ONE &&
-         draw_link_random_number(faults, message, PROBABILITY_ONE) >= probability))
+         next_random_for_link(faults, message, PROBABILITY_ONE) >= probability))
         return NULL;
     record_hit(rule, effect, message);
     return rule;
 }
 
-static const void *find_holder(void *ctx, const struct bus_message *message)
+static const void *find_rule_holding_message(void *ctx, const struct bus_message *message)
 {
     static const enum link_effect holders[] = {LINK_PARTITION, LINK_HOLD};
 
@@ -172,14 +172,14 @@ static struct message_verdict apply_rules(void *ctx, const struct bus_message *m
         late_us = rule->spec.delay_min_us - delay_us;
         range_us = rule->spec.delay_max_us - rule->spec.delay_min_us;
         if (range_us > 0)
-            late_us += (int64_t)draw_link_random_number(faults, message, (uint64_t)range_us + 1);
+            late_us += (int64_t)next_random_for_link(faults, message, (uint64_t)range_us + 1);
         verdict.late = (struct message_delay){rule, late_us};
     }
     return verdict;
 }
 
-void link_fault_add(struct link_faults *faults, const struct link_rule *spec, const char *name,
-                    const char *text)
+void link_faults_add_rule(struct link_faults *faults, const struct link_rule *spec, const char *name,
+                          const char *text)
 {
     struct rule *rule = xcalloc(1, sizeof(*rule));
     /* A rule for specific message types is expected to trigger, unless it drops messages at random. */
@@ -191,13 +191,13 @@ void link_fault_add(struct link_faults *faults, const struct link_rule *spec, co
     if (spec->groups != NULL)
         rule->spec.groups = xmemdup(spec->groups, (size_t)faults->bus->node_count * sizeof(*spec->groups));
     rule->entry =
-        activity_add(faults->activity, name, text, must_hit ? ACTIVITY_NEVER_HIT : NULL, rule, end_rule);
+        activity_add(faults->activity, name, text, must_hit ? ACTIVITY_NEVER_HIT : NULL, rule, cancel_rule);
     if (spec->effects & LINK_EFFECT(PARTITION))
         list_append(&faults->rules, &rule->in_list);
     else
         list_prepend(&faults->rules, &rule->in_list);
     faults->bus->faults =
-        (struct bus_faults){.ctx = faults, .find_holder = find_holder, .apply = apply_rules};
+        (struct bus_faults){.ctx = faults, .find_holder = find_rule_holding_message, .apply = apply_rules};
     bus_update_held_messages(faults->bus);
 }
 
@@ -220,7 +220,7 @@ static bool endpoints_overlap(int one, int other)
     return one < 0 || other < 0 || one == other;
 }
 
-void link_fault_release(struct link_faults *faults, const struct link_rule *link)
+void link_faults_release_holds(struct link_faults *faults, const struct link_rule *link)
 {
     LIST_FOR_EACH_SAFE (struct rule, rule, &faults->rules, in_list) {
         const struct link_rule *held = &rule->spec;
@@ -234,7 +234,7 @@ void link_fault_release(struct link_faults *faults, const struct link_rule *link
     bus_update_held_messages(faults->bus);
 }
 
-void link_fault_heal(struct link_faults *faults)
+void link_faults_heal_all(struct link_faults *faults)
 {
     LIST_FOR_EACH_SAFE (struct rule, rule, &faults->rules, in_list)
         free_rule(rule);

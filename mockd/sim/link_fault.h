@@ -43,14 +43,14 @@ void link_faults_free(struct link_faults *faults);
 
 /* Adds a copy of `rule` and registers it in the activity list with `name` (which may be NULL) and `text`.
  * Stopping that activity removes the rule and releases the messages it held. */
-void link_fault_add(struct link_faults *faults, const struct link_rule *rule, const char *name,
-                    const char *text);
+void link_faults_add_rule(struct link_faults *faults, const struct link_rule *rule, const char *name,
+                          const char *text);
 
 /* Removes every hold rule that overlaps `link`, even if the rule also applies to other links. */
-void link_fault_release(struct link_faults *faults, const struct link_rule *link);
+void link_faults_release_holds(struct link_faults *faults, const struct link_rule *link);
 
 /* Removes all rules and partitions, and releases all held messages. */
-void link_fault_heal(struct link_faults *faults);
+void link_faults_heal_all(struct link_faults *faults);
 
 /* Returns true if faults block every message from node `from` to node `to`. */
 bool link_is_blocked(const struct link_faults *faults, int from, int to);

@@ -28,7 +28,7 @@ uint64_t rng_next(struct rng *rng)
 
 /* Uses rejection sampling to avoid modulo bias. The first comparison in the loop condition is only an
  * optimization: it almost always avoids the division in the second. */
-uint64_t rng_below(struct rng *rng, uint64_t bound)
+uint64_t rng_next_below(struct rng *rng, uint64_t bound)
 {
     uint64_t draw;
 

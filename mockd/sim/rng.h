@@ -16,7 +16,7 @@ struct rng rng_derive_stream(uint64_t seed, const char *purpose, uint64_t number
 uint64_t rng_next(struct rng *rng);
 
 /* Returns a uniformly distributed integer from 0 to bound - 1. `bound` must be nonzero. */
-uint64_t rng_below(struct rng *rng, uint64_t bound);
+uint64_t rng_next_below(struct rng *rng, uint64_t bound);
 
 /* Probabilities are represented as integers from 0 to PROBABILITY_ONE. */
 enum { PROBABILITY_ONE = 1000000 };

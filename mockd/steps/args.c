@@ -19,7 +19,7 @@ int args_split(const char *line, struct arena *arena, const char *const **argv, 
         snprintf(outcome->text, sizeof(outcome->text), "%s", cursor.error);
         return -1;
     }
-    *argv = words_text(&words, NULL, arena);
+    *argv = words_to_strings(&words, NULL, arena);
     return (int)words.count;
 }
 
@@ -74,12 +74,12 @@ bool args_next_equals(const struct args *args, const char *word)
     return args_peek(args) != NULL && strcasecmp(args_peek(args), word) == 0;
 }
 
-bool args_accept(struct args *args, const char *word)
+bool args_consume_keyword(struct args *args, const char *word)
 {
     return args_advance_if(args, args_next_equals(args, word));
 }
 
-bool args_accept_key(struct args *args, const char *key)
+bool args_consume_key(struct args *args, const char *key)
 {
     const char *next = args_peek(args);
     size_t size = strlen(key);
@@ -309,8 +309,8 @@ bool args_parse_probability(struct args *args, uint32_t *probability)
 
 bool args_parse_bool(struct args *args, bool *yes)
 {
-    *yes = args_accept(args, "yes");
-    return *yes || args_accept(args, "no") || args_fail_expected(args, "yes or no");
+    *yes = args_consume_keyword(args, "yes");
+    return *yes || args_consume_keyword(args, "no") || args_fail_expected(args, "yes or no");
 }
 
 /* ---- Durations ---- */

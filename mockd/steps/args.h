@@ -13,7 +13,7 @@ struct args {
     int argc;
     const char *const *argv;
     int index;           /* index of the next argument */
-    size_t value_offset; /* offset of the value in a KEY=VALUE argument; set by args_accept_key */
+    size_t value_offset; /* offset of the value in a KEY=VALUE argument; set by args_consume_key */
     struct mockd_outcome *outcome;
     struct arena *arena; /* owns strings that must outlive `argv` */
 };
@@ -31,11 +31,11 @@ const char *args_peek(const struct args *args);
 bool args_next_equals(const struct args *args, const char *word);
 
 /* Consumes the next argument and returns true if it equals `word`, ignoring case. Never reports an error. */
-bool args_accept(struct args *args, const char *word);
+bool args_consume_keyword(struct args *args, const char *word);
 
 /* Consumes the `KEY=` prefix of the next argument if it matches `key`, leaving the value as the next
  * argument. Otherwise returns false without reporting an error. */
-bool args_accept_key(struct args *args, const char *key);
+bool args_consume_key(struct args *args, const char *key);
 
 /* Consumes and returns the next argument, which must exist. */
 const char *args_next(struct args *args);

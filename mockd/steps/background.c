@@ -151,7 +151,7 @@ static void send_request(struct background_client *client)
     if (name == NULL)
         name = client->config.is_consumer ? "consumer" : "producer";
     if (client->conn == NULL) {
-        client->conn = process_connect(&client->cluster->processes[client->config.node], name);
+        client->conn = process_open_connection(&client->cluster->processes[client->config.node], name);
         if (client->conn == NULL) {
             delay_next_request(client, RETRY_US);
             return;
@@ -194,7 +194,7 @@ static bool is_endless_client(const struct background_client *client)
 }
 
 /* Starts a background client. The configuration is copied because the client may outlive the step. */
-int step_background_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_background(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct client_config *config = step->data;
     struct background_client *client = xcalloc(1, sizeof(*client));
@@ -255,15 +255,15 @@ static bool parse_producer_option(struct args *args, struct client_config *confi
     const char *name;
     uint64_t number;
 
-    if (args_accept_key(args, "body"))
+    if (args_consume_key(args, "body"))
         return args_parse_text(args, &config->body);
-    if (args_accept_key(args, "every"))
+    if (args_consume_key(args, "every"))
         return args_parse_positive_duration(args, &config->pause_us);
-    if (args_accept_key(args, "timeout"))
+    if (args_consume_key(args, "timeout"))
         return args_parse_duration(args, &config->timeout_us);
     /* Numeric ADDJOB options are passed through under the same name. */
     for (size_t i = 0; (name = addjob_option_name(i)) != NULL; i++) {
-        if (!args_accept_key(args, name))
+        if (!args_consume_key(args, name))
             continue;
         reply_add_text_field(options, name, args_peek(args));
         config->option_count += 2;
@@ -275,14 +275,14 @@ static bool parse_producer_option(struct args *args, struct client_config *confi
 
 static bool parse_consumer_option(struct args *args, struct client_config *config)
 {
-    return args_accept_key(args, "work")  ? args_parse_positive_duration(args, &config->pause_us)
-           : args_accept_key(args, "ack") ? args_parse_bool(args, &config->acks)
-                                          : args_fail_expected(args, "queue=, count=, ack= or work=");
+    return args_consume_key(args, "work")  ? args_parse_positive_duration(args, &config->pause_us)
+           : args_consume_key(args, "ack") ? args_parse_bool(args, &config->acks)
+                                           : args_fail_expected(args, "queue=, count=, ack= or work=");
 }
 
-bool step_background_parse(struct args *args, struct mockd_step *step)
+bool step_parse_background(struct args *args, struct mockd_step *step)
 {
-    struct client_config *config = step_data_new(step, sizeof(*config));
+    struct client_config *config = step_alloc_data(step, sizeof(*config));
     bool is_consumer = strcmp(step->kind->name, "consume") == 0, ok = true;
     struct buffer options = {0};
 
@@ -294,10 +294,10 @@ bool step_background_parse(struct args *args, struct mockd_step *step)
     if (!args_parse_node(args, &config->node))
         return false;
     while (ok && args_peek(args) != NULL)
-        ok = args_accept_key(args, "queue")   ? args_parse_text(args, &config->queue)
-             : args_accept_key(args, "count") ? args_parse_number(args, &config->count)
-             : is_consumer                    ? parse_consumer_option(args, config)
-                                              : parse_producer_option(args, config, &options);
+        ok = args_consume_key(args, "queue")   ? args_parse_text(args, &config->queue)
+             : args_consume_key(args, "count") ? args_parse_number(args, &config->count)
+             : is_consumer                     ? parse_consumer_option(args, config)
+                                               : parse_producer_option(args, config, &options);
     config->options = arena_move_buffer(args->arena, &options).data;
     return ok && (config->queue != NULL || args_fail_expected(args, "queue=QUEUE"));
 }

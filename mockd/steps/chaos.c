@@ -41,7 +41,7 @@ static int64_t random_duration_us(struct chaos *chaos, uint64_t mean_ms)
 {
     int64_t ms = 1;
 
-    while (rng_below(&chaos->rng, mean_ms) != 0)
+    while (rng_next_below(&chaos->rng, mean_ms) != 0)
         ms++;
     return ms * 1000;
 }
@@ -52,14 +52,14 @@ static int64_t random_duration_us(struct chaos *chaos, uint64_t mean_ms)
 
 static int pick_random_node(const struct mockd *cluster, struct rng *rng)
 {
-    return (int)rng_below(rng, (uint64_t)mockd_node_count(cluster));
+    return (int)rng_next_below(rng, (uint64_t)mockd_node_count(cluster));
 }
 
 static int pick_other_random_node(const struct mockd *cluster, struct rng *rng, int node)
 {
     uint64_t others = (uint64_t)mockd_node_count(cluster) - 1;
 
-    return (node + 1 + (int)rng_below(rng, others)) % mockd_node_count(cluster);
+    return (node + 1 + (int)rng_next_below(rng, others)) % mockd_node_count(cluster);
 }
 
 /* Generates a `partition` step that splits the nodes at random into two nonempty groups. */
@@ -73,7 +73,7 @@ static void format_partition_step(const struct mockd *cluster, struct rng *rng, 
     buffer_printf(&others, " | %s", mockd_node_name(cluster, right));
     for (int i = 0; i < mockd_node_count(cluster); i++)
         if (i != left && i != right)
-            buffer_printf(rng_below(rng, 2) ? step : &others, " %s", mockd_node_name(cluster, i));
+            buffer_printf(rng_next_below(rng, 2) ? step : &others, " %s", mockd_node_name(cluster, i));
     buffer_add_bytes(step, buffer_bytes(&others));
     buffer_fini(&others);
 }
@@ -116,9 +116,9 @@ static bool parse_option(struct args *args, struct chaos *chaos)
     int64_t fault_us;
 
     for (size_t i = 0; i < KIND_COUNT; i++)
-        if (args_accept_key(args, kinds[i].name))
+        if (args_consume_key(args, kinds[i].name))
             return parse_rate(args, &chaos->intervals_ms[i]);
-    if (!args_accept_key(args, "duration"))
+    if (!args_consume_key(args, "duration"))
         return args_fail_expected(args, "crash=, stop=, freeze=, partition=, link= or duration=");
     if (!args_parse_positive_duration(args, &fault_us))
         return false;
@@ -127,14 +127,14 @@ static bool parse_option(struct args *args, struct chaos *chaos)
            args_fail_expected(args_unget(args), "a duration of at most 1h");
 }
 
-bool step_chaos_parse(struct args *args, struct mockd_step *step)
+bool step_parse_chaos(struct args *args, struct mockd_step *step)
 {
-    struct chaos *chaos = step_data_new(step, sizeof(*chaos));
+    struct chaos *chaos = step_alloc_data(step, sizeof(*chaos));
     bool has_rate = false;
 
     chaos->mean_fault_ms = DEFAULT_FAULT_MS;
     list_init(&chaos->faults);
-    if (!args_accept(args, "for"))
+    if (!args_consume_keyword(args, "for"))
         return args_fail_expected(args, "for DURATION");
     if (!args_parse_duration(args, &chaos->duration_us))
         return false;
@@ -224,7 +224,7 @@ static int64_t process_due_faults(struct mockd *cluster, struct mockd_step *step
 }
 
 /* Injects random faults until the step ends. Any faults still active then remain until `settle`. */
-int step_chaos_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_chaos(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     struct chaos *chaos = step->data;
     const struct activity *entry = activity_find(&cluster->activities, CHAOS_ENTRY);

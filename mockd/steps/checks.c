@@ -32,7 +32,7 @@ static bool parse_delivery_check(struct args *args, struct range *allowed)
     while (args_peek(args) != NULL) {
         int i = 0;
 
-        while (i < DELIVERY_FINDING_COUNT && !args_accept_key(args, findings[i].name))
+        while (i < DELIVERY_FINDING_COUNT && !args_consume_key(args, findings[i].name))
             i++;
         if (i == DELIVERY_FINDING_COUNT)
             return args_fail_expected(args, "FINDING=N, where FINDING is one of" DELIVERY_WORDS);
@@ -64,7 +64,7 @@ static int run_delivery_check(struct mockd *cluster, struct mockd_step *step, st
 
     if (cluster->delivery_check == NULL)
         return step_fail(outcome, MOCKD_INVALID, "check delivery requires a cluster with check_delivery=yes");
-    delivery_check_report(cluster->delivery_check, mockd_now_us(cluster), &report);
+    delivery_check_get_report(cluster->delivery_check, mockd_now_us(cluster), &report);
     for (int i = 0; i < DELIVERY_FINDING_COUNT; i++)
         if (report.found[i] < allowed[i].min || report.found[i] > allowed[i].max)
             return fail_delivery(&report, i, &allowed[i], outcome);
@@ -117,8 +117,8 @@ static int run_diagnosis_check(struct mockd *cluster, struct mockd_step *step, s
 
 /* ---- check finished: verifies that no step is left unfinished ---- */
 
-static int run_steps_finished_check(struct mockd *cluster, struct mockd_step *step,
-                                    struct mockd_outcome *outcome)
+static int run_unfinished_steps_check(struct mockd *cluster, struct mockd_step *step,
+                                      struct mockd_outcome *outcome)
 {
     const char *reason, *unfinished = cluster_find_unfinished_step(cluster, &reason);
 
@@ -129,29 +129,30 @@ static int run_steps_finished_check(struct mockd *cluster, struct mockd_step *st
     return step_wait(cluster, step, outcome);
 }
 
-bool step_check_parse(struct args *args, struct mockd_step *step)
+bool step_parse_check(struct args *args, struct mockd_step *step)
 {
-    struct check_step *data = step_data_new(step, sizeof(*data));
+    struct check_step *data = step_alloc_data(step, sizeof(*data));
 
-    if (args_accept(args, "delivery")) {
+    if (args_consume_keyword(args, "delivery")) {
         data->run = run_delivery_check;
         return parse_delivery_check(args, data->allowed);
     }
-    if (args_accept(args, "converged")) {
-        data->run = step_converged_run;
+    if (args_consume_keyword(args, "converged")) {
+        data->run = step_run_converged;
         return true;
     }
-    if (args_accept(args, "finished")) {
-        data->run = run_steps_finished_check;
+    if (args_consume_keyword(args, "finished")) {
+        data->run = run_unfinished_steps_check;
         return true;
     }
     data->run = run_diagnosis_check;
     step->is_unlogged = true;
-    return args_accept(args, "why") ? parse_diagnosis_check(args, &data->diagnosis)
-                                    : args_fail_expected(args, "delivery, converged, finished or why");
+    return args_consume_keyword(args, "why")
+               ? parse_diagnosis_check(args, &data->diagnosis)
+               : args_fail_expected(args, "delivery, converged, finished or why");
 }
 
-int step_check_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_check(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     return ((const struct check_step *)step->data)->run(cluster, step, outcome);
 }

@@ -36,7 +36,7 @@ static bool parse_clock(struct args *args, enum mockd_clock *clock)
         [MOCKD_WALL] = "wall", [MOCKD_MANUAL] = "manual", [MOCKD_AUTO] = "auto"};
 
     for (*clock = MOCKD_WALL; *clock <= MOCKD_AUTO; ++*clock)
-        if (args_accept(args, clocks[*clock]))
+        if (args_consume_keyword(args, clocks[*clock]))
             return true;
     return args_fail(args, "expected wall, manual or auto, got \"%s\"", args_peek(args));
 }
@@ -44,10 +44,10 @@ static bool parse_clock(struct args *args, enum mockd_clock *clock)
 /* Parses a boolean option. Sets *field to `yes_value` if the argument is `yes`, or else to its inverse. */
 static bool parse_bool_option(struct args *args, const char *yes, const char *no, bool *field, bool yes_value)
 {
-    bool is_yes = args_accept(args, yes);
+    bool is_yes = args_consume_keyword(args, yes);
 
     *field = is_yes == yes_value;
-    return is_yes || args_accept(args, no) ||
+    return is_yes || args_consume_keyword(args, no) ||
            args_fail(args, "expected %s or %s, got \"%s\"", yes, no, args_peek(args));
 }
 
@@ -79,19 +79,19 @@ static bool parse_option(struct args *args, struct mockd_options *options, struc
 {
     if (strncmp(args_peek(args), CONFIG_PREFIX, strlen(CONFIG_PREFIX)) == 0)
         return parse_config(args, config);
-    if (args_accept_key(args, "seed"))
+    if (args_consume_key(args, "seed"))
         return parse_seed(args, &options->seed);
-    if (args_accept_key(args, "clock"))
+    if (args_consume_key(args, "clock"))
         return parse_clock(args, &options->clock);
-    if (args_accept_key(args, "link_delay"))
+    if (args_consume_key(args, "link_delay"))
         return parse_duration_option(args, &options->link_delay_us);
-    if (args_accept_key(args, "idle_timeout"))
+    if (args_consume_key(args, "idle_timeout"))
         return parse_duration_option(args, &options->idle_timeout_us);
-    if (args_accept_key(args, "jitter"))
+    if (args_consume_key(args, "jitter"))
         return parse_bool_option(args, "on", "off", &options->no_jitter, false);
-    if (args_accept_key(args, "joined"))
+    if (args_consume_key(args, "joined"))
         return parse_bool_option(args, "yes", "no", &options->no_join, false);
-    if (args_accept_key(args, "check_delivery"))
+    if (args_consume_key(args, "check_delivery"))
         return parse_bool_option(args, "yes", "no", &options->check_delivery, true);
     return args_fail_unknown(args, MOCKD_SERVED_OPTIONS_USAGE, find_option_usage);
 }

@@ -169,7 +169,7 @@ static bool cmd_new(struct control *control, struct client *client, struct args 
     struct mockd_step *steps = NULL;
     struct mockd_options options;
     struct list_node dropped;
-    bool fresh_ports = args_accept(args, "fresh-ports");
+    bool fresh_ports = args_consume_keyword(args, "fresh-ports");
 
     if (!parse_new_cluster_args(control, args, &options, &config, &steps) ||
         (!control->host->replace_cluster(control->host->ctx, &options, fresh_ports, error) &&
@@ -261,7 +261,7 @@ static bool dispatch_command(struct control *control, struct client *client, str
 
     for (const struct control_command *command = commands; command < commands + ARRAY_LEN(commands);
          command++) {
-        if (!args_accept(&args, command->name))
+        if (!args_consume_keyword(&args, command->name))
             continue;
         if (strcmp(command->name, command->usage) == 0 && !args_expect_end(&args))
             return false;
@@ -351,9 +351,9 @@ static bool handle_redis_command(struct client *client, const struct bytes *argv
     return false;
 }
 
-static void control_on_request(void *ctx, struct client *client, const struct bytes *argv, size_t argc)
+static void handle_request(void *ctx, struct client *client, const struct bytes *argv, size_t argc)
 {
-    if (command_is_http(argv[0]))
+    if (command_looks_like_http(argv[0]))
         client->is_closing = true;
     else if (!handle_redis_command(client, argv, argc))
         dispatch_request(ctx, client, argv, argc);
@@ -364,13 +364,13 @@ struct control *control_new(struct mockd *cluster, const struct mockd_options *d
 {
     struct control *control = xcalloc(1, sizeof(*control));
 
-    *control = (struct control){.cluster = cluster, .host = host, .handler = {control_on_request, control}};
+    *control = (struct control){.cluster = cluster, .host = host, .handler = {handle_request, control}};
     control->defaults = control->options = *defaults;
     list_init(&control->pending);
     return control;
 }
 
-const struct request_handler *control_handler(const struct control *control)
+const struct request_handler *control_get_request_handler(const struct control *control)
 {
     return &control->handler;
 }

@@ -36,7 +36,7 @@ struct control *control_new(struct mockd *cluster, const struct mockd_options *d
 void control_free(struct control *control);
 
 /* Returns the request handler to use for clients that connect over a socket. */
-const struct request_handler *control_handler(const struct control *control);
+const struct request_handler *control_get_request_handler(const struct control *control);
 
 /* Opens an in-memory control connection for use with mockd_send, mockd_recv and mockd_close. */
 struct mockd_conn *control_connect(struct control *control);

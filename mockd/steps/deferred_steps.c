@@ -63,7 +63,7 @@ void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line
         schedule_step(cluster, after_us, step, NULL);
 }
 
-void step_defer_undo(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject)
+void step_schedule_undo(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject)
 {
     struct mockd_outcome outcome;
     struct mockd_step *step;
@@ -92,9 +92,9 @@ bool step_parse_deferred(struct args *args, const char *line)
     return true;
 }
 
-bool step_after_parse(struct args *args, struct mockd_step *step)
+bool step_parse_after(struct args *args, struct mockd_step *step)
 {
-    const char **line = step_data_new(step, sizeof(*line));
+    const char **line = step_alloc_data(step, sizeof(*line));
 
     if (!args_parse_duration(args, &step->for_us))
         return false;
@@ -104,7 +104,7 @@ bool step_after_parse(struct args *args, struct mockd_step *step)
     return step_parse_deferred(args, *line);
 }
 
-int step_after_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_after(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     step_run_deferred(cluster, step->for_us, *(const char **)step->data);
     return 0;

@@ -13,7 +13,7 @@ void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line
 
 /* Schedules an undo step such as `restart A` to run after `after_us`, replacing any identical pending undo
  * step. If `after_us` is 0, only cancels the pending one. Steps scheduled by `after` are not affected. */
-void step_defer_undo(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject);
+void step_schedule_undo(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject);
 
 /* Consumes the remaining arguments, whose text is `line`. Returns false if they are not a valid step. */
 bool step_parse_deferred(struct args *args, const char *line);

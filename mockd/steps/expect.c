@@ -104,13 +104,13 @@ static bool parse_argument(struct args *args, struct expect_step *expected)
     return args_parse_text(args, &expected->patterns[expected->pattern_count++]);
 }
 
-bool step_expect_parse(struct args *args, struct mockd_step *step)
+bool step_parse_expect(struct args *args, struct mockd_step *step)
 {
     struct expect_step *expected =
-        step_data_new(step, sizeof(*expected) + (size_t)args->argc * sizeof(expected->patterns[0]));
+        step_alloc_data(step, sizeof(*expected) + (size_t)args->argc * sizeof(expected->patterns[0]));
 
     expected->node = -1;
-    if ((!args_accept(args, "any") && !args_parse_node(args, &expected->node)) ||
+    if ((!args_consume_keyword(args, "any") && !args_parse_node(args, &expected->node)) ||
         !step_parse_command(args, &expected->command))
         return false;
     while (args_peek(args) != NULL && !is_trailing_option(args_peek(args)))
@@ -120,7 +120,7 @@ bool step_expect_parse(struct args *args, struct mockd_step *step)
 }
 
 /* Succeeds if exactly the expected number of requests match. Later `expect` steps ignore those requests. */
-int step_expect_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_expect(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct expect_step *expected = step->data;
     bool has_arguments = expected->pattern_count > 0;

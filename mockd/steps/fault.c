@@ -24,7 +24,7 @@ static bool parse_scope(struct args *args, struct client_fault_rule *rule)
     rule->node = -1;
     if (scope == NULL)
         return args_fail_expected(args, what);
-    if (args_accept(args, "any"))
+    if (args_consume_keyword(args, "any"))
         return true;
     size = isupper((unsigned char)scope[0]) ? strcspn(scope, ".") : 0;
     name = scope + size + (scope[size] == '.');
@@ -50,18 +50,18 @@ static bool parse_condition(struct args *args, struct client_fault_rule *rule)
 {
     const char *next = args_peek(args);
 
-    if (args_accept(args, "on"))
+    if (args_consume_keyword(args, "on"))
         return step_parse_command(args, &rule->command);
-    if (args_accept_key(args, "queue"))
+    if (args_consume_key(args, "queue"))
         return args_parse_text(args, &rule->queue);
-    if (args_accept_key(args, "conn"))
+    if (args_consume_key(args, "conn"))
         return args_parse_number(args, &rule->connection) &&
                (rule->connection > 0 || args_fail_expected(args_unget(args), "a positive connection number"));
-    if (args_accept(args, "after"))
+    if (args_consume_keyword(args, "after"))
         return args_parse_number(args, &rule->after);
     if (next != NULL && tolower((unsigned char)next[0]) == 'x')
         return args_parse_repeat(args, 1, &rule->times);
-    if (args_accept(args, "always")) {
+    if (args_consume_keyword(args, "always")) {
         rule->times = UINT64_MAX;
         return true;
     }
@@ -69,7 +69,7 @@ static bool parse_condition(struct args *args, struct client_fault_rule *rule)
     rule->must_hit = false;
     if (next != NULL && isdigit((unsigned char)next[0]))
         return args_parse_probability(args, &rule->probability);
-    return args_accept(args, "optional") ||
+    return args_consume_keyword(args, "optional") ||
            args_fail_expected(
                args, "on COMMAND, queue=QUEUE, conn=N, P%, after N, xN, always, optional or : ACTION");
 }
@@ -79,7 +79,7 @@ static bool parse_conditions(struct args *args, struct client_fault_rule *rule)
 {
     rule->probability = PROBABILITY_ONE;
     rule->must_hit = true;
-    while (!args_accept(args, ":"))
+    while (!args_consume_keyword(args, ":"))
         if (!parse_condition(args, rule))
             return false;
     if (rule->times == 0)
@@ -151,19 +151,19 @@ static bool parse_action_args(struct args *args, struct client_fault_rule *rule)
         return parse_reply(args, rule);
     if ((needs & NEEDS_COUNT) != 0 && !parse_byte_count(args, rule))
         return false;
-    if (needs == (NEEDS_COUNT | NEEDS_DURATION) && !args_accept(args, "every"))
+    if (needs == (NEEDS_COUNT | NEEDS_DURATION) && !args_consume_keyword(args, "every"))
         return args_fail_expected(args, "every DURATION");
     return (needs & NEEDS_DURATION) == 0 ||
            args_parse_duration_range(args, &rule->duration_min_us, &rule->duration_max_us);
 }
 
-bool step_fault_parse(struct args *args, struct mockd_step *step)
+bool step_parse_fault(struct args *args, struct mockd_step *step)
 {
-    struct client_fault_rule *rule = step_data_new(step, sizeof(*rule));
+    struct client_fault_rule *rule = step_alloc_data(step, sizeof(*rule));
 
     if (!parse_scope(args, rule) || !parse_conditions(args, rule))
         return false;
-    rule->run_command = args_accept(args, "execute-then");
+    rule->run_command = args_consume_keyword(args, "execute-then");
     rule->action = client_fault_find_action(args_peek(args) != NULL ? args_peek(args) : "");
     if (rule->action != NULL)
         args_next(args);
@@ -178,7 +178,7 @@ bool step_fault_parse(struct args *args, struct mockd_step *step)
     return parse_action_args(args, rule);
 }
 
-int step_fault_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_fault(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     client_fault_add(cluster->loop, step->data, step->name, step->text);
     return 0;
@@ -186,7 +186,7 @@ int step_fault_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
 
 /* ---- The `cancel` and `hits` steps ---- */
 
-bool step_cancel_parse(struct args *args, struct mockd_step *step)
+bool step_parse_cancel(struct args *args, struct mockd_step *step)
 {
     return args_parse_name(args, &step->name);
 }
@@ -197,7 +197,7 @@ static int fail_unknown_fault(const struct mockd_step *step, struct mockd_outcom
     return step_fail(outcome, MOCKD_INVALID, "no fault named %s", step->name);
 }
 
-int step_cancel_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_cancel(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     if (activity_find(&cluster->activities, step->name) == NULL)
         return fail_unknown_fault(step, outcome);
@@ -208,13 +208,13 @@ int step_cancel_run(struct mockd *cluster, struct mockd_step *step, struct mockd
 }
 
 /* Parses `hits NAME [N]`. step->data points to N, or is NULL if the step only queries the hit count. */
-bool step_hits_parse(struct args *args, struct mockd_step *step)
+bool step_parse_hits(struct args *args, struct mockd_step *step)
 {
     return args_parse_name(args, &step->name) &&
-           (args_peek(args) == NULL || args_parse_number(args, step_data_new(step, sizeof(uint64_t))));
+           (args_peek(args) == NULL || args_parse_number(args, step_alloc_data(step, sizeof(uint64_t))));
 }
 
-int step_hits_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_hits(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct activity *entry = activity_find(&cluster->activities, step->name);
     const uint64_t *count = step->data;

@@ -88,10 +88,10 @@ struct drain_step {
     const char *queues[]; /* queues to drain; an empty list selects all queues */
 };
 
-bool step_drain_parse(struct args *args, struct mockd_step *step)
+bool step_parse_drain(struct args *args, struct mockd_step *step)
 {
     struct drain_step *data =
-        step_data_new(step, sizeof(*data) + (size_t)args->argc * sizeof(data->queues[0]));
+        step_alloc_data(step, sizeof(*data) + (size_t)args->argc * sizeof(data->queues[0]));
 
     while (args_peek(args) != NULL && !args_next_equals(args, "within"))
         args_parse_text(args, &data->queues[data->count++]);
@@ -184,7 +184,7 @@ static void append_diagnosis(const struct mockd *cluster, const struct job_id *i
     buffer_fini(&diagnosis);
 }
 
-int step_drain_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_drain(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct drain_step *drain = step->data;
     const char *producer = background_find_producer(cluster, drain->queues, drain->count);

@@ -5,7 +5,7 @@
 
 static struct link_rule *parse_link_rule(struct args *args, struct mockd_step *step)
 {
-    struct link_rule *rule = step_data_new(step, sizeof(*rule));
+    struct link_rule *rule = step_alloc_data(step, sizeof(*rule));
 
     rule->kinds = LINK_ALL_KINDS;
     return args_parse_link(args, &rule->from, &rule->to, &rule->is_both_ways) ? rule : NULL;
@@ -31,19 +31,19 @@ static bool parse_message_types(struct args *args, uint32_t *kinds)
 
 static bool parse_option(struct args *args, struct link_rule *rule)
 {
-    if (args_accept_key(args, "only"))
+    if (args_consume_key(args, "only"))
         return parse_message_types(args, &rule->kinds);
-    if (args_accept_key(args, "delay")) {
+    if (args_consume_key(args, "delay")) {
         rule->effects |= LINK_EFFECT(DELAY);
         return args_parse_duration_range(args, &rule->delay_min_us, &rule->delay_max_us);
     }
-    if (!args_accept_key(args, "loss"))
+    if (!args_consume_key(args, "loss"))
         return args_fail_expected(args, "delay=, loss= or only=");
     rule->effects |= LINK_EFFECT(LOSS);
     return args_parse_probability(args, &rule->loss);
 }
 
-bool step_link_parse(struct args *args, struct mockd_step *step)
+bool step_parse_link(struct args *args, struct mockd_step *step)
 {
     struct link_rule *rule = parse_link_rule(args, step);
 
@@ -55,22 +55,22 @@ bool step_link_parse(struct args *args, struct mockd_step *step)
     return rule->effects != 0 || args_fail_expected(args, "a link effect such as loss=10%");
 }
 
-bool step_hold_parse(struct args *args, struct mockd_step *step)
+bool step_parse_hold(struct args *args, struct mockd_step *step)
 {
     struct link_rule *rule = parse_link_rule(args, step);
 
     if (rule == NULL)
         return false;
     rule->effects = LINK_EFFECT(HOLD);
-    return !args_accept_key(args, "only") || parse_message_types(args, &rule->kinds);
+    return !args_consume_key(args, "only") || parse_message_types(args, &rule->kinds);
 }
 
-bool step_release_parse(struct args *args, struct mockd_step *step)
+bool step_parse_release(struct args *args, struct mockd_step *step)
 {
     return parse_link_rule(args, step) != NULL;
 }
 
-bool step_drop_parse(struct args *args, struct mockd_step *step)
+bool step_parse_drop(struct args *args, struct mockd_step *step)
 {
     struct link_rule *rule = parse_link_rule(args, step);
 
@@ -82,22 +82,22 @@ bool step_drop_parse(struct args *args, struct mockd_step *step)
     return parse_message_types(args, &rule->kinds) && args_parse_repeat(args, 1, &rule->left);
 }
 
-int step_link_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_link(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    link_fault_add(cluster->link_faults, step->data, step->name, step->text);
+    link_faults_add_rule(cluster->link_faults, step->data, step->name, step->text);
     return 0;
 }
 
-int step_release_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_release(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    link_fault_release(cluster->link_faults, step->data);
+    link_faults_release_holds(cluster->link_faults, step->data);
     return 0;
 }
 
 /* Parses groups such as `A B | C`. rule->groups holds each node's 1-based group number, or 0 if unlisted. */
-bool step_partition_parse(struct args *args, struct mockd_step *step)
+bool step_parse_partition(struct args *args, struct mockd_step *step)
 {
-    struct link_rule *rule = step_data_new(step, sizeof(*rule));
+    struct link_rule *rule = step_alloc_data(step, sizeof(*rule));
     int group = 1, size = 0, first = args->index, node;
 
     rule->kinds = LINK_ALL_KINDS;
@@ -106,7 +106,7 @@ bool step_partition_parse(struct args *args, struct mockd_step *step)
     while (args_peek(args) != NULL && !(group > 1 && size > 0 && args_next_equals(args, "for"))) {
         if (size == 0 && args_next_equals(args, "|"))
             return args_fail(args, "expected a node before |");
-        if (args_accept(args, "|")) {
+        if (args_consume_keyword(args, "|")) {
             group++;
             size = 0;
             continue;
@@ -119,8 +119,8 @@ bool step_partition_parse(struct args *args, struct mockd_step *step)
     return (group > 1 && size > 0) || args_fail_expected(args, "groups of nodes such as A B | C");
 }
 
-int step_heal_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_heal(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    link_fault_heal(cluster->link_faults);
+    link_faults_heal_all(cluster->link_faults);
     return 0;
 }

@@ -22,9 +22,9 @@ static void mark_node_leaving(struct process *process, bool argument)
 static void refuse_connections(struct process *process, bool is_ignoring)
 {
     if (process->node->is_refusing)
-        process_set_refuses_clients(process, false);
+        process_set_refusing_clients(process, false);
     process->node->is_ignoring = is_ignoring;
-    process_set_refuses_clients(process, true);
+    process_set_refusing_clients(process, true);
 }
 
 /* When adding a node fault, also update heal_all_faults (settle.c), is_fault_free_since (cluster.c) and the
@@ -41,7 +41,7 @@ static const struct node_action {
     {"thaw", process_set_frozen, false, NULL},
     {"refuse", refuse_connections, false, "accept"},
     {"ignore", refuse_connections, true, "accept"},
-    {"accept", process_set_refuses_clients, false, NULL},
+    {"accept", process_set_refusing_clients, false, NULL},
     {"restart", restart_node, false, NULL},
     {"leave", mark_node_leaving, false, NULL},
 };
@@ -52,10 +52,10 @@ struct nodes_data {
     int nodes[]; /* node indexes, without duplicates */
 };
 
-bool step_nodes_parse(struct args *args, struct mockd_step *step)
+bool step_parse_nodes(struct args *args, struct mockd_step *step)
 {
     struct nodes_data *data =
-        step_data_new(step, sizeof(*data) + (size_t)args->argc * sizeof(data->nodes[0]));
+        step_alloc_data(step, sizeof(*data) + (size_t)args->argc * sizeof(data->nodes[0]));
 
     data->action = node_actions;
     while (strcmp(data->action->name, step->kind->name) != 0)
@@ -72,7 +72,7 @@ bool step_nodes_parse(struct args *args, struct mockd_step *step)
 
 /* Applies the action to every listed node. Fails without side effects unless all nodes are up (or down, for
  * `restart`). The action replaces any pending undo, so the latest `crash` determines when a node restarts. */
-int step_nodes_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_nodes(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct nodes_data *data = step->data;
     const struct node_action *action = data->action;
@@ -90,7 +90,7 @@ int step_nodes_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
                              mockd_node_name(cluster, data->nodes[i]), process->error);
     }
     for (int i = 0; i < data->count && action->undo != NULL; i++)
-        step_defer_undo(cluster, step->for_us, action->undo, mockd_node_name(cluster, data->nodes[i]));
+        step_schedule_undo(cluster, step->for_us, action->undo, mockd_node_name(cluster, data->nodes[i]));
     return 0;
 }
 
@@ -99,9 +99,9 @@ struct skew_step {
     int64_t skew_us;
 };
 
-bool step_skew_parse(struct args *args, struct mockd_step *step)
+bool step_parse_skew(struct args *args, struct mockd_step *step)
 {
-    struct skew_step *data = step_data_new(step, sizeof(*data));
+    struct skew_step *data = step_alloc_data(step, sizeof(*data));
     const char *offset;
 
     if (!args_parse_node(args, &data->node))
@@ -118,7 +118,7 @@ bool step_skew_parse(struct args *args, struct mockd_step *step)
     return args_advance_if(args, true);
 }
 
-int step_skew_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_skew(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct skew_step *data = step->data;
 
@@ -133,16 +133,16 @@ struct announce_step {
     struct address address;
 };
 
-bool step_announce_parse(struct args *args, struct mockd_step *step)
+bool step_parse_announce(struct args *args, struct mockd_step *step)
 {
-    struct announce_step *data = step_data_new(step, sizeof(*data));
+    struct announce_step *data = step_alloc_data(step, sizeof(*data));
 
     data->node = -1;
-    return args_accept(args, "none") ||
+    return args_consume_keyword(args, "none") ||
            (args_parse_node(args, &data->node) && args_parse_address(args, &data->address));
 }
 
-int step_announce_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_announce(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct announce_step *data = step->data;
 

@@ -69,7 +69,7 @@ bool query_log(struct mockd *cluster, struct buffer *out, struct args *args)
  * job if an ID is given. The web UI uses `why events` to get the diagnoses in event log format. */
 bool query_why(struct mockd *cluster, struct buffer *out, struct args *args)
 {
-    bool as_events = args_accept(args, "events");
+    bool as_events = args_consume_keyword(args, "events");
     struct bytes id = bytes_of(!as_events && args_peek(args) != NULL ? args_next(args) : "");
     struct buffer diagnoses = {0};
     bool ok;
@@ -77,9 +77,9 @@ bool query_why(struct mockd *cluster, struct buffer *out, struct args *args)
     if (!args_expect_end(args))
         return false;
     if (as_events)
-        why_explain_all(&cluster->log, &diagnoses);
+        why_explain_failures_and_jobs(&cluster->log, &diagnoses);
     else if (id.size == 0)
-        why_explain_clients(cluster, &diagnoses);
+        why_explain_client_problems(cluster, &diagnoses);
     ok = as_events || why_explain(&cluster->log, id, &diagnoses) ||
          args_fail_expected(args_unget(args), "a job ID");
     if (ok)
@@ -169,7 +169,7 @@ void write_diagnostic_report(struct mockd *cluster, struct buffer *out)
 {
     struct buffer diagnoses = {0};
 
-    why_explain_clients(cluster, &diagnoses);
+    why_explain_client_problems(cluster, &diagnoses);
     why_explain(&cluster->log, bytes_of(""), &diagnoses);
     append_diagnosis_lines(buffer_bytes(&diagnoses), out);
     buffer_fini(&diagnoses);

@@ -28,7 +28,7 @@ struct known_id {
     struct map_link by_text;
 };
 
-static struct bytes known_id_key(const void *entry)
+static struct bytes get_known_id_key(const void *entry)
 {
     return (struct bytes){((const struct known_id *)entry)->text, ID_SIZE};
 }
@@ -376,7 +376,7 @@ static void filter_events(const struct recording *recording)
 
 /* ---- Connection labels ---- */
 
-static struct bytes conn_label_key(const void *entry)
+static struct bytes get_conn_label_key(const void *entry)
 {
     return bytes_of(((const struct recorded_conn *)entry)->label);
 }
@@ -409,7 +409,7 @@ static void assign_connection_labels(struct writer *writer)
 
 /* ---- Scenario output ---- */
 
-static void add_time(const struct recording *recording, int64_t at_us, struct buffer *out)
+static void append_elapsed_time(const struct recording *recording, int64_t at_us, struct buffer *out)
 {
     duration_print((at_us - recording->start_us + 999) / 1000 * 1000, out);
 }
@@ -440,11 +440,11 @@ static void add_header(const struct writer *writer, struct bytes cluster, struct
     const struct recording *recording = writer->recording;
 
     buffer_printf(out, SAVE_TITLE "%zu request%s in ", writer->requests, writer->requests == 1 ? "" : "s");
-    add_time(recording, writer->now_us, out);
+    append_elapsed_time(recording, writer->now_us, out);
     buffer_add_text(out, "\n");
     if (recording->dropped_requests > 0) {
         buffer_printf(out, "# Missing: the first %" PRIu64 " requests in ", recording->dropped_requests);
-        add_time(recording, recording->dropped_until_us, out);
+        append_elapsed_time(recording, recording->dropped_until_us, out);
         buffer_add_text(out, ". Replay fails if it depends on their jobs.\n");
     }
     buffer_add_bytes(out, cluster);
@@ -463,8 +463,8 @@ size_t recording_write_scenario(struct mockd *cluster, struct buffer *out)
         .cluster = cluster, .recording = cluster->recording, .now_us = cluster->recording->start_us};
     struct buffer cluster_step = {0};
 
-    map_init(&writer.ids, known_id_key, offsetof(struct known_id, by_text));
-    map_init(&writer.labels, conn_label_key, offsetof(struct recorded_conn, by_label));
+    map_init(&writer.ids, get_known_id_key, offsetof(struct known_id, by_text));
+    map_init(&writer.labels, get_conn_label_key, offsetof(struct recorded_conn, by_label));
     for (int i = 0; i < mockd_node_count(cluster); i++) {
         struct known_id *id = add_id(&writer, cluster->recording->node_ids[i].text);
 

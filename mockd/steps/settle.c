@@ -39,7 +39,7 @@ static bool has_lost_ping(const struct mockd *cluster, const struct peer *peer, 
 static const char *check_peer_view(const struct mockd *cluster, const struct node *node, int index)
 {
     const struct node *other = cluster->processes[index].node;
-    const struct peer *peer = peer_find(node, process_id(&cluster->processes[index])->text);
+    const struct peer *peer = peer_find(node, process_get_node_id(&cluster->processes[index])->text);
     bool is_marked = peer != NULL && (peer->is_suspected || peer->is_failed);
 
     if (other == NULL)
@@ -180,12 +180,12 @@ static bool heal_all_faults(struct mockd *cluster, struct mockd_outcome *outcome
     return true;
 }
 
-int step_converged_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_converged(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     return is_converged(cluster, outcome) ? 0 : step_wait(cluster, step, outcome);
 }
 
-int step_settle_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_settle(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     struct activity *chaos = activity_find(&cluster->activities, CHAOS_ENTRY);
     const char *running;
@@ -208,12 +208,12 @@ int step_settle_run(struct mockd *cluster, struct mockd_step *step, struct mockd
 
 /* ---- The `wait` step ---- */
 
-bool step_wait_parse(struct args *args, struct mockd_step *step)
+bool step_parse_wait(struct args *args, struct mockd_step *step)
 {
     return args_parse_duration(args, &step->within_us);
 }
 
-int step_wait_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_wait(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     return step_wait(cluster, step, outcome) == MOCKD_AGAIN ? MOCKD_AGAIN : 0;
 }

@@ -24,52 +24,52 @@ enum {
 
 static const struct step_kind kinds[] = {
     /* clang-format off */
-    {"crash", "crash NODE ... [for D]", step_nodes_parse, step_nodes_run, CLUSTER_ACTION | ACCEPTS_FOR},
-    {"stop", "stop NODE ... [for D]", step_nodes_parse, step_nodes_run, CLUSTER_ACTION | ACCEPTS_FOR},
-    {"restart", "restart NODE ...", step_nodes_parse, step_nodes_run, CLUSTER_ACTION},
-    {"freeze", "freeze NODE ... [for D]", step_nodes_parse, step_nodes_run, CLUSTER_ACTION | ACCEPTS_FOR},
-    {"thaw", "thaw NODE ...", step_nodes_parse, step_nodes_run, CLUSTER_ACTION},
-    {"refuse", "refuse NODE ... [for D]", step_nodes_parse, step_nodes_run, CLUSTER_ACTION | ACCEPTS_FOR},
-    {"ignore", "ignore NODE ... [for D]", step_nodes_parse, step_nodes_run, CLUSTER_ACTION | ACCEPTS_FOR},
-    {"accept", "accept NODE ...", step_nodes_parse, step_nodes_run, CLUSTER_ACTION},
-    {"leave", "leave NODE ...", step_nodes_parse, step_nodes_run, CLUSTER_ACTION},
-    {"skew", "skew NODE +D|-D", step_skew_parse, step_skew_run, CLUSTER_ACTION},
-    {"announce", "announce NODE HOST:PORT; announce none", step_announce_parse, step_announce_run, 0},
-    {"partition", "partition [NAME =] NODE ... | NODE ... [| ...] [for D]", step_partition_parse, step_link_run,
+    {"crash", "crash NODE ... [for D]", step_parse_nodes, step_run_nodes, CLUSTER_ACTION | ACCEPTS_FOR},
+    {"stop", "stop NODE ... [for D]", step_parse_nodes, step_run_nodes, CLUSTER_ACTION | ACCEPTS_FOR},
+    {"restart", "restart NODE ...", step_parse_nodes, step_run_nodes, CLUSTER_ACTION},
+    {"freeze", "freeze NODE ... [for D]", step_parse_nodes, step_run_nodes, CLUSTER_ACTION | ACCEPTS_FOR},
+    {"thaw", "thaw NODE ...", step_parse_nodes, step_run_nodes, CLUSTER_ACTION},
+    {"refuse", "refuse NODE ... [for D]", step_parse_nodes, step_run_nodes, CLUSTER_ACTION | ACCEPTS_FOR},
+    {"ignore", "ignore NODE ... [for D]", step_parse_nodes, step_run_nodes, CLUSTER_ACTION | ACCEPTS_FOR},
+    {"accept", "accept NODE ...", step_parse_nodes, step_run_nodes, CLUSTER_ACTION},
+    {"leave", "leave NODE ...", step_parse_nodes, step_run_nodes, CLUSTER_ACTION},
+    {"skew", "skew NODE +D|-D", step_parse_skew, step_run_skew, CLUSTER_ACTION},
+    {"announce", "announce NODE HOST:PORT; announce none", step_parse_announce, step_run_announce, 0},
+    {"partition", "partition [NAME =] NODE ... | NODE ... [| ...] [for D]", step_parse_partition, step_run_link,
      STARTS_FAULT | ACCEPTS_FOR | CLUSTER_ACTION},
-    {"link", "link [NAME =] LINK [delay=D[..D]] [loss=P%] [only=MESSAGE,...] [for D]", step_link_parse, step_link_run,
+    {"link", "link [NAME =] LINK [delay=D[..D]] [loss=P%] [only=MESSAGE,...] [for D]", step_parse_link, step_run_link,
      STARTS_FAULT | ACCEPTS_FOR | CLUSTER_ACTION},
-    {"hold", "hold [NAME =] LINK [only=MESSAGE,...] [for D]", step_hold_parse, step_link_run,
+    {"hold", "hold [NAME =] LINK [only=MESSAGE,...] [for D]", step_parse_hold, step_run_link,
      STARTS_FAULT | ACCEPTS_FOR | CLUSTER_ACTION},
-    {"release", "release LINK", step_release_parse, step_release_run, CLUSTER_ACTION},
-    {"drop", "drop [NAME =] LINK MESSAGE[,...] [xN] [for D]", step_drop_parse, step_link_run,
+    {"release", "release LINK", step_parse_release, step_run_release, CLUSTER_ACTION},
+    {"drop", "drop [NAME =] LINK MESSAGE[,...] [xN] [for D]", step_parse_drop, step_run_link,
      STARTS_FAULT | ACCEPTS_FOR | CLUSTER_ACTION},
-    {"heal", "heal", NULL, step_heal_run, CLUSTER_ACTION},
+    {"heal", "heal", NULL, step_run_heal, CLUSTER_ACTION},
     {"fault", "fault [NAME =] NODE[.CONN]|CLIENT|any [on COMMAND] [queue=QUEUE] [conn=N] [P%] [after N]\n"
      "    [xN|always] [optional] : ACTION [for D]\n"
      "    ACTION is [execute-then] error \"-TEXT\", reply VALUE, close, reset, no-reply, hang,\n"
      "    truncate N, dribble N every D[..D], delay D[..D], late, or a node or link step such as\n"
      "    crash A",
-     step_fault_parse, step_fault_run, STARTS_FAULT | ACCEPTS_FOR},
-    {"cancel", "cancel NAME", step_cancel_parse, step_cancel_run, 0},
+     step_parse_fault, step_run_fault, STARTS_FAULT | ACCEPTS_FOR},
+    {"cancel", "cancel NAME", step_parse_cancel, step_run_cancel, 0},
     {"produce", "produce [NAME =] NODE queue=QUEUE [count=N] [body=TEXT] [every=D] [timeout=D]\n"
      "    [OPTION=N], where OPTION is an ADDJOB option, as in retry=5",
-     step_background_parse, step_background_run, STARTS_FAULT},
-    {"consume", "consume [NAME =] NODE queue=QUEUE [count=N] [ack=yes|no] [work=D]", step_background_parse,
-     step_background_run, STARTS_FAULT},
-    {"chaos", "chaos for D [crash=N/D] [stop=N/D] [freeze=N/D] [partition=N/D] [link=N/D] [duration=D]", step_chaos_parse,
-     step_chaos_run, UNRECORDED},
-    {"after", "after D STEP, where STEP is a node or link step", step_after_parse, step_after_run, 0},
-    {"wait", "wait D", step_wait_parse, step_wait_run, UNRECORDED},
-    {"settle", "settle [within D]", NULL, step_settle_run, WAITS_BY_DEFAULT},
-    {"drain", "drain [QUEUE ...] [within D]", step_drain_parse, step_drain_run,
+     step_parse_background, step_run_background, STARTS_FAULT},
+    {"consume", "consume [NAME =] NODE queue=QUEUE [count=N] [ack=yes|no] [work=D]", step_parse_background,
+     step_run_background, STARTS_FAULT},
+    {"chaos", "chaos for D [crash=N/D] [stop=N/D] [freeze=N/D] [partition=N/D] [link=N/D] [duration=D]", step_parse_chaos,
+     step_run_chaos, UNRECORDED},
+    {"after", "after D STEP, where STEP is a node or link step", step_parse_after, step_run_after, 0},
+    {"wait", "wait D", step_parse_wait, step_run_wait, UNRECORDED},
+    {"settle", "settle [within D]", NULL, step_run_settle, WAITS_BY_DEFAULT},
+    {"drain", "drain [QUEUE ...] [within D]", step_parse_drain, step_run_drain,
      WAITS_BY_DEFAULT | NEEDS_CLIENTS | IN_REAL_TIME},
-    {"expect", "expect NODE|any COMMAND [ARG ...] [xN] [within D]", step_expect_parse, step_expect_run,
+    {"expect", "expect NODE|any COMMAND [ARG ...] [xN] [within D]", step_parse_expect, step_run_expect,
      CAN_WAIT | NEEDS_CLIENTS},
     {"check", "check converged [within D]; check why JOB KIND DIAGNOSIS; check delivery [FINDING=N[..M] ...]\n"
      "    or check finished [within D]; FINDING is one of" DELIVERY_WORDS,
-     step_check_parse, step_check_run, CAN_WAIT},
-    {"hits", "hits NAME [N [within D]]", step_hits_parse, step_hits_run, CAN_WAIT | NEEDS_CLIENTS},
+     step_parse_check, step_run_check, CAN_WAIT},
+    {"hits", "hits NAME [N [within D]]", step_parse_hits, step_run_hits, CAN_WAIT | NEEDS_CLIENTS},
     /* clang-format on */
 };
 
@@ -122,7 +122,7 @@ static bool parse_step(struct args *args, struct mockd_step *step)
 {
     const struct step_kind *kind = kinds, *end = kinds + ARRAY_LEN(kinds);
 
-    while (kind < end && !args_accept(args, kind->name))
+    while (kind < end && !args_consume_keyword(args, kind->name))
         kind++;
     if (kind == end && args_next_equals(args, "advance"))
         return args_fail(args, "advance is a control port command, not a step; use `wait`, as in `wait 3h`");
@@ -134,10 +134,10 @@ static bool parse_step(struct args *args, struct mockd_step *step)
         return false;
     if (kind->parse != NULL && !kind->parse(args, step))
         return false;
-    if ((kind->flags & ACCEPTS_FOR) != 0 && args_accept(args, "for") &&
+    if ((kind->flags & ACCEPTS_FOR) != 0 && args_consume_keyword(args, "for") &&
         !args_parse_positive_duration(args, &step->for_us))
         return false;
-    if ((kind->flags & (CAN_WAIT | WAITS_BY_DEFAULT)) != 0 && args_accept(args, "within") &&
+    if ((kind->flags & (CAN_WAIT | WAITS_BY_DEFAULT)) != 0 && args_consume_keyword(args, "within") &&
         !args_parse_duration(args, &step->within_us))
         return false;
     return args_expect_end(args);
@@ -177,7 +177,7 @@ struct mockd_step *mockd_step_parse(const struct mockd *cluster, const char *lin
     return step_parse_line(mockd_node_count(cluster), line, outcome);
 }
 
-void *step_data_new(struct mockd_step *step, size_t size)
+void *step_alloc_data(struct mockd_step *step, size_t size)
 {
     step->data = arena_new(&step->arena, 1, size);
     return step->data;
@@ -215,7 +215,7 @@ static void record_result(struct mockd *cluster, const struct mockd_step *step,
     assert(rc != MOCKD_AGAIN);
     recorded->is_running = false;
     if (rc == MOCKD_INVALID || (rc != 0 && step->is_from_chaos)) {
-        recording_drop(cluster->recording, recorded);
+        recording_drop_event(cluster->recording, recorded);
         return;
     }
     if (rc == 0)
@@ -267,7 +267,7 @@ int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
         step->fault = fault;
     /* Schedule the cancellation of a timed fault. Node steps such as `crash` schedule their own undo. */
     if (rc == 0 && starts_fault && step->name != NULL)
-        step_defer_undo(cluster, step->for_us, "cancel", step->name);
+        step_schedule_undo(cluster, step->for_us, "cancel", step->name);
     if (step_can_wait(step) && rc != MOCKD_AGAIN)
         recorded = record_step(cluster, step);
     if (recorded != NULL)

@@ -58,11 +58,11 @@ struct mockd_step {
     struct mockd_step *next; /* next step of a script or a `then` sequence, or NULL */
     int line;                /* 1-based line number in a script */
 
-    void *data; /* state specific to the step's kind; see step_data_new */
+    void *data; /* state specific to the step's kind; see step_alloc_data */
 };
 
 /* Allocates `size` zeroed bytes from the step's arena, stores the pointer in step->data and returns it. */
-void *step_data_new(struct mockd_step *step, size_t size);
+void *step_alloc_data(struct mockd_step *step, size_t size);
 
 /* Schedules a retry of a step whose condition is not yet met. Sets outcome->again_at_us and returns
  * MOCKD_AGAIN, or returns MOCKD_FAILED once step->within_us has elapsed. */
@@ -96,41 +96,41 @@ int step_fail(struct mockd_outcome *outcome, int rc, const char *format, ...)
 #define CHAOS_ENTRY "(chaos)"
 
 /* Node steps (nodes.c). */
-step_parse_fn step_nodes_parse, step_skew_parse, step_announce_parse;
-step_run_fn step_nodes_run, step_skew_run, step_announce_run;
+step_parse_fn step_parse_nodes, step_parse_skew, step_parse_announce;
+step_run_fn step_run_nodes, step_run_skew, step_run_announce;
 
 /* Network steps (links.c). */
-step_parse_fn step_link_parse, step_hold_parse, step_release_parse, step_drop_parse, step_partition_parse;
-step_run_fn step_link_run, step_release_run, step_heal_run;
+step_parse_fn step_parse_link, step_parse_hold, step_parse_release, step_parse_drop, step_parse_partition;
+step_run_fn step_run_link, step_run_release, step_run_heal;
 
 /* Client fault steps (fault.c). step_parse_command consumes the name of a Disque command. */
 bool step_parse_command(struct args *args, const struct command **command);
-step_parse_fn step_fault_parse, step_cancel_parse, step_hits_parse;
-step_run_fn step_fault_run, step_cancel_run, step_hits_run;
+step_parse_fn step_parse_fault, step_parse_cancel, step_parse_hits;
+step_run_fn step_run_fault, step_run_cancel, step_run_hits;
 
 /* The `produce` and `consume` steps (background.c). */
-step_parse_fn step_background_parse;
-step_run_fn step_background_run;
+step_parse_fn step_parse_background;
+step_run_fn step_run_background;
 
 /* The `chaos` step (chaos.c). */
-step_parse_fn step_chaos_parse;
-step_run_fn step_chaos_run;
+step_parse_fn step_parse_chaos;
+step_run_fn step_run_chaos;
 
-/* Steps that wait (settle.c). step_converged_run waits for cluster membership and job states to stabilize. */
-step_parse_fn step_wait_parse;
-step_run_fn step_wait_run, step_settle_run, step_converged_run;
+/* Steps that wait (settle.c). step_run_converged waits for cluster membership and job states to stabilize. */
+step_parse_fn step_parse_wait;
+step_run_fn step_run_wait, step_run_settle, step_run_converged;
 
 /* The `after` step (deferred_steps.c). */
-step_parse_fn step_after_parse;
-step_run_fn step_after_run;
+step_parse_fn step_parse_after;
+step_run_fn step_run_after;
 
 /* The `expect` step (expect.c). */
-step_parse_fn step_expect_parse;
-step_run_fn step_expect_run;
+step_parse_fn step_parse_expect;
+step_run_fn step_run_expect;
 
 /* The `check` step (checks.c). */
-step_parse_fn step_check_parse;
-step_run_fn step_check_run;
+step_parse_fn step_parse_check;
+step_run_fn step_run_check;
 
 /* Appends the reply to a control port query to `out`. Returns false on invalid arguments (see args.h). */
 typedef bool query_fn(struct mockd *cluster, struct buffer *out, struct args *args);
@@ -143,7 +143,7 @@ void write_diagnostic_report(struct mockd *cluster, struct buffer *out);
 
 /* The `jobs` query and the `drain` step (jobs.c). */
 query_fn query_jobs;
-step_parse_fn step_drain_parse;
-step_run_fn step_drain_run;
+step_parse_fn step_parse_drain;
+step_run_fn step_run_drain;
 
 #endif

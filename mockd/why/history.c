@@ -57,7 +57,7 @@ const char *history_cite_cause(const struct job_history *history, const struct e
     return describe_event_cause(history, event);
 }
 
-void history_print_clock(const struct job_history *history, const char *node, const struct event *before)
+void history_print_skew(const struct job_history *history, const char *node, const struct event *before)
 {
     history_report(history,
                    event_find_last(history->events, before, FILTER(EVENT_NODE, "skew", .node = node)),
@@ -394,7 +394,7 @@ void history_print_request(const struct job_history *history, const struct event
 }
 
 /* Explains an EVENT_UNREAD: why the node did not read a request when it was sent. */
-static void print_unread_cause(const struct job_history *history, const struct event *unread)
+static void print_why_request_was_not_read(const struct job_history *history, const struct event *unread)
 {
     const struct event *outage = history_find_outage(history, unread->node, unread);
 
@@ -415,9 +415,9 @@ void history_print_unexecuted_request(const struct job_history *history, const s
 
     history_cite(history, request);
     if (request->kind == EVENT_UNREAD) {
-        print_unread_cause(history, request);
+        print_why_request_was_not_read(history, request);
     } else if (fault != NULL && sent != NULL && sent < find_fault_start(history, fault)) {
-        print_unread_cause(history, sent);
+        print_why_request_was_not_read(history, sent);
         history_printf(history, ", and then did not execute it (%s)", history_cite_cause(history, fault));
     } else if (fault != NULL)
         history_printf(history, "%s did not execute the request (%s)", request->node,
@@ -471,8 +471,8 @@ bool history_print_getjob_fault(const struct job_history *history, const struct 
            print_initial_failures(history, yourjobs, request, end);
 }
 
-bool history_print_stopped_getjob(const struct job_history *history, const struct event *request,
-                                  const char *node, const struct event *end)
+bool history_print_failed_getjob(const struct job_history *history, const struct event *request,
+                                 const char *node, const struct event *end)
 {
     size_t size = history->out->size, citations = history->citations->size;
 

@@ -44,7 +44,7 @@ enum {
 const char *history_cite_cause(const struct job_history *history, const struct event *event);
 
 /* Reports that the node's clock was changed, citing the last such change preceding the event `before`. */
-void history_print_clock(const struct job_history *history, const char *node, const struct event *before);
+void history_print_skew(const struct job_history *history, const char *node, const struct event *before);
 
 /* Returns the "down" or "frozen" event in effect for `node` at the event `before`, or NULL if it was up. */
 const struct event *history_find_outage(const struct job_history *history, const char *node,
@@ -122,8 +122,8 @@ bool history_print_getjob_fault(const struct job_history *history, const struct 
                                 const char *node, const struct event *end);
 
 /* Like history_print_getjob_fault, but names the client and its request first. */
-bool history_print_stopped_getjob(const struct job_history *history, const struct event *request,
-                                  const char *node, const struct event *end);
+bool history_print_failed_getjob(const struct job_history *history, const struct event *request,
+                                 const char *node, const struct event *end);
 
 /* ---- The job ---- */
 

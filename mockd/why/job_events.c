@@ -81,7 +81,7 @@ static void add_event(struct job_events *events, struct event_group *group, cons
     group->events[group->event_count++] = event;
 }
 
-static void add_part(struct job_events *events, struct event_group *job, struct event_group *part)
+static void add_subgroup_to_job(struct job_events *events, struct event_group *job, struct event_group *part)
 {
     if (job == NULL || part == NULL)
         return;
@@ -138,18 +138,18 @@ static void add_getjob(struct job_events *events, struct bytes queue, struct eve
         if (!is_exchange_complete(group->parts[i]))
             group->parts[kept++] = group->parts[i];
     group->part_count = kept;
-    add_part(events, group, request);
+    add_subgroup_to_job(events, group, request);
 }
 
 /* Attaches the GETJOB requests seen so far to an expired job, to explain why no client received it. */
-static void attach_getjobs(struct job_events *events, struct event_group *job)
+static void attach_getjob_requests(struct job_events *events, struct event_group *job)
 {
     const struct event_group *getjobs = map_get(&events->queues, job->events[0]->queue);
 
     for (size_t i = 0; getjobs != NULL && i < getjobs->part_count; i++)
-        add_part(events, job, getjobs->parts[i]);
+        add_subgroup_to_job(events, job, getjobs->parts[i]);
     if (events->last_getjob != NULL)
-        add_part(events, job, map_get(&events->groups, subgroup_key(events->last_getjob)));
+        add_subgroup_to_job(events, job, map_get(&events->groups, subgroup_key(events->last_getjob)));
 }
 
 static void index_getjob(struct job_events *events, const struct event *event, struct event_group *request)
@@ -170,7 +170,7 @@ static void index_request(struct job_events *events, const struct event *event, 
     add_event(events, request, event);
     for (size_t i = 1; i < event->argc; i++)
         if (job_id_parse(event->argv[i], &id))
-            add_part(events, map_get(&events->groups, event->argv[i]), request);
+            add_subgroup_to_job(events, map_get(&events->groups, event->argv[i]), request);
     if (is_one_of(event->word, "GETJOB"))
         index_getjob(events, event, request);
     if (is_one_of(event->word, "PAUSE") && event->kind == EVENT_REQUEST)
@@ -184,13 +184,13 @@ static void index_message(struct job_events *events, const struct event *event)
 
     add_event(events, message, event);
     if (event->job[0] == '\0') {
-        add_part(events, map_get(&events->queues, event->queue), message);
+        add_subgroup_to_job(events, map_get(&events->queues, event->queue), message);
         return;
     }
-    add_part(events, find_or_create_job_group(events, job_key(event)), message);
+    add_subgroup_to_job(events, find_or_create_job_group(events, job_key(event)), message);
     if (strcmp(event->word, "YOURJOBS") == 0)
         for (const struct event *at = event; at-- > events->first && strcmp(at->by, "NEEDJOBS") == 0;)
-            add_part(events, find_or_create_job_group(events, job_key(at)), message);
+            add_subgroup_to_job(events, find_or_create_job_group(events, job_key(at)), message);
 }
 
 static void index_event(struct job_events *events, const struct event *event)
@@ -204,9 +204,9 @@ static void index_event(struct job_events *events, const struct event *event)
         /* The request may have been dropped from the log, but its reply still needs a group. */
         if (cause == NULL && event->from[0] != '\0')
             cause = create_event_group(events, subgroup_key(event));
-        add_part(events, job, cause);
+        add_subgroup_to_job(events, job, cause);
         if (strcmp(event->by, "TTL") == 0)
-            attach_getjobs(events, job);
+            attach_getjob_requests(events, job);
         break;
     case EVENT_NODE:
     case EVENT_FAULT:

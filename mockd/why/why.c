@@ -159,7 +159,7 @@ bool why_explain(const struct log *log, struct bytes id, struct buffer *out)
     return explain_jobs(log, id, false, out);
 }
 
-void why_explain_all(const struct log *log, struct buffer *out)
+void why_explain_failures_and_jobs(const struct log *log, struct buffer *out)
 {
     why_explain_failures(log, true, out);
     explain_jobs(log, bytes_of(""), true, out);
@@ -172,7 +172,7 @@ void mockd_end_log(struct mockd *cluster)
     assert(!cluster->log.in_callback);
     if (!log_is_enabled(&cluster->log))
         return;
-    why_explain_all(&cluster->log, &lines);
+    why_explain_failures_and_jobs(&cluster->log, &lines);
     for (struct bytes rest = buffer_bytes(&lines); rest.size > 0;) {
         struct bytes text = bytes_next_token(&rest, '\n');
 

@@ -26,6 +26,6 @@ bool why_explain(const struct log *log, struct bytes id, struct buffer *out);
 /* Appends the lines that end the event log: the client notes, then the job diagnoses. Each is followed by an
  * "events TIME ..." line that lists the cited events (see history_cite). For a job, that line may end with
  * "advice=TOPIC" (see history_set_advice). */
-void why_explain_all(const struct log *log, struct buffer *out);
+void why_explain_failures_and_jobs(const struct log *log, struct buffer *out);
 
 #endif

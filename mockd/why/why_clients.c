@@ -204,7 +204,7 @@ void why_explain_failures(const struct log *log, bool cite_events, struct buffer
     buffer_fini(&citations);
 }
 
-void why_explain_clients(const struct mockd *cluster, struct buffer *out)
+void why_explain_client_problems(const struct mockd *cluster, struct buffer *out)
 {
     note_blocked_clients(cluster, out);
     why_explain_failures(&cluster->log, false, out);

@@ -10,8 +10,8 @@ struct origin {
 };
 
 /* Traces a delivery back through YOURJOBS transfers, stopping at `after` unless it is NULL. */
-static struct origin find_origin(const struct job_history *history, const struct event *delivery,
-                                 const struct event *after)
+static struct origin find_delivery_origin(const struct job_history *history, const struct event *delivery,
+                                          const struct event *after)
 {
     struct event_filter queued = FILTER(EVENT_JOB, "queued", .node = delivery->node);
     struct origin origin = {event_find_last(history->events, delivery, queued), delivery};
@@ -31,7 +31,7 @@ static struct origin find_origin(const struct job_history *history, const struct
 /* ---- Retry timer ---- */
 
 /* Returns the last event that reset the retry timer: a new replica, an enqueue, QUEUED or WORKING. */
-static const struct event *find_timer_start(const struct job_history *history, const struct event *requeue)
+static const struct event *find_retry_start(const struct job_history *history, const struct event *requeue)
 {
     const struct event *at = requeue;
 
@@ -48,7 +48,7 @@ static const struct event *find_timer_start(const struct job_history *history, c
 }
 
 /* Returns true if the node requeued the job immediately on thawing, before reading its pending messages. */
-static bool was_frozen(const struct job_history *history, const struct event *requeue)
+static bool was_requeued_on_thaw(const struct job_history *history, const struct event *requeue)
 {
     const struct event *thawed =
         event_find_last(history->events, requeue, FILTER(EVENT_NODE, "thawed", .node = requeue->node));
@@ -59,16 +59,16 @@ static bool was_frozen(const struct job_history *history, const struct event *re
 /* Returns the latest time at which another node could have forwarded an ACK in time to prevent `requeue`. */
 static int64_t ack_deadline_us(const struct job_history *history, const struct event *requeue)
 {
-    if (!was_frozen(history, requeue))
+    if (!was_requeued_on_thaw(history, requeue))
         return requeue->at_us - MESSAGE_US;
-    return find_timer_start(history, requeue)->at_us + history_get_retry_seconds(history) * 1000000 +
+    return find_retry_start(history, requeue)->at_us + history_get_retry_seconds(history) * 1000000 +
            JITTER_US - MESSAGE_US;
 }
 
 /* Returns the time at which the node would have requeued the job if its clock had not been set forward. */
-static int64_t unskewed_requeue_time_us(const struct job_history *history, const struct event *requeue)
+static int64_t requeue_time_without_skew_us(const struct job_history *history, const struct event *requeue)
 {
-    const struct event *begin = find_timer_start(history, requeue);
+    const struct event *begin = find_retry_start(history, requeue);
     int64_t full_us = begin->at_us + history_get_retry_seconds(history) * 1000000 + JITTER_US;
     int64_t jump_us = history_clock_shift_us(requeue->node, begin, requeue);
 
@@ -80,7 +80,7 @@ static int64_t unskewed_requeue_time_us(const struct job_history *history, const
 /* Returns true if a clock change made the node requeue the job more than a tenth of RETRY early. */
 static bool is_requeue_early(const struct job_history *history, const struct event *requeue)
 {
-    return unskewed_requeue_time_us(history, requeue) - requeue->at_us >
+    return requeue_time_without_skew_us(history, requeue) - requeue->at_us >
            history_get_retry_seconds(history) * 100000;
 }
 
@@ -135,8 +135,8 @@ static void print_unknown_holder(const struct job_history *history, const char *
 }
 
 /* Explains why no other replica holder replied SETACK to the WILLQUEUE that preceded the requeue. */
-static void explain_other_holders(const struct job_history *history, const struct event *ack,
-                                  const char *node, const struct event *end)
+static void explain_missing_setack_replies(const struct job_history *history, const struct event *ack,
+                                           const char *node, const struct event *end)
 {
     for (const struct event *at = history->events; at < end; at++) {
         const struct event_filter msg = FILTER(EVENT_SENT, "SETACK", .from = ack->node, .node = at->node);
@@ -165,7 +165,7 @@ static void explain_other_holders(const struct job_history *history, const struc
 static void explain_failed_ack(const struct job_history *history, const struct event *ack,
                                const struct event *delivery)
 {
-    const struct origin origin = find_origin(history, delivery, ack);
+    const struct origin origin = find_delivery_origin(history, delivery, ack);
     const struct event *end = origin.dequeued < ack ? delivery : origin.dequeued, *notified;
     const char *node = origin.dequeued < ack ? delivery->node : origin.queued->node;
     const struct event_filter msg = FILTER(EVENT_SENT, "SETACK DELJOB", .node = node);
@@ -199,11 +199,11 @@ static void explain_failed_ack(const struct job_history *history, const struct e
         return;
     }
     if (origin.queued > ack && (notified != NULL ? notified->at_us : history->log->now_us) <
-                                   unskewed_requeue_time_us(history, end)) {
+                                   requeue_time_without_skew_us(history, end)) {
         history_printf(history, ", and ");
-        history_print_clock(history, node, end);
+        history_print_skew(history, node, end);
     }
-    if (!is_one_of(ack->word, "ACKJOB") || (origin.queued > ack && was_frozen(history, end)))
+    if (!is_one_of(ack->word, "ACKJOB") || (origin.queued > ack && was_requeued_on_thaw(history, end)))
         return;
     /* Explain why both fallbacks failed. The acknowledging node resends SETACK, starting after one second,
      * and the other holders reply SETACK to the WILLQUEUE that precedes a requeue. */
@@ -214,7 +214,7 @@ static void explain_failed_ack(const struct job_history *history, const struct e
         end->at_us - last->at_us > 1000000 + JITTER_US)
         history_report(history, down, ", and %s %s before it could resend SETACK to %s", ack->node,
                        history_describe_outage(down), node);
-    explain_other_holders(history, ack, node, end);
+    explain_missing_setack_replies(history, ack, node, end);
 }
 
 /* Finds an acknowledgment request in [begin, end). If `executed` is true, returns the first one that a node
@@ -249,9 +249,9 @@ static void explain_unexecuted_request(const struct job_history *history, const 
                                                                                   : "ack-rejected");
     history_printf(history, "%s sent %s, but ", request->from, request->word);
     history_print_unexecuted_request(history, request);
-    if (read != NULL && request < requeue && read->at_us < unskewed_requeue_time_us(history, requeue)) {
+    if (read != NULL && request < requeue && read->at_us < requeue_time_without_skew_us(history, requeue)) {
         history_printf(history, ", and ");
-        history_print_clock(history, requeue->node, requeue);
+        history_print_skew(history, requeue->node, requeue);
     }
 }
 
@@ -261,12 +261,12 @@ static void explain_unexecuted_request(const struct job_history *history, const 
 static void explain_double_enqueue(const struct job_history *history, const struct event *requeue,
                                    const struct event *end, const struct event *cur)
 {
-    const struct event *delivery = find_origin(history, end, NULL).queued == requeue ? cur : end;
-    const struct event *queued = find_origin(history, delivery, requeue).queued;
+    const struct event *delivery = find_delivery_origin(history, end, NULL).queued == requeue ? cur : end;
+    const struct event *queued = find_delivery_origin(history, delivery, requeue).queued;
     const char *holder = queued->node, *other = requeue->node, *types = "QUEUED WILLQUEUE";
     const struct event_filter msg = FILTER(EVENT_SENT, types, .from = other, .node = holder);
 
-    if (strcmp(holder, other) == 0 && !was_frozen(history, requeue) &&
+    if (strcmp(holder, other) == 0 && !was_requeued_on_thaw(history, requeue) &&
         history_print_missing_messages(history, "", FILTER(EVENT_SENT, "YOURJOBS", .from = holder), queued,
                                        requeue)) {
         history_printf(history, " when %s requeued the job", holder);
@@ -276,8 +276,8 @@ static void explain_double_enqueue(const struct job_history *history, const stru
                    strcmp(holder, other) == 0 ? delivery->node : holder);
     if (is_requeue_early(history, requeue)) {
         history_printf(history, "because ");
-        history_print_clock(history, other, requeue);
-    } else if (was_frozen(history, requeue)) {
+        history_print_skew(history, other, requeue);
+    } else if (was_requeued_on_thaw(history, requeue)) {
         history_report(history,
                        event_find_last(history->events, requeue, FILTER(EVENT_NODE, "frozen", .node = other)),
                        "because %s was frozen", other);
@@ -317,12 +317,12 @@ static bool explain_missed_working_message(const struct job_history *history, co
 
 /* Returns true if the delivering node imported the job from the requeuing node and does not know that the
  * exporter kept a replica (S-05). Acknowledging the job on the delivering node would not have helped. */
-static bool is_exporter_unknown(const struct job_history *history, const struct event *delivery,
-                                const struct event *requeue)
+static bool is_source_replica_untracked(const struct job_history *history, const struct event *delivery,
+                                        const struct event *requeue)
 {
     return strcmp(delivery->node, requeue->node) != 0 &&
            !history_find_replica_loss(history, delivery->node, requeue) &&
-           strcmp(find_origin(history, delivery, NULL).queued->node, requeue->node) == 0 &&
+           strcmp(find_delivery_origin(history, delivery, NULL).queued->node, requeue->node) == 0 &&
            event_find_first(history->events, requeue, FILTER(EVENT_SENT, "REPLJOB")) == NULL;
 }
 
@@ -335,9 +335,9 @@ static bool explain_outage(const struct job_history *history, const struct event
     const struct event *down = history_find_next_down_event(history, requeue);
     const struct event_filter any = FILTER(EVENT_SENT, .from = delivery->node, .node = requeue->node);
     int64_t tenth_us = history_get_retry_seconds(history) * 100000 + JITTER_US,
-            unskewed_at_us = unskewed_requeue_time_us(history, requeue);
+            unskewed_at_us = requeue_time_without_skew_us(history, requeue);
 
-    if (ack == NULL && outage != NULL && !is_exporter_unknown(history, delivery, requeue) &&
+    if (ack == NULL && outage != NULL && !is_source_replica_untracked(history, delivery, requeue) &&
         !history_would_block_message(history, any, delivery, outage, cur) &&
         requeue->at_us - outage->at_us > tenth_us) {
         history_report(history, outage, "%s %s", outage->node, history_describe_outage(outage));
@@ -347,7 +347,7 @@ static bool explain_outage(const struct job_history *history, const struct event
                 (ack != NULL ? ack > requeue && ack->at_us < unskewed_at_us
                              : cur->at_us <= unskewed_at_us)) ||
                (down != NULL && down->at_us < unskewed_at_us)) {
-        history_print_clock(history, requeue->node, requeue);
+        history_print_skew(history, requeue->node, requeue);
         history_set_advice(history, "stall-before-ack");
     } else {
         return false;
@@ -382,8 +382,8 @@ static const struct event *find_late_ack(const struct job_history *history, cons
     struct event_filter other = FILTER(EVENT_JOB, "active", .by = "GETJOB");
     const struct event *next;
 
-    for (const struct event *at = was_frozen(history, requeue) ? delivery : requeue; at < history->end;
-         at++) {
+    for (const struct event *at = was_requeued_on_thaw(history, requeue) ? delivery : requeue;
+         at < history->end; at++) {
         other.from = at->from;
         if (!history_event_is_ack(history, at))
             continue;
@@ -428,8 +428,8 @@ static bool explain_late_delivery(const struct job_history *history, const struc
                                     early, next != NULL ? next : history->end))
         return false;
     history_set_advice(history, "late-delivery");
-    if (history_print_stopped_getjob(history, getjob, NULL, delivery) ||
-        history_print_stopped_getjob(history, unread, NULL, delivery))
+    if (history_print_failed_getjob(history, getjob, NULL, delivery) ||
+        history_print_failed_getjob(history, unread, NULL, delivery))
         return true;
     if ((down = event_find_first(queued, delivery, FILTER(EVENT_NODE, "down", .node = queued->node))) == NULL)
         return false;
@@ -442,7 +442,7 @@ static bool explain_late_delivery(const struct job_history *history, const struc
 static bool explain_missed_queued_message(const struct job_history *history, const struct event *delivery,
                                           const struct event *requeue, const struct event *ack)
 {
-    const struct event *queued = find_origin(history, delivery, NULL).queued;
+    const struct event *queued = find_delivery_origin(history, delivery, NULL).queued;
     const struct event_filter msg = FILTER(EVENT_SENT, "QUEUED", .from = queued->node, .node = requeue->node);
     const struct event *begin = event_find_last(history->events, queued, msg);
 
@@ -463,8 +463,9 @@ static void explain_slow_worker(const struct job_history *history, const struct 
     const struct event *ack = find_late_ack(history, delivery, requeue);
     const char *after = working != NULL ? " after WORKING" : "", *object = "the job";
     int64_t start_us = (working != NULL ? working : delivery)->at_us;
-    int64_t end_us = was_frozen(history, requeue) ? ack_deadline_us(history, requeue) + MESSAGE_US - JITTER_US
-                                                  : requeue->at_us;
+    int64_t end_us = was_requeued_on_thaw(history, requeue)
+                         ? ack_deadline_us(history, requeue) + MESSAGE_US - JITTER_US
+                         : requeue->at_us;
     int64_t remaining_us = (end_us > start_us ? end_us : requeue->at_us) - start_us;
     int64_t ack_us = ack != NULL ? ack->at_us - start_us : INT64_MAX,
             retry_us = history_get_retry_seconds(history) * 1000000;
@@ -510,11 +511,12 @@ static bool is_ack_too_late(const struct job_history *history, const struct even
                             const struct event *ack, const struct event *requeue, const struct event *cur)
 {
     const struct event_filter msg =
-        FILTER(EVENT_SENT, "SETACK DELJOB", .node = find_origin(history, cur, NULL).queued->node);
-    bool is_untracked = strcmp(ack->node, prev->node) == 0 && is_exporter_unknown(history, prev, requeue);
+        FILTER(EVENT_SENT, "SETACK DELJOB", .node = find_delivery_origin(history, cur, NULL).queued->node);
+    bool is_untracked =
+        strcmp(ack->node, prev->node) == 0 && is_source_replica_untracked(history, prev, requeue);
 
     if (!is_untracked && ack > requeue && is_requeue_early(history, requeue) &&
-        ack->at_us < unskewed_requeue_time_us(history, requeue))
+        ack->at_us < requeue_time_without_skew_us(history, requeue))
         return true; /* the clock change made the acknowledgment late */
     if (is_untracked || requeue < prev ||
         (strcmp(ack->node, requeue->node) == 0 ? ack < requeue
@@ -561,7 +563,8 @@ static void explain_retry(const struct job_history *history, const struct event 
         event_find_first(working != NULL ? working : prev, history->end,
                          FILTER(EVENT_JOB, "queued", .by = "RETRY", .node = requeue->node));
     const struct event *failed;
-    struct event_filter msg = FILTER(EVENT_SENT, .node = find_origin(history, cur, NULL).queued->node);
+    struct event_filter msg =
+        FILTER(EVENT_SENT, .node = find_delivery_origin(history, cur, NULL).queued->node);
     bool is_blocked;
 
     history_cite(history, ack);
@@ -574,7 +577,7 @@ static void explain_retry(const struct job_history *history, const struct event 
     if (requeue < prev && explain_late_delivery(history, prev, ack != NULL ? ack : failed)) {
         history_set_advice(history, "transfer-blocked");
         msg.from = ack != NULL ? ack->node : "";
-        if (strcmp(find_origin(history, prev, NULL).queued->by, "RETRY") != 0)
+        if (strcmp(find_delivery_origin(history, prev, NULL).queued->by, "RETRY") != 0)
             history_print_missing_messages(history, ", and ", msg, ack != NULL ? ack : prev, cur);
         print_requeue(history, requeue->node);
         return;
@@ -582,12 +585,12 @@ static void explain_retry(const struct job_history *history, const struct event 
     if (ack != NULL && !is_ack_too_late(history, prev, ack, first, cur) &&
         (failed == NULL || ack < requeue)) {
         explain_failed_ack(history, ack, cur);
-        requeue = find_origin(history, cur, NULL).queued;
+        requeue = find_delivery_origin(history, cur, NULL).queued;
         prev = ack;
     } else if (failed != NULL &&
                !(failed > requeue ? is_blocked : is_ack_too_late(history, prev, failed, first, cur))) {
         if (is_one_of(failed->word, "ACKJOB") && strcmp(failed->node, prev->node) == 0 &&
-            is_exporter_unknown(history, prev, requeue))
+            is_source_replica_untracked(history, prev, requeue))
             print_unknown_holder(history, prev->node, requeue->node, requeue);
         else if (!is_blocked || !explain_late_delivery(history, prev, failed))
             explain_unexecuted_request(history, failed, requeue);
@@ -611,8 +614,8 @@ static void explain_retry(const struct job_history *history, const struct event 
 
 void explain_duplicate(const struct job_history *history, const struct event *prev, const struct event *cur)
 {
-    const struct event *queued = find_origin(history, prev, NULL).queued,
-                       *requeue = find_origin(history, cur, NULL).queued;
+    const struct event *queued = find_delivery_origin(history, prev, NULL).queued,
+                       *requeue = find_delivery_origin(history, cur, NULL).queued;
     bool is_requested = requeue != NULL && requeue->from[0] != '\0' && is_one_of(requeue->by, "NACK ENQUEUE");
     bool is_known = history->has_start ? queued != NULL && requeue != NULL : is_requested && requeue > prev;
 

@@ -57,7 +57,7 @@ static void explain_earlier_getjobs(const struct job_history *history, const str
             strstr(history->out->data, reason.data) != NULL)
             continue;
         reason.size = citations.size = 0;
-        history_print_stopped_getjob(&before, getjob, replica->node, end);
+        history_print_failed_getjob(&before, getjob, replica->node, end);
         history_printf(history, "; earlier, %s", reason.data);
         buffer_add_bytes(history->citations, buffer_bytes(&citations));
     }
@@ -66,14 +66,14 @@ static void explain_earlier_getjobs(const struct job_history *history, const str
 }
 
 /* Reports a clock change if setting the clock back kept a timer of `time_s` from expiring by `end`. */
-static void print_clock_setback(const struct job_history *history, const struct event *begin, int64_t time_s,
-                                const struct event *end)
+static void print_backward_clock_jump(const struct job_history *history, const struct event *begin,
+                                      int64_t time_s, const struct event *end)
 {
     if (end->at_us - begin->at_us <= time_s * 1000000 + JITTER_US ||
         history_clock_shift_us(begin->node, begin, end) >= 0)
         return;
     history_printf(history, ", and ");
-    history_print_clock(history, begin->node, end);
+    history_print_skew(history, begin->node, end);
 }
 
 /* ---- Leftover jobs ---- */
@@ -296,7 +296,7 @@ static void explain_unqueued_job(const struct job_history *history, const struct
         history_printf(history, "%s %s not queue its replica until ", replica->node, will);
         history_print_retry(history);
         history_printf(history, " %s elapsed", select_verb_tense(history, "has", "had"));
-        print_clock_setback(history, replica, history_get_retry_seconds(history), history->end);
+        print_backward_clock_jump(history, replica, history_get_retry_seconds(history), history->end);
     }
 }
 
@@ -322,7 +322,7 @@ static void explain_leftover_job(const struct job_history *history)
         history_set_advice(history, "timer-pending");
         history_report(history, added, "the job %s still waiting for DELAY %" PRIu32 " s to elapse",
                        select_verb_tense(history, "is", "was"), added->delay_s);
-        print_clock_setback(history, added, added->delay_s, history->end);
+        print_backward_clock_jump(history, added, added->delay_s, history->end);
         return;
     }
     if (queued != NULL) {
@@ -356,7 +356,7 @@ static void explain_expiry(const struct job_history *history)
         getjob->at_us < added->at_us + added->ttl_s * 1000000LL) {
         history_set_advice(history, "ttl-clock-changed");
         history_printf(history, "received it, because ");
-        history_print_clock(history, expiry->node, expiry);
+        history_print_skew(history, expiry->node, expiry);
         return;
     }
     for (getjob = history->events; getjob < expiry; getjob++)
@@ -411,8 +411,8 @@ static bool explain_lost_job(const struct job_history *history)
             explain_earlier_getjobs(history, replica, down, down);
         else if (!history_is_at_most_once(history) && getjob != NULL &&
                  strcmp(getjob->from, replica->from) != 0)
-            print_clock_setback(history, queued != NULL ? queued : replica,
-                                history_get_retry_seconds(history), down);
+            print_backward_clock_jump(history, queued != NULL ? queued : replica,
+                                      history_get_retry_seconds(history), down);
     } else if (strcmp(gone->by, "maxmemory") == 0) {
         history_report(history, gone, "%s ran out of memory and evicted the job", gone->node);
     } else {

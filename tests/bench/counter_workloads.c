@@ -20,7 +20,7 @@ static size_t fixture_bytes(void *ctx)
 {
     const struct fixture *fixture = ctx;
 
-    return disq_counter_size_bytes(fixture->counter);
+    return disq_counter_memory_usage(fixture->counter);
 }
 
 static void add_and_query(void *ctx, int64_t units)
@@ -32,7 +32,7 @@ static void add_and_query(void *ctx, int64_t units)
         const char *name = fixture->names[fixture->now_us % fixture->keys];
 
         disq_counter_add(fixture->counter, name, ++fixture->now_us);
-        disq_counter_max(fixture->counter, fixture->now_us, &max);
+        disq_counter_get_top_origin(fixture->counter, fixture->now_us, &max);
     }
 }
 
@@ -51,7 +51,7 @@ static void fill_window(struct fixture *fixture, int window, int keys)
 
         require(disq_counter_add(fixture->counter, name, ++fixture->now_us) == 0, "out of memory");
     }
-    disq_counter_max(fixture->counter, fixture->now_us, &max);
+    disq_counter_get_top_origin(fixture->counter, fixture->now_us, &max);
 }
 
 static void measure_windows(int from, int to, int64_t units)
@@ -99,13 +99,13 @@ static void count_incoming(void *ctx, int64_t units)
         now_us = i / EVENTS_PER_MS * 1000;
         disq_counter_add(counter, keys[i % 10], now_us);
     }
-    while (disq_counter_max(counter, now_us, &max))
+    while (disq_counter_get_top_origin(counter, now_us, &max))
         now_us += 1000;
 }
 
 static size_t counter_bytes(void *ctx)
 {
-    return disq_counter_size_bytes(ctx);
+    return disq_counter_memory_usage(ctx);
 }
 
 static void workload_count_incoming(int64_t units)

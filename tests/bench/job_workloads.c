@@ -60,7 +60,7 @@ static size_t held_bytes(void *ctx)
     const struct bench *bench = ctx;
     const struct disq_counter *counter = bench->client->origins.counter;
 
-    return counter != NULL ? disq_counter_size_bytes(counter) : 0;
+    return counter != NULL ? disq_counter_memory_usage(counter) : 0;
 }
 
 /* ---- Setup: unreplicated jobs, spread evenly across the nodes ---- */

@@ -41,7 +41,7 @@ static struct totals parse_in_chunks(const uint8_t *data, size_t size, size_t ch
 
     for (size_t at = 0; at < size && totals.end == RESP_MORE; at += chunk_size) {
         resp_feed(&resp, data + at, size - at < chunk_size ? size - at : chunk_size);
-        while ((totals.end = resp_next(&resp, &argv, &argc)) == RESP_REQUEST)
+        while ((totals.end = resp_next_request(&resp, &argv, &argc)) == RESP_REQUEST)
             count_request(&totals, argv, argc);
     }
     require(totals.end != RESP_ERROR || strncmp(resp.error, "ERR Protocol error: ", 20) == 0);

@@ -26,11 +26,11 @@ static void check_round_trip(const struct message *message)
     struct buffer first = {0}, second = {0};
     struct message *decoded;
 
-    wire_write(&first, message);
-    require(wire_size(first.data) == first.size);
-    decoded = wire_read(buffer_bytes(&first));
+    wire_write_message(&first, message);
+    require(wire_message_size(first.data) == first.size);
+    decoded = wire_read_message(buffer_bytes(&first));
     require(decoded->type == message->type);
-    wire_write(&second, decoded);
+    wire_write_message(&second, decoded);
     require(bytes_equal(buffer_bytes(&first), buffer_bytes(&second)));
     free_message(decoded);
     buffer_fini(&first);
@@ -41,7 +41,7 @@ static void check_round_trip(const struct message *message)
 static struct message *decode_exact_copy(const char *data, size_t size)
 {
     char *copy = xmemdup(data, size);
-    struct message *message = wire_read((struct bytes){copy, size});
+    struct message *message = wire_read_message((struct bytes){copy, size});
 
     free(copy);
     return message;
@@ -55,7 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t next;
 
     nodes_join(nodes);
-    while (rest.size >= WIRE_START_SIZE && (next = wire_size(rest.data)) != 0 && next <= rest.size) {
+    while (rest.size >= WIRE_START_SIZE && (next = wire_message_size(rest.data)) != 0 && next <= rest.size) {
         struct message *message = decode_exact_copy(rest.data, next);
 
         if (message->type != MSG_IGNORED)

@@ -35,22 +35,25 @@ void __wrap_message_send_to_holders(struct job *job, enum message_type type, uns
 
 /* ---- Ignored messages ---- */
 
-void __real_replication_on_willqueue(struct node *node, struct peer *sender, const struct message *message);
-void __wrap_replication_on_willqueue(struct node *node, struct peer *sender, const struct message *message);
+void __real_replication_handle_willqueue(struct node *node, struct peer *sender,
+                                         const struct message *message);
+void __wrap_replication_handle_willqueue(struct node *node, struct peer *sender,
+                                         const struct message *message);
 
-void __wrap_replication_on_willqueue(struct node *node, struct peer *sender, const struct message *message)
+void __wrap_replication_handle_willqueue(struct node *node, struct peer *sender,
+                                         const struct message *message)
 {
     if (!mutant_enabled("willqueue-ignored"))
-        __real_replication_on_willqueue(node, sender, message);
+        __real_replication_handle_willqueue(node, sender, message);
 }
 
-void __real_ack_on_setack(struct node *node, struct peer *sender, const struct message *message);
-void __wrap_ack_on_setack(struct node *node, struct peer *sender, const struct message *message);
+void __real_ack_handle_setack(struct node *node, struct peer *sender, const struct message *message);
+void __wrap_ack_handle_setack(struct node *node, struct peer *sender, const struct message *message);
 
-void __wrap_ack_on_setack(struct node *node, struct peer *sender, const struct message *message)
+void __wrap_ack_handle_setack(struct node *node, struct peer *sender, const struct message *message)
 {
     if (!mutant_enabled("setack-ignored"))
-        __real_ack_on_setack(node, sender, message);
+        __real_ack_handle_setack(node, sender, message);
 }
 
 /* ---- Commands ---- */
@@ -98,17 +101,17 @@ struct job *__wrap_queue_fetch(struct queue *queue)
 
 /* ---- Replication ---- */
 
-void __real_replication_on_gotjob(struct node *node, struct peer *sender, const struct message *message);
-void __wrap_replication_on_gotjob(struct node *node, struct peer *sender, const struct message *message);
+void __real_replication_handle_gotjob(struct node *node, struct peer *sender, const struct message *message);
+void __wrap_replication_handle_gotjob(struct node *node, struct peer *sender, const struct message *message);
 
 /* Makes ADDJOB reply after the first peer confirms its replica, regardless of REPLICATE. */
-void __wrap_replication_on_gotjob(struct node *node, struct peer *sender, const struct message *message)
+void __wrap_replication_handle_gotjob(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
 
     if (mutant_enabled("addjob-replies-early") && job != NULL && job->repl > 2)
         job->repl = 2;
-    __real_replication_on_gotjob(node, sender, message);
+    __real_replication_handle_gotjob(node, sender, message);
 }
 
 /* ---- Timing ---- */
@@ -137,37 +140,40 @@ void __wrap_node_add_job(struct job *job, enum node_event reason)
 
 /* ---- Append-only file ---- */
 
-void __real_aof_remove(const struct job *job);
-void __wrap_aof_remove(const struct job *job);
+void __real_aof_log_job_deleted(const struct job *job);
+void __wrap_aof_log_job_deleted(const struct job *job);
 
-void __wrap_aof_remove(const struct job *job)
+void __wrap_aof_log_job_deleted(const struct job *job)
 {
     if (!mutant_enabled("ack-not-written"))
-        __real_aof_remove(job);
+        __real_aof_log_job_deleted(job);
 }
 
 /* ---- Crashes ---- */
 
-void __real_ack_on_gotack(struct node *node, struct peer *sender, const struct message *message);
-void __wrap_ack_on_gotack(struct node *node, struct peer *sender, const struct message *message);
+void __real_ack_handle_gotack(struct node *node, struct peer *sender, const struct message *message);
+void __wrap_ack_handle_gotack(struct node *node, struct peer *sender, const struct message *message);
 
 /* Simulates a use-after-free by aborting when a GOTACK arrives for a job that was already deleted. */
-void __wrap_ack_on_gotack(struct node *node, struct peer *sender, const struct message *message)
+void __wrap_ack_handle_gotack(struct node *node, struct peer *sender, const struct message *message)
 {
     if (mutant_enabled("crash") && node_find_job(node, &message->job_id) == NULL)
         abort();
-    __real_ack_on_gotack(node, sender, message);
+    __real_ack_handle_gotack(node, sender, message);
 }
 
 /* ---- Client library ---- */
 
-int __real_disq_conn_push(struct disq_conn *conn, struct disq_expected *reply, const char *data, size_t size);
-int __wrap_disq_conn_push(struct disq_conn *conn, struct disq_expected *reply, const char *data, size_t size);
+int __real_disq_conn_enqueue(struct disq_conn *conn, struct disq_expected *reply, const char *data,
+                             size_t size);
+int __wrap_disq_conn_enqueue(struct disq_conn *conn, struct disq_expected *reply, const char *data,
+                             size_t size);
 
 /* Discards the connection's reply deadline, so that a call whose reply is lost never times out. */
-int __wrap_disq_conn_push(struct disq_conn *conn, struct disq_expected *reply, const char *data, size_t size)
+int __wrap_disq_conn_enqueue(struct disq_conn *conn, struct disq_expected *reply, const char *data,
+                             size_t size)
 {
-    int rc = __real_disq_conn_push(conn, reply, data, size);
+    int rc = __real_disq_conn_enqueue(conn, reply, data, size);
 
     if (mutant_enabled("call-without-deadline"))
         conn->due = NULL;

@@ -52,7 +52,7 @@ void nodes_advance(struct nodes *nodes, int64_t duration_ms)
 
     while ((next_us = clock_next_deadline_us(nodes->clock)) <= until_us) {
         clock_jump_to(nodes->clock, next_us);
-        clock_fire(nodes->clock);
+        clock_fire_due_timers(nodes->clock);
     }
     clock_jump_to(nodes->clock, until_us);
 }

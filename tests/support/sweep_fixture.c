@@ -169,7 +169,7 @@ bool server_new_cluster(struct server *server, const char *options, const char *
     return true;
 }
 
-char **subprocess_expand(const struct vars *placeholders, char *const *argv, struct arena *arena)
+char **subprocess_expand_argv(const struct vars *placeholders, char *const *argv, struct arena *arena)
 {
     return (char **)(uintptr_t)argv;
 }
@@ -380,7 +380,7 @@ int sweep_fixture_run(struct sweep_fixture *f, const char *arguments)
     signal(f->signal, f->ignore_signal ? SIG_IGN : on_signal);
     output_fd = redirect_stream(stdout, output);
     errors_fd = redirect_stream(stderr, errors);
-    code = sweep(argv);
+    code = sweep_main(argv);
     restore_stream(stdout, output, output_fd, &f->output);
     restore_stream(stderr, errors, errors_fd, &f->errors);
     signal(f->signal, SIG_DFL);

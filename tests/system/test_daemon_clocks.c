@@ -60,7 +60,7 @@ TEST(concurrent_advances_both_complete, struct daemon_fixture *f)
 /* TIME must be accurate even while the session is being recorded, which --control always enables. */
 TEST(wall_clock_is_accurate_at_startup, struct daemon_fixture *f)
 {
-    int64_t before_us = host_time(1).unix_time_us;
+    int64_t before_us = host_sample_real_time(1).unix_time_us;
     char reply[64], seconds[16], micros[16];
     int client;
 
@@ -71,7 +71,7 @@ TEST(wall_clock_is_accurate_at_startup, struct daemon_fixture *f)
 
     assert_int_equal(sscanf(reply, "*2\r\n$%*d\r\n%15[0-9]\r\n$%*d\r\n%15[0-9]", seconds, micros), 2);
     assert_true(atoll(seconds) * 1000000 + atoll(micros) >= before_us - before_us % 1000);
-    assert_true(atoll(seconds) * 1000000 + atoll(micros) <= host_time(1).unix_time_us);
+    assert_true(atoll(seconds) * 1000000 + atoll(micros) <= host_sample_real_time(1).unix_time_us);
     assert_clean_shutdown(f, SIGTERM);
 }
 
@@ -85,10 +85,10 @@ TEST(timeouts_never_expire_early, struct daemon_fixture *f)
     for (int timeout_ms = 1; timeout_ms < 300; timeout_ms += 70) {
         char command[64];
 
-        start_us = host_time(1).real_us;
+        start_us = host_sample_real_time(1).real_us;
         snprintf(command, sizeof(command), "GETJOB TIMEOUT %d FROM q", timeout_ms);
         assert_roundtrip(client, command, "*-1\r\n");
-        assert_true(host_time(1).real_us - start_us >= timeout_ms * 1000);
+        assert_true(host_sample_real_time(1).real_us - start_us >= timeout_ms * 1000);
     }
     assert_clean_shutdown(f, SIGTERM);
 }

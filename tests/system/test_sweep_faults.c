@@ -8,8 +8,8 @@ static void assert_faults_documented(const char *path, unsigned where)
     struct buffer text = {0};
 
     assert_int_equal(file_read(path, &text), 0);
-    for (size_t i = 0; fault_kind(i) != NULL; i++) {
-        const struct fault_kind *kind = fault_kind(i);
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
+        const struct fault_kind *kind = fault_kind_at(i);
         struct buffer row = {0};
 
         buffer_printf(&row, "\n| `%s` | %s", kind->name, kind->description);

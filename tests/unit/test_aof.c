@@ -21,7 +21,7 @@ struct fixture {
 static void restart_with_config(struct fixture *f, const char *config)
 {
     mockd_free(f->cluster);
-    disk_replace(&f->disk, DISK_CONFIG, bytes_of(config));
+    disk_replace_file(&f->disk, DISK_CONFIG, bytes_of(config));
     f->cluster = cluster_new(&(struct cluster_options){.disks = &f->disk});
 }
 
@@ -90,7 +90,7 @@ TEST(truncated_aof_loads_complete_jobs, struct fixture *f)
     all = file_size(f);
     file = xmemdup(disk_get_contents(&f->disk, DISK_JOBS).data, all);
     for (size_t size = one; size <= all; size++) {
-        disk_replace(&f->disk, DISK_JOBS, (struct bytes){file, size});
+        disk_replace_file(&f->disk, DISK_JOBS, (struct bytes){file, size});
         restart_with_config(f, "appendonly yes\n");
         assert_null(f->cluster->processes[0].error);
         assert_int_equal(job_count(f), size < all ? 1 : 2);
@@ -127,7 +127,7 @@ TEST(rejects_invalid_aof_without_modifying_it, struct fixture *f)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(files); i++) {
-        disk_replace(&f->disk, DISK_JOBS, bytes_of(files[i]));
+        disk_replace_file(&f->disk, DISK_JOBS, bytes_of(files[i]));
         restart_with_config(f, "appendonly yes\n");
         assert_non_null(f->cluster->processes[0].error);
         assert_true(bytes_equal(disk_get_contents(&f->disk, DISK_JOBS), bytes_of(files[i])));
@@ -152,7 +152,7 @@ TEST(rejects_job_with_corrupt_length, struct fixture *f)
             char *at = copy + strlen(head) + offsets[i];
 
             *at = (char)(*at + change);
-            disk_replace(&f->disk, DISK_JOBS, file);
+            disk_replace_file(&f->disk, DISK_JOBS, file);
             *at = (char)(*at - change);
             restart_with_config(f, "appendonly yes\n");
             assert_non_null(f->cluster->processes[0].error);
@@ -170,7 +170,7 @@ TEST(duplicate_job_is_loaded_once, struct fixture *f)
     file = disk_get_contents(&f->disk, DISK_JOBS);
     buffer_add(&twice, file.data, file.size);
     buffer_add(&twice, file.data, file.size);
-    disk_replace(&f->disk, DISK_JOBS, buffer_bytes(&twice));
+    disk_replace_file(&f->disk, DISK_JOBS, buffer_bytes(&twice));
     buffer_fini(&twice);
     restart_with_config(f, "appendonly yes\n");
     assert_int_equal(job_count(f), 1);
@@ -254,7 +254,7 @@ TEST_NO_FIXTURE(replication_and_expiry_are_persisted)
     struct stat status = {0};
 
     close(mkstemp(path));
-    disk_replace(&disks[1], DISK_CONFIG, bytes_of("appendonly yes\n"));
+    disk_replace_file(&disks[1], DISK_CONFIG, bytes_of("appendonly yes\n"));
     assert_int_equal(host_file_load(&disks[1], DISK_JOBS, path), 0);
     cluster.cluster = cluster_new(&(struct cluster_options){.options.nodes = 2, .disks = disks});
     run_command(&cluster, "ADDJOB mail hello 0 REPLICATE 2 ASYNC TTL 1\r\n");
@@ -284,19 +284,20 @@ static struct message *random_repljob(struct node *node, struct rng *rng)
     for (size_t i = 0; i < JOB_ID_SIZE; i++)
         id.text[i] = (char)rng_next(rng);
     for (size_t i = 0; i < sizeof(text); i++)
-        text[i] = "\r\n$*\0 1"[rng_below(rng, 7)];
-    job = job_new(node, &id, (enum job_state)rng_below(rng, 16), (struct bytes){text, rng_below(rng, 4)},
-                  (struct bytes){text + 4, rng_below(rng, 4)});
-    job->gc_count = (uint8_t)rng_below(rng, 16);
+        text[i] = "\r\n$*\0 1"[rng_next_below(rng, 7)];
+    job = job_new(node, &id, (enum job_state)rng_next_below(rng, 16),
+                  (struct bytes){text, rng_next_below(rng, 4)},
+                  (struct bytes){text + 4, rng_next_below(rng, 4)});
+    job->gc_count = (uint8_t)rng_next_below(rng, 16);
     job->repl = (uint16_t)rng_next(rng);
-    job->etime_s = (uint32_t)node_now_s(node) + 1000 + (uint32_t)rng_below(rng, INT32_MAX);
+    job->etime_s = (uint32_t)node_now_s(node) + 1000 + (uint32_t)rng_next_below(rng, INT32_MAX);
     job->delay_s = (uint32_t)rng_next(rng);
-    job->retry_s = 1000000 + (uint32_t)rng_below(rng, 1000);
+    job->retry_s = 1000000 + (uint32_t)rng_next_below(rng, 1000);
     job->nacks = (uint16_t)rng_next(rng);
     job->redeliveries = (uint16_t)rng_next(rng);
     job->ctime_ns = (int64_t)rng_next(rng);
     node_set_add(&job->holders, node->self->index);
-    wire_add_job(repljob, job);
+    wire_add_job_to_message(repljob, job);
     job_free(job);
     return repljob;
 }
@@ -307,9 +308,9 @@ static void send_to_b(struct mockd *cluster, struct message *message)
     struct node *a = cluster->processes[0].node, *b = cluster->processes[1].node;
     struct buffer bytes = {0};
 
-    wire_write(&bytes, message);
+    wire_write_message(&bytes, message);
     message->base.free(&message->base);
-    message_send(a, peer_find(a, b->self->id.text), wire_read(buffer_bytes(&bytes)));
+    message_send(a, peer_find(a, b->self->id.text), wire_read_message(buffer_bytes(&bytes)));
     buffer_fini(&bytes);
     assert_int_equal(mockd_advance(cluster, 10000), 0);
 }
@@ -322,7 +323,7 @@ TEST_NO_FIXTURE(arbitrary_jobs_survive_restart)
     struct mockd *cluster;
 
     rng = rng_derive_stream(1, "jobs", 0);
-    disk_replace(&disks[1], DISK_CONFIG, bytes_of("appendonly yes\n"));
+    disk_replace_file(&disks[1], DISK_CONFIG, bytes_of("appendonly yes\n"));
     cluster = cluster_new(&(struct cluster_options){.options = {.nodes = 2}, .disks = disks});
     for (size_t i = 0; i < JOBS; i++) {
         struct message *repljob = random_repljob(cluster->processes[0].node, &rng);
@@ -354,7 +355,7 @@ TEST(job_ids_are_unique_across_restarts, struct fixture *f)
             assert_string_not_equal(ids[i], ids[j]);
         assert_int_equal(mockd_step(f->cluster, i % 2 == 0 ? "stop A" : "crash A"), 0);
         if (i == 3)
-            disk_delete(&f->disk, DISK_NODES_CONF);
+            disk_delete_file(&f->disk, DISK_NODES_CONF);
         restart_with_config(f, "appendonly yes\n");
         assert_int_equal(job_count(f), i + 1);
     }

@@ -116,10 +116,10 @@ static void advance(struct net *net, int64_t duration_us)
     int64_t until_us = clock_now_us(net->clock) + duration_us;
     int64_t next_us;
 
-    clock_fire(net->clock);
+    clock_fire_due_timers(net->clock);
     while ((next_us = clock_next_deadline_us(net->clock)) <= until_us) {
         clock_jump_to(net->clock, next_us);
-        clock_fire(net->clock);
+        clock_fire_due_timers(net->clock);
     }
     clock_jump_to(net->clock, until_us);
 }

@@ -80,8 +80,8 @@ TEST_NO_FIXTURE(similarity_detects_single_typos)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        assert_int_equal(bytes_are_similar(bytes_of(rows[i].a), bytes_of(rows[i].b)), rows[i].are_similar);
-        assert_int_equal(bytes_are_similar(bytes_of(rows[i].b), bytes_of(rows[i].a)), rows[i].are_similar);
+        assert_int_equal(bytes_differ_by_typo(bytes_of(rows[i].a), bytes_of(rows[i].b)), rows[i].are_similar);
+        assert_int_equal(bytes_differ_by_typo(bytes_of(rows[i].b), bytes_of(rows[i].a)), rows[i].are_similar);
     }
 }
 

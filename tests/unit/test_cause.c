@@ -11,7 +11,7 @@
 static void assert_error(const char *output, const char *expected)
 {
     const struct baseline_output baseline = {0};
-    struct bytes error = cause_find_error(bytes_of(output), &baseline);
+    struct bytes error = cause_find_error_message(bytes_of(output), &baseline);
 
     assert_int_equal(error.size, strlen(expected));
     assert_memory_equal(error.data, expected, error.size);
@@ -90,8 +90,9 @@ TEST_NO_FIXTURE(changed_baseline_line_is_reported_as_error)
 
     baseline_output_add(&baseline, bytes_of("compiling\nhandled 3 of 3\ntook 3ms\n"));
     baseline_output_add(&baseline, bytes_of("handled 3 of 3\ntook 4ms\n"));
-    assert_int_equal(cause_find_error(bytes_of("compiling\nhandled 3 of 3\ntook 9ms\n"), &baseline).size, 0);
-    error = cause_find_error(bytes_of("handled 2 of 3\ntook 9ms\n"), &baseline);
+    assert_int_equal(
+        cause_find_error_message(bytes_of("compiling\nhandled 3 of 3\ntook 9ms\n"), &baseline).size, 0);
+    error = cause_find_error_message(bytes_of("handled 2 of 3\ntook 9ms\n"), &baseline);
     assert_true(bytes_equal_text(error, "handled 2 of 3"));
     baseline_output_fini(&baseline);
 }
@@ -140,9 +141,9 @@ static struct trial failed_trial_with_fault(const char *fault, const char *comma
 {
     struct trial trial = {.result = TRIAL_FAILED, .request_command = bytes_of(command)};
 
-    for (size_t i = 0; fault_kind(i) != NULL; i++)
-        if (strcmp(fault_kind(i)->name, fault) == 0)
-            trial.fault.kind = fault_kind(i);
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++)
+        if (strcmp(fault_kind_at(i)->name, fault) == 0)
+            trial.fault.kind = fault_kind_at(i);
     assert_non_null(trial.fault.kind);
     cause_set_signature(&trial, bytes_of(error));
     return trial;
@@ -327,10 +328,12 @@ TEST_NO_FIXTURE(hung_trials_are_grouped_by_missing_reply)
 {
     struct trial hang = {.result = TRIAL_HUNG}, late = hang, closed = hang;
 
-    for (size_t i = 0; fault_kind(i) != NULL; i++) {
-        hang.fault.kind = strcmp(fault_kind(i)->name, "hang") == 0 ? fault_kind(i) : hang.fault.kind;
-        late.fault.kind = strcmp(fault_kind(i)->name, "reply-late") == 0 ? fault_kind(i) : late.fault.kind;
-        closed.fault.kind = strcmp(fault_kind(i)->name, "closed") == 0 ? fault_kind(i) : closed.fault.kind;
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
+        hang.fault.kind = strcmp(fault_kind_at(i)->name, "hang") == 0 ? fault_kind_at(i) : hang.fault.kind;
+        late.fault.kind =
+            strcmp(fault_kind_at(i)->name, "reply-late") == 0 ? fault_kind_at(i) : late.fault.kind;
+        closed.fault.kind =
+            strcmp(fault_kind_at(i)->name, "closed") == 0 ? fault_kind_at(i) : closed.fault.kind;
     }
     cause_set_signature(&hang, bytes_of(""));
     cause_set_signature(&late, bytes_of(""));

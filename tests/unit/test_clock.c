@@ -71,7 +71,7 @@ TEST(simultaneous_timers_fire_in_arming_order, struct fixture *f)
     arm(f, &b, 2000);
     clock_jump_to(f->clock, 2000);
 
-    assert_int_equal(clock_fire(f->clock), 3);
+    assert_int_equal(clock_fire_due_timers(f->clock), 3);
     assert_string_equal(f->fired, "cab");
 }
 
@@ -88,14 +88,14 @@ TEST(paused_group_defers_timers_in_order, struct fixture *f)
     timer_group_pause(&group);
     timer_group_pause(&group);
     clock_jump_to(f->clock, 4000);
-    clock_fire(f->clock);
+    clock_fire_due_timers(f->clock);
     timer_group_resume(&group, f->clock);
-    clock_fire(f->clock);
+    clock_fire_due_timers(f->clock);
     assert_string_equal(f->fired, "c");
     assert_true(timer_is_armed(&a.timer));
 
     timer_group_resume(&group, f->clock);
-    clock_fire(f->clock);
+    clock_fire_due_timers(f->clock);
     assert_string_equal(f->fired, "cba");
     timer_group_fini(&group);
 }
@@ -110,12 +110,12 @@ TEST(deferred_timer_can_be_disarmed_or_rearmed, struct fixture *f)
     arm(f, &a, 2000);
     arm(f, &b, 2000);
     clock_jump_to(f->clock, 2000);
-    clock_fire(f->clock);
+    clock_fire_due_timers(f->clock);
 
     clock_disarm(f->clock, &a.timer);
     arm(f, &b, 3000);
     timer_group_resume(&group, f->clock);
-    clock_fire(f->clock);
+    clock_fire_due_timers(f->clock);
     assert_string_equal(f->fired, "");
     assert_true(clock_next_deadline_us(f->clock) == 3000);
     timer_group_fini(&group);
@@ -145,15 +145,15 @@ TEST(timers_stay_ordered_after_rearm_and_disarm, struct fixture *f)
 
     for (int i = 0; i < TIMERS; i++) {
         timers[i] = (struct ordered_timer){.timer = {.fire = on_ordered_timer}, .last = &last};
-        clock_arm(f->clock, &timers[i].timer, START_US + (int64_t)rng_below(&rng, 50));
+        clock_arm(f->clock, &timers[i].timer, START_US + (int64_t)rng_next_below(&rng, 50));
     }
     for (int i = 0; i < TIMERS; i += TIMERS / MOVED)
-        clock_arm(f->clock, &timers[i].timer, START_US + (int64_t)rng_below(&rng, 50));
+        clock_arm(f->clock, &timers[i].timer, START_US + (int64_t)rng_next_below(&rng, 50));
     for (int i = 0; i < TIMERS; i += 3)
         clock_disarm(f->clock, &timers[i].timer);
     clock_jump_to(f->clock, START_US + 50);
 
-    assert_int_equal(clock_fire(f->clock), TIMERS - DISARMED);
+    assert_int_equal(clock_fire_due_timers(f->clock), TIMERS - DISARMED);
 }
 
 TEST(clock_follows_real_time, struct fixture *f)
@@ -208,7 +208,7 @@ TEST(distant_timers_fire_in_order, struct fixture *f)
     arm(f, &a, START_US + 1000600);
     assert_true(clock_next_deadline_us(f->clock) == START_US + 1000500);
     clock_jump_to(f->clock, START_US + 1000600);
-    clock_fire(f->clock);
+    clock_fire_due_timers(f->clock);
 
     assert_string_equal(f->fired, "bca");
 }

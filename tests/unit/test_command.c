@@ -19,7 +19,7 @@ struct fixture {
 
 static void start_node(struct fixture *f, const char *config)
 {
-    disk_replace(&f->disk, DISK_CONFIG, bytes_of(config));
+    disk_replace_file(&f->disk, DISK_CONFIG, bytes_of(config));
     f->cluster = cluster_new(&(struct cluster_options){.disks = &f->disk});
     f->conn = mockd_connect(f->cluster, "A");
 }

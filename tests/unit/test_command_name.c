@@ -168,7 +168,7 @@ TEST_NO_FIXTURE(long_title_is_truncated_at_word_boundary)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         assert_true(bytes_equal_text(
-            command_get_title(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")), rows[i].title));
+            command_get_base_name(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")), rows[i].title));
     arena_fini(&arena);
 }
 
@@ -210,7 +210,7 @@ TEST_NO_FIXTURE(script_title_skips_license_header)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         assert_true(bytes_equal_text(
-            command_get_title(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")), rows[i].title));
+            command_get_base_name(eval_name(&scripts, &arena, "EVAL", rows[i].script, "x")), rows[i].title));
     arena_fini(&arena);
 }
 
@@ -300,7 +300,7 @@ TEST_NO_FIXTURE(command_names_can_be_abbreviated)
                      wanted[i].wanted);
     assert_true(command_is_script(bytes_of("take#1111")));
     assert_false(command_is_script(bytes_of("GET")));
-    assert_true(bytes_equal_text(command_get_title(bytes_of("take#1111:fetch")), "take"));
+    assert_true(bytes_equal_text(command_get_base_name(bytes_of("take#1111:fetch")), "take"));
     assert_true(bytes_equal_text(command_uppercase(&arena, bytes_of("xAdd-1")), "XADD-1"));
     arena_fini(&arena);
 }
@@ -367,8 +367,8 @@ static struct proxy_step parse_step(const char *text)
 
 TEST_NO_FIXTURE(proxy_accepts_every_real_server_fault)
 {
-    for (size_t i = 0; fault_kind(i) != NULL; i++) {
-        const struct fault_kind *kind = fault_kind(i);
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
+        const struct fault_kind *kind = fault_kind_at(i);
         struct fault fault = {
             .kind = kind, .command = bytes_of("queue#12ab:take"), .after = i % 3, .nodes = bytes_of("A")};
         struct buffer text = {0};

@@ -53,7 +53,7 @@ TEST_NO_FIXTURE(rewrite_preserves_unrelated_lines)
     struct disk disk = {0};
     struct config config;
 
-    disk_replace(&disk, DISK_CONFIG, bytes_of("# mine\ntimeout 5\ntcp-backlog 9\nhz 10\n"));
+    disk_replace_file(&disk, DISK_CONFIG, bytes_of("# mine\ntimeout 5\ntcp-backlog 9\nhz 10\n"));
     config_init(&config);
     assert_null(config_parse(&config, bytes_of("timeout 6\nrequirepass 'a b'")).data);
     assert_int_equal(config_save(&config, &disk), 0);

@@ -42,7 +42,7 @@ static void assert_max(struct disq_counter *counter, int64_t now_us, const char 
 {
     struct disq_origin max;
 
-    assert_true(disq_counter_max(counter, now_us, &max));
+    assert_true(disq_counter_get_top_origin(counter, now_us, &max));
     assert_origin(&max, prefix, jobs);
 }
 
@@ -56,8 +56,8 @@ TEST(job_expires_during_last_slot_of_window)
 
     for (int i = 0; i < SLOT_US; i++, at_us += 2 * WINDOW_US + 1) {
         add(*state, a, at_us);
-        assert_int_equal(disq_counter_count(*state, a, at_us + WINDOW_US - SLOT_US), 1);
-        assert_int_equal(disq_counter_count(*state, a, at_us + WINDOW_US), 0);
+        assert_int_equal(disq_counter_get_job_count(*state, a, at_us + WINDOW_US - SLOT_US), 1);
+        assert_int_equal(disq_counter_get_job_count(*state, a, at_us + WINDOW_US), 0);
     }
 }
 
@@ -109,9 +109,9 @@ TEST(backward_clock_jump_is_ignored)
     add(*state, a, WINDOW_US);
     add(*state, a, 10);
 
-    assert_int_equal(disq_counter_count(*state, a, 20), 2);
-    assert_int_equal(disq_counter_count(*state, a, 2 * WINDOW_US - SLOT_US), 2);
-    assert_int_equal(disq_counter_count(*state, a, 2 * WINDOW_US), 0);
+    assert_int_equal(disq_counter_get_job_count(*state, a, 20), 2);
+    assert_int_equal(disq_counter_get_job_count(*state, a, 2 * WINDOW_US - SLOT_US), 2);
+    assert_int_equal(disq_counter_get_job_count(*state, a, 2 * WINDOW_US), 0);
 }
 
 /* Adds more nodes than there are hash buckets, then lets every second node expire. */
@@ -124,7 +124,7 @@ TEST(expiring_nodes_preserves_other_nodes)
         for (int i = 0; i < NODES; i++) {
             snprintf(prefix, sizeof(prefix), "%08x", (unsigned)i * 7919);
             if (round == 2)
-                assert_int_equal(disq_counter_count(*state, prefix, WINDOW_US), i % 2);
+                assert_int_equal(disq_counter_get_job_count(*state, prefix, WINDOW_US), i % 2);
             else if (round == i % 2)
                 add(*state, prefix, (int64_t)round * SLOT_US);
         }

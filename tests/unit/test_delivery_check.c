@@ -75,7 +75,7 @@ static void record_event(struct fixture *f, enum node_event event)
 
 static uint64_t count_findings(struct fixture *f, enum delivery_finding finding)
 {
-    delivery_check_report(f->delivery_check, f->now_us, &f->report);
+    delivery_check_get_report(f->delivery_check, f->now_us, &f->report);
     if (f->report.found[finding] > 0)
         assert_memory_equal(&f->report.first[finding], &job_id, sizeof(job_id));
     return f->report.found[finding];
@@ -178,7 +178,7 @@ TEST(report_identifies_first_lost_job)
         start_addjob(check, 5, &job);
         delivery_check_on_event(check, 10, 0, ADDJOB_REPLIED, &job.id);
     }
-    delivery_check_report(check, 10, &report);
+    delivery_check_get_report(check, 10, &report);
     assert_int_equal(report.found[DELIVERY_LOST], 4);
     assert_memory_equal(&report.first[DELIVERY_LOST], &job_id, sizeof(job_id));
     delivery_check_free(check);
@@ -202,7 +202,7 @@ static size_t soak(struct cluster *cluster, int jobs, int ttl_s)
         delivery_check_on_event(delivery_check, 10, 0, ACKED_BY_CLIENT, &job.id);
     }
     size = delivery_check->count;
-    delivery_check_report(delivery_check, (int64_t)jobs * 1000000, &report);
+    delivery_check_get_report(delivery_check, (int64_t)jobs * 1000000, &report);
     assert_int_equal(report.added, jobs);
     assert_int_equal(report.delivered, jobs);
     delivery_check_free(delivery_check);

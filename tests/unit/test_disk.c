@@ -66,7 +66,7 @@ TEST(replace_preserves_mode_and_symlinks, struct fixture *f)
     assert_int_equal(stat(f->path, &before), 0);
     assert_int_equal(symlink("jobs", link), 0);
 
-    assert_int_equal(disk_replace(&f->disk, DISK_CONFIG, bytes_of("new")), 0);
+    assert_int_equal(disk_replace_file(&f->disk, DISK_CONFIG, bytes_of("new")), 0);
 
     assert_file_contents(f->path, "new");
     assert_int_equal(stat(f->path, &after), 0);
@@ -84,10 +84,10 @@ TEST(file_without_path_stays_in_memory, struct fixture *f)
     buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("ab"));
     buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("cd"));
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-    disk_truncate(disk, DISK_JOBS, 3);
+    disk_truncate_file(disk, DISK_JOBS, 3);
     assert_true(bytes_equal(disk_get_contents(disk, DISK_JOBS), bytes_of("abc")));
     assert_false(disk_file_exists(disk, DISK_NODES_CONF));
-    disk_delete(disk, DISK_JOBS);
+    disk_delete_file(disk, DISK_JOBS);
     assert_false(disk_file_exists(disk, DISK_JOBS));
     assert_int_equal(disk_get_contents(disk, DISK_JOBS).size, 0);
     assert_file_contents(f->path, NULL);
@@ -105,7 +105,7 @@ TEST(flush_writes_appended_bytes, struct fixture *f)
     assert_file_contents(f->path, "one\n");
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
     assert_file_contents(f->path, "one\ntwo\n");
-    disk_truncate(disk, DISK_JOBS, 5);
+    disk_truncate_file(disk, DISK_JOBS, 5);
     assert_file_contents(f->path, "one\nt");
 }
 
@@ -129,7 +129,7 @@ TEST(replace_overwrites_whole_file, struct fixture *f)
 
     assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
     buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("never flushed"));
-    assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("new\n")), 0);
+    assert_int_equal(disk_replace_file(disk, DISK_JOBS, bytes_of("new\n")), 0);
     assert_file_contents(f->path, "new\n");
     buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("more\n"));
     assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
@@ -144,7 +144,7 @@ TEST(next_flush_retries_failed_write, struct fixture *f)
     buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("one\n"));
     assert_int_equal(rmdir(f->directory), 0);
     assert_int_equal(disk_flush(disk, DISK_JOBS), ENOENT);
-    assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("lost")), ENOENT);
+    assert_int_equal(disk_replace_file(disk, DISK_JOBS, bytes_of("lost")), ENOENT);
     assert_true(bytes_equal(disk_get_contents(disk, DISK_JOBS), bytes_of("one\n")));
     buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("two\n"));
     assert_int_equal(mkdir(f->directory, 0755), 0);
@@ -194,11 +194,11 @@ TEST(append_after_truncate_starts_at_new_end, struct fixture *f)
     for (int i = 0; i < 2; i++) {
         buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("one\ntwo\n"));
         assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-        disk_truncate(disk, DISK_JOBS, 4);
+        disk_truncate_file(disk, DISK_JOBS, 4);
         buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("three\n"));
         assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
         assert_file_contents(f->path, "one\nthree\n");
-        disk_delete(disk, DISK_JOBS);
+        disk_delete_file(disk, DISK_JOBS);
         assert_file_contents(f->path, "");
     }
 }
@@ -214,13 +214,13 @@ TEST(file_lock_is_exclusive, struct fixture *f)
         assert_true(disk_lock(disk, DISK_JOBS));
         assert_false(disk_lock(&other, DISK_JOBS));
         /* The lock also covers a replacement file at the same path. */
-        assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("new\n")), 0);
+        assert_int_equal(disk_replace_file(disk, DISK_JOBS, bytes_of("new\n")), 0);
         assert_false(disk_lock(&other, DISK_JOBS));
         unlink(f->path);
     }
     assert_true(disk_lock(&other, DISK_JOBS));
     assert_false(disk_lock(disk, DISK_JOBS));
-    assert_int_equal(disk_replace(&other, DISK_JOBS, bytes_of("other\n")), 0);
+    assert_int_equal(disk_replace_file(&other, DISK_JOBS, bytes_of("other\n")), 0);
     assert_file_contents(f->path, "other\n");
     disk_fini(&other);
     assert_true(disk_lock(disk, DISK_JOBS));
@@ -244,7 +244,7 @@ TEST(nodes_conf_is_locked_exclusively, struct fixture *f)
         assert_int_equal(access(f->path, F_OK), 0);
         assert_int_equal(host_file_load(&other, DISK_NODES_CONF, f->path), EWOULDBLOCK);
         if (i == 1)
-            assert_int_equal(disk_replace(&disk, DISK_NODES_CONF, bytes_of("an ID\n")), 0);
+            assert_int_equal(disk_replace_file(&disk, DISK_NODES_CONF, bytes_of("an ID\n")), 0);
         assert_int_equal(host_file_load(&other, DISK_NODES_CONF, f->path), EWOULDBLOCK);
         disk_fini(&other);
         disk_fini(&disk);
@@ -265,7 +265,7 @@ TEST(failed_replace_removes_temporary_file, struct fixture *f)
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &limit), 0);
     small = (struct rlimit){2, limit.rlim_max};
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &small), 0);
-    assert_int_equal(disk_replace(disk, DISK_JOBS, bytes_of("new\n")), EFBIG);
+    assert_int_equal(disk_replace_file(disk, DISK_JOBS, bytes_of("new\n")), EFBIG);
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
     assert_int_equal(access(temp_path, F_OK), -1);
     assert_file_contents(f->path, "old\n");

@@ -50,7 +50,7 @@ TEST_NO_FIXTURE(output_buffer_reuses_space_of_sent_bytes)
         for (int at = 0; at < CHUNK_SIZE; at++)
             chunk[at] = (char)next++;
         conn->expected = NULL;
-        assert_int_equal(disq_conn_push(conn, &expected[i % 2], chunk, CHUNK_SIZE), 0);
+        assert_int_equal(disq_conn_enqueue(conn, &expected[i % 2], chunk, CHUNK_SIZE), 0);
         sink.capacity = i < 5 ? 0 : CHUNK_SIZE;
         assert_int_equal(disq_conn_write(conn, &env), 0);
     }

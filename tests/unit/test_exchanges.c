@@ -49,7 +49,7 @@ static struct exchange *add_exchange_at(struct fixture *f, int64_t now_us, const
         argv[argc++] = bytes_next_token(&rest, ' ');
     exchange = exchanges_add(&f->all, now_us, sender, argv, argc);
     if (reply[0] != '\0')
-        exchanges_complete(&f->all, exchange, bytes_of(reply));
+        exchanges_record_reply(&f->all, exchange, bytes_of(reply));
     return exchange;
 }
 
@@ -187,7 +187,8 @@ TEST(fault_matches_script_by_title, struct fixture *f)
     const struct bytes argv[] = {bytes_of("EVAL"), bytes_of("-- Add it\nreturn 1"), bytes_of("0")};
 
     start_trial(f, "fault any on add-it : late");
-    exchanges_complete(&f->all, exchanges_add(&f->all, 0, &test, argv, ARRAY_LEN(argv)), bytes_of(":1\r\n"));
+    exchanges_record_reply(&f->all, exchanges_add(&f->all, 0, &test, argv, ARRAY_LEN(argv)),
+                           bytes_of(":1\r\n"));
     assert_log(f, "# Hit by fault any on add-it : late\nA.1> add-it 0\n  late: 1\n");
 }
 
@@ -279,7 +280,7 @@ TEST(later_reply_replaces_earlier_reply, struct fixture *f)
 {
     struct exchange *exchange = add_exchange(f, "GET a", ":1\r\n");
 
-    exchanges_complete(&f->all, exchange, bytes_of(":2\r\n"));
+    exchanges_record_reply(&f->all, exchange, bytes_of(":2\r\n"));
     assert_log(f, "A.1> GET a\n  2\n");
 }
 

@@ -180,7 +180,7 @@ TEST(unwritable_path_returns_error, struct fixture *f)
 
     assert_string_equal(html_report_open(&output, "/no/such/dir/report.html", page_html, page_size),
                         strerror(ENOENT));
-    assert_string_equal(html_report_check(f->dir), strerror(EISDIR));
+    assert_string_equal(html_report_check_path(f->dir), strerror(EISDIR));
     finish_report(f);
 }
 

@@ -59,7 +59,7 @@ static int setup(void **state)
     f->clock = clock_new(0);
     f->loop = loop_new();
     f->loop->clock = f->clock;
-    f->server = http_new(f->loop, "127.0.0.1", 0, &site, error, sizeof(error));
+    f->server = http_server_new(f->loop, "127.0.0.1", 0, &site, error, sizeof(error));
     f->deadline_us = host_monotonic_us() + TIMEOUT_US;
     *state = f;
     return f->server == NULL;
@@ -69,7 +69,7 @@ static int teardown(void **state)
 {
     struct fixture *f = *state;
 
-    http_free(f->server);
+    http_server_free(f->server);
     for (int i = 0; i < f->count; i++)
         close(f->browsers[i].fd);
     loop_free(f->loop);
@@ -90,7 +90,7 @@ static struct browser *connect_browser(struct fixture *f)
 {
     static const char request[] = "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n";
     struct sockaddr_in address = {.sin_family = AF_INET,
-                                  .sin_port = htons((uint16_t)http_port(f->server)),
+                                  .sin_port = htons((uint16_t)http_server_port(f->server)),
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     struct browser *browser = &f->browsers[f->count];
 
@@ -142,7 +142,7 @@ TEST(freeing_server_aborts_open_responses, struct fixture *f)
 {
     struct browser *browser = connect_browser(f);
 
-    http_free(f->server);
+    http_server_free(f->server);
     f->server = NULL;
 
     assert_null(browser->response);

@@ -43,7 +43,7 @@ TEST_NO_FIXTURE(retry_and_ack_timers_have_jitter)
     AGE_LIST_FOR_EACH (struct job, job, &a->jobs_by_age, by_age) {
         queued_at_ms[i++] = job->qtime_ms;
         extend_range(&queued, job->qtime_ms - node_now_ms(a) + 1 - 5000);
-        job_postpone(job);
+        job_postpone_requeue(job);
         extend_range(&working, job->qtime_ms - node_now_ms(a) - 5000);
         assert_true(ack_job(a, &job->id));
         extend_range(&acked, job->gc_at_ms - node_now_ms(a) - 1000);

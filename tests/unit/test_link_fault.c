@@ -44,8 +44,8 @@ static void on_message(void *receiver, struct bus_message *message)
 {
     struct net *net = receiver;
 
-    log_event(&net->log, EVENT_ARRIVED, .node = bus_name(net->bus, message->to),
-              .from = bus_name(net->bus, message->from), .word = "comes", .message = message->number);
+    log_event(&net->log, EVENT_ARRIVED, .node = bus_node_name(net->bus, message->to),
+              .from = bus_node_name(net->bus, message->from), .word = "comes", .message = message->number);
     message->free(message);
 }
 
@@ -135,7 +135,7 @@ static void advance(struct net *net, int64_t duration_us)
 
     while ((next_us = clock_next_deadline_us(net->clock)) <= until_us) {
         clock_jump_to(net->clock, next_us);
-        clock_fire(net->clock);
+        clock_fire_due_timers(net->clock);
     }
     clock_jump_to(net->clock, until_us);
 }
@@ -158,7 +158,7 @@ static struct link_rule delay_rule(int from, int to, int64_t min_us, int64_t max
 static void add_fault(struct net *net, const char *name, struct link_rule rule)
 {
     rule.kinds = rule.kinds == 0 ? LINK_ALL_KINDS : rule.kinds;
-    link_fault_add(net->faults, &rule, name, name);
+    link_faults_add_rule(net->faults, &rule, name, name);
 }
 
 /* Checks the events logged since the previous call. Timestamps are in microseconds. */
@@ -224,14 +224,14 @@ TEST(release_clears_matching_holds, struct net *net)
     add_fault(net, "all", unconditional_rule(-1, -1, LINK_HOLD));
     add_fault(net, "both", both);
     add_fault(net, "slow", delay_rule(A, B, 9000, 9000));
-    link_fault_release(net->faults, &(struct link_rule){.from = A, .to = B});
+    link_faults_release_holds(net->faults, &(struct link_rule){.from = A, .to = B});
     assert_events(net, "0000 fault 1 begins some\n"
                        "0000 fault 2 begins all\n"
                        "0000 fault 3 begins both\n"
                        "0000 fault 4 begins slow\n"
                        "0000 fault 2 ends\n"
                        "0000 fault 1 ends\n");
-    link_fault_release(net->faults, &(struct link_rule){.from = A, .to = C});
+    link_faults_release_holds(net->faults, &(struct link_rule){.from = A, .to = C});
     assert_events(net, "0000 fault 3 ends\n");
 }
 

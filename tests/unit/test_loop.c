@@ -50,7 +50,7 @@ static int setup_wall(void **state)
     struct fixture *f = malloc(sizeof(*f));
 
     fixture_init(f);
-    clock_follow_real_time(f->clock, START_US, host_time(1).real_us, 1);
+    clock_follow_real_time(f->clock, START_US, host_sample_real_time(1).real_us, 1);
     *state = f;
     return 0;
 }
@@ -179,7 +179,7 @@ TEST_WITH(wall_clock_loop_runs_until_stopped, setup_wall, teardown, struct fixtu
 
     f->timer.fire = stop_loop;
     clock_arm(f->clock, &f->timer, at_us);
-    host_serve(f->loop);
+    host_run_loop(f->loop);
 
     assert_true(clock_now_us(f->clock) >= at_us);
 }
@@ -209,7 +209,7 @@ TEST(virtual_clock_advances_to_task_deadline, struct fixture *f)
 
     clock_arm(f->clock, &f->timer, START_US + 5000);
     loop_start_task(f->loop, &wait.task);
-    host_serve(f->loop);
+    host_run_loop(f->loop);
 
     assert_int_equal(clock_now_us(f->clock), wait.until_us);
     assert_int_equal(f->fired_at_us, START_US + 5000);
@@ -244,7 +244,7 @@ TEST(immediate_timer_armed_by_task_fires, struct fixture *f)
 
     f->timer.fire = stop_loop;
     loop_start_task(f->loop, &wait.task);
-    host_serve(f->loop);
+    host_run_loop(f->loop);
 
     assert_int_equal(clock_now_us(f->clock), START_US);
     list_remove(&wait.task.in_loop);
@@ -433,7 +433,8 @@ TEST_NO_FIXTURE(peers_reply_before_next_request)
         struct mockd_conn *conn, *other;
         char reply[100] = "";
 
-        disk_replace(&disks[0], DISK_CONFIG, bytes_of(has_file ? "appendonly yes\n" : "appendonly no\n"));
+        disk_replace_file(&disks[0], DISK_CONFIG,
+                          bytes_of(has_file ? "appendonly yes\n" : "appendonly no\n"));
         assert_int_equal(host_file_load(&disks[0], DISK_JOBS, path), 0);
         cluster = cluster_new(&(struct cluster_options){
             .options = {.nodes = 2, .link_delay_us = -1}, .loop = loop, .disks = disks});

@@ -109,7 +109,7 @@ TEST(shuffle_is_uniform, struct nodes *nodes)
 
     for (int i = 0; i < TIMES; i++) {
         size_t count;
-        struct peer **peers = membership_shuffle(nodes->at[A], &count);
+        struct peer **peers = membership_get_shuffled_peers(nodes->at[A], &count);
         int order = 0;
 
         assert_int_equal(count, COUNT - 1);

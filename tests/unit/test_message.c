@@ -123,7 +123,7 @@ static struct message *new_message(struct fixture *f, enum message_type type, ui
     if (type != MSG_REPLJOB && type != MSG_YOURJOBS)
         return message;
     job = new_job(f, B, JOB_ACTIVE);
-    wire_add_job(message, job);
+    wire_add_job_to_message(message, job);
     job_free(job);
     return message;
 }

@@ -82,10 +82,10 @@ TEST(resolves_addresses_of_nodes_started_later)
     struct mockd *cluster;
     struct node *a;
 
-    disk_replace(&disks[0], DISK_NODES_CONF,
-                 bytes_of(SELF                                                  //
-                              ID_B " 127.0.0.1:7712 noflags 0 0 disconnected\n" //
-                          ID_C " :0 noaddr 0 0 disconnected\n"));
+    disk_replace_file(&disks[0], DISK_NODES_CONF,
+                      bytes_of(SELF                                                  //
+                                   ID_B " 127.0.0.1:7712 noflags 0 0 disconnected\n" //
+                               ID_C " :0 noaddr 0 0 disconnected\n"));
     cluster =
         cluster_new(&(struct cluster_options){.options = {.nodes = 2, .no_join = true}, .disks = disks});
     a = cluster->processes[0].node;
@@ -119,8 +119,8 @@ TEST(failed_save_is_retried, struct nodes *nodes)
 
 TEST(loaded_nodes_are_immediately_reachable, struct nodes *nodes)
 {
-    disk_replace(&nodes->disks[0], DISK_NODES_CONF,
-                 bytes_of(SELF ID_B " 127.0.0.1:7712 noflags 0 7 connected\n"));
+    disk_replace_file(&nodes->disks[0], DISK_NODES_CONF,
+                      bytes_of(SELF ID_B " 127.0.0.1:7712 noflags 0 7 connected\n"));
 
     assert_null(node_load(nodes->at[0]));
     assert_int_equal(nodes->at[0]->reachable_count, 1);

@@ -259,7 +259,7 @@ TEST(printed_string_matches_itself, struct fixture *f)
         "\\e\\x41"};
 
     for (size_t i = 0; i < ARRAY_LEN(strings); i++) {
-        struct value value = value_string(&f->arena, VALUE_BULK, bytes_of(strings[i]));
+        struct value value = value_make_string(&f->arena, VALUE_BULK, bytes_of(strings[i]));
         struct buffer text = {0};
 
         value_print(&value, &text);
@@ -271,7 +271,7 @@ TEST(printed_string_matches_itself, struct fixture *f)
 
 TEST(library_error_matches_by_name, struct fixture *f)
 {
-    struct value value = value_string(&f->arena, VALUE_FAILURE, bytes_of("maybe-sent"));
+    struct value value = value_make_string(&f->arena, VALUE_FAILURE, bytes_of("maybe-sent"));
 
     assert_true(parses(f, "!maybe-sent"));
     assert_true(pattern_matches(&f->pattern, &value, &f->vars));

@@ -51,20 +51,20 @@ static void load_requests(struct fixture *f, const char *sent)
         struct bytes request = bytes_next_token(&rest, ' '), command = bytes_skip_prefix(request, 2);
         int connection = request.data[0] - '0';
         bool is_queued = request.data[request.size - 1] == '*';
-        struct value map = value_array(arena, 12);
+        struct value map = value_make_array(arena, 12);
 
         if (opened_after[connection] == 0)
             opened_after[connection] = 1 + (int64_t)reply.count;
         command.size = strcspn(command.data, " /*");
         map.count = 0;
-        add_field(&map, "conn", value_integer(connection));
-        add_field(&map, "opened-after", value_integer(opened_after[connection] - 1));
+        add_field(&map, "conn", value_make_integer(connection));
+        add_field(&map, "opened-after", value_make_integer(opened_after[connection] - 1));
         add_field(&map, "node", (struct value){.text = bytes_of(connection % 2 == 1 ? "A" : "B")});
-        add_field(&map, "command", value_string(arena, VALUE_BULK, command));
-        add_field(
-            &map, "depth",
-            value_integer(command.data[command.size] == '/' ? atoi(command.data + command.size + 1) : 0));
-        add_field(&map, "is-queued", value_integer(is_queued));
+        add_field(&map, "command", value_make_string(arena, VALUE_BULK, command));
+        add_field(&map, "depth",
+                  value_make_integer(command.data[command.size] == '/' ? atoi(command.data + command.size + 1)
+                                                                       : 0));
+        add_field(&map, "is-queued", value_make_integer(is_queued));
         reply.items = arena_grow(arena, reply.items, reply.count, sizeof(map));
         reply.items[reply.count] = map;
     }

@@ -22,7 +22,7 @@ static void push_jobs(struct fixture *f, uint64_t distinct_ctimes)
         struct job_id id = job_id_new(&rng, &node->self->id, 60, false);
         struct job *job = job_new(node, &id, JOB_ACTIVE, bytes_of("q"), bytes_of(""));
 
-        job->ctime_ns = (int64_t)rng_below(&rng, distinct_ctimes);
+        job->ctime_ns = (int64_t)rng_next_below(&rng, distinct_ctimes);
         job->etime_s = (uint32_t)node_now_s(node) + 1000;
         node_add_job(job, ADDED_REPLICA);
         queue_push(f->queue, job);
@@ -112,7 +112,7 @@ TEST(needjobs_exports_at_most_half_of_queue, struct fixture *f)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct message *message = message_new_for_queue(MSG_NEEDJOBS, bytes_of("q"), rows[i].requested);
 
-        federation_on_needjobs(node, sender, message);
+        federation_handle_needjobs(node, sender, message);
         message->base.free(&message->base);
         assert_int_equal(f->queue->jobs.count, rows[i].remaining);
     }

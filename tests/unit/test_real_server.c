@@ -244,7 +244,7 @@ TEST(failover_is_skipped_if_replicaof_is_unsupported, struct fixture *f)
 
 static bool set_is_write_command(struct real_server *server)
 {
-    return real_server_can_write(server, bytes_of("SET"));
+    return real_server_is_write_command(server, bytes_of("SET"));
 }
 
 static bool unlisted_client_is_blocked(struct real_server *server)
@@ -348,7 +348,7 @@ TEST(placeholders_expand_to_current_cluster, struct fixture *f)
 
         assert_string_equal(run_stub(f, rows[i].rules), "");
         assert_true(server_new_cluster(&server, "3", "crash A"));
-        expanded = subprocess_expand(&server.placeholders, argv, &arena);
+        expanded = subprocess_expand_argv(&server.placeholders, argv, &arena);
         for (size_t word = 0; word < 9; word++)
             buffer_printf(&line, "%s%s", word > 0 ? " " : "", expanded[word]);
         assert_string_equal(line.data, rows[i].expanded);

@@ -51,7 +51,7 @@ static int set_up_nodes(void **state, int nodes)
     assert_null(host_attach(f->loop, f->base, mockd_set_clock, 1));
     f->listeners = node_ports_new(&f->listening, &f->options, f->loop);
     assert_true(node_ports_reserve(f->listeners, f->options.nodes, error));
-    cluster_options = (struct cluster_options){.options = f->options, .time = host_time(1)};
+    cluster_options = (struct cluster_options){.options = f->options, .time = host_sample_real_time(1)};
     cluster_options.time.is_exact = true;
     node_ports_configure_cluster(f->listeners, &cluster_options);
     f->cluster = cluster_new(&cluster_options);
@@ -87,7 +87,7 @@ static int tear_down(void **state)
 
 static int64_t now_us(void)
 {
-    return host_time(1).unix_time_us;
+    return host_sample_real_time(1).unix_time_us;
 }
 
 static void on_ready(evutil_socket_t fd, short what, void *revents)

@@ -86,7 +86,7 @@ static enum resp_result parse_all(struct resp *resp, struct buffer *parsed)
     enum resp_result result;
     size_t argc;
 
-    while ((result = resp_next(resp, &argv, &argc)) == RESP_REQUEST)
+    while ((result = resp_next_request(resp, &argv, &argc)) == RESP_REQUEST)
         format_request(parsed, argv, argc);
     if (result == RESP_ERROR) {
         buffer_add_text(parsed, "!");
@@ -196,7 +196,7 @@ TEST_NO_FIXTURE(accepts_maximum_argument_count)
     for (int i = 0; i < RESP_ARGS_MAX; i++)
         resp_feed(&resp, "$1\r\na\r\n", 7);
 
-    assert_int_equal(resp_next(&resp, &argv, &argc), RESP_REQUEST);
+    assert_int_equal(resp_next_request(&resp, &argv, &argc), RESP_REQUEST);
     assert_int_equal(argc, RESP_ARGS_MAX);
     assert_true(bytes_equal(argv[RESP_ARGS_MAX - 1], bytes_of("a")));
     resp_fini(&resp);
@@ -211,15 +211,15 @@ TEST_NO_FIXTURE(arguments_survive_buffer_reallocation)
 
     memset(body, 'x', sizeof(body));
     resp_feed(&resp, "PING\r\n*3\r\n$3\r\none\r\n", 19);
-    assert_int_equal(resp_next(&resp, &argv, &argc), RESP_REQUEST);
-    assert_int_equal(resp_next(&resp, &argv, &argc), RESP_MORE);
+    assert_int_equal(resp_next_request(&resp, &argv, &argc), RESP_REQUEST);
+    assert_int_equal(resp_next_request(&resp, &argv, &argc), RESP_MORE);
     resp_feed(&resp, "$100000\r\n", 9);
-    assert_int_equal(resp_next(&resp, &argv, &argc), RESP_MORE);
+    assert_int_equal(resp_next_request(&resp, &argv, &argc), RESP_MORE);
     resp_feed(&resp, body, sizeof(body));
-    assert_int_equal(resp_next(&resp, &argv, &argc), RESP_MORE);
+    assert_int_equal(resp_next_request(&resp, &argv, &argc), RESP_MORE);
     resp_feed(&resp, "\r\n$0\r\n\r\n", 8);
 
-    assert_int_equal(resp_next(&resp, &argv, &argc), RESP_REQUEST);
+    assert_int_equal(resp_next_request(&resp, &argv, &argc), RESP_REQUEST);
     assert_int_equal(argc, 3);
     assert_true(bytes_equal(argv[0], bytes_of("one")));
     assert_true(bytes_equal(argv[1], (struct bytes){body, sizeof(body)}));

@@ -28,7 +28,7 @@ struct fixture {
 static void peer_send(struct session *session)
 {
     struct fake_peer *peer = container_of(session, struct fake_peer, session);
-    struct bytes output = session_output(session);
+    struct bytes output = session_peek_output(session);
     size_t size = output.size < peer->send_limit ? output.size : peer->send_limit;
 
     buffer_add(&peer->received, output.data, size);
@@ -188,7 +188,7 @@ TEST(pipeline_runs_while_client_is_not_reading, struct fixture *f)
         send_large_ping(f, SIZE);
     run_until_idle(f);
 
-    assert_true(session_output(&f->peer->session).size > (size_t)REQUESTS * SIZE);
+    assert_true(session_peek_output(&f->peer->session).size > (size_t)REQUESTS * SIZE);
     assert_int_equal(resp_unread_size(&f->peer->session.reader), 0);
 }
 

@@ -552,15 +552,15 @@ TEST_NO_FIXTURE(injections_are_totally_ordered)
     const struct injection first = {.at_us = 5, .step = 2, .line = "crash B", .duration_us = 9};
     struct injection second = first;
 
-    assert_false(injection_is_after(&first, &second));
+    assert_false(injection_precedes(&first, &second));
     second.duration_us = 8;
-    assert_true(injection_is_after(&first, &second));
+    assert_true(injection_precedes(&first, &second));
     strcpy(second.line, "crash A");
-    assert_false(injection_is_after(&first, &second));
+    assert_false(injection_precedes(&first, &second));
     second.step = 3;
-    assert_true(injection_is_after(&first, &second));
+    assert_true(injection_precedes(&first, &second));
     second.at_us = 4;
-    assert_false(injection_is_after(&first, &second));
+    assert_false(injection_precedes(&first, &second));
 }
 
 /* ---- Progress reporting ---- */

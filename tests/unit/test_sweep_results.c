@@ -43,9 +43,9 @@ static const struct fault_kind *find_fault_kind(const char *name)
 {
     size_t i = 0;
 
-    while (strcmp(fault_kind(i)->name, name) != 0)
+    while (strcmp(fault_kind_at(i)->name, name) != 0)
         i++;
-    return fault_kind(i);
+    return fault_kind_at(i);
 }
 
 /* Adds a trial that targets the given occurrence (1-based) of `command`. `summary` is its failure message. */
@@ -124,7 +124,7 @@ TEST(repeated_hangs_count_as_one_failure, struct fixture *f)
     assert_true(bytes_has_prefix(bytes_of(write_report(f)), "             A       B\n"
                                                             "hang         1 hung  1 same hang\n"
                                                             "reply-late   1 hung  1 hung\n"));
-    assert_int_equal(results_count_new(&f->sweep.plan), 3);
+    assert_int_equal(results_count_new_failures(&f->sweep.plan), 3);
 }
 
 /* A worker that is never restarted can fail differently on every command, so the report shows details only
@@ -261,7 +261,7 @@ TEST(totals_count_runs_and_known_failures, struct fixture *f)
     write_report(f);
     assert_output(f, "\n4 runs in ");
     assert_output(f, ": 2 passed, 1 lost, 0 failed, 1 race, 1 cancelled; 1 known failure\n");
-    assert_int_equal(results_count_new(&f->sweep.plan), 1);
+    assert_int_equal(results_count_new_failures(&f->sweep.plan), 1);
 }
 
 TEST(report_lists_omissions, struct fixture *f)
@@ -534,7 +534,7 @@ TEST(update_keeps_comments_and_matching_entries, struct fixture *f)
     assert_string_equal(allow_file.data,
                         "# why\n\nclosed at ADDJOB\nadded-twice closed at GETJOB\nhang at GETJOB\n"
                         "lost hang at GETJOB\nadded-twice refused at GETJOB\n");
-    assert_int_equal(results_count_new(&f->sweep.plan), 0);
+    assert_int_equal(results_count_new_failures(&f->sweep.plan), 0);
 
     /* A partial sweep keeps unmatched entries, because they may still be needed. */
     allow_file.size = 0;

@@ -285,8 +285,8 @@ static void send_n(const char *address, const char *request, size_t count)
     buffer_fini(&requests);
 }
 
-/* Calls target_real_prepare and checks the result. `pattern` is a glob for the expected error message, in
- * which % is replaced with the address of node B. */
+/* Calls target_prepare_real_cluster and checks the result. `pattern` is a glob for the expected error
+ * message, in which % is replaced with the address of node B. */
 static void assert_prepare(struct fixture *f, bool delete_jobs, int64_t deleted, const char *pattern)
 {
     struct buffer expected = {0};
@@ -294,7 +294,7 @@ static void assert_prepare(struct fixture *f, bool delete_jobs, int64_t deleted,
     for (; *pattern != '\0'; pattern++)
         buffer_add_text(&expected, *pattern == '%' ? f->addr_b : (char[]){*pattern, '\0'});
     buffer_fini(&f->error);
-    assert_int_equal(target_real_prepare(f->addresses, delete_jobs, &f->error), deleted);
+    assert_int_equal(target_prepare_real_cluster(f->addresses, delete_jobs, &f->error), deleted);
     if (fnmatch(buffer_bytes(&expected).data, buffer_bytes(&f->error).data, 0) != 0)
         fail_msg("expected %s, got %s", buffer_bytes(&expected).data, buffer_bytes(&f->error).data);
     buffer_fini(&expected);
@@ -400,7 +400,7 @@ TEST(rejects_invalid_node_id, struct fixture *f)
 
 TEST(prepare_rejects_incomplete_node_list, struct fixture *f)
 {
-    assert_int_equal(target_real_prepare(f->addr_b, true, &f->error), -1);
+    assert_int_equal(target_prepare_real_cluster(f->addr_b, true, &f->error), -1);
     assert_int_equal(fnmatch("*2 nodes*--target* 1", f->error.data, 0), 0);
 }
 

@@ -107,12 +107,12 @@ TEST(nesting_is_limited_to_32_levels)
 
 TEST(print_uses_scenario_syntax)
 {
-    struct value error = value_string(*state, VALUE_ERROR, bytes_of("ERR no\nway"));
-    struct value status = value_string(*state, VALUE_STATUS, bytes_of("Zürich\x7f"));
-    struct value failure = value_string(*state, VALUE_FAILURE, bytes_of("timeout"));
-    struct value array = value_array(*state, 2);
+    struct value error = value_make_string(*state, VALUE_ERROR, bytes_of("ERR no\nway"));
+    struct value status = value_make_string(*state, VALUE_STATUS, bytes_of("Zürich\x7f"));
+    struct value failure = value_make_string(*state, VALUE_FAILURE, bytes_of("timeout"));
+    struct value array = value_make_array(*state, 2);
 
-    array.items[1] = value_integer(INT64_MIN);
+    array.items[1] = value_make_integer(INT64_MIN);
 
     assert_printed(&error, "-ERR no\\x0away");
     assert_printed(&status, "+Zürich\\x7f");

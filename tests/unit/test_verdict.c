@@ -33,17 +33,17 @@ static int teardown(void **state)
  * uppercase marks a job that was never delivered. */
 static struct value make_jobs(struct fixture *f, const char *queues)
 {
-    struct value list = value_array(&f->arena, strlen(queues));
+    struct value list = value_make_array(&f->arena, strlen(queues));
 
     for (size_t i = 0; i < list.count; i++) {
         char queue = (char)(queues[i] | 0x20);
         struct value *job = &list.items[i];
 
-        *job = value_array(&f->arena, 4);
+        *job = value_make_array(&f->arena, 4);
         job->items[0].text = bytes_of("queue");
-        job->items[1] = value_string(&f->arena, VALUE_BULK, (struct bytes){&queue, 1});
+        job->items[1] = value_make_string(&f->arena, VALUE_BULK, (struct bytes){&queue, 1});
         job->items[2].text = bytes_of("deliveries");
-        job->items[3] = value_integer(queue == queues[i]);
+        job->items[3] = value_make_integer(queue == queues[i]);
     }
     return list;
 }
@@ -91,16 +91,16 @@ static struct value split_lines(struct fixture *f, const char *text)
 
     for (struct bytes rest = bytes_of(text); rest.size > 0;) {
         list.items = arena_grow(&f->arena, list.items, list.count, sizeof(*list.items));
-        list.items[list.count++] = value_string(&f->arena, VALUE_BULK, bytes_next_token(&rest, '\n'));
+        list.items[list.count++] = value_make_string(&f->arena, VALUE_BULK, bytes_next_token(&rest, '\n'));
     }
     return list;
 }
 
 TEST(identical_diagnoses_are_merged, struct fixture *f)
 {
-    struct value known = value_array(&f->arena, 1), reasons;
+    struct value known = value_make_array(&f->arena, 1), reasons;
 
-    known.items[0] = value_array(&f->arena, 4);
+    known.items[0] = value_make_array(&f->arena, 4);
     known.items[0].items[0].text = bytes_of("id");
     known.items[0].items[1].text = bytes_of("D-1");
     known.items[0].items[2].text = bytes_of("body");

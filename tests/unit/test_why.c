@@ -197,7 +197,7 @@ TEST_WITH(diagnosis_cites_its_events, setup, teardown, struct fixture *f)
 
     history_cite(&history, requeue);
     buffer_add_text(&address, " advice=no-ack\n");
-    why_explain_all(&f->log, &out);
+    why_explain_failures_and_jobs(&f->log, &out);
 
     assert_non_null(strstr(out.data, ", so B requeued it\nevents "));
     assert_non_null(strstr(strstr(out.data, "\nevents "), address.data));
@@ -234,7 +234,7 @@ static void assert_client_notes(struct mockd *cluster, const char *expected)
 {
     struct buffer out = {0};
 
-    why_explain_clients(cluster, &out);
+    why_explain_client_problems(cluster, &out);
     assert_string_equal(buffer_bytes(&out).data, expected);
     buffer_fini(&out);
 }

@@ -149,7 +149,7 @@ TEST_NO_FIXTURE(decodes_every_message_type)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct recording recording = recording_load(rows[i].recording);
         const struct buffer *bytes = &recording.messages[rows[i].number].bytes;
-        struct message *message = wire_read((struct bytes){bytes->data, bytes->size});
+        struct message *message = wire_read_message((struct bytes){bytes->data, bytes->size});
         struct buffer text = {0};
 
         assert_int_equal(message->type, rows[i].type);
@@ -168,10 +168,10 @@ static void assert_roundtrip(const struct recorded *recorded)
     struct message *message;
     struct buffer encoded = {0};
 
-    assert_int_equal(wire_size(bytes.data), bytes.size);
-    message = wire_read(bytes);
+    assert_int_equal(wire_message_size(bytes.data), bytes.size);
+    message = wire_read_message(bytes);
     assert_int_not_equal(message->type, MSG_IGNORED);
-    wire_write(&encoded, message);
+    wire_write_message(&encoded, message);
     if (!bytes_equal(buffer_bytes(&encoded), bytes))
         fail_msg("re-encoded message differs from the recording: %s", recorded->title);
     buffer_fini(&encoded);
@@ -248,7 +248,7 @@ TEST_NO_FIXTURE(repljob_includes_holders_and_original_delay)
         struct job *job = wire_read_job(reader->at[0], &jobs, 0);
         struct buffer bytes = {0};
 
-        wire_write(&bytes, message);
+        wire_write_message(&bytes, message);
         assert_int_equal(bytes.size, rows[i].size);
         assert_int_equal(contains_sender_id(message), rows[i].sender_is_holder);
         assert_int_equal(job->etime_s, rows[i].ttl_s);
@@ -266,7 +266,7 @@ TEST_NO_FIXTURE(unknown_holders_are_skipped)
 {
     struct recording recording = recording_load("addjob-ackjob"); /* the job is held by A, B and C */
     const struct buffer *bytes = &recording.messages[0].bytes;
-    struct message *message = wire_read((struct bytes){bytes->data, bytes->size});
+    struct message *message = wire_read_message((struct bytes){bytes->data, bytes->size});
     struct nodes *reader = nodes_new(1, 1);
     struct bytes jobs = buffer_bytes(&message->data);
     struct address no_address = {.bus_index = -1};
@@ -299,14 +299,14 @@ TEST_NO_FIXTURE(message_size_is_zero_for_invalid_header)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        assert_int_equal(wire_size(rows[i].start), rows[i].size);
+        assert_int_equal(wire_message_size(rows[i].start), rows[i].size);
 }
 
 /* Parses an exact-size heap copy of the message so that ASan detects out-of-bounds reads. */
 static struct message *parse_copy(const char *data, size_t size)
 {
     char *copy = xmemdup(data, size);
-    struct message *message = wire_read((struct bytes){copy, size});
+    struct message *message = wire_read_message((struct bytes){copy, size});
 
     free(copy);
     return message;

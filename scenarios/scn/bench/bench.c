@@ -152,7 +152,7 @@ static int benchmark_scenario_file(const struct bench_options *options, const ch
     return code;
 }
 
-int bench(char **argv)
+int bench_main(char **argv)
 {
     struct bench_options options = {.measure = {.client_option = "", .profile = "/dev/null"}};
     int count, code = EXIT_PASSED;

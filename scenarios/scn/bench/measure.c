@@ -24,7 +24,7 @@ struct bench_run {
     int line; /* line number of the current step */
 };
 
-static void on_step(struct run *run, const struct step *step)
+static void measure_step(struct run *run, const struct step *step)
 {
     struct bench_run *bench = (struct bench_run *)run;
 
@@ -37,7 +37,7 @@ static void on_step(struct run *run, const struct step *step)
 static bool run_scenario_once(struct measurement *result, const struct scenario *scenario,
                               const struct measure_options *options)
 {
-    struct bench_run bench = {.run = {.on_step = on_step, .client_option = options->client_option}};
+    struct bench_run bench = {.run = {.on_step = measure_step, .client_option = options->client_option}};
     struct report report = {.out = stdout, .is_quiet = true, .uses_libevent = options->uses_libevent};
     struct mockd_options cluster = scenario->cluster;
     struct buffer error = {0};
@@ -199,8 +199,8 @@ int measure_scenario(struct measurement *result, const struct scenario *scenario
         buffer_printf(&error, "the scenario failed%s%s", options->client_option[0] != '\0' ? " with " : "",
                       options->client_option);
         code = EXIT_FAILED;
-    } else if (meter_check() != NULL) {
-        buffer_add_text(&error, meter_check());
+    } else if (meter_check_supported() != NULL) {
+        buffer_add_text(&error, meter_check_supported());
     } else {
         count_instructions(result, scenario, options, &error);
     }

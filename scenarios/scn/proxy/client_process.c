@@ -75,7 +75,7 @@ static unsigned long find_socket(int fd)
     return found;
 }
 
-static bool has_socket(pid_t pid, unsigned long inode)
+static bool process_owns_socket(pid_t pid, unsigned long inode)
 {
     char path[PATH_SIZE], expected[48], target[48];
     struct dirent *entry;
@@ -109,7 +109,7 @@ static bool search_process_subtree(void *context, pid_t child)
 {
     struct search *search = context;
 
-    if (has_socket(child, search->socket)) {
+    if (process_owns_socket(child, search->socket)) {
         search->found = child;
         return true;
     }
@@ -128,13 +128,14 @@ int client_processes_find(struct client_processes *processes, int fd, pid_t root
     struct client_process process = {0};
 
     for (size_t i = 0; i < processes->count && search.socket > 0; i++) /* try known clients first */
-        if (has_socket(processes->list[i].pid, search.socket))
+        if (process_owns_socket(processes->list[i].pid, search.socket))
             return (int)i;
     if (search.socket == 0 || !visit_children(root, search_process_subtree, &search))
         return -1;
     process.pid = search.found;
     process.handle = (int)syscall(SYS_pidfd_open, process.pid, 0);
-    if (!has_socket(process.pid, search.socket)) { /* the process exited; its PID may have been reused */
+    if (!process_owns_socket(process.pid,
+                             search.socket)) { /* the process exited; its PID may have been reused */
         if (process.handle >= 0)
             close(process.handle);
         return -1;

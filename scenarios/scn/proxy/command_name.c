@@ -34,7 +34,7 @@ static struct bytes skip_license_header(struct bytes text)
 }
 
 /* Appends a title such as "adds-a-job", built from the script's first words (usually a comment). */
-static void append_title(struct buffer *out, struct bytes script)
+static void append_script_title(struct buffer *out, struct bytes script)
 {
     struct bytes text = skip_license_header(script);
     const char *dash; /* last dash in the title */
@@ -74,7 +74,7 @@ static const struct script *register_script(struct scripts *scripts, struct aren
     known = find_script(scripts, bytes_of(script.hash));
     if (known != NULL)
         return known;
-    append_title(&name, text);
+    append_script_title(&name, text);
     buffer_printf(&name, "#%.*s", HASH_DIGITS, script.hash);
     script.name = arena_move_buffer(arena, &name);
     script.text = arena_copy(arena, text);
@@ -179,7 +179,7 @@ static struct bytes find_key(const struct bytes *argv, size_t argc)
 bool command_is_pop(struct bytes name)
 {
     for (size_t i = 0; i < ARRAY_LEN(pops); i++)
-        if (bytes_equal_text(command_get_title(name), pops[i].name))
+        if (bytes_equal_text(command_get_base_name(name), pops[i].name))
             return true;
     return false;
 }
@@ -244,7 +244,7 @@ bool command_is_script(struct bytes name)
     return split_name(name).hash.size > 0;
 }
 
-struct bytes command_get_title(struct bytes name)
+struct bytes command_get_base_name(struct bytes name)
 {
     return split_name(name).title;
 }

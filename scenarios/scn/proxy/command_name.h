@@ -38,7 +38,7 @@ bool command_is_pop(struct bytes name);
 bool command_is_script(struct bytes name);
 
 /* Returns `name` without its #HASH, :WORD or :KEY suffixes. */
-struct bytes command_get_title(struct bytes name);
+struct bytes command_get_base_name(struct bytes name);
 
 /* Returns true if `name` matches `wanted`, which may omit the #HASH, :WORD or :KEY suffixes. */
 bool command_matches(struct bytes name, struct bytes wanted);

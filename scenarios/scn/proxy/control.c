@@ -20,7 +20,7 @@ struct control_conn {
 /* ---- Control commands ---- */
 
 /* Replies with the recorded commands that can modify data. Scripts and EXEC are assumed to write. */
-static void handle_write_commands(struct proxy *proxy, struct buffer *out)
+static void handle_write_commands_query(struct proxy *proxy, struct buffer *out)
 {
     const struct exchanges *all = &proxy->exchanges;
     size_t begin = out->size, count = 0;
@@ -32,7 +32,7 @@ static void handle_write_commands(struct proxy *proxy, struct buffer *out)
         while (earlier > 0 && !bytes_equal(all->list[earlier - 1]->name, name))
             earlier--;
         if (earlier > 0 || (!command_is_script(name) && !bytes_equal_text(name, "EXEC") &&
-                            !real_server_can_write(&proxy->server, command_get_title(name))))
+                            !real_server_is_write_command(&proxy->server, command_get_base_name(name))))
             continue;
         reply_bulk(out, name);
         count++;
@@ -184,7 +184,7 @@ static bool execute_command(struct proxy *proxy, struct bytes command, int64_t r
     } else if (bytes_equal_text(word, "transcript") && (line.size == 0 || bytes_to_integer(line, &count))) {
         exchanges_print(&proxy->exchanges, (uint64_t)count, out);
     } else if (bytes_equal_text(word, "write-commands")) {
-        handle_write_commands(proxy, out);
+        handle_write_commands_query(proxy, out);
     } else if (bytes_equal_text(word, "unsupported")) {
         handle_unsupported_query(proxy, out);
     } else if (bytes_equal_text(word, "fault")) {

@@ -71,8 +71,8 @@ static bool step_matches(const struct active_step *step, const struct exchange *
 
 /* Returns true if the reply determines whether the step triggers. In a sweep, this is the case only for
  * blocking pops, so that the fault is not injected into a worker that received no job. */
-static bool depends_on_reply(const struct exchanges *all, const struct active_step *step,
-                             const struct exchange *exchange)
+static bool is_step_triggered_by_reply(const struct exchanges *all, const struct active_step *step,
+                                       const struct exchange *exchange)
 {
     const struct action *action = step->step.action;
 
@@ -111,7 +111,7 @@ static void find_action(struct exchanges *all, struct exchange *exchange)
     for (struct active_step *step = all->steps; step != NULL && exchange->action == NULL; step = step->next) {
         if (!step_matches(step, exchange))
             continue;
-        if (depends_on_reply(all, step, exchange))
+        if (is_step_triggered_by_reply(all, step, exchange))
             exchange->is_undecided |= step->step.action->drops_rest && step->hits < step->step.count;
         else
             trigger_step_if_due(step, exchange);
@@ -119,13 +119,13 @@ static void find_action(struct exchanges *all, struct exchange *exchange)
 }
 
 /* Applies the newest step that matches the reply, including steps added while the client was blocked. */
-static void find_action_on_reply(struct exchanges *all, struct exchange *exchange, struct bytes reply)
+static void trigger_step_on_reply(struct exchanges *all, struct exchange *exchange, struct bytes reply)
 {
     struct value value;
     bool is_empty_reply = value_parse(reply, &all->arena, &value) <= 0 || is_reply_empty(&value);
 
     for (struct active_step *step = all->steps; step != NULL && exchange->action == NULL; step = step->next) {
-        if (!depends_on_reply(all, step, exchange) || !step_matches(step, exchange))
+        if (!is_step_triggered_by_reply(all, step, exchange) || !step_matches(step, exchange))
             continue;
         if (is_empty_reply)
             step->candidates++;
@@ -172,7 +172,7 @@ static void print_request(struct buffer *out, struct bytes name, const struct by
         if (is_password(argv, i))
             password_print_placeholder(passwords, argv[i], out);
         else
-            print_argument(out, is_script && i == 1 ? command_get_title(name) : argv[i]);
+            print_argument(out, is_script && i == 1 ? command_get_base_name(name) : argv[i]);
     }
 }
 
@@ -208,7 +208,7 @@ struct exchange *exchanges_add(struct exchanges *all, int64_t now_us, const stru
     return exchange;
 }
 
-void exchanges_complete(struct exchanges *all, struct exchange *exchange, struct bytes reply)
+void exchanges_record_reply(struct exchanges *all, struct exchange *exchange, struct bytes reply)
 {
     static const char *const refusals[] = {"READONLY", "UNBLOCKED", "OOM command"};
     struct buffer text = {0};
@@ -225,7 +225,7 @@ void exchanges_complete(struct exchanges *all, struct exchange *exchange, struct
     for (size_t i = 0; i < ARRAY_LEN(refusals); i++)
         all->has_refused |= strstr(exchange->reply.data, refusals[i]) != NULL;
     if (all->steps != NULL && !exchange->done)
-        find_action_on_reply(all, exchange, reply);
+        trigger_step_on_reply(all, exchange, reply);
     exchange->done = true;
 }
 

@@ -68,12 +68,12 @@ struct active_step *exchanges_find_step(const struct exchanges *all, struct byte
 uint64_t exchanges_count_hits(const struct exchanges *all, const struct active_step *step);
 
 /* Records a request and checks whether it triggers a step. If that depends on the reply, the check is
- * deferred to exchanges_complete. */
+ * deferred to exchanges_record_reply. */
 struct exchange *exchanges_add(struct exchanges *all, int64_t now_us, const struct sender *sender,
                                const struct bytes *argv, size_t argc);
 
 /* Completes the exchange with `reply`, replacing any reply recorded earlier. */
-void exchanges_complete(struct exchanges *all, struct exchange *exchange, struct bytes reply);
+void exchanges_record_reply(struct exchanges *all, struct exchange *exchange, struct bytes reply);
 
 /* Build the replies to `requests` and `transcript COUNT` in mockd's format. Requests have the extra fields
  * `process`, `depth`, `is-queued` (by MULTI) and `is-chosen` (targeted by a fault, even without effect). */

@@ -251,7 +251,7 @@ static void handle_reply(struct proxy *proxy, struct link *link, struct bytes re
     if (exchange == NULL || !is_matching_reply(exchange, reply, buffer_bytes(&resp2))) {
         link_send_reply(link, reply);
     } else {
-        exchanges_complete(&proxy->exchanges, exchange, buffer_bytes(&resp2));
+        exchanges_record_reply(&proxy->exchanges, exchange, buffer_bytes(&resp2));
         if (exchange->is_undecided)
             link_release(proxy, link);
         check_redirect(proxy, exchange, buffer_bytes(&resp2));
@@ -492,7 +492,7 @@ void proxy_run(struct proxy *proxy, const sigset_t *stop_signals)
         }
         proxy_update_listener(proxy); /* update the port before clients see the disconnect */
         close_finished_links(proxy);
-        real_server_drain(&proxy->server);
+        real_server_drain_output(&proxy->server);
         control_dispatch(proxy);
     }
     free(ready);

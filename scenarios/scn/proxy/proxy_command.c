@@ -41,7 +41,7 @@ static int print_help(void)
 }
 
 /* Starts the server, prints the ports and runs the proxy until it is signaled. Returns the exit status. */
-static int serve(struct proxy *proxy, const char *control, const sigset_t *stop_signals)
+static int start_and_run_proxy(struct proxy *proxy, const char *control, const sigset_t *stop_signals)
 {
     proxy_start_trial(proxy);
     if (proxy->error.size > 0) {
@@ -55,7 +55,7 @@ static int serve(struct proxy *proxy, const char *control, const sigset_t *stop_
     return EXIT_PASSED;
 }
 
-int proxy(char **argv)
+int proxy_main(char **argv)
 {
     struct proxy_options options = {0};
     struct proxy proxy = {.root = getppid(), .exchanges.is_for_fixture = true};
@@ -80,7 +80,7 @@ int proxy(char **argv)
     proxy.control.listener = bind_free_port(control);
     listen(proxy.control.listener, SOMAXCONN);
     proxy_init(&proxy, options.spawn);
-    code = serve(&proxy, control, &stop_signals);
+    code = start_and_run_proxy(&proxy, control, &stop_signals);
     proxy_fini(&proxy);
     return code;
 }

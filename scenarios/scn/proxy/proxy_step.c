@@ -119,7 +119,7 @@ static void inject_error(struct proxy *proxy, struct link *link, struct exchange
     struct buffer error = {0};
 
     buffer_printf(&error, "%.*s\r\n", BYTES_ARG(exchange->cause->step.error));
-    exchanges_complete(&proxy->exchanges, exchange, buffer_bytes(&error));
+    exchanges_record_reply(&proxy->exchanges, exchange, buffer_bytes(&error));
     link_send_reply(link, buffer_bytes(&error));
     buffer_fini(&error);
 }

@@ -101,7 +101,7 @@ static bool is_query_error(const struct value *reply)
            (reply->kind == VALUE_ERROR && !bytes_has_prefix(reply->text, "ERR unknown command"));
 }
 
-static bool fail_startup(struct real_server *server, const char *reason, struct buffer *error)
+static bool fail_server_start(struct real_server *server, const char *reason, struct buffer *error)
 {
     buffer_printf(error, "the --spawn command %s%s", reason, server->process.output.size > 0 ? ":" : "");
     text_add_lines(error, buffer_bytes(&server->process.output), ERROR_LINES, " ");
@@ -142,20 +142,21 @@ bool real_server_start(struct real_server *server, struct buffer *error)
     int rc;
 
     if (responds_to_ping(server))
-        return fail_startup(server, "left a server running after it was killed", error);
+        return fail_server_start(server, "left a server running after it was killed", error);
     vars_bind(&placeholders, bytes_of("port"), bytes_of(strchr(server->address, ':') + 1));
     rc = chdir(server->dir) != 0 ? errno : 0;
     if (rc == 0)
-        rc = subprocess_start(&server->process, subprocess_expand(&placeholders, argv, &arena), false);
+        rc = subprocess_start(&server->process, subprocess_expand_argv(&placeholders, argv, &arena), false);
     vars_fini(&placeholders);
     arena_fini(&arena);
     if (rc != 0)
-        return fail_startup(server, strerror(rc), error);
+        return fail_server_start(server, strerror(rc), error);
     while (!responds_to_ping(server)) {
         if (subprocess_has_exited(&server->process))
-            return fail_startup(server, "exited during startup", error);
+            return fail_server_start(server, "exited during startup", error);
         if (real_now_us() > deadline_us)
-            return fail_startup(server, "did not reply to PING on {port}, which must not use TLS", error);
+            return fail_server_start(server, "did not reply to PING on {port}, which must not use TLS",
+                                     error);
         poll(NULL, 0, POLL_INTERVAL_MS);
     }
     return true;
@@ -246,7 +247,7 @@ bool real_server_has_aof(struct real_server *server)
     return reply.count == 2 && bytes_equal_text(reply.items[1].text, "yes");
 }
 
-bool real_server_can_write(struct real_server *server, struct bytes command)
+bool real_server_is_write_command(struct real_server *server, struct bytes command)
 {
     struct value reply = real_server_query(server, "COMMAND INFO", &command);
     const struct value *flags =
@@ -260,7 +261,7 @@ bool real_server_can_write(struct real_server *server, struct bytes command)
 
 /* ---- Output and cleanup ---- */
 
-void real_server_drain(struct real_server *server)
+void real_server_drain_output(struct real_server *server)
 {
     if (server->process.supervisor > 0)
         subprocess_has_exited(&server->process);

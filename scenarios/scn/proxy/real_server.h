@@ -40,7 +40,7 @@ void real_server_save(struct real_server *server, struct buffer *error);
 void real_server_fail_over(struct real_server *server, struct buffer *error);
 
 /* Reads the server's output, so that the server does not block on a full pipe. */
-void real_server_drain(struct real_server *server);
+void real_server_drain_output(struct real_server *server);
 
 /* Sends a space-separated command on a new connection and waits for the reply, which remains valid until the
  * next query. If `last` is not NULL, it is appended as the final argument. */
@@ -60,6 +60,6 @@ bool real_server_is_client_blocked(struct real_server *server, int socket);
 bool real_server_has_aof(struct real_server *server);
 
 /* Returns true if COMMAND INFO reports that `command` can modify data. */
-bool real_server_can_write(struct real_server *server, struct bytes command);
+bool real_server_is_write_command(struct real_server *server, struct bytes command);
 
 #endif

@@ -10,7 +10,7 @@ static uint32_t rotate_left(uint32_t value, int bits)
     return value << bits | value >> (32 - bits);
 }
 
-static void process_block(uint32_t state[5], const unsigned char *block)
+static void sha1_process_block(uint32_t state[5], const unsigned char *block)
 {
     static const uint32_t constants[] = {0x5a827999, 0x6ed9eba1, 0x8f1bbcdc, 0xca62c1d6};
     uint32_t words[80], a = state[0], b = state[1], c = state[2], d = state[3], e = state[4];
@@ -47,14 +47,14 @@ void sha1_hex(struct bytes bytes, char text[SHA1_TEXT_SIZE])
     size_t rest = bytes.size % BLOCK, end = rest + 9 > BLOCK ? 2 * BLOCK : BLOCK;
 
     for (size_t at = 0; at + BLOCK <= bytes.size; at += BLOCK)
-        process_block(state, (const unsigned char *)bytes.data + at);
+        sha1_process_block(state, (const unsigned char *)bytes.data + at);
     if (rest > 0)
         memcpy(last, bytes.data + bytes.size - rest, rest);
     last[rest] = 0x80;
     for (size_t i = 0; i < 8; i++)
         last[end - 1 - i] = (unsigned char)(bits >> (8 * i));
     for (size_t at = 0; at < end; at += BLOCK)
-        process_block(state, last + at);
+        sha1_process_block(state, last + at);
     for (int i = 0; i < 5; i++)
         snprintf(text + 8 * i, 9, "%08x", state[i]);
 }

@@ -142,7 +142,7 @@ static int start_pause_call(struct disq *client, struct call_args *args)
     return disq_pause_start(client, args->list[0].data, args->list[0].size, (unsigned)args->number, false);
 }
 
-static int command_start(struct disq *client, struct call_args *args)
+static int start_generic_call(struct disq *client, struct call_args *args)
 {
     struct disq_bytes words[ARGS_MAX];
 
@@ -151,27 +151,27 @@ static int command_start(struct disq *client, struct call_args *args)
 
 /* ---- Converting results to Disque's reply format ---- */
 
-static int finish_id_call(struct disq *client, struct arena *arena, struct value *result)
+static int finish_call_with_job_id(struct disq *client, struct arena *arena, struct value *result)
 {
     char id[DISQ_ID_SIZE + 1];
     int rc = COUNTED(disq_finish_id(client, id));
 
     if (rc == 0)
-        *result = value_string(arena, VALUE_BULK, bytes_of(id));
+        *result = value_make_string(arena, VALUE_BULK, bytes_of(id));
     return rc;
 }
 
 static struct value job_to_value(struct arena *arena, const struct disq_job *job)
 {
-    struct value value = value_array(arena, 3);
+    struct value value = value_make_array(arena, 3);
 
-    value.items[0] = value_string(arena, VALUE_BULK, (struct bytes){job->queue, job->queue_size});
-    value.items[1] = value_string(arena, VALUE_BULK, (struct bytes){job->id, DISQ_ID_SIZE});
-    value.items[2] = value_string(arena, VALUE_BULK, (struct bytes){job->body, job->body_size});
+    value.items[0] = value_make_string(arena, VALUE_BULK, (struct bytes){job->queue, job->queue_size});
+    value.items[1] = value_make_string(arena, VALUE_BULK, (struct bytes){job->id, DISQ_ID_SIZE});
+    value.items[2] = value_make_string(arena, VALUE_BULK, (struct bytes){job->body, job->body_size});
     return value;
 }
 
-static int finish_jobs_call(struct disq *client, struct arena *arena, struct value *result)
+static int finish_call_with_jobs(struct disq *client, struct arena *arena, struct value *result)
 {
     struct disq_job *jobs = NULL;
     int rc = COUNTED(disq_finish_jobs(client, &jobs));
@@ -185,21 +185,21 @@ static int finish_jobs_call(struct disq *client, struct arena *arena, struct val
     return rc;
 }
 
-static int finish_number_call(struct disq *client, struct arena *arena, struct value *result)
+static int finish_call_with_integer(struct disq *client, struct arena *arena, struct value *result)
 {
-    *result = value_integer(0);
+    *result = value_make_integer(0);
     return COUNTED(disq_finish_number(client, &result->integer));
 }
 
-static int finish_ok_call(struct disq *client, struct arena *arena, struct value *result)
+static int finish_call_with_ok(struct disq *client, struct arena *arena, struct value *result)
 {
-    *result = value_string(arena, VALUE_STATUS, bytes_of("OK"));
+    *result = value_make_string(arena, VALUE_STATUS, bytes_of("OK"));
     return COUNTED(disq_finish(client));
 }
 
 static int finish_ping_call(struct disq *client, struct arena *arena, struct value *result)
 {
-    *result = value_string(arena, VALUE_STATUS, bytes_of("PONG"));
+    *result = value_make_string(arena, VALUE_STATUS, bytes_of("PONG"));
     return COUNTED(disq_finish(client));
 }
 
@@ -211,16 +211,16 @@ static int finish_hello_call(struct disq *client, struct arena *arena, struct va
 
     if (rc != 0)
         return rc;
-    *result = value_array(arena, 2 + hello.node_count);
-    result->items[0] = value_integer(hello.version);
-    result->items[1] = value_string(arena, VALUE_BULK, bytes_of(hello.id));
+    *result = value_make_array(arena, 2 + hello.node_count);
+    result->items[0] = value_make_integer(hello.version);
+    result->items[1] = value_make_string(arena, VALUE_BULK, bytes_of(hello.id));
     for (size_t i = 0; i < hello.node_count; i++) {
         struct value *node = &result->items[2 + i];
 
-        *node = value_array(arena, 3);
-        node->items[0] = value_string(arena, VALUE_BULK, bytes_of(hello.nodes[i].id));
-        node->items[1] = value_string(arena, VALUE_BULK, bytes_of(hello.nodes[i].address));
-        node->items[2] = value_integer(hello.nodes[i].priority);
+        *node = value_make_array(arena, 3);
+        node->items[0] = value_make_string(arena, VALUE_BULK, bytes_of(hello.nodes[i].id));
+        node->items[1] = value_make_string(arena, VALUE_BULK, bytes_of(hello.nodes[i].address));
+        node->items[2] = value_make_integer(hello.nodes[i].priority);
     }
     return 0;
 }
@@ -233,7 +233,7 @@ static struct value reply_to_value(struct arena *arena, const struct disq_reply 
         [DISQ_REPLY_INTEGER] = VALUE_INTEGER, [DISQ_REPLY_STRING] = VALUE_BULK,
         [DISQ_REPLY_ARRAY] = VALUE_ARRAY,
     };
-    struct value value = value_array(arena, reply->count);
+    struct value value = value_make_array(arena, reply->count);
     size_t i = 0;
 
     value.kind = kinds[reply->type];
@@ -244,7 +244,7 @@ static struct value reply_to_value(struct arena *arena, const struct disq_reply 
     return value;
 }
 
-static int finish_reply_call(struct disq *client, struct arena *arena, struct value *result)
+static int finish_call_with_reply(struct disq *client, struct arena *arena, struct value *result)
 {
     const struct disq_reply *reply = NULL;
     int rc = COUNTED(disq_finish_reply(client, &reply));
@@ -261,33 +261,33 @@ static int finish_reply_call(struct disq *client, struct arena *arena, struct va
 
 /* clang-format off */
 static const struct call calls[] = {
-    {"addjob",             2, 2,        .start_args = start_addjob_call,           .finish = finish_id_call, OPTIONS(addjob_options)},
-    {"getjob",             1, ARGS_MAX, .start_args = start_getjob_call,           .finish = finish_jobs_call, OPTIONS(getjob_options)},
+    {"addjob",             2, 2,        .start_args = start_addjob_call,           .finish = finish_call_with_job_id, OPTIONS(addjob_options)},
+    {"getjob",             1, ARGS_MAX, .start_args = start_getjob_call,           .finish = finish_call_with_jobs, OPTIONS(getjob_options)},
     {"work",               1, 1,        OPTIONS(work_options)},
-    {"ackjob",             1, ARGS_MAX, .start_ids = disq_ackjob_start,       .finish = finish_number_call},
-    {"fastack",            1, ARGS_MAX, .start_ids = disq_fastack_start,      .finish = finish_number_call},
-    {"nack",               1, ARGS_MAX, .start_ids = disq_nack_start,         .finish = finish_number_call},
-    {"enqueue",            1, ARGS_MAX, .start_ids = disq_enqueue_start,      .finish = finish_number_call},
-    {"dequeue",            1, ARGS_MAX, .start_ids = disq_dequeue_start,      .finish = finish_number_call},
-    {"deljob",             1, ARGS_MAX, .start_ids = disq_deljob_start,       .finish = finish_number_call},
-    {"working",            1, 1,        .start_text = disq_working_start,     .finish = finish_number_call},
-    {"show",               1, 1,        .start_text = disq_show_start,        .finish = finish_reply_call},
-    {"qlen",               1, 1,        .start_queue = disq_qlen_start,       .finish = finish_number_call},
-    {"qpeek",              2, 2,        .start_args = start_qpeek_call,            .finish = finish_jobs_call, ARGUMENT(1, TEXT_NUMBER)},
-    {"qstat",              1, 1,        .start_queue = disq_qstat_start,      .finish = finish_reply_call},
-    {"pause",              1, 2,        .start_args = start_pause_call,            .finish = finish_number_call, ARGUMENT(1, TEXT_PAUSE)},
+    {"ackjob",             1, ARGS_MAX, .start_ids = disq_ackjob_start,       .finish = finish_call_with_integer},
+    {"fastack",            1, ARGS_MAX, .start_ids = disq_fastack_start,      .finish = finish_call_with_integer},
+    {"nack",               1, ARGS_MAX, .start_ids = disq_nack_start,         .finish = finish_call_with_integer},
+    {"enqueue",            1, ARGS_MAX, .start_ids = disq_enqueue_start,      .finish = finish_call_with_integer},
+    {"dequeue",            1, ARGS_MAX, .start_ids = disq_dequeue_start,      .finish = finish_call_with_integer},
+    {"deljob",             1, ARGS_MAX, .start_ids = disq_deljob_start,       .finish = finish_call_with_integer},
+    {"working",            1, 1,        .start_text = disq_working_start,     .finish = finish_call_with_integer},
+    {"show",               1, 1,        .start_text = disq_show_start,        .finish = finish_call_with_reply},
+    {"qlen",               1, 1,        .start_queue = disq_qlen_start,       .finish = finish_call_with_integer},
+    {"qpeek",              2, 2,        .start_args = start_qpeek_call,            .finish = finish_call_with_jobs, ARGUMENT(1, TEXT_NUMBER)},
+    {"qstat",              1, 1,        .start_queue = disq_qstat_start,      .finish = finish_call_with_reply},
+    {"pause",              1, 2,        .start_args = start_pause_call,            .finish = finish_call_with_integer, ARGUMENT(1, TEXT_PAUSE)},
     {"hello",              0, 0,        .start = disq_hello_start,            .finish = finish_hello_call},
     {"ping",               0, 0,        .start = disq_ping_start,             .finish = finish_ping_call},
-    {"time",               0, 0,        .start = disq_time_start,             .finish = finish_number_call},
-    {"info",               0, 1,        .start_text = disq_info_start,        .finish = finish_reply_call},
-    {"auth",               1, 1,        .start_text = disq_auth_start,        .finish = finish_ok_call},
-    {"command",            1, ARGS_MAX, .start_args = command_start,          .finish = finish_reply_call},
+    {"time",               0, 0,        .start = disq_time_start,             .finish = finish_call_with_integer},
+    {"info",               0, 1,        .start_text = disq_info_start,        .finish = finish_call_with_reply},
+    {"auth",               1, 1,        .start_text = disq_auth_start,        .finish = finish_call_with_ok},
+    {"command",            1, ARGS_MAX, .start_args = start_generic_call,          .finish = finish_call_with_reply},
 };
 /* clang-format on */
 
 static void suggest_name(struct buffer *error, struct bytes word, const char *name)
 {
-    if (bytes_are_similar(word, bytes_of(name)))
+    if (bytes_differ_by_typo(word, bytes_of(name)))
         buffer_printf(error, "; did you mean %s?", name);
 }
 
@@ -365,7 +365,7 @@ static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const
     bool was_on = meter_set_enabled(false);
 
     work->job = job;
-    work->result = value_array(&work->arena, 1);
+    work->result = value_make_array(&work->arena, 1);
     work->result.items[0] = job_to_value(&work->arena, job);
     work->done_at_us = run_now_us(work->run) + work->duration_us;
     meter_set_enabled(was_on);
@@ -467,5 +467,5 @@ struct value call_finish(struct run *run, struct run_client *client)
         run->jobs_received += (int64_t)result.count;
     client->call = NULL;
     client->blocked = NULL;
-    return rc == 0 ? result : value_string(&run->arena, VALUE_FAILURE, bytes_of(disq_error_name(rc)));
+    return rc == 0 ? result : value_make_string(&run->arena, VALUE_FAILURE, bytes_of(disq_error_name(rc)));
 }

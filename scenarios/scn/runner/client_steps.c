@@ -113,7 +113,7 @@ bool run_call_step(struct run *run, const struct step *step)
     if (run->has_failed)
         return false;
     if (rc != 0) {
-        result = value_string(&run->arena, VALUE_FAILURE, bytes_of(disq_error_name(rc)));
+        result = value_make_string(&run->arena, VALUE_FAILURE, bytes_of(disq_error_name(rc)));
         return run_check_expectation(run, step, &result);
     }
     return step->expect.kind == EXPECT_BLOCKED ? client_expect_blocked(run, step) : collect_result(run, step);
@@ -136,7 +136,7 @@ static struct value node_to_value(struct run *run, const char *id)
     for (int i = 0; i < run->target->node_count; i++) {
         if (strcmp(run->target->nodes[i].id, id) == 0) {
             node_name_format(i, name);
-            return value_string(&run->arena, VALUE_BULK, bytes_of(name));
+            return value_make_string(&run->arena, VALUE_BULK, bytes_of(name));
         }
     }
     return (struct value){.kind = VALUE_NIL};
@@ -147,12 +147,12 @@ static struct value origins_to_value(struct run *run, struct disq *handle)
 {
     size_t count = disq_origins(handle, NULL, 0);
     struct disq_origin *origins = arena_new(&run->arena, count, sizeof(*origins));
-    struct value value = value_array(&run->arena, count * 2);
+    struct value value = value_make_array(&run->arena, count * 2);
 
     count = disq_origins(handle, origins, count);
     for (size_t i = 0; i < count; i++) {
-        value.items[2 * i] = value_string(&run->arena, VALUE_BULK, bytes_of(origins[i].prefix));
-        value.items[2 * i + 1] = value_integer(origins[i].jobs);
+        value.items[2 * i] = value_make_string(&run->arena, VALUE_BULK, bytes_of(origins[i].prefix));
+        value.items[2 * i + 1] = value_make_integer(origins[i].jobs);
     }
     return value;
 }
@@ -184,7 +184,7 @@ bool client_query_run(struct run *run, const struct step *step)
     if (word_equals(query, "origins"))
         value = origins_to_value(run, handle);
     else if (word_equals(query, "error"))
-        value = value_string(&run->arena, VALUE_BULK, bytes_of(disq_error_text(handle)));
+        value = value_make_string(&run->arena, VALUE_BULK, bytes_of(disq_error_text(handle)));
     else
         value = node_to_value(run, word_equals(query, "home") ? disq_home(handle) : disq_node(handle));
     return run_check_expectation(run, step, &value);

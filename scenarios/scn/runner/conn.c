@@ -40,7 +40,7 @@ void conn_write(struct conn *conn, struct bytes bytes)
         buffer_add_bytes(&conn->out, bytes);
 }
 
-static enum conn_state state_from_error(ssize_t error)
+static enum conn_state conn_state_from_error(ssize_t error)
 {
     return error == DISQ_REFUSED ? CONN_REFUSED : CONN_RESET;
 }
@@ -59,7 +59,7 @@ static void read_available_input(struct conn *conn)
         else if (size == 0 && conn->allow_half_close)
             conn->received_eof = true;
         else
-            disconnect(conn, size == 0 ? CONN_CLOSED : state_from_error(size));
+            disconnect(conn, size == 0 ? CONN_CLOSED : conn_state_from_error(size));
     }
 }
 
@@ -81,7 +81,7 @@ void conn_send(struct conn *conn)
         if (size != DISQ_REFUSED)
             read_available_input(conn);
         if (conn->state == CONN_OPEN)
-            disconnect(conn, state_from_error(size));
+            disconnect(conn, conn_state_from_error(size));
         return;
     }
     if (conn->sent < conn->out.size / 2)

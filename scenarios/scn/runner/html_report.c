@@ -6,7 +6,7 @@
 static const struct output_kind report_kind = {
     "^<!doctype html>.*<meta name=\"generator\" content=\"mockd\">", "file exists and is not an scn report"};
 
-const char *html_report_check(const char *path)
+const char *html_report_check_path(const char *path)
 {
     return output_check(path, &report_kind);
 }
@@ -39,7 +39,7 @@ void html_report_write_field(FILE *out, const char *name, struct bytes value)
     write_json_string(out, value);
 }
 
-static void write_run(FILE *out, const struct run *run, const struct result *result)
+static void write_run_details(FILE *out, const struct run *run, const struct result *result)
 {
     const struct failure *failure = &run->failure;
 
@@ -91,7 +91,7 @@ void html_report_add(FILE *out, const struct result *result)
     html_report_write_field(out, "source", scenario->source);
     html_report_write_field(out, "command", bytes_of(result->command));
     if (result->run != NULL)
-        write_run(out, result->run, result);
+        write_run_details(out, result->run, result);
     else
         html_report_write_field(out, "why", bytes_of(result->explanation));
     if (result->run != NULL && result->run->target->mock != NULL)

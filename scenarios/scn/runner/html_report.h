@@ -9,7 +9,7 @@
 #include "scenarios/scn/runner/report.h"
 
 /* Returns NULL if a report can be written to `path`, or an error message. Does not modify the file. */
-const char *html_report_check(const char *path);
+const char *html_report_check_path(const char *path);
 
 /* Creates the report file and writes the static page to it. Returns NULL on success, or an error message. */
 const char *html_report_open(struct output *out, const char *path, const unsigned char *page, size_t size);

@@ -2,7 +2,7 @@
 /* Writes JUnit XML, with one test case per scenario, in the format that GitLab, Jenkins and GitHub accept. */
 #include "scenarios/scn/runner/report.h"
 
-static void add_escaped(struct buffer *out, struct bytes bytes)
+static void append_xml_escaped(struct buffer *out, struct bytes bytes)
 {
     struct buffer text = {0};
 
@@ -18,20 +18,20 @@ static void add_escaped(struct buffer *out, struct bytes bytes)
     buffer_fini(&text);
 }
 
-static void add_attribute(struct buffer *out, const char *name, struct bytes value)
+static void append_xml_attribute(struct buffer *out, const char *name, struct bytes value)
 {
     buffer_printf(out, " %s=\"", name);
-    add_escaped(out, value);
+    append_xml_escaped(out, value);
     buffer_add_char(out, '"');
 }
 
 /* Adds a <failure> or <skipped> element. CI systems display the first line of `text` as the summary. */
-static void add_explanation(struct buffer *out, const char *element, struct bytes text)
+static void append_explanation(struct buffer *out, const char *element, struct bytes text)
 {
     buffer_printf(out, "<%s", element);
-    add_attribute(out, "message", (struct bytes){text.data, strcspn(text.data, "\n")});
+    append_xml_attribute(out, "message", (struct bytes){text.data, strcspn(text.data, "\n")});
     buffer_add_char(out, '>');
-    add_escaped(out, text);
+    append_xml_escaped(out, text);
     buffer_printf(out, "</%s>", element);
 }
 
@@ -42,12 +42,12 @@ void junit_add_case(struct junit_cases *cases, struct bytes name, const char *fi
 
     cases->counts[outcome]++;
     buffer_add_text(text, "  <testcase");
-    add_attribute(text, "name", name);
-    add_attribute(text, "classname", bytes_of(file));
-    add_attribute(text, "file", bytes_of(file));
+    append_xml_attribute(text, "name", name);
+    append_xml_attribute(text, "classname", bytes_of(file));
+    append_xml_attribute(text, "file", bytes_of(file));
     buffer_printf(text, " time=\"%.6f\">", (double)real_us / 1e6);
     if (outcome != RESULT_PASSED)
-        add_explanation(text, outcome == RESULT_FAILED ? "failure" : "skipped", bytes_of(explanation));
+        append_explanation(text, outcome == RESULT_FAILED ? "failure" : "skipped", bytes_of(explanation));
     buffer_add_text(text, "</testcase>\n");
 }
 

@@ -58,7 +58,7 @@ static void add_scenario(struct suite *suite, struct scenario *scenario)
     suite->can_run |= scenario->error.size == 0 && get_skip_reason(suite->options, scenario)[0] == '\0';
 }
 
-static void load_path(struct suite *suite, const char *path)
+static void load_scenarios_from_path(struct suite *suite, const char *path)
 {
     struct files files = {0};
     int rc = files_add(&files, path);
@@ -135,7 +135,7 @@ static bool prepare_target(struct suite *suite)
     int64_t deleted = 0;
 
     if (options->target != NULL && suite->can_run)
-        deleted = target_real_prepare(options->target, options->delete_jobs, &error);
+        deleted = target_prepare_real_cluster(options->target, options->delete_jobs, &error);
     if (deleted > 0)
         fprintf(stderr, "scn: deleted %" PRId64 " existing job%s\n", deleted, deleted == 1 ? "" : "s");
     if (deleted >= 0)
@@ -199,7 +199,7 @@ static int run_files(const struct options *options)
     int code;
 
     for (int i = 0; i < options->file_count; i++)
-        load_path(&suite, options->files[i]);
+        load_scenarios_from_path(&suite, options->files[i]);
     code = run_suite(&suite);
     for (size_t i = 0; i < suite.count; i++)
         scenario_free(suite.scenarios[i]);
@@ -212,13 +212,13 @@ static int run_command(int argc, char **argv)
     struct options options;
 
     if (argc > 1 && strcmp(argv[1], "survive") == 0)
-        return survive(argv + 1, run_files);
+        return survive_main(argv + 1, run_files);
     if (argc > 1 && strcmp(argv[1], "sweep") == 0)
-        return sweep(argv + 1);
+        return sweep_main(argv + 1);
     if (argc > 1 && strcmp(argv[1], "bench") == 0)
-        return bench(argv + 1);
+        return bench_main(argv + 1);
     if (argc > 1 && strcmp(argv[1], "proxy") == 0)
-        return proxy(argv + 1);
+        return proxy_main(argv + 1);
     if (!options_parse(&options, argv, stderr))
         return EXIT_INVALID;
     if (options.show_help)

@@ -30,7 +30,7 @@ static bool match_bulk(const struct word *string, const struct vars *vars, struc
     return is_equal;
 }
 
-const char *job_find_name(const struct vars *vars, struct bytes id)
+const char *vars_find_job_name(const struct vars *vars, struct bytes id)
 {
     for (size_t i = 0; i < vars->count && id.size == DISQ_ID_SIZE && bytes_has_prefix(id, "D-"); i++)
         if (bytes_equal(buffer_bytes(&vars->entries[i].value), id))
@@ -53,7 +53,7 @@ static bool match_variable(struct vars *vars, struct bytes name, const struct va
     }
     if (vars_get(vars, name, &bound))
         return bytes_equal(bound, text);
-    if (job_find_name(vars, text) != NULL)
+    if (vars_find_job_name(vars, text) != NULL)
         return false;
     vars_bind(vars, name, text);
     return true;
@@ -194,7 +194,7 @@ static void append_truncated_text(struct buffer *out, struct bytes text)
  * mismatch, because the report already shows the expected and actual replies. */
 static void explain_value(const struct position *position, const struct vars *vars, struct buffer *out)
 {
-    const char *name = job_find_name(vars, position->value->text);
+    const char *name = vars_find_job_name(vars, position->value->text);
     struct buffer got = {0};
 
     if (position->path.size == 0)
@@ -210,7 +210,7 @@ static void explain_value(const struct position *position, const struct vars *va
 }
 
 /* Descends into the first array element or map value that does not match. Returns false if there is none. */
-static bool descend_to_mismatch(struct position *position, struct vars *vars)
+static bool find_mismatched_child(struct position *position, struct vars *vars)
 {
     const struct pattern *pattern = position->pattern;
     const struct value *value = position->value;
@@ -279,7 +279,7 @@ void pattern_explain(const struct pattern *pattern, const struct value *value, s
     struct position position = {.pattern = pattern, .value = value};
     size_t mark = vars_checkpoint(vars);
 
-    while (descend_to_mismatch(&position, vars))
+    while (find_mismatched_child(&position, vars))
         continue;
     if (position.value->kind == VALUE_ARRAY && position.pattern->kind >= PATTERN_ARRAY)
         explain_array(&position, vars, out);

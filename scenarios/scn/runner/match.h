@@ -6,7 +6,7 @@
 
 #include "mockd/base/pattern.h"
 
-const char *job_find_name(const struct vars *vars, struct bytes id);
+const char *vars_find_job_name(const struct vars *vars, struct bytes id);
 
 /* Returns true if `value` matches `pattern`. New variables are bound only if the whole pattern matches. A job
  * ID that is already bound never matches a new variable, because the new name is probably a typo. */

@@ -12,7 +12,7 @@
 static bool is_counting;
 static long switches; /* number of on/off transitions since the last report */
 
-const char *meter_check(void)
+const char *meter_check_supported(void)
 {
 #if defined(__EMSCRIPTEN__)
     return "measuring is unsupported in the WebAssembly build; use a native scn";

@@ -21,7 +21,7 @@ bool meter_set_enabled(bool is_on); /* returns the previous state */
 void meter_restore_state(const bool *was_on);
 
 /* Returns an error message if this build cannot measure, otherwise NULL. */
-const char *meter_check(void);
+const char *meter_check_supported(void);
 
 /* Writes "line N probes P" to valgrind's log, followed by callgrind's status, whose "events-1: COUNT" line
  * gives the running instruction total. P is the number of probes (times that counting was switched on and off

@@ -30,7 +30,7 @@ bool mock_step_parse(struct parser *parser)
         if (!word_is_literal(&words->list[i]))
             return true;
     parsed = mockd_step_new(parser->scenario->cluster.nodes, (int)words->count,
-                            words_text(words, parser->cursor.names, parser->cursor.arena), &outcome);
+                            words_to_strings(words, parser->cursor.names, parser->cursor.arena), &outcome);
     if (parsed != NULL) {
         mockd_step_free(parsed);
         return true;
@@ -41,7 +41,8 @@ bool mock_step_parse(struct parser *parser)
     return cursor_fail(&parser->cursor, at, "%s", outcome.text);
 }
 
-/* Records an unfinished fault so that faults_check_finished can report the step that started it. */
+/* Records an unfinished fault so that mock_steps_check_finished can report the step that started it.
+ */
 static void track_fault(struct run *run, const struct step *step, uint64_t fault)
 {
     if (mockd_fault_unfinished(run->target->mock, fault) == NULL)
@@ -53,8 +54,9 @@ static void track_fault(struct run *run, const struct step *step, uint64_t fault
 bool mock_step_run(struct run *run, const struct step *step)
 {
     struct mockd_outcome outcome;
-    struct mockd_step *parsed = mockd_step_new(run->scenario->cluster.nodes, (int)step->words.count,
-                                               words_text(&step->words, &run->vars, &run->arena), &outcome);
+    struct mockd_step *parsed =
+        mockd_step_new(run->scenario->cluster.nodes, (int)step->words.count,
+                       words_to_strings(&step->words, &run->vars, &run->arena), &outcome);
     int rc;
 
     if (parsed == NULL)
@@ -73,7 +75,7 @@ bool mock_step_run(struct run *run, const struct step *step)
     return true;
 }
 
-bool faults_check_finished(struct run *run)
+bool mock_steps_check_finished(struct run *run)
 {
     const struct scenario *scenario = run->scenario;
     struct mockd *cluster = run->target->mock;

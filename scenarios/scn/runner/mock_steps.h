@@ -12,6 +12,6 @@ line_parse_fn mock_step_parse;
 line_run_fn mock_step_run;
 
 /* Fails the run if the scenario ended with an unused fault or a running background client. */
-bool faults_check_finished(struct run *run);
+bool mock_steps_check_finished(struct run *run);
 
 #endif

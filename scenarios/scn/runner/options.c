@@ -52,7 +52,7 @@ bool option_parse_dir(const char *value, void *field)
 /* Checks the path immediately so that an error is reported before a long run starts. */
 bool option_parse_html_path(const char *value, void *field)
 {
-    return cli_parse_string(value, field) && html_report_check(value) == NULL;
+    return cli_parse_string(value, field) && html_report_check_path(value) == NULL;
 }
 
 bool option_parse_format(const char *value, void *field)

@@ -55,10 +55,10 @@ bool option_parse_transport(const char *value, void *field);  /* bool; true for 
 /* Subcommand entry points, defined in survive/survive.c, sweep/sweep.c, proxy/proxy_command.c and
  * bench/bench.c. argv[0] is the subcommand's name, and `run` is the implementation of `scn run`. Each
  * function returns the process exit status. */
-int survive(char **argv, int (*run)(const struct options *options));
-int sweep(char **argv);
-int proxy(char **argv);
-int bench(char **argv);
+int survive_main(char **argv, int (*run)(const struct options *options));
+int sweep_main(char **argv);
+int proxy_main(char **argv);
+int bench_main(char **argv);
 
 /* Parses the `scn run` command line, reordering argv. Prints an error and returns false if it is invalid. */
 bool options_parse(struct options *options, char **argv, FILE *errors);

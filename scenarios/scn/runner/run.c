@@ -153,7 +153,7 @@ bool run_check_expectation(struct run *run, const struct step *step, const struc
 
 struct bytes run_expand_word(struct run *run, const struct word *word)
 {
-    return word_text(word, &run->vars, &run->arena);
+    return word_to_string(word, &run->vars, &run->arena);
 }
 
 bool run_set_client_option(struct disq_options *options, const char *option)
@@ -303,7 +303,7 @@ bool run_scenario(struct run *run, const struct scenario *scenario, struct targe
     if (!run_steps(run, 0, scenario->step_count))
         return false;
     run->step = NULL;
-    return check_clients_still_blocked(run) && clients_check_finished(run) && faults_check_finished(run);
+    return check_clients_still_blocked(run) && clients_check_finished(run) && mock_steps_check_finished(run);
 }
 
 void run_fini(struct run *run)

@@ -110,7 +110,7 @@ static bool parse_client(struct parser *parser)
     return parser->step->client >= 0 || cursor_fail(cursor, name.data, "no client %.*s", BYTES_ARG(name));
 }
 
-static bool parse_subject(struct parser *parser)
+static bool parse_step_subject(struct parser *parser)
 {
     struct cursor *cursor = &parser->cursor, ahead = *cursor;
     struct bytes word = cursor_next_word(&ahead);
@@ -149,7 +149,7 @@ static bool start_step(struct parser *parser, struct bytes source, int line)
     *parser->step = (struct step){.line = line, .source = source};
     parser->cursor.at = source.data;
     parser->cursor.end = source.data + source.size;
-    if (!parse_subject(parser) || !check_order(parser))
+    if (!parse_step_subject(parser) || !check_order(parser))
         return false;
     /* In a command, # is literal text and does not start a comment. */
     parser->cursor.allow_comments = !(parser->step->kind->expects & EXPECTS(NO_ERROR));
@@ -157,7 +157,7 @@ static bool start_step(struct parser *parser, struct bytes source, int line)
 }
 
 /* Parses the indented lines below a step, which contain either a reply pattern or a keyword. */
-static bool parse_expect(struct parser *parser)
+static bool parse_expectation(struct parser *parser)
 {
     static const char *const words[EXPECT_KIND_COUNT] = {
         [EXPECT_BLOCKED] = "blocked", [EXPECT_NOTHING] = "nothing", [EXPECT_CLOSED] = "closed",
@@ -204,7 +204,7 @@ static bool check_new_variables(struct parser *parser, size_t known)
             struct bytes name = buffer_bytes(&names[i].name);
             const char *at;
 
-            if (!bytes_are_similar(name, buffer_bytes(&names[j].name)))
+            if (!bytes_differ_by_typo(name, buffer_bytes(&names[j].name)))
                 continue;
             at = variable_find(source, name);
             if (variable_find(bytes_skip_prefix(source, (size_t)(at + 1 - source.data)), name) == NULL)
@@ -251,7 +251,8 @@ static bool finish_step(struct parser *parser)
     if (parser->step == NULL)
         return true;
     known = vars_checkpoint(parser->cursor.names);
-    if (!parse_expect(parser) || !validate_step_expectation(parser) || !check_new_variables(parser, known))
+    if (!parse_expectation(parser) || !validate_step_expectation(parser) ||
+        !check_new_variables(parser, known))
         return false;
     if (parser->scenario->mock_only_line == 0 && (parser->step->kind->flags & STEP_MOCK_ONLY))
         parser->scenario->mock_only_line = parser->step->line;

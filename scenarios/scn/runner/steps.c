@@ -95,7 +95,7 @@ static bool parse_cluster_options(struct parser *parser)
     const char *at = parser->cursor.end;
     char *config;
     int rc = mockd_options_parse(options, &config, (int)words->count,
-                                 words_text(words, parser->cursor.names, arena), &outcome);
+                                 words_to_strings(words, parser->cursor.names, arena), &outcome);
 
     if (config != NULL)
         options->config = arena_copy(arena, bytes_of(config)).data;
@@ -155,7 +155,7 @@ static bool run_done_step(struct run *run, const struct step *step)
     return true;
 }
 
-static bool parse_within_prefix(struct parser *parser)
+static bool parse_within_clause(struct parser *parser)
 {
     parser->within_at = parser->step->source.data;
     return parse_duration_arg(parser, &parser->within_us) &&
@@ -251,7 +251,7 @@ static const struct line_kind kinds[] = {
      NULL}, /* mockd_step_usage already lists `wait` */
     {STEP_BARE,   "done",    0,               0,       parse_done_step, run_done_step,
      "done JOB"},
-    {STEP_BARE,   "within",  0,               0,       parse_within_prefix, NULL,
+    {STEP_BARE,   "within",  0,               0,       parse_within_clause, NULL,
      "within DURATION"},
     {STEP_BARE,   "repeat",  0,               0,       parse_repeat_step, run_repeat_step,
      "repeat N [as NAME]"},

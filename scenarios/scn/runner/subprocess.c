@@ -127,7 +127,7 @@ static struct exit_info supervise_program(char *const *argv, int output_fd, pid_
 
 /* Closes all close-on-exec descriptors except `kept`, so that the supervisor does not hold scn's connections
  * open. The remaining descriptors are inherited by the program. */
-static void close_inherited(int kept)
+static void close_cloexec_fds(int kept)
 {
     DIR *files = opendir("/proc/self/fd");
     struct dirent *entry;
@@ -164,7 +164,7 @@ int subprocess_start(struct subprocess *program, char *const *argv, bool show_ou
     if (program->supervisor < 0)
         return errno;
     if (program->supervisor == 0) {
-        close_inherited(outputs[1]);
+        close_cloexec_fds(outputs[1]);
         *program->exit_info = supervise_program(argv, outputs[1], parent);
         program->exit_info->done = true;
         exit(0);
@@ -278,7 +278,7 @@ static char *expand_placeholders(const struct vars *placeholders, const char *wo
     return (char *)arena_move_buffer(arena, &out).data;
 }
 
-char **subprocess_expand(const struct vars *placeholders, char *const *argv, struct arena *arena)
+char **subprocess_expand_argv(const struct vars *placeholders, char *const *argv, struct arena *arena)
 {
     size_t count = 0;
     char **expanded;

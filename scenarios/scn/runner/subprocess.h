@@ -30,7 +30,7 @@ struct subprocess {
 
 /* Returns a copy of the NULL-terminated `argv` in which each placeholder, such as {port}, is replaced with
  * its value. The copy is allocated in `arena`. */
-char **subprocess_expand(const struct vars *placeholders, char *const *argv, struct arena *arena);
+char **subprocess_expand_argv(const struct vars *placeholders, char *const *argv, struct arena *arena);
 
 /* Spawns a program with the given stdout and stderr, which are inherited if `output_fd` is -1. The program
  * gets its own process group, because scripts often clean up with `kill 0`. Returns 0 or an errno value. */

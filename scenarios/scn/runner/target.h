@@ -36,7 +36,7 @@ struct target *target_mock_new(const struct mockd_options *options, bool use_soc
 /* Checks that scenarios can run on the real cluster at `addresses` ("host:port,..."). The list must include
  * every node, and the cluster must have no paused queues. Existing jobs are deleted if `delete_jobs` is set,
  * and are an error otherwise. Returns the number of jobs deleted, or -1 with `error` set. */
-int64_t target_real_prepare(const char *addresses, bool delete_jobs, struct buffer *error);
+int64_t target_prepare_real_cluster(const char *addresses, bool delete_jobs, struct buffer *error);
 
 /* Connects to a running cluster. Freeing the target deletes any jobs that the scenario added and resumes any
  * queues that it paused. Termination signals such as SIGINT are deferred until this cleanup is complete.

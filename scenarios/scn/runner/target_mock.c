@@ -23,7 +23,8 @@ struct target *target_mock_new(const struct mockd_options *options, bool use_soc
     struct lab *lab = NULL;
     struct target *target;
 
-    cluster.allow_unfinished = true; /* checked by faults_check_finished, which can report a line number */
+    cluster.allow_unfinished =
+        true; /* checked by mock_steps_check_finished, which can report a line number */
     if (invalid_reason == NULL)
         lab = use_sockets ? lab_new_libevent(&cluster) : lab_new(&cluster);
     if (lab == NULL) {

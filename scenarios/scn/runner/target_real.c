@@ -71,7 +71,7 @@ static struct traffic *get_traffic(struct real_cluster *real, int handle)
 }
 
 /* Sends data, and queues a cleanup request for each PAUSE command in it, even if inline or fragmented. */
-static ssize_t tracking_send(void *ctx, int handle, const void *bytes, size_t size)
+static ssize_t send_and_track_pauses(void *ctx, int handle, const void *bytes, size_t size)
 {
     struct real_cluster *real = ctx;
     ssize_t sent = real->env.send(real->env.ctx, handle, bytes, size);
@@ -81,7 +81,7 @@ static ssize_t tracking_send(void *ctx, int handle, const void *bytes, size_t si
 
     if (sent > 0)
         resp_feed(requests, bytes, (size_t)sent);
-    while (resp_next(requests, &argv, &argc) == RESP_REQUEST)
+    while (resp_next_request(requests, &argv, &argc) == RESP_REQUEST)
         if (argc >= 3 && bytes_equal_text_nocase(argv[0], "pause"))
             add_cleanup(real, (struct bytes[]){bytes_of("PAUSE"), argv[1], bytes_of("none")}, 3);
     return sent;
@@ -107,7 +107,7 @@ static size_t track_added_jobs(struct real_cluster *real, struct bytes replies)
     return size < 0 ? replies.size : done;
 }
 
-static ssize_t tracking_recv(void *ctx, int handle, void *bytes, size_t size)
+static ssize_t recv_and_track_jobs(void *ctx, int handle, void *bytes, size_t size)
 {
     struct real_cluster *real = ctx;
     ssize_t got = real->env.recv(real->env.ctx, handle, bytes, size);
@@ -121,7 +121,7 @@ static ssize_t tracking_recv(void *ctx, int handle, void *bytes, size_t size)
 }
 
 /* Waits for at most SIGNAL_US, so that the runner can check for pending signals regularly. */
-static int tracking_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
+static int wait_with_capped_deadline(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
     const struct disq_env *env = &((const struct real_cluster *)ctx)->env;
     int64_t check_at_us = env->now_us(env->ctx) + SIGNAL_US;
@@ -137,7 +137,7 @@ static void reset_traffic(struct traffic *traffic)
 }
 
 /* Reads until EOF before closing, because an in-flight reply may contain the ID of a job to delete. */
-static void tracking_close(void *ctx, int handle)
+static void close_and_track_jobs(void *ctx, int handle)
 {
     struct real_cluster *real = ctx;
     const struct disq_env *env = &real->env;
@@ -148,7 +148,7 @@ static void tracking_close(void *ctx, int handle)
 
     shutdown(handle, SHUT_WR);
     do {
-        got = tracking_recv(ctx, handle, bytes, sizeof(bytes));
+        got = recv_and_track_jobs(ctx, handle, bytes, sizeof(bytes));
     } while (got > 0 || (got == DISQ_AGAIN && env->wait(env->ctx, &ready, 1, deadline_us) > 0));
     reset_traffic(get_traffic(real, handle));
     env->close(env->ctx, handle);
@@ -411,7 +411,7 @@ static void add_delete_requests(struct real_cluster *real, struct buffer *ids)
             add_cleanup(real, (struct bytes[]){bytes_of("DELJOB"), {ids->data + at, DISQ_ID_SIZE}}, 2);
 }
 
-int64_t target_real_prepare(const char *addresses, bool delete_jobs, struct buffer *error)
+int64_t target_prepare_real_cluster(const char *addresses, bool delete_jobs, struct buffer *error)
 {
     struct target *target = new_target(addresses);
     struct real_cluster *real = target->impl;
@@ -474,10 +474,10 @@ struct target *target_real_new(const char *addresses, struct buffer *error)
     if (target == NULL)
         return NULL;
     target->env.ctx = target->impl;
-    target->env.send = tracking_send;
-    target->env.recv = tracking_recv;
-    target->env.close = tracking_close;
-    target->env.wait = tracking_wait;
+    target->env.send = send_and_track_pauses;
+    target->env.recv = recv_and_track_jobs;
+    target->env.close = close_and_track_jobs;
+    target->env.wait = wait_with_capped_deadline;
     target->is_interrupted = is_interrupted;
     signals_block_fatal(&((struct real_cluster *)target->impl)->held_signals);
     return target;

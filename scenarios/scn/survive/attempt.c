@@ -45,7 +45,7 @@ struct attempt {
 
 /* ---- Clients ---- */
 
-static int step_client(const struct step *step)
+static int step_client_index(const struct step *step)
 {
     return step->kind->subject == STEP_BARE ? -1 : step->client;
 }
@@ -56,12 +56,12 @@ static uint32_t client_index_to_mask(int client)
 }
 
 /* Returns the step that reads the reply to a blocked command. A valid scenario always has such a step. */
-static const struct step *find_collector(const struct run *run, const struct step *blocked)
+static const struct step *find_reply_reading_step(const struct run *run, const struct step *blocked)
 {
     const struct step *end = run->scenario->steps + run->scenario->step_count;
 
     for (const struct step *step = blocked + 1; step < end; step++)
-        if ((step->kind->flags & STEP_COLLECTS) && step_client(step) == step_client(blocked))
+        if ((step->kind->flags & STEP_COLLECTS) && step_client_index(step) == step_client_index(blocked))
             return step;
     return blocked;
 }
@@ -144,13 +144,13 @@ static void record_delivered_jobs(struct attempt *attempt, const struct step *co
         job->deliveries++;
         attempt->deliveries++;
         job->is_after_ack |= job->is_acked;
-        job->recipients |= client_index_to_mask(step_client(command));
+        job->recipients |= client_index_to_mask(step_client_index(command));
         job->is_done |= command >= attempt->subject->scenario->steps + attempt->subject->end;
     }
 }
 
 /* Records the job that a `work` call processed. The worker's individual replies are not visible. */
-static void record_work(struct attempt *attempt, const struct step *command, const struct value *value)
+static void record_work_call(struct attempt *attempt, const struct step *command, const struct value *value)
 {
     record_delivered_jobs(attempt, command, value);
     if (value->count > 0)
@@ -158,13 +158,13 @@ static void record_work(struct attempt *attempt, const struct step *command, con
 }
 
 /* Records a `work` call that was interrupted because its client was killed or the call timed out. */
-static void record_aborted_work(struct attempt *attempt, int client)
+static void record_aborted_work_call(struct attempt *attempt, int client)
 {
     const struct work *work = attempt->run.clients[client].work;
 
     if (work != NULL)
-        (work->is_done ? record_work : record_delivered_jobs)(attempt, attempt->commands[client],
-                                                              &work->result);
+        (work->is_done ? record_work_call : record_delivered_jobs)(attempt, attempt->commands[client],
+                                                                   &work->result);
 }
 
 /* Marks jobs as acknowledged. The baseline run also records which clients received these jobs, so that later
@@ -173,7 +173,7 @@ static void record_acked_jobs(struct attempt *attempt, const struct step *comman
 {
     uint32_t *recipients =
         &attempt->subject->baseline->recipients[command - attempt->subject->scenario->steps];
-    uint32_t client = client_index_to_mask(step_client(command));
+    uint32_t client = client_index_to_mask(step_client_index(command));
 
     if (value->kind != VALUE_INTEGER)
         return;
@@ -195,7 +195,7 @@ static const struct {
     void (*record)(struct attempt *attempt, const struct step *command, const struct value *value);
 } recorders[] = {{"ADDJOB", record_added_job},
                  {"GETJOB", record_delivered_jobs},
-                 {"work", record_work},
+                 {"work", record_work_call},
                  {"ACKJOB", record_acked_jobs},
                  {"FASTACK", record_acked_jobs}};
 
@@ -256,11 +256,11 @@ static void record_processed_jobs(struct attempt *attempt, const struct step *st
 static bool on_step_result(struct run *run, const struct step *step, const struct value *value)
 {
     struct attempt *attempt = (struct attempt *)run;
-    const struct step *command = attempt->commands[step_client(step)], *expecting = step;
+    const struct step *command = attempt->commands[step_client_index(step)], *expecting = step;
     bool matches = value->kind != VALUE_ERROR && value->kind != VALUE_FAILURE;
 
     if (step->expect.kind == EXPECT_BLOCKED)
-        expecting = find_collector(run, step);
+        expecting = find_reply_reading_step(run, step);
     if (expecting->expect.kind == EXPECT_VALUE) {
         matches = pattern_matches(&expecting->expect.pattern, value, &run->vars);
         if (!matches) {
@@ -279,7 +279,7 @@ static bool on_step_result(struct run *run, const struct step *step, const struc
 static void send_step(struct attempt *attempt, const struct step *step)
 {
     struct run *run = &attempt->run;
-    int client = step_client(step);
+    int client = step_client_index(step);
     int64_t start_us = run_now_us(run);
 
     if (client >= 0 && !(step->kind->flags & STEP_COLLECTS))
@@ -294,7 +294,7 @@ static void send_step(struct attempt *attempt, const struct step *step)
         if (step->kind->subject == STEP_NODE)
             client_close(&run->clients[client]);
         else if (client >= 0 && run_now_us(run) > start_us) /* if no time passed, no call was made */
-            record_aborted_work(attempt, client);
+            record_aborted_work_call(attempt, client);
     }
     run->has_failed = run->is_livelocked;
 }
@@ -321,7 +321,7 @@ static void collect_early_replies(struct attempt *attempt)
 
     for (size_t i = 0; i < run->scenario->client_count; i++)
         if (run->clients[i].blocked != NULL && client_is_done(&run->clients[i]))
-            try_send_step(attempt, find_collector(run, run->clients[i].blocked));
+            try_send_step(attempt, find_reply_reading_step(run, run->clients[i].blocked));
 }
 
 /* Kills the client that the fault targets. The client's remaining steps are skipped. */
@@ -331,7 +331,7 @@ static void kill_client(struct attempt *attempt, const struct injection *injecti
 
     attempt->dead |= client_index_to_mask(injection->client);
     if (client->call != NULL)
-        record_aborted_work(attempt, injection->client);
+        record_aborted_work_call(attempt, injection->client);
     client_close(client);
 }
 
@@ -414,7 +414,7 @@ static bool run_step(struct run *run, const struct step *step)
         collect_early_replies(attempt);
     if (collects && run->clients[step->client].blocked == NULL && !run->clients[step->client].is_raw)
         return true; /* the reply was already read, or the command was never sent */
-    if ((attempt->dead & client_index_to_mask(step_client(step))) == 0)
+    if ((attempt->dead & client_index_to_mask(step_client_index(step))) == 0)
         try_send_step(attempt, step);
     return !run->has_failed;
 }

@@ -38,7 +38,7 @@ void injection_points_add(struct injection_points *points, const struct injectio
     points->list[points->count++] = *point;
 }
 
-static void set_occurrence(const struct injection_points *points, struct injection_point *point)
+static void set_occurrence_number(const struct injection_points *points, struct injection_point *point)
 {
     point->count = 1;
     for (size_t i = points->count; i > 0 && points->list[i - 1].step == point->step; i--) {
@@ -51,7 +51,7 @@ static void set_occurrence(const struct injection_points *points, struct injecti
     }
 }
 
-static bool has_node_point(const struct injection_points *points, const struct injection_point *now)
+static bool has_node_injection_point(const struct injection_points *points, const struct injection_point *now)
 {
     for (size_t i = points->count; i > 0 && points->list[i - 1].at_us == now->at_us; i--)
         if (points->list[i - 1].target == TARGET_NODE && points->list[i - 1].step == now->step)
@@ -74,11 +74,11 @@ void injection_points_add_event(struct injection_points *points, const struct mo
         snprintf(now.from, sizeof(now.from), "%s", event->node);
     }
     if (now.target != TARGET_NODE) {
-        set_occurrence(points, &now);
+        set_occurrence_number(points, &now);
         injection_points_add(points, &now);
     }
     now.target = TARGET_NODE;
-    if (!has_node_point(points, &now))
+    if (!has_node_injection_point(points, &now))
         injection_points_add(points, &now);
 }
 
@@ -133,7 +133,7 @@ void injection_format(const struct injection *injection, int nodes, struct buffe
     }
 }
 
-bool injection_is_after(const struct injection *first, const struct injection *second)
+bool injection_precedes(const struct injection *first, const struct injection *second)
 {
     if (second->at_us != first->at_us)
         return second->at_us > first->at_us;

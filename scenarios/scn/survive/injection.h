@@ -40,7 +40,7 @@ enum { INJECTION_CLIENTS_MAX = 32 }; /* only the first 32 clients can be killed 
 void injection_format(const struct injection *injection, int nodes, struct buffer *line);
 
 /* Returns true if `second` is injected after `first`. Ties are broken by step, text and duration. */
-bool injection_is_after(const struct injection *first, const struct injection *second);
+bool injection_precedes(const struct injection *first, const struct injection *second);
 
 struct injection_list {
     struct arena arena;     /* owns `list`; free with arena_fini */
@@ -56,7 +56,7 @@ struct injection_point {
     int64_t at_us;                /* time since the start of the scenario */
     char from[8], to[8];          /* names of the sending and receiving nodes */
     char type[12];                /* message type */
-    unsigned count;   /* 1-based occurrence number of this message or request; see set_occurrence */
+    unsigned count;   /* 1-based occurrence number of this message or request; see set_occurrence_number */
     bool is_command;  /* for TARGET_CLIENT, true if the step sends a command */
     unsigned clients; /* for TARGET_CLIENT, bit mask of the running clients */
 };

@@ -128,7 +128,7 @@ static struct injection_list find_injections(const struct search *search, const 
     injections = injection_list_new(&points, search->subject.scenario, durations, search->options.kinds);
     arena_fini(&points.arena);
     for (size_t i = 0; i < injections.count; i++)
-        if (first == NULL || injection_is_after(first, &injections.list[i]))
+        if (first == NULL || injection_precedes(first, &injections.list[i]))
             injections.list[kept++] = injections.list[i];
     injections.count = kept;
     return injections;
@@ -152,7 +152,7 @@ struct cases {
     size_t count;
 };
 
-static void add_case(struct cases *cases, const struct injection *first, const struct injection *second)
+static void add_fault_case(struct cases *cases, const struct injection *first, const struct injection *second)
 {
     cases->list = arena_grow(&cases->arena, cases->list, cases->count, sizeof(*cases->list));
     cases->list[cases->count][0] = *first;
@@ -161,7 +161,7 @@ static void add_case(struct cases *cases, const struct injection *first, const s
     cases->count++;
 }
 
-static struct cases find_cases(const struct search *search, uint64_t index, bool with_pairs)
+static struct cases find_fault_cases(const struct search *search, uint64_t index, bool with_pairs)
 {
     struct injection first = search->injections.list[index];
     struct durations computed = {0};
@@ -181,9 +181,9 @@ static struct cases find_cases(const struct search *search, uint64_t index, bool
         if (with_pairs)
             followers = find_injections(search, &first, given);
         else
-            add_case(&cases, &first, NULL);
+            add_fault_case(&cases, &first, NULL);
         for (size_t j = 0; j < followers.count; j++)
-            add_case(&cases, &first, &followers.list[j]);
+            add_fault_case(&cases, &first, &followers.list[j]);
         arena_fini(&followers.arena);
     }
     arena_fini(&computed.arena);
@@ -201,7 +201,7 @@ static int get_result_row_index(const struct injection pair[2], bool is_pair)
 static bool run_fault_cases(void *ctx, uint64_t index)
 {
     const struct search *search = ctx;
-    struct cases cases = find_cases(search, index, search->has_pairs);
+    struct cases cases = find_fault_cases(search, index, search->has_pairs);
 
     for (size_t i = 0; i < cases.count; i++) {
         process_pool_arm_watchdog();
@@ -286,7 +286,7 @@ size_t search_get_case(const struct search *search, int row, enum job_outcome ou
 
     if (number == 0)
         return 0;
-    cases = find_cases(search, (number >> 32) - 1, row >= PAIRS);
+    cases = find_fault_cases(search, (number >> 32) - 1, row >= PAIRS);
     memcpy(pair, cases.list[number & UINT32_MAX], sizeof(*cases.list));
     arena_fini(&cases.arena);
     return row >= PAIRS ? 2 : 1;
@@ -338,7 +338,7 @@ static int search_scenario_file(struct search *search)
     return code;
 }
 
-int survive(char **argv, int (*run)(const struct options *options))
+int survive_main(char **argv, int (*run)(const struct options *options))
 {
     struct search search = {
         .options = {.max_faults = 1, .kinds = UINT32_MAX, .jobs = process_pool_default_size()},

@@ -11,7 +11,7 @@ struct entry {
     struct bytes command;           /* empty matches any command */
 };
 
-static const char *result_keyword(int result)
+static const char *trial_result_keyword(int result)
 {
     return result == TRIAL_ADDED_TWICE ? "added-twice" : trial_result_name(result);
 }
@@ -35,11 +35,11 @@ static bool parse_entry(struct bytes line, struct entry *entry)
 {
     *entry = (struct entry){0};
     for (int result = TRIAL_HUNG; result < TRIAL_RESULT_COUNT && entry->result == TRIAL_SKIPPED; result++)
-        if (consume_word(&line, result_keyword(result)))
+        if (consume_word(&line, trial_result_keyword(result)))
             entry->result = (enum trial_result)result;
-    for (size_t i = 0; fault_kind(i) != NULL && entry->fault == NULL; i++)
-        if (consume_word(&line, fault_kind(i)->name))
-            entry->fault = fault_kind(i);
+    for (size_t i = 0; fault_kind_at(i) != NULL && entry->fault == NULL; i++)
+        if (consume_word(&line, fault_kind_at(i)->name))
+            entry->fault = fault_kind_at(i);
     if (!consume_word(&line, "at"))
         return line.size == 0;
     entry->command = line;
@@ -112,7 +112,7 @@ void allow_list_update(const struct plan *plan, struct buffer *entries, bool kee
         if (!trial_has_failed(trial) || trial->is_allowed)
             continue;
         if (!is_race)
-            buffer_printf(&kept, "%s ", result_keyword((int)trial->result));
+            buffer_printf(&kept, "%s ", trial_result_keyword((int)trial->result));
         buffer_printf(&kept, "%s at %.*s\n", trial->fault.kind->name, BYTES_ARG(trial->command));
         mark_allowed_trials(plan, &entry);
     }

@@ -86,7 +86,7 @@ static struct bytes find_message(struct bytes output, const struct baseline_outp
     return bytes_of("");
 }
 
-struct bytes cause_find_error(struct bytes output, const struct baseline_output *baseline)
+struct bytes cause_find_error_message(struct bytes output, const struct baseline_output *baseline)
 {
     struct bytes error = find_message(output, baseline, false);
 

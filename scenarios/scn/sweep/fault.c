@@ -41,7 +41,7 @@ static const struct fault_kind kinds[] = {
 };
 /* clang-format on */
 
-const struct fault_kind *fault_kind(size_t index)
+const struct fault_kind *fault_kind_at(size_t index)
 {
     return index < ARRAY_LEN(kinds) ? &kinds[index] : NULL;
 }

@@ -52,7 +52,7 @@ struct fault {
 };
 
 /* Returns the fault kind at a 0-based index, or NULL if the index is out of range. */
-const struct fault_kind *fault_kind(size_t index);
+const struct fault_kind *fault_kind_at(size_t index);
 
 /* Appends the step that injects the fault, e.g. "fault any on ADDJOB after 1 : execute-then reset". */
 void fault_print(const struct fault *fault, struct buffer *out);

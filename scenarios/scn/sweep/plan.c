@@ -198,8 +198,8 @@ void plan_load_requests(struct plan *plan, const struct value *reply, const stru
 
 static bool is_fault_name(struct bytes word)
 {
-    for (size_t i = 0; fault_kind(i) != NULL; i++)
-        if (bytes_equal_text_nocase(word, fault_kind(i)->name))
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++)
+        if (bytes_equal_text_nocase(word, fault_kind_at(i)->name))
             return true;
     return false;
 }
@@ -243,9 +243,9 @@ bool plan_validate_filter(const struct plan *plan, struct buffer *error)
         if (is_known)
             continue;
         buffer_printf(error, "--only: unknown name '%.*s'; expected a fault (", BYTES_ARG(word));
-        for (size_t i = 0; fault_kind(i) != NULL; i++)
-            if (fault_kind(i)->scope & (plan->is_real ? REAL_SERVER : CLUSTER))
-                buffer_printf(error, "%s ", fault_kind(i)->name);
+        for (size_t i = 0; fault_kind_at(i) != NULL; i++)
+            if (fault_kind_at(i)->scope & (plan->is_real ? REAL_SERVER : CLUSTER))
+                buffer_printf(error, "%s ", fault_kind_at(i)->name);
         error->size--;
         buffer_add_text(error, ") or one of the test's commands:");
         for (size_t i = 0; i < plan->request_count; i++)
@@ -327,8 +327,9 @@ static bool fault_applies(const struct plan *plan, const struct fault_kind *kind
 
 static bool is_request_targetable(const struct plan *plan, const struct request *request)
 {
-    for (size_t i = 0; fault_kind(i) != NULL; i++)
-        if (fault_kind(i)->site == AT_REQUEST && fault_applies(plan, fault_kind(i), AT_REQUEST, request))
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++)
+        if (fault_kind_at(i)->site == AT_REQUEST &&
+            fault_applies(plan, fault_kind_at(i), AT_REQUEST, request))
             return true;
     return false;
 }
@@ -478,9 +479,9 @@ void plan_build(struct plan *plan)
 
     tallies_init(&planner.seen);
     for (size_t i = 0; i < plan->request_count; i++)
-        for (size_t k = 0; fault_kind(k) != NULL; k++) {
+        for (size_t k = 0; fault_kind_at(k) != NULL; k++) {
             const struct request *request = &plan->requests[i];
-            const struct fault_kind *kind = fault_kind(k);
+            const struct fault_kind *kind = fault_kind_at(k);
 
             /* Also try hanging the whole connection, as Disque may not recognize its first command. */
             if (request->is_first && !plan->is_real && strcmp(kind->name, "hang") == 0)
@@ -524,7 +525,7 @@ bool plan_skips(const struct plan *plan, const struct trial *trial)
     return first != trial && first->result == TRIAL_HUNG;
 }
 
-struct trial trial_rerun(const struct trial *trial)
+struct trial trial_copy_for_rerun(const struct trial *trial)
 {
     return (struct trial){.fault = trial->fault,
                           .command = trial->command,

@@ -159,7 +159,7 @@ const struct trial *plan_find_step(const struct plan *plan, const char *step);
 /* Returns true if `trial` is open-ended and an earlier trial with the same fault and command hung. */
 bool plan_skips(const struct plan *plan, const struct trial *trial);
 
-struct trial trial_rerun(const struct trial *trial);
+struct trial trial_copy_for_rerun(const struct trial *trial);
 
 void trial_reset(struct trial *trial);
 void plan_fini(struct plan *plan);

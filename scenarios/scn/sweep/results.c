@@ -32,7 +32,7 @@ static bool is_new_failure(const struct trial *trial)
     return trial_has_failed(trial) && !trial->is_allowed && !is_same_hang(trial);
 }
 
-size_t results_count_new(const struct plan *plan)
+size_t results_count_new_failures(const struct plan *plan)
 {
     size_t count = 0;
 
@@ -66,7 +66,7 @@ static bool has_name(const struct trial *trial, struct bytes name)
 
 /* Appends the table cell for a fault and a command, e.g. "ok" or "2 failed, 1 hung". If either name is
  * empty, appends the other name as a header instead. */
-static void add_cell(struct buffer *out, const struct plan *plan, struct bytes row, struct bytes column)
+static void add_table_cell(struct buffer *out, const struct plan *plan, struct bytes row, struct bytes column)
 {
     size_t counts[TRIAL_RESULT_COUNT] = {0}, allowed = 0, same_hang = 0, tried = 0, start = out->size;
 
@@ -106,7 +106,7 @@ static void print_table(struct buffer *out, const struct plan *plan, const struc
     for (size_t c = 0; c < columns->count; c++) {
         for (size_t r = 0; r < rows->count; r++) {
             cell.size = 0;
-            add_cell(&cell, plan, rows->list[r], columns->list[c]);
+            add_table_cell(&cell, plan, rows->list[r], columns->list[c]);
             if (cell.size > 0)
                 buffer_printf(&lines[r], "%*s%s", (int)(at - lines[r].size), "", cell.data);
             end = lines[r].size > end ? lines[r].size : end;
@@ -131,10 +131,10 @@ static void add_table(struct buffer *out, const struct plan *plan)
     add_name(&commands, bytes_of(""));
     for (size_t i = 0; i < plan->count; i++)
         add_name(&commands, plan->trials[i].command);
-    for (size_t i = 0; fault_kind(i) != NULL; i++)
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++)
         for (size_t k = 0; k < plan->count; k++)
-            if (plan->trials[k].fault.kind == fault_kind(i))
-                add_name(&faults, bytes_of(fault_kind(i)->name));
+            if (plan->trials[k].fault.kind == fault_kind_at(i))
+                add_name(&faults, bytes_of(fault_kind_at(i)->name));
     is_transposed = commands.count > 1 + COLUMNS_MAX;
     print_table(out, plan, is_transposed ? &commands : &faults, is_transposed ? &faults : &commands);
     free(faults.list);
@@ -186,16 +186,16 @@ const struct trial **results_list_failures(const struct plan *plan, size_t *coun
 /* Appends a group's injection points, one line per fault, e.g. "closed at ADDJOB 1, 2, GETJOB 1". */
 static void add_injection_points(struct buffer *out, const struct plan *plan, const struct trial *group)
 {
-    for (size_t k = 0; fault_kind(k) != NULL; k++) {
+    for (size_t k = 0; fault_kind_at(k) != NULL; k++) {
         struct bytes last = bytes_of("");
 
         for (size_t i = 0; i < plan->count; i++) {
             const struct trial *other = &plan->trials[i];
 
-            if (other->fault.kind != fault_kind(k) || other->group != group)
+            if (other->fault.kind != fault_kind_at(k) || other->group != group)
                 continue;
             if (last.size == 0)
-                buffer_printf(out, "\n    %s at", fault_kind(k)->name);
+                buffer_printf(out, "\n    %s at", fault_kind_at(k)->name);
             buffer_add_text(out, last.size > 0 ? "," : "");
             if (!bytes_equal(other->command, last))
                 buffer_printf(out, " %.*s", BYTES_ARG(other->command));

@@ -10,7 +10,7 @@
 bool results_mark_allowed(struct sweep *sweep);
 
 /* Returns the number of new failures, excluding allowed failures and repeats of the same hang. */
-size_t results_count_new(const struct plan *plan);
+size_t results_count_new_failures(const struct plan *plan);
 
 /* Sets each trial's `group` to the first trial with an equivalent result, or NULL for an allowed failure. */
 void results_find_groups(const struct plan *plan);

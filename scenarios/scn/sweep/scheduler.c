@@ -77,7 +77,7 @@ static void show_progress(const struct sweep *sweep)
         fputs("\r\033[K", stderr);
     if (isatty(STDERR_FILENO) && left > 0)
         fprintf(stderr, "%zu of %zu runs, %zu failed, %" PRId64 " s left", plan->count - left, plan->count,
-                results_count_new(plan),
+                results_count_new_failures(plan),
                 (int64_t)((double)real_us / 1e6 / (double)(plan->count - left) * (double)left) + 1);
 }
 
@@ -180,7 +180,7 @@ static struct trial *find_unconfirmed_trial(const struct plan *plan, const struc
 static void prepare_trial_rerun(struct trial *trial)
 {
     trial_reset(trial->rerun);
-    *trial->rerun = trial_rerun(trial);
+    *trial->rerun = trial_copy_for_rerun(trial);
     trial->rerun->original = trial;
 }
 

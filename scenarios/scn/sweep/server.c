@@ -112,7 +112,7 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
     return has_reply && reply->kind != VALUE_ERROR;
 }
 
-static void store_nodes(struct server *server, const struct value *reply)
+static void store_node_addresses(struct server *server, const struct value *reply)
 {
     vars_fini(&server->placeholders);
     server->nodes.size = server->names.size = 0;
@@ -146,7 +146,7 @@ bool server_new_cluster(struct server *server, const char *options, const char *
     ok = server_query(server, "announce none", &arena, &reply) &&
          server_query(server, line.data, &arena, &reply) && server_query(server, "nodes", &arena, &reply);
     if (ok)
-        store_nodes(server, &reply);
+        store_node_addresses(server, &reply);
     buffer_fini(&line);
     arena_fini(&arena);
     return ok;

@@ -56,8 +56,8 @@ static bool start_test(struct sweep *sweep, struct slot *slot)
         snprintf(url, sizeof(url), "redis://%s", slot->server.nodes.data);
         setenv("REDIS_URL", url, true);
     }
-    rc = subprocess_start(&slot->test, subprocess_expand(&slot->server.placeholders, sweep->argv, &arena),
-                          sweep->verbose);
+    rc = subprocess_start(
+        &slot->test, subprocess_expand_argv(&slot->server.placeholders, sweep->argv, &arena), sweep->verbose);
     if (rc != 0)
         buffer_printf(&sweep->error, "cannot start the test: %s", strerror(rc));
     arena_fini(&arena);
@@ -103,7 +103,7 @@ static enum trial_result evaluate_exit(const struct slot *slot, int status, stru
 }
 
 /* Returns the index of the first request that triggered a fault, or the request count if none did. */
-static size_t find_hit(const struct value *requests)
+static size_t find_first_faulted_request(const struct value *requests)
 {
     size_t i = 0;
 
@@ -116,14 +116,14 @@ static size_t find_hit(const struct value *requests)
  * any other step, such as `refuse`, is assumed to have triggered if the test sent a request. */
 static bool fault_was_triggered(const struct value *requests, const struct trial *trial)
 {
-    return find_hit(requests) < requests->count ||
+    return find_first_faulted_request(requests) < requests->count ||
            (requests->count > 0 && !bytes_has_prefix(bytes_of(trial->step), "fault "));
 }
 
 /* Returns true if any other worker, new or existing, sent a request after the target worker was killed. */
 static bool worker_was_replaced(const struct value *requests)
 {
-    size_t hit = find_hit(requests);
+    size_t hit = find_first_faulted_request(requests);
 
     for (size_t i = hit + 1; i < requests->count; i++)
         if (value_get_field(&requests->items[i], "depth")->integer > 0 &&
@@ -188,7 +188,7 @@ static void evaluate_server_state(struct sweep *sweep, struct slot *slot, struct
 /* Uses the test's own error message as the failure summary, if possible, and computes the signature. */
 static void summarize_failure(struct sweep *sweep, struct trial *trial, struct bytes output)
 {
-    struct bytes error = cause_find_error(output, &sweep->output);
+    struct bytes error = cause_find_error_message(output, &sweep->output);
 
     if (trial->result == TRIAL_FAILED && error.size > 0 && trial->step[0] != '\0') {
         trial->failure_summary.size = 0;

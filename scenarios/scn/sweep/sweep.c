@@ -125,7 +125,7 @@ static int report_sweep(struct sweep *sweep)
                           options->is_quick || options->only[0] != '\0' || scheduler_is_stopped(sweep));
         write_file(sweep, options->allow_file, &allow_file_kind, &sweep->allow_entries);
     }
-    count = results_count_new(&sweep->plan);
+    count = results_count_new_failures(&sweep->plan);
     results_write(sweep, &text);
     if (options->summary != NULL) { /* Markdown, for display on pull requests */
         buffer_printf(&summary, "### scn sweep: %zu failure%s\n\n```\n%s```\n", count, count == 1 ? "" : "s",
@@ -197,7 +197,8 @@ static bool is_same_step(struct bytes a, struct bytes b)
     bool is_same = split_step(a, &arena, &x) && split_step(b, &arena, &y) && x.count == y.count;
 
     for (size_t i = 0; is_same && i < x.count; i++)
-        is_same = bytes_equal(word_text(&x.list[i], NULL, &arena), word_text(&y.list[i], NULL, &arena));
+        is_same =
+            bytes_equal(word_to_string(&x.list[i], NULL, &arena), word_to_string(&y.list[i], NULL, &arena));
     arena_fini(&arena);
     return is_same;
 }
@@ -345,11 +346,11 @@ static int print_help(void)
           stdout);
     cli_print_options(&cli, stdout);
     buffer_add_text(&faults, "\nFaults:\n\n");
-    for (size_t i = 0; fault_kind(i) != NULL; i++)
-        width = (int)strlen(fault_kind(i)->name) > width ? (int)strlen(fault_kind(i)->name) : width;
-    for (size_t i = 0; fault_kind(i) != NULL; i++) {
-        buffer_printf(&faults, "  %-*s  ", width, fault_kind(i)->name);
-        buffer_add_wrapped_text(&faults, fault_kind(i)->description, (size_t)width + 4, TEXT_WIDTH);
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++)
+        width = (int)strlen(fault_kind_at(i)->name) > width ? (int)strlen(fault_kind_at(i)->name) : width;
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
+        buffer_printf(&faults, "  %-*s  ", width, fault_kind_at(i)->name);
+        buffer_add_wrapped_text(&faults, fault_kind_at(i)->description, (size_t)width + 4, TEXT_WIDTH);
         buffer_add_char(&faults, '\n');
     }
     fputs(faults.data, stdout);
@@ -427,7 +428,7 @@ static int run_sweep(struct sweep *sweep)
     return code;
 }
 
-int sweep(char **argv)
+int sweep_main(char **argv)
 {
     struct sweep sweep = {.options = {.cluster = DEFAULT_CLUSTER,
                                       .only = "",

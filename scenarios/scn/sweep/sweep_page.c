@@ -41,8 +41,8 @@ static void write_faults(FILE *out, const struct plan *plan)
     const char *comma = "";
 
     fputs(", \"faults\": [", out);
-    for (size_t i = 0; fault_kind(i) != NULL; i++) {
-        const struct fault_kind *kind = fault_kind(i);
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
+        const struct fault_kind *kind = fault_kind_at(i);
 
         if ((kind->scope & (plan->is_real ? REAL_SERVER : CLUSTER)) == 0)
             continue;

@@ -138,7 +138,7 @@ bool dict_key_to_origin(const struct dict_key *key, struct disq_origin *origin)
     return true;
 }
 
-int64_t disq_counter_count(struct disq_counter *counter, const char *prefix, int64_t now_us)
+int64_t disq_counter_get_job_count(struct disq_counter *counter, const char *prefix, int64_t now_us)
 {
     const struct dict_key *key;
 
@@ -160,7 +160,7 @@ size_t disq_counter_list_origins(struct disq_counter *counter, int64_t now_us, s
     return count;
 }
 
-size_t disq_counter_size_bytes(const struct disq_counter *counter)
+size_t disq_counter_memory_usage(const struct disq_counter *counter)
 {
     size_t size = sizeof(*counter) + counter->capacity * (sizeof(*counter->keys) + sizeof(*counter->buckets));
 

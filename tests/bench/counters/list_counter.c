@@ -93,7 +93,7 @@ int disq_counter_add(struct disq_counter *counter, const char *prefix, int64_t n
     return 0;
 }
 
-bool disq_counter_max(struct disq_counter *counter, int64_t now_us, struct disq_origin *max)
+bool disq_counter_get_top_origin(struct disq_counter *counter, int64_t now_us, struct disq_origin *max)
 {
     const struct dict_key *best;
 

@@ -100,14 +100,14 @@ static void compare(struct run *run, int key)
     int best;
 
     expire(run);
-    check(run, disq_counter_count(run->counter, run->prefixes[key], run->time_us) == run->counts[key],
+    check(run, disq_counter_get_job_count(run->counter, run->prefixes[key], run->time_us) == run->counts[key],
           "count");
     if (random_below(run, 100) > 0) /* the remaining checks are slow, so run them on 1% of steps */
         return;
     best = run->order[0];
     for (int i = 1; i < run->live_keys; i++)
         best = run->counts[run->order[i]] > run->counts[best] ? run->order[i] : best;
-    check(run, disq_counter_max(run->counter, run->time_us, &max) == (run->live_keys > 0),
+    check(run, disq_counter_get_top_origin(run->counter, run->time_us, &max) == (run->live_keys > 0),
           "presence of a maximum");
     check(run, run->live_keys == 0 || origin_matches(run, &max, best), "maximum");
     check(run, disq_counter_list_origins(run->counter, run->time_us, all, KEYS_MAX) == (size_t)run->live_keys,

@@ -27,7 +27,7 @@ int disq_counter_add(struct disq_counter *counter, const char *prefix, int64_t n
     return 0;
 }
 
-bool disq_counter_max(struct disq_counter *counter, int64_t now_us, struct disq_origin *max)
+bool disq_counter_get_top_origin(struct disq_counter *counter, int64_t now_us, struct disq_origin *max)
 {
     return dict_key_to_origin(counter->best, max);
 }

@@ -11,6 +11,6 @@ static int original_counter_add(struct disq_counter *counter, const char *prefix
 
 int disq_counter_add(struct disq_counter *counter, const char *prefix, int64_t now_us)
 {
-    disq_counter_count(counter, prefix, now_us);
+    disq_counter_get_job_count(counter, prefix, now_us);
     return original_counter_add(counter, prefix, now_us);
 }
