@@ -8,20 +8,17 @@
 #include <stdlib.h>
 
 struct bench_options {
-    struct comparison {
-        const char *option;   /* NAME=VALUE argument of --compare, or NULL */
-        const char *repeated; /* argument of a second --compare, which is an error, or NULL */
-    } compare;
+    const char *compare; /* NAME=VALUE argument of --compare, or NULL */
     struct measure_options measure;
     bool show_help;
 };
 
 static bool parse_client_option(const char *value, void *field)
 {
-    struct comparison *compare = field;
+    bool is_first = *(const char **)field == NULL;
 
-    *(compare->option == NULL ? &compare->option : &compare->repeated) = value;
-    return value[0] != '\0' && run_set_client_option(&(struct disq_options){0}, value);
+    return is_first && cli_parse_string(value, field) &&
+           run_set_client_option(&(struct disq_options){0}, value);
 }
 
 static bool parse_profile_path(const char *value, void *field)
@@ -33,7 +30,7 @@ static bool parse_profile_path(const char *value, void *field)
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--compare",  "OPTION=VALUE", "a `client` option with a valid value, such as count_origins=yes (booleans are yes or no; see docs/scenarios.md)", "measure again with this option set on every client, and show the difference", parse_client_option, offsetof(struct bench_options, compare)},
+    {"--compare",  "OPTION=VALUE", "a `client` option with a valid value, such as count_origins=yes (only one --compare is allowed; booleans are yes or no; see docs/scenarios.md)", "measure again with this option set on every client, and show the difference", parse_client_option, offsetof(struct bench_options, compare)},
     {"--profile",  "FILE",         "a new file or an existing callgrind profile", "save the profile of the last run, for callgrind_annotate or KCachegrind", parse_profile_path, offsetof(struct bench_options, measure.profile)},
     {"--transport", "NAME",        "memory or libevent", OPTION_TRANSPORT_HELP, option_parse_transport, offsetof(struct bench_options, measure.uses_libevent)},
     {"--help",     NULL,           NULL,     "print this help", NULL, offsetof(struct bench_options, show_help)},
@@ -130,17 +127,17 @@ static void print_totals(const struct measurement *base, const struct measuremen
 static int benchmark_scenario_file(const struct bench_options *options, const char *path)
 {
     struct scenario *scenario = load_scenario(path);
-    struct measurement base = {0}, second = {0}, *compared = options->compare.option != NULL ? &second : NULL;
+    struct measurement base = {0}, second = {0}, *compared = options->compare != NULL ? &second : NULL;
     struct measure_options compare_options = options->measure;
     int code = measure_scenario(&base, scenario, &options->measure);
 
-    compare_options.client_option = options->compare.option;
+    compare_options.client_option = options->compare;
     if (code == EXIT_PASSED && compared != NULL)
         code = measure_scenario(compared, scenario, &compare_options);
     if (code == EXIT_PASSED) {
         printf("File: %s\nUnit: instructions in the client library\n", path);
         if (compared != NULL)
-            printf("Off:  as written\nOn:   with %s\n", options->compare.option);
+            printf("Off:  as written\nOn:   with %s\n", options->compare);
         putchar('\n');
         print_table(scenario, &base, compared);
         print_totals(&base, compared);
@@ -163,11 +160,6 @@ int bench_main(char **argv)
         return EXIT_INVALID;
     if (options.show_help)
         return print_help();
-    if (options.compare.repeated != NULL) {
-        fprintf(stderr, "scn: --compare: can be given only once, got \"%s\" and \"%s\"\n",
-                options.compare.option, options.compare.repeated);
-        return EXIT_INVALID;
-    }
     if (count == 0) {
         fputs("scn: expected a scenario file; see scn bench --help\n", stderr);
         return EXIT_INVALID;
