@@ -223,7 +223,7 @@ class PageTest(BrowserTest):
             findEvent(page.view.log, `1700000000.000000${nth}`)?.node.name ?? 'gone')"""), ["gone", "B", "C"])
 
     def test_arrow_keys_step_through_diagnosis_events(self):
-        self.open_report("scenarios/why/duplicate-fastack-during-partition.scn")
+        self.open_report("scenarios/why/fastack-during-partition-causes-duplicate.scn")
         self.browser.run("document.querySelector('.chart').focus()")
         self.browser.press("ArrowDown")
         self.assertRegex(self.text(".details h3"), "^B queued job 1 .*RETRY 5 s")  # folded events are skipped

@@ -361,7 +361,7 @@ TEST(daemon_exits_with_parent)
 }
 
 /* Ctrl-C also reaches the daemon, which must stay up until the test runner has finished its teardown. */
-TEST(exit_with_parent_ignores_sigint, struct daemon_fixture *f)
+TEST(exit_with_parent_option_makes_daemon_ignore_sigint, struct daemon_fixture *f)
 {
     START(f, "--port", "0", "--exit-with-parent");
     kill(f->pid, SIGINT);
@@ -372,7 +372,7 @@ TEST(exit_with_parent_ignores_sigint, struct daemon_fixture *f)
 }
 
 /* A closed output pipe can mean that the parent exited before the daemon started monitoring it. */
-TEST(exit_with_parent_detects_closed_pipe)
+TEST(exit_with_parent_option_detects_closed_stdout)
 {
     int pipe_fds[2], status;
     pid_t daemon;

@@ -101,7 +101,7 @@ TEST(wall_clock_rejects_advance, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_command_can_change_clock_mode, struct daemon_fixture *f)
+TEST(new_cluster_command_can_change_clock_mode, struct daemon_fixture *f)
 {
     int control = start_with_clock(f, "auto");
 
@@ -251,7 +251,7 @@ TEST(clock_pauses_while_step_awaits_clients, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(drain_waits_for_workers_in_real_time, struct daemon_fixture *f)
+TEST(drain_step_waits_for_workers_in_real_time, struct daemon_fixture *f)
 {
     int control = start_with_clock(f, "manual"), worker = new_client(f, 0);
     char reply[256], ack[64];
@@ -272,7 +272,7 @@ TEST(drain_waits_for_workers_in_real_time, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(drain_advances_auto_clock_for_delayed_job, struct daemon_fixture *f)
+TEST(drain_step_advances_auto_clock_for_delayed_job, struct daemon_fixture *f)
 {
     static const struct {
         const char *clock;

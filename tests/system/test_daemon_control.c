@@ -82,7 +82,7 @@ TEST(refuse_step_keeps_existing_connections, struct daemon_fixture *f)
 }
 
 /* The pending connect() eventually succeeds because Linux retransmits the SYN after one second. */
-TEST(ignore_step_leaves_connections_pending, struct daemon_fixture *f)
+TEST(connect_stays_pending_while_node_ignores_clients, struct daemon_fixture *f)
 {
     int control = start_cluster(f), client = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     struct sockaddr_in address = {.sin_family = AF_INET,
@@ -443,7 +443,7 @@ TEST(transcript_runs_as_scenario, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_command_resets_cluster_on_same_ports, struct daemon_fixture *f)
+TEST(new_cluster_command_resets_cluster_on_same_ports, struct daemon_fixture *f)
 {
     int control = start_cluster(f);
     int client = new_client(f, 0);
@@ -466,7 +466,7 @@ TEST(new_command_resets_cluster_on_same_ports, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_command_accepts_cluster_options, struct daemon_fixture *f)
+TEST(new_cluster_command_accepts_cluster_options, struct daemon_fixture *f)
 {
     int control = start_cluster(f);
 
@@ -528,7 +528,7 @@ TEST(fresh_ports_option_replaces_node_addresses, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_command_defaults_to_previous_options, struct daemon_fixture *f)
+TEST(new_cluster_command_defaults_to_previous_options, struct daemon_fixture *f)
 {
     int control = start_cluster(f), client;
     char before[128], after[128];
@@ -571,7 +571,7 @@ TEST(new_cluster_installs_faults_before_serving, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_command_aborts_pending_steps, struct daemon_fixture *f)
+TEST(new_cluster_command_aborts_pending_steps, struct daemon_fixture *f)
 {
     int control = start_cluster(f), other = connect_port(f, f->control);
 

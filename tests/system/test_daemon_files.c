@@ -126,7 +126,7 @@ TEST(concurrent_servers_cannot_share_empty_directory)
     close_streams(&other);
 }
 
-TEST(reports_unusable_files, struct daemon_fixture *f)
+TEST(daemon_reports_unusable_files_at_startup, struct daemon_fixture *f)
 {
     char path[96], err[4096];
 

@@ -65,7 +65,7 @@ static int find_high_port(void)
     return 0;
 }
 
-TEST(high_port_requires_disabled_bus, struct daemon_fixture *f)
+TEST(high_port_is_accepted_only_without_cluster_bus, struct daemon_fixture *f)
 {
     int number = find_high_port();
     char port[16], err[4096];
@@ -146,7 +146,7 @@ TEST(reports_unwritable_output_files, struct daemon_fixture *f)
     }
 }
 
-TEST(outputs_never_overwrite_unrelated_files, struct daemon_fixture *f)
+TEST(output_options_never_overwrite_unrelated_files, struct daemon_fixture *f)
 {
     static const char *const options[] = {"--log", "--pidfile", "--record"};
     static const struct bytes files[] = {{"12 eggs\n", 8}, {"\0\0\0 ftypisom", 12}, {"0.1 1.0\n", 8}};

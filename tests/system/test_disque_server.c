@@ -399,7 +399,7 @@ TEST(appends_to_existing_log_file, struct daemon_fixture *f)
     assert_non_null(strstr(log, "bye bye"));
 }
 
-TEST(new_command_resets_files_in_working_directory, struct daemon_fixture *f)
+TEST(new_cluster_command_resets_files_in_working_directory, struct daemon_fixture *f)
 {
     char before[256] = "", after[256] = "";
     int control;
@@ -438,7 +438,7 @@ TEST(jobs_in_new_cluster_survive_restart, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_command_keeps_preexisting_files, struct daemon_fixture *f)
+TEST(new_cluster_command_keeps_preexisting_files, struct daemon_fixture *f)
 {
     char before[4096], id[4096], after[4096];
 
@@ -486,7 +486,7 @@ TEST(servers_cannot_share_append_only_file, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(new_command_can_increase_node_count, struct daemon_fixture *f)
+TEST(new_cluster_command_can_increase_node_count, struct daemon_fixture *f)
 {
     int control;
 
@@ -501,7 +501,7 @@ TEST(new_command_can_increase_node_count, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
-TEST(dir_option_disables_new_command, struct daemon_fixture *f)
+TEST(dir_option_disables_new_cluster_command, struct daemon_fixture *f)
 {
     assert_int_equal(mkdir("data", 0755), 0);
     assert_error(START_WITH_CONTROL(f, "--dir", "data"), "new", "ERR", "--dir");
@@ -509,7 +509,7 @@ TEST(dir_option_disables_new_command, struct daemon_fixture *f)
 }
 
 /* Node IDs must be random if the bus is enabled, because nodes on other hosts may use the same port. */
-TEST(port_determines_node_id_without_bus, struct daemon_fixture *f)
+TEST(node_id_derives_from_port_when_bus_is_disabled, struct daemon_fixture *f)
 {
     int first = reserve_ports(2);
     char ids[3][128];

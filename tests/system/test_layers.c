@@ -74,7 +74,7 @@ TEST_NO_FIXTURE(rejects_direct_clock_and_random_calls)
     assert_int_equal(count_violations("mockd/node/job.c", "job_time(job); int time = 3;\n"), 0);
 }
 
-TEST_NO_FIXTURE(ignores_comments_and_literals)
+TEST_NO_FIXTURE(layer_check_ignores_comments_and_literals)
 {
     assert_int_equal(count_violations("client/a.c", "/* time(2)\n * rand()\n */ // sleep(1)\n"), 0);
     assert_int_equal(count_violations("client/a.c", "puts(\"time( \\\" rand()\"); char c = '\"';\n"), 0);
@@ -128,7 +128,7 @@ static int check_file(const char *path, const struct stat *stat, int type, struc
     return 0;
 }
 
-TEST_NO_FIXTURE(source_tree_has_no_violations)
+TEST_NO_FIXTURE(source_tree_has_no_layering_violations)
 {
     static const char *const dirs[] = {"mockd", "client", "scenarios", "tests"};
 
@@ -184,7 +184,7 @@ static bool next_symbol(char **lines, char **file, char **symbol)
     return true;
 }
 
-TEST_NO_FIXTURE(objects_use_no_higher_layer_symbols)
+TEST_NO_FIXTURE(object_files_use_no_symbols_from_higher_layers)
 {
     char *client_h = read_text("client/state/client.h");
     char *defined = command_output(NM " -g --defined-only"), *used = command_output(NM " --undefined-only");

@@ -101,13 +101,13 @@ static const char *const not_replayable[] = {
  * nothing or only MONITOR are omitted), simultaneous replies are awaited in a different order, or an `expect`
  * step is omitted because it may contain a password. */
 static const char *const replay_differs[] = {
-    "scenarios/checks/expect-counts-received-commands.scn",
-    "scenarios/client-faults/delay-unaffected-by-further-input.scn",
-    "scenarios/client-faults/earlier-pipelined-replies-unaffected.scn",
-    "scenarios/client-faults/fault-limit-holds-while-replies-are-pending.scn",
-    "scenarios/client-faults/dribble-sends-reply-in-chunks.scn",
-    "scenarios/client-faults/delay-postpones-reply.scn",
-    "scenarios/client-faults/cancel-resumes-pipelined-commands.scn",
+    "scenarios/checks/expect-step-counts-received-commands.scn",
+    "scenarios/client-faults/new-commands-do-not-shorten-reply-delay.scn",
+    "scenarios/client-faults/fault-does-not-affect-earlier-pipelined-replies.scn",
+    "scenarios/client-faults/pending-replies-count-toward-fault-limit.scn",
+    "scenarios/client-faults/dribble-fault-sends-reply-in-chunks.scn",
+    "scenarios/client-faults/delay-fault-postpones-reply.scn",
+    "scenarios/client-faults/cancelling-fault-resumes-pipelined-commands.scn",
     "scenarios/conformance/protocol/fragmented-request-runs-when-complete.scn",
     "scenarios/conformance/protocol/disconnect-discards-partial-request.scn",
     "scenarios/conformance/server/monitor-shows-commands.scn",

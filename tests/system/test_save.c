@@ -362,7 +362,7 @@ TEST(record_option_writes_file_on_exit, struct daemon_fixture *f)
     assert_non_null(strstr(err, "--record: cannot save /no/such/dir/x.scn: No such file"));
 }
 
-TEST(unused_cluster_keeps_previous_recording, struct daemon_fixture *f)
+TEST(unused_cluster_does_not_overwrite_recording, struct daemon_fixture *f)
 {
     char path[96];
 

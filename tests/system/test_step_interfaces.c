@@ -178,7 +178,7 @@ static int run_control_chain(const struct mockd_options *options, const char *sc
     return verdict;
 }
 
-TEST_NO_FIXTURE(all_interfaces_give_same_verdict)
+TEST_NO_FIXTURE(steps_give_same_result_through_every_interface)
 {
     static const struct {
         const char *name;

@@ -81,7 +81,7 @@ TEST(oversized_message_closes_connection, struct daemon_fixture *f)
 }
 
 /* After a connection reset, the node can still read the MEET message but cannot get the sender's address. */
-TEST(meet_on_reset_connection_is_ignored, struct daemon_fixture *f)
+TEST(node_ignores_meet_message_after_connection_reset, struct daemon_fixture *f)
 {
     char message[HEADER_SIZE], info[1024];
     int peer;

@@ -396,7 +396,7 @@ static void assert_events(struct daemon_fixture *f, const char *step, const char
 }
 
 /* Each PING logs two events, and each step logs one. */
-TEST(event_backlog_overflow_leaves_gap, struct daemon_fixture *f)
+TEST(event_stream_reports_events_lost_to_overflow, struct daemon_fixture *f)
 {
     START(f, "--port", "0", "--web", "0");
     send_pings(new_client(f, 0), 4998); /* cluster startup and the connection log one event each */

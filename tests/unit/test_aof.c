@@ -315,7 +315,7 @@ static void send_to_b(struct mockd *cluster, struct message *message)
     assert_int_equal(mockd_advance(cluster, 10000), 0);
 }
 
-TEST_NO_FIXTURE(arbitrary_jobs_survive_restart)
+TEST_NO_FIXTURE(randomly_generated_jobs_survive_restart)
 {
     enum { JOBS = 200 };
     struct disk disks[2] = {0};

@@ -175,7 +175,7 @@ TEST(next_send_detects_unnoticed_disconnect, struct net *net)
     assert_int_equal(net->lost, 1);
 }
 
-TEST(held_connect_succeeds_after_node_starts, struct net *net)
+TEST(delayed_connection_succeeds_if_node_has_started, struct net *net)
 {
     bus_close(&net->channel);
     bus_detach(net->bus, 1);
@@ -193,7 +193,7 @@ TEST(held_connect_succeeds_after_node_starts, struct net *net)
     assert_int_equal(net->mailboxes[1].count, 1);
 }
 
-TEST(held_connect_is_refused_after_release, struct net *net)
+TEST(delayed_connection_is_refused_if_node_is_down, struct net *net)
 {
     bus_close(&net->channel);
     net->is_held = true;

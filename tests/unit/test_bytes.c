@@ -47,7 +47,7 @@ TEST_NO_FIXTURE(word_match_ignores_case_and_rejects_prefixes)
     assert_false(bytes_equal_text_nocase(bytes_of(""), "from"));
 }
 
-TEST_NO_FIXTURE(similarity_detects_single_typos)
+TEST_NO_FIXTURE(words_differing_by_one_typo_are_similar)
 {
     static const struct {
         const char *a, *b;

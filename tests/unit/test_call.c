@@ -435,7 +435,7 @@ TEST(flush_stops_when_callback_frees_client, struct client_fixture *f)
     assert_int_equal(disq_flush(client, 1000), DISQ_CANCELLED);
 }
 
-TEST(wait_error_during_flush_aborts_calls, struct client_fixture *f)
+TEST(poll_failure_during_flush_aborts_calls, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 

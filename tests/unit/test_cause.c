@@ -17,7 +17,7 @@ static void assert_error(const char *output, const char *expected)
     assert_memory_equal(error.data, expected, error.size);
 }
 
-TEST_NO_FIXTURE(finds_error_in_each_language)
+TEST_NO_FIXTURE(finds_error_message_in_output_of_each_language)
 {
     assert_error("Traceback (most recent call last):\n  File \"x.py\", line 3, in <module>\n    ask()\n"
                  "redis.exceptions.ConnectionError: Connection closed by server.\n",
@@ -46,7 +46,7 @@ TEST_NO_FIXTURE(finds_error_before_test_runner_summary)
     assert_error("Error: no order - tea is gone\n", "Error: no order - tea is gone"); /* not a summary */
 }
 
-TEST_NO_FIXTURE(finds_indented_error)
+TEST_NO_FIXTURE(finds_indented_error_message_in_test_output)
 {
     assert_error(
         "FAIL ./x.test.js\n  \xe2\x9c\x95 orders (827 ms)\n\n  \xe2\x97\x8f orders\n\n    "
@@ -168,7 +168,7 @@ TEST_NO_FIXTURE(assertion_failures_are_grouped_by_command)
                             failed_trial("ADDJOB", "there are 2 orders", false)));
 }
 
-TEST_NO_FIXTURE(hang_fault_failures_are_grouped_across_commands)
+TEST_NO_FIXTURE(hangs_on_different_commands_share_one_cause)
 {
     assert_true(same_cause(failed_trial_with_fault("hang", "HSET", "not handled: tea"),
                            failed_trial_with_fault("hang", "EXEC", "not handled: tea")));
@@ -179,7 +179,7 @@ TEST_NO_FIXTURE(hang_fault_failures_are_grouped_across_commands)
 }
 
 /* Hung trials are grouped regardless of output. Trials that lose jobs need matching failure summaries. */
-TEST_NO_FIXTURE(grouping_depends_on_trial_result)
+TEST_NO_FIXTURE(failure_grouping_depends_on_trial_result)
 {
     struct trial hung = {.result = TRIAL_HUNG, .request_command = bytes_of("GETJOB")}, other = hung;
     struct trial lost = {.result = TRIAL_LOST, .request_command = bytes_of("GETJOB")}, other_lost = lost;
@@ -218,7 +218,7 @@ TEST_NO_FIXTURE(lost_jobs_are_grouped_across_connection_errors)
 /* ---- Output patterns ---- */
 
 /* Stack traces and the summaries printed by test runners and language runtimes are not error messages. */
-TEST_NO_FIXTURE(ignores_trailers_after_error)
+TEST_NO_FIXTURE(error_search_skips_stack_traces_and_summaries)
 {
     static const char *const trailers[] = {
         "# tests 1",
@@ -324,7 +324,7 @@ TEST_NO_FIXTURE(exceptions_are_grouped_across_commands)
 }
 
 /* Hung trials are grouped only by whether the fault withholds the reply indefinitely. */
-TEST_NO_FIXTURE(hung_trials_are_grouped_by_missing_reply)
+TEST_NO_FIXTURE(hung_trials_are_grouped_by_whether_reply_is_withheld)
 {
     struct trial hang = {.result = TRIAL_HUNG}, late = hang, closed = hang;
 

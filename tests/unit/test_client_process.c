@@ -90,7 +90,7 @@ TEST_NO_FIXTURE(kill_terminates_client_and_descendants)
 
 /* A process's depth counts its connected ancestors, regardless of the order in which they connected. A shell
  * between two processes does not count. */
-TEST_NO_FIXTURE(process_depth_counts_connected_ancestors)
+TEST_NO_FIXTURE(process_depth_counts_only_ancestors_that_are_clients)
 {
     struct client_process list[] = {
         {.pid = 30, .parents = {20, 15, 10}}, {.pid = 10}, {.pid = 20, .parents = {15, 10}}, {.pid = 40}};

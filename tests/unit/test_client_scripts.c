@@ -446,7 +446,7 @@ static char *run_script_file(const char *path, FILE *file)
     return text;
 }
 
-TEST_NO_FIXTURE(client_behavior_matches_scripts)
+TEST_NO_FIXTURE(client_scripts_produce_expected_output)
 {
     glob_t files;
     int mismatches = 0;

@@ -168,7 +168,7 @@ TEST(clock_follows_real_time, struct fixture *f)
     assert_int_equal(clock_read(f->clock, 2600), START_US + 6000);
 }
 
-TEST(first_read_rounds_down_to_millisecond, struct fixture *f)
+TEST(first_clock_reading_is_rounded_down_to_millisecond, struct fixture *f)
 {
     clock_follow_real_time(f->clock, START_US, 0, 1);
     clock_jump_to(f->clock, clock_read(f->clock, 4700));

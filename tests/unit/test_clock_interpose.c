@@ -248,7 +248,7 @@ TEST(clock_does_not_advance_without_timers, struct fixture *f)
     assert_int_equal(elapsed_us(), at_us + SECOND);
 }
 
-TEST(runs_events_of_any_priority)
+TEST(server_loop_runs_lowest_priority_events)
 {
     struct event_base *base = event_base_new();
     struct fixture f = {.base = base};
@@ -343,7 +343,7 @@ TEST_NO_FIXTURE(same_seed_produces_same_event_log)
     assert_int_not_equal(first.random, other.random);
 }
 
-TEST(random_stream_continues_as_clock_advances, struct fixture *f)
+TEST(random_bytes_do_not_repeat_as_clock_advances, struct fixture *f)
 {
     enum { MAX_BYTES = 256, DRAWS = 3 };
     unsigned char drawn[2][DRAWS][MAX_BYTES] = {0}, oversized[MAX_BYTES + 1];

@@ -109,7 +109,7 @@ TEST(requeue_time_ignores_node_clock_skew)
 }
 
 /* `check delivery` is more lenient after a fault, so the cluster must track when faults start and end. */
-TEST(tracks_start_of_fault_free_period)
+TEST(cluster_tracks_when_last_fault_ended)
 {
     static const struct {
         const char *start, *end;

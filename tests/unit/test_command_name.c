@@ -36,7 +36,7 @@ TEST_NO_FIXTURE(parses_multibulk_and_inline_requests)
     assert_request("*-1\r\n", 5, 0, "");
 }
 
-TEST_NO_FIXTURE(incomplete_request_returns_zero)
+TEST_NO_FIXTURE(parser_consumes_nothing_from_incomplete_request)
 {
     assert_request("", 0, 0, "");
     assert_request("*2\r\n$3\r\nGET\r\n$1\r\n", 0, 0, "");
@@ -306,7 +306,7 @@ TEST_NO_FIXTURE(command_names_can_be_abbreviated)
 }
 
 /* The command name must stay the same even if a client shuffles its keys or includes a random ID in them. */
-TEST_NO_FIXTURE(blocking_pop_name_includes_key)
+TEST_NO_FIXTURE(derived_name_of_blocking_pop_includes_key)
 {
     static const struct {
         const char *request, *name;
@@ -365,7 +365,7 @@ static struct proxy_step parse_step(const char *text)
     return step;
 }
 
-TEST_NO_FIXTURE(proxy_accepts_every_real_server_fault)
+TEST_NO_FIXTURE(proxy_parses_all_faults_meant_for_real_servers)
 {
     for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
         const struct fault_kind *kind = fault_kind_at(i);

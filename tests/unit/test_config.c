@@ -48,7 +48,7 @@ TEST_NO_FIXTURE(parser_returns_first_invalid_line)
     }
 }
 
-TEST_NO_FIXTURE(rewrite_preserves_unrelated_lines)
+TEST_NO_FIXTURE(saving_config_preserves_unrelated_lines)
 {
     struct disk disk = {0};
     struct config config;
@@ -63,7 +63,7 @@ TEST_NO_FIXTURE(rewrite_preserves_unrelated_lines)
     disk_fini(&disk);
 }
 
-TEST_NO_FIXTURE(config_set_requires_all_lines_valid)
+TEST_NO_FIXTURE(config_validation_fails_if_any_line_is_invalid)
 {
     assert_true(config_lines_are_valid(bytes_of("")));
     assert_true(config_lines_are_valid(bytes_of("timeout 5\nhz 3\n")));

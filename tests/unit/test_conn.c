@@ -198,7 +198,7 @@ TEST(reply_is_readable_after_send_failure, struct fixture *f)
     assert_int_equal(value.kind, VALUE_ERROR);
 }
 
-TEST(reset_and_refused_are_distinct_states, struct fixture *f)
+TEST(reset_and_refused_connections_have_distinct_states, struct fixture *f)
 {
     f->recv_result = DISQ_RESET;
     open_and_send(f);

@@ -242,7 +242,7 @@ TEST(client_requests_are_recorded, struct fixture *f)
     assert_exchanges(f, rows, ARRAY_LEN(rows));
 }
 
-TEST(recorded_request_includes_its_fault, struct fixture *f)
+TEST(request_list_shows_fault_injected_into_request, struct fixture *f)
 {
     f->clients[0] = mockd_connect(f->cluster, "B");
     assert_string_equal(send_line(f, f->conn, "fault B after 1 : error -NO", 0), "+OK");
@@ -345,7 +345,7 @@ TEST(http_request_closes_connection, struct fixture *f)
 }
 
 /* Omitted options default to their command-line values. A bare `new` reuses the previous options. */
-TEST(new_command_passes_options_to_host, struct fixture *f)
+TEST(new_cluster_command_passes_options_to_host, struct fixture *f)
 {
     static const struct {
         const char *line, *reply, *new_options;
@@ -380,7 +380,7 @@ TEST(new_command_passes_options_to_host, struct fixture *f)
     }
 }
 
-TEST(new_command_aborts_blocked_steps, struct fixture *f)
+TEST(new_cluster_command_aborts_blocked_steps, struct fixture *f)
 {
     f->clients[0] = control_connect(f->control);
     f->clients[1] = control_connect(f->control);
@@ -400,7 +400,7 @@ TEST(advance_moves_cluster_clock, struct fixture *f)
 }
 
 /* `drain` advances the automatic clock until delayed jobs are queued, just as a blocked client would. */
-TEST_WITH(drain_advances_auto_clock, set_up_auto, tear_down, struct fixture *f)
+TEST_WITH(drain_step_advances_auto_clock, set_up_auto, tear_down, struct fixture *f)
 {
     f->clients[0] = mockd_connect(f->cluster, "A.w");
     assert_int_equal(send_line(f, f->clients[0], "ADDJOB q a 0 REPLICATE 1 DELAY 100", 0)[0], '+');

@@ -50,7 +50,7 @@ static void assert_max(struct disq_counter *counter, int64_t now_us, const char 
 #define TEAR_DOWN teardown
 
 /* A job is counted for at least 31 of the window's 32 time slots, no matter when it arrives. */
-TEST(job_expires_during_last_slot_of_window)
+TEST(job_is_counted_until_last_slot_of_time_window)
 {
     int64_t at_us = 10 * WINDOW_US;
 
@@ -86,7 +86,7 @@ TEST(busiest_node_changes_when_jobs_expire)
     assert_max(*state, WINDOW_US, b, 2);
 }
 
-TEST(expired_node_loses_tie_break_priority)
+TEST(older_node_loses_tie_after_its_jobs_expire)
 {
     add(*state, a, 0);
     add(*state, b, SLOT_US);
@@ -95,7 +95,7 @@ TEST(expired_node_loses_tie_break_priority)
     assert_max(*state, WINDOW_US, b, 1);
 }
 
-TEST(active_node_keeps_tie_break_priority)
+TEST(older_node_still_wins_tie_while_it_has_recent_jobs)
 {
     add(*state, a, 0);
     add(*state, b, SLOT_US);
@@ -115,7 +115,7 @@ TEST(backward_clock_jump_is_ignored)
 }
 
 /* Adds more nodes than there are hash buckets, then lets every second node expire. */
-TEST(expiring_nodes_preserves_other_nodes)
+TEST(counter_keeps_active_nodes_when_others_expire)
 {
     enum { NODES = 500 };
     char prefix[DISQ_PREFIX_SIZE + 1];

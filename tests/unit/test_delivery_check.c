@@ -94,7 +94,7 @@ TEST(expired_job_is_not_lost, struct fixture *f)
     assert_int_equal(count_findings(f, DELIVERY_LOST), 0);
 }
 
-TEST(job_with_all_replicas_discarded_is_not_lost)
+TEST(deliberately_discarded_job_is_not_reported_as_lost)
 {
     add_job(*state, 1, 2);
     record_event(*state, GONE_DISCARDED);
@@ -117,7 +117,7 @@ TEST(delivery_without_addjob_is_unexpected)
     assert_int_equal(count_findings(*state, DELIVERY_DUPLICATE), 1);
 }
 
-TEST(delivery_of_job_from_aof_is_expected)
+TEST(delivery_check_accepts_job_loaded_from_aof)
 {
     record_event(*state, ADDED_FROM_FILE);
     record_event(*state, DELIVERED_TO_CLIENT);
@@ -137,7 +137,7 @@ TEST(delivery_after_first_ack_is_flagged, struct fixture *f)
     assert_int_equal(count_findings(f, DELIVERY_RESURRECTED), 1);
 }
 
-TEST(delivery_before_ack_propagates_is_duplicate, struct fixture *f)
+TEST(redelivery_during_ack_propagation_counts_as_duplicate, struct fixture *f)
 {
     add_job(f, 1, 1);
     record_event(f, DELIVERED_TO_CLIENT);

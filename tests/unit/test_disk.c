@@ -54,7 +54,7 @@ static void assert_file_contents(const char *path, const char *expected)
 #define TEAR_DOWN tear_down
 
 /* Replacing a file must not loosen its permissions or break a symbolic link to it. */
-TEST(replace_preserves_mode_and_symlinks, struct fixture *f)
+TEST(disk_replace_preserves_mode_and_symlinks, struct fixture *f)
 {
     char link[80];
     struct stat before, after;
@@ -123,7 +123,7 @@ TEST(reopening_file_preserves_its_contents, struct fixture *f)
     assert_file_contents(f->path, "line\nline\n");
 }
 
-TEST(replace_overwrites_whole_file, struct fixture *f)
+TEST(disk_replace_overwrites_whole_file, struct fixture *f)
 {
     struct disk *disk = &f->disk;
 
@@ -252,7 +252,7 @@ TEST(nodes_conf_is_locked_exclusively, struct fixture *f)
     assert_file_contents(f->path, "an ID\n");
 }
 
-TEST(failed_replace_removes_temporary_file, struct fixture *f)
+TEST(failed_disk_replace_removes_temporary_file, struct fixture *f)
 {
     struct disk *disk = &f->disk;
     struct rlimit limit, small;

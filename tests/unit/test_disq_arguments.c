@@ -114,7 +114,7 @@ TEST(oversized_body_causes_out_of_memory_error, struct client_fixture *f)
     assert_client_usable(f);
 }
 
-TEST(finish_rejects_mismatched_result_type, struct client_fixture *f)
+TEST(finishing_call_with_wrong_result_type_fails, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
@@ -352,7 +352,7 @@ TEST(options_accept_all_address_formats)
         assert_int_equal(disq_options_check(&(struct disq_options){.nodes = valid[i]}, NULL, 0), 0);
 }
 
-TEST(options_check_rejects_invalid_values)
+TEST(option_validation_rejects_invalid_values)
 {
     static const struct disq_options invalid[] = {
         {.nodes = ""},
@@ -404,7 +404,7 @@ TEST(options_check_rejects_invalid_values)
     assert_int_equal(disq_options_check(NULL, NULL, 0), 0);
 }
 
-TEST(options_check_describes_error)
+TEST(option_validation_describes_error)
 {
     const struct {
         struct disq_options options;
@@ -489,7 +489,7 @@ TEST(custom_io_callbacks_disable_default_recv_until, struct client_fixture *f)
     disq_settings_fini(&settings);
 }
 
-TEST(url_sets_options, struct client_fixture *f)
+TEST(client_reads_options_from_url, struct client_fixture *f)
 {
     struct disq *client = fixture_client(
         f, (struct disq_options){.nodes = "disque://:p@%40%2fss@a:1,b:1?call_timeout=1s&connect_attempts=1"});

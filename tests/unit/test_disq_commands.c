@@ -218,7 +218,7 @@ TEST(malformed_reply_is_protocol_error, struct client_fixture *f)
     }
 }
 
-TEST(time_returns_microseconds, struct client_fixture *f)
+TEST(disq_time_returns_microseconds, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     int64_t unix_us = 0;
@@ -494,7 +494,7 @@ static bool map_private_address(void *ctx, const char *address, char *mapped)
     return true;
 }
 
-TEST(map_address_rewrites_node_addresses, struct client_fixture *f)
+TEST(address_mapping_callback_rewrites_node_addresses, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){.map_address = map_private_address});
     struct disq_hello hello;

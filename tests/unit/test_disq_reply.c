@@ -225,7 +225,7 @@ TEST(endless_hello_reply_times_out, struct client_fixture *f)
     assert_int_equal(scripted_open_count(f->net), 0);
 }
 
-TEST(endless_reply_fails_later_pipelined_calls, struct client_fixture *f)
+TEST(pipelined_calls_fail_after_endless_reply_times_out, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){.call_timeout_ms = 200});
 

@@ -97,7 +97,7 @@ TEST_NO_FIXTURE(host_name_resolves_to_addresses_in_order)
     assert_string_equal(found[1], "[::1]:7711");
 }
 
-TEST_NO_FIXTURE(resolve_strips_brackets)
+TEST_NO_FIXTURE(resolver_strips_brackets_from_address)
 {
     char found[MAX_ADDRESSES][DISQ_ADDRESS_SIZE];
 
@@ -123,7 +123,7 @@ TEST_NO_FIXTURE(unix_path_resolves_to_itself)
     assert_string_equal(found[0], "unix:/run/disque");
 }
 
-TEST_NO_FIXTURE(resolve_rejects_invalid_address)
+TEST_NO_FIXTURE(resolver_rejects_invalid_address)
 {
     char found[MAX_ADDRESSES][DISQ_ADDRESS_SIZE];
 

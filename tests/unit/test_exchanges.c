@@ -116,7 +116,7 @@ TEST(transcript_shows_outcome_of_each_fault, struct fixture *f)
 }
 
 /* With a test fixture, a fault must skip empty replies, or it would be wasted on an idle worker's poll. */
-TEST(fault_skips_empty_replies, struct fixture *f)
+TEST(fault_does_not_trigger_on_empty_replies, struct fixture *f)
 {
     static const char *const empty[] = {"$-1\r\n", "*-1\r\n", "*0\r\n",
                                         "*3\r\n:0\r\n$0\r\n\r\n*1\r\n$-1\r\n"};
@@ -193,7 +193,7 @@ TEST(fault_matches_script_by_title, struct fixture *f)
 }
 
 /* Only the status reply +QUEUED means that the server has deferred the command. */
-TEST(queued_reply_marks_request_as_queued, struct fixture *f)
+TEST(request_is_marked_deferred_when_server_replies_queued, struct fixture *f)
 {
     static const struct {
         const char *reply;

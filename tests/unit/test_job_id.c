@@ -87,7 +87,7 @@ TEST_NO_FIXTURE(parse_accepts_uppercase_ttl)
     assert_false(job_id_is_at_least_once(&id));
 }
 
-TEST_NO_FIXTURE(only_length_and_separators_are_checked)
+TEST_NO_FIXTURE(job_id_parser_checks_only_length_prefix_and_dashes)
 {
     struct job_id id;
 

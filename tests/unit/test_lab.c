@@ -190,7 +190,7 @@ static void consecutive_waits_share_time_budget(void **state)
     assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1000000), 1);
 }
 
-static void new_rejects_invalid_options(void **state)
+static void lab_new_rejects_invalid_options(void **state)
 {
     assert_null(lab_new(&(struct mockd_options){.nodes = -1}));
     lab_free(NULL);
@@ -375,7 +375,7 @@ int main(void)
         MEMORY_TEST(random_numbers_depend_on_seed),
         MEMORY_TEST(fault_can_target_named_environment),
         MEMORY_TEST(consecutive_waits_share_time_budget),
-        cmocka_unit_test(new_rejects_invalid_options),
+        cmocka_unit_test(lab_new_rejects_invalid_options),
         cmocka_unit_test(clients_can_be_freed_after_lab),
         cmocka_unit_test(blocked_client_times_out_with_diagnosis),
         MEMORY_TEST(clock_advances_while_client_polls),

@@ -214,7 +214,7 @@ TEST(remote_links_bypass_faults_and_delay, struct net *net)
     assert_int_equal(bus_find_or_add_node(net->bus, "10.0.0.3", 7711), -1);
 }
 
-TEST(release_clears_matching_holds, struct net *net)
+TEST(releasing_link_ends_matching_hold_faults, struct net *net)
 {
     struct link_rule some = unconditional_rule(A, B, LINK_HOLD), both = unconditional_rule(C, A, LINK_HOLD);
 

@@ -114,7 +114,7 @@ TEST(short_pause_preserves_timer_deadlines, struct fixture *f)
 }
 
 /* Input must be read before timers fire, because a client may have acknowledged a job during the pause. */
-TEST(long_pause_serves_input_before_timers, struct fixture *f)
+TEST(input_is_read_before_timers_after_long_pause, struct fixture *f)
 {
     clock_follow_real_time(f->clock, START_US, 0, 1);
     clock_arm(f->clock, &f->timer, 2000000);
@@ -153,7 +153,7 @@ TEST(idle_wait_is_not_treated_as_pause, struct fixture *f)
 }
 
 /* Input must be read before timers fire, because a remote node may have replied during the pause. */
-TEST(pause_with_remote_nodes_serves_input_first, struct fixture *f)
+TEST(remote_node_input_is_read_before_timers_after_pause, struct fixture *f)
 {
     const struct bus bus = {.remote_count = 1};
 
@@ -279,7 +279,7 @@ TEST(virtual_clock_advances_only_when_idle, struct fixture *f)
 }
 
 /* Syncing must stop just before a pending timer, because a replay fires timers before anything else. */
-TEST(real_clock_stops_just_before_timer, struct fixture *f)
+TEST(clock_sync_does_not_skip_pending_timer, struct fixture *f)
 {
     loop_sync_clock(f->loop, 9000);
     assert_int_equal(clock_now_us(f->clock), START_US); /* a virtual clock is not affected */
@@ -383,7 +383,7 @@ static int64_t send_on_third_run(struct task *task)
     return MOCKD_EPOCH_US + requester->runs * 1000000;
 }
 
-TEST_NO_FIXTURE(task_request_runs_before_clock_advances)
+TEST_NO_FIXTURE(request_sent_by_task_runs_before_clock_advances)
 {
     struct loop *loop = loop_new();
     struct mockd *cluster = cluster_new(&(struct cluster_options){.loop = loop});
@@ -421,7 +421,7 @@ TEST_NO_FIXTURE(busy_clients_do_not_starve_tasks)
 
 /* In virtual time, all immediate effects of a request complete before the next request runs, even if the node
  * writes an append-only file. */
-TEST_NO_FIXTURE(peers_reply_before_next_request)
+TEST_NO_FIXTURE(cluster_messages_are_handled_before_next_request)
 {
     char path[] = "aof.XXXXXX";
 

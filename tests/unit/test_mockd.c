@@ -43,7 +43,7 @@ static bool is_readable(void *conn)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST_NO_FIXTURE(new_rejects_invalid_options)
+TEST_NO_FIXTURE(mockd_new_rejects_invalid_options)
 {
     static const struct mockd_options bad[] = {
         {.nodes = -1},

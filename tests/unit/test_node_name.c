@@ -3,7 +3,7 @@
 #include "mockd/base/passwords.h"
 #include "tests/support/test.h"
 
-TEST_NO_FIXTURE(names_follow_spreadsheet_column_order)
+TEST_NO_FIXTURE(nodes_are_named_like_spreadsheet_columns)
 {
     static const struct {
         int index;

@@ -113,7 +113,7 @@ TEST(error_matches_code_or_full_line)
     assert_true(matches(*state, "-E", "-E no\r\n"));
 }
 
-TEST(array_matches_in_order)
+TEST(array_pattern_matches_elements_in_order)
 {
     assert_true(matches(*state, "[1, \"b\"]", "*2\r\n:1\r\n$1\r\nb\r\n"));
     assert_false(matches(*state, "[\"b\", 1]", "*2\r\n:1\r\n$1\r\nb\r\n"));
@@ -191,7 +191,7 @@ TEST(unordered_pattern_binds_first_match, struct fixture *f)
                         "*2\r\n*4\r\n$1\r\na\r\n:1\r\n$1\r\nb\r\n:2\r\n*2\r\n+b\r\n:1\r\n"));
 }
 
-TEST(map_matches_by_key)
+TEST(map_pattern_matches_entries_by_key)
 {
     const char *reply = "*4\r\n$1\r\na\r\n:1\r\n$3\r\nD-7\r\n:2\r\n";
 
@@ -252,7 +252,7 @@ TEST(regex_matches_substring)
     assert_true(matches(*state, "//", "+\r\n"));
 }
 
-TEST(printed_string_matches_itself, struct fixture *f)
+TEST(printed_string_parses_as_pattern_matching_original, struct fixture *f)
 {
     static const char *const strings[] = {
         "a${b}c",  "${job}", "\\${job}", "$job", "$", "a$", "\\$", "\"q\\\"", "\x1b[0m\a\b\r\n\t\xff",
@@ -280,7 +280,7 @@ TEST(library_error_matches_by_name, struct fixture *f)
     assert_false(pattern_matches(&f->pattern, &value, &f->vars));
 }
 
-TEST(too_many_permutations_fail_to_match, struct fixture *f)
+TEST(unordered_match_gives_up_after_too_many_permutations, struct fixture *f)
 {
     struct buffer expected = {0}, reply = {0};
 

@@ -151,7 +151,7 @@ TEST(skips_faults_unsupported_by_cluster, struct fixture *f)
     assert_plan(f, "crash-restart,partition", "crash-restart at PING 1");
 }
 
-TEST(only_filter_rejects_unknown_name, struct fixture *f)
+TEST(trial_filter_rejects_unknown_name, struct fixture *f)
 {
     struct buffer error = {0};
 

@@ -252,7 +252,7 @@ static bool unlisted_client_is_blocked(struct real_server *server)
     return real_server_is_client_blocked(server, server->port_holder);
 }
 
-TEST(queries_interpret_server_replies, struct fixture *f)
+TEST(server_state_is_read_from_info_and_other_replies, struct fixture *f)
 {
     static const struct {
         bool (*query)(struct real_server *server);
@@ -361,7 +361,7 @@ TEST(placeholders_expand_to_current_cluster, struct fixture *f)
     server_stop(&server);
 }
 
-TEST(new_cluster_reports_first_error, struct fixture *f)
+TEST(cluster_creation_reports_first_error, struct fixture *f)
 {
     static const struct {
         const char *rules, *spawn, *step, *error;

@@ -104,7 +104,7 @@ static void assert_differs(struct fixture *f, const char *steps, const char *exp
 
 #define HELLO "fault A on HELLO : reply "
 
-TEST(shows_location_of_mismatch, struct fixture *f)
+TEST(report_shows_location_of_reply_mismatch, struct fixture *f)
 {
     assert_differs(f, HELLO "[1, [2, \"a\"]]\nA> HELLO", "[1, [2, \"b\"]]",
                    "at [1][1]: expected \"b\", got \"a\"");

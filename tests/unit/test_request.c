@@ -146,7 +146,7 @@ TEST(reset_before_first_byte_is_retried)
     }
 }
 
-TEST(partial_send_retries_only_safe_calls)
+TEST(only_safe_calls_are_retried_after_partial_send)
 {
     for (int i = 0; i < CALL_COUNT; i++) {
         struct client_fixture *f = reset_fixture(state);
@@ -206,22 +206,22 @@ static void make_unreachable(struct scripted_server *server)
     scripted_unreachable(server);
 }
 
-TEST(unreachable_node_retries_only_safe_calls)
+TEST(only_safe_calls_are_retried_if_node_is_unreachable)
 {
     check_lost_reply(state, make_unreachable);
 }
 
-TEST(reset_after_request_retries_only_safe_calls)
+TEST(only_safe_calls_are_retried_after_connection_reset)
 {
     check_lost_reply(state, reset_connection);
 }
 
-TEST(close_before_reply_retries_only_safe_calls)
+TEST(only_safe_calls_are_retried_after_connection_closes)
 {
     check_lost_reply(state, close_before_reply);
 }
 
-TEST(truncated_reply_retries_only_safe_calls)
+TEST(only_safe_calls_are_retried_after_truncated_reply)
 {
     check_lost_reply(state, close_mid_reply);
 }
@@ -328,7 +328,7 @@ TEST(retried_getjob_keeps_original_deadline)
     assert_int_equal(fixture_elapsed_ms(f), 4500);
 }
 
-TEST(wait_error_aborts_call)
+TEST(poll_failure_aborts_call)
 {
     struct client_fixture *f = reset_fixture(state);
 
@@ -342,7 +342,7 @@ TEST(wait_error_aborts_call)
     assert_string_equal(scripted_requests(f->a), "PING|HELLO|PING|");
 }
 
-TEST(wait_error_does_not_suggest_unsafe_retry)
+TEST(poll_failure_does_not_mark_unsafe_call_retryable)
 {
     for (int i = 0; i < CALL_COUNT; i++) {
         struct client_fixture *f = reset_fixture(state);

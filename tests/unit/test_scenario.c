@@ -154,7 +154,7 @@ TEST_NO_FIXTURE(rejects_invalid_durations)
                   {"cluster 1\nwithin x\nA> PING\n", "2:8", "duration"});
 }
 
-TEST_NO_FIXTURE(within_step_requires_command_that_replies)
+TEST_NO_FIXTURE(step_time_limit_requires_command_with_reply)
 {
     struct scenario *s = parse("cluster 1\nwithin 2s\n\n# comment\nA> PING\n  +PONG\n");
 

@@ -264,7 +264,7 @@ TEST_NO_FIXTURE(disque_server_defaults_to_all_interfaces)
     assert_server_settings(&no_args, &(struct settings){0});
 }
 
-TEST_NO_FIXTURE(disque_server_accepts_disque_and_mockd_options)
+TEST_NO_FIXTURE(disque_server_mode_also_accepts_mockd_options)
 {
     static const struct row rows[] = {
         {{"--port", "7712"}, "cluster.base_port=7712 cluster.seed=7712 "},

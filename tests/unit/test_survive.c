@@ -332,7 +332,7 @@ TEST(clients_and_workers_continue_after_fault)
 }
 
 /* Only the first 32 clients can be killed, but any number of clients can fetch jobs. */
-TEST(outcome_is_tracked_beyond_32_clients)
+TEST(job_outcome_is_tracked_with_more_than_32_clients)
 {
     struct buffer steps = {0};
 
@@ -526,7 +526,7 @@ TEST(injection_points_depend_on_fault_kind)
 }
 
 /* Nothing changes between events, so ending the fault at other times would be redundant. */
-TEST_NO_FIXTURE(fault_durations_straddle_event_times)
+TEST_NO_FIXTURE(faults_end_just_before_and_after_each_event)
 {
     static const int64_t events_us[] = {900, 1100, 1102, 1300, 2001, 2100};
     static const int64_t expected_us[] = {99, 101, 103, 299, 301, 1000};
@@ -547,7 +547,7 @@ TEST_NO_FIXTURE(fault_durations_straddle_event_times)
     arena_fini(&durations.arena);
 }
 
-TEST_NO_FIXTURE(injections_are_totally_ordered)
+TEST_NO_FIXTURE(fault_injections_sort_by_time_step_text_and_duration)
 {
     const struct injection first = {.at_us = 5, .step = 2, .line = "crash B", .duration_us = 9};
     struct injection second = first;

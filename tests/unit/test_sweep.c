@@ -465,7 +465,7 @@ TEST_NO_FIXTURE(sweep_resumes_trials_if_hang_is_not_reproducible)
 }
 
 /* On a busy machine, the test may exit before the replacement worker starts. */
-TEST_NO_FIXTURE(sweep_tolerates_missing_worker_restart)
+TEST_NO_FIXTURE(sweep_passes_if_killed_worker_is_not_restarted)
 {
 #define NO_REPLACEMENT .fault = "worker-killed", .sends = "1:SET 2:GET/1 1:SET", .status = FAILS
 #define EARLIER_WORKER .fault = "worker-killed", .sends = "3:PING/1 1:SET 2:GET/1", .status = FAILS
@@ -512,7 +512,7 @@ TEST_NO_FIXTURE(regression_test_targets_only_worker_commands)
     sweep_fixture_fini(&f);
 }
 
-TEST_NO_FIXTURE(sweep_rechecks_missing_worker_restart_once)
+TEST_NO_FIXTURE(sweep_reruns_one_trial_if_worker_is_not_restarted)
 {
     static const struct behavior script[] = {
         {.fault = "worker-killed", .sends = "1:SET 2:GET/1 2:TTL/1", .status = FAILS},
@@ -576,7 +576,7 @@ TEST_NO_FIXTURE(signal_stops_sweep_with_partial_report)
 }
 
 /* With --budget, faults that are likely to lose a job run first, and reruns start before time runs out. */
-TEST_NO_FIXTURE(budget_prioritizes_likely_job_losses)
+TEST_NO_FIXTURE(time_budget_prioritizes_faults_likely_to_lose_jobs)
 {
     static const struct behavior script[] = {{.fault = "reply-lost", REDIS, .status = FAILS}, {REDIS}};
     static const struct {

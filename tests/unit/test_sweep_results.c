@@ -264,7 +264,7 @@ TEST(totals_count_runs_and_known_failures, struct fixture *f)
     assert_int_equal(results_count_new_failures(&f->sweep.plan), 1);
 }
 
-TEST(report_lists_omissions, struct fixture *f)
+TEST(report_lists_skipped_faults_and_uncovered_requests, struct fixture *f)
 {
     struct value unsupported[] = {{.text = bytes_of("write-lost")}, {.text = bytes_of("nothing is saved")}};
     struct request request = {

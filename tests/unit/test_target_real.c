@@ -140,7 +140,7 @@ TEST(scenario_changes_are_undone_on_every_node, struct fixture *f)
 }
 
 /* Cleanup must also cover requests and replies that are fragmented, pipelined or delayed. */
-TEST(fragmented_and_pipelined_requests_are_undone, struct fixture *f)
+TEST(cleanup_covers_fragmented_and_pipelined_requests, struct fixture *f)
 {
     static const struct {
         const char *fault, *steps, *requests;
@@ -304,7 +304,7 @@ static void assert_prepare(struct fixture *f, bool delete_jobs, int64_t deleted,
     node " CLUSTER INFO|" node " QSCAN BUSYLOOP|" node                                                       \
          " JSCAN 0 COUNT 1000 STATE wait-repl STATE active STATE queued|"
 
-TEST(prepare_reports_or_deletes_existing_jobs, struct fixture *f)
+TEST(target_setup_reports_or_deletes_existing_jobs, struct fixture *f)
 {
     assert_prepare(f, false, 0, "");
     assert_requests(f, SCANS("A") SCANS("B"));
@@ -322,7 +322,7 @@ TEST(prepare_reports_or_deletes_existing_jobs, struct fixture *f)
     assert_prepare(f, false, 0, "");
 }
 
-TEST(prepare_rejects_paused_queue, struct fixture *f)
+TEST(target_setup_rejects_paused_queue, struct fixture *f)
 {
     static const char *const requests[] = {"PAUSE q in\r\n", "PAUSE q out\r\n", "PAUSE q all\r\n"};
 
@@ -348,7 +348,7 @@ TEST(prepare_rejects_paused_queue, struct fixture *f)
 #define D10  "0123456789"
 #define D190 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10
 
-TEST(prepare_rejects_unexpected_replies, struct fixture *f)
+TEST(target_setup_rejects_unexpected_replies, struct fixture *f)
 {
     static const struct {
         const char *fault, *error;
@@ -398,7 +398,7 @@ TEST(rejects_invalid_node_id, struct fixture *f)
     }
 }
 
-TEST(prepare_rejects_incomplete_node_list, struct fixture *f)
+TEST(target_setup_rejects_incomplete_node_list, struct fixture *f)
 {
     assert_int_equal(target_prepare_real_cluster(f->addr_b, true, &f->error), -1);
     assert_int_equal(fnmatch("*2 nodes*--target* 1", f->error.data, 0), 0);

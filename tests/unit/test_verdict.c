@@ -201,7 +201,7 @@ TEST(long_transcript_keeps_resent_request, struct fixture *f)
     buffer_fini(&input);
 }
 
-TEST(excerpt_limits_request_count, struct fixture *f)
+TEST(transcript_excerpt_shows_limited_number_of_requests, struct fixture *f)
 {
     struct buffer input = {0};
     struct value transcript;

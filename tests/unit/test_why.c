@@ -186,7 +186,7 @@ TEST_NO_FIXTURE(promptly_acked_job_has_no_diagnosis)
 }
 
 /* The HTML report highlights the events that a diagnosis cites (see diagnosis.js). */
-TEST_WITH(diagnosis_cites_its_events, setup, teardown, struct fixture *f)
+TEST_WITH(diagnosis_lists_supporting_events, setup, teardown, struct fixture *f)
 {
     struct buffer out = {0}, address = {0};
     const struct job_history history = {.citations = &address};
@@ -458,7 +458,7 @@ TEST_NO_FIXTURE(rejected_addjob_lists_unavailable_nodes)
     }
 }
 
-TEST_NO_FIXTURE(blocked_getjob_reports_node_with_job)
+TEST_NO_FIXTURE(blocked_getjob_note_names_node_that_has_job)
 {
     struct mockd_conn *conn;
     struct mockd *cluster = start_cluster("partition A | B C", "A.w", "GETJOB FROM tea mail\r\n", &conn);
@@ -493,7 +493,7 @@ static void count_lines(void *ctx, const char *line)
     ++*(int *)ctx;
 }
 
-TEST_NO_FIXTURE(ending_log_suppresses_later_events)
+TEST_NO_FIXTURE(no_events_are_logged_after_log_ends)
 {
     int lines = 0, lines_before;
     struct mockd *cluster = mockd_new(&(struct mockd_options){.on_event = count_lines, .event_ctx = &lines});

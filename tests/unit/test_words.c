@@ -99,7 +99,7 @@ TEST(double_quotes_allow_all_escapes, struct fixture *f)
     assert_int_equal(word(f, 0).size, 3);
 }
 
-TEST(single_quotes_allow_only_quote_escape)
+TEST(only_quote_can_be_escaped_in_single_quotes)
 {
     assert_words(*state, "'it\\'s' 'a\\nb' '\"'", WORDS("it's", "a\\nb", "\""));
 }

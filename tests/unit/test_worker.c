@@ -609,7 +609,7 @@ TEST(no_job_is_handled_after_fatal_error, struct client_fixture *f)
     assert_int_equal(handler.count, 1);
 }
 
-TEST(wait_error_stops_worker, struct client_fixture *f)
+TEST(poll_failure_stops_worker, struct client_fixture *f)
 {
     struct handler handler = {0};
     struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
@@ -858,7 +858,7 @@ TEST(getjob_times_out_by_next_heartbeat, struct client_fixture *f)
     }
 }
 
-TEST(failed_nack_or_move_leaves_job_unacked, struct client_fixture *f)
+TEST(job_stays_unacked_if_nack_or_dead_lettering_fails, struct client_fixture *f)
 {
     struct handler handler = {.outcomes = {DISQ_JOB_FAILED}, .stop_after = 1};
     struct disq_worker *worker =

@@ -11,9 +11,9 @@ const TOUR = [
         'A sends no REPLJOB and replies immediately.'],
     ['requeue/replica-requeues-after-origin-crash.scn', 'Requeue', 'Node A accepts a job and then crashes. ' +
         'B holds a replica, so it queues the job when the 10-second retry time elapses, and a worker receives it.'],
-    ['federation/last-job-is-exported.scn', 'Federation', 'The job is queued on A, but the worker is connected to B. ' +
+    ['federation/node-exports-its-only-queued-job.scn', 'Federation', 'The job is queued on A, but the worker is connected to B. ' +
         'B requests jobs from the other nodes with NEEDJOBS, and A transfers the job with YOURJOBS.'],
-    ['requeue/partition-requeues-on-both-sides.scn', 'Network partition', 'A partition separates A from B. ' +
+    ['requeue/job-is-requeued-on-both-sides-of-partition.scn', 'Network partition', 'A partition separates A from B. ' +
         'Neither node can tell whether the other has the job queued, so both queue it. Delivery is at least once: a worker on each side could now receive the job.'],
     ['leaving/leaving-node-serves-existing-jobs.scn', 'Leaving node', 'Node A is about to leave the cluster, ' +
         'but it still requeues, delivers and acknowledges the job that it already holds.'],
