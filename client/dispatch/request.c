@@ -72,7 +72,8 @@ void disq_request_on_disconnect(struct disq_request *request, bool was_sent, int
     disq_call_set_error_text(call, disq_strerror(reason));
     request->was_lost = request->was_lost || was_sent;
     request->state = DISQ_REQUEST_WAITING;
-    if ((was_sent && !can_resend) || (reason != DISQ_CLOSED && reason != DISQ_REFUSED))
+    if ((was_sent && (!can_resend || call->is_superseded)) ||
+        (reason != DISQ_CLOSED && reason != DISQ_REFUSED))
         disq_request_complete(request, disq_request_get_abort_error(request, reason));
     else if (request->resends++ == RESENDS_MAX)
         disq_request_complete(request, disq_request_get_abort_error(request, DISQ_CLOSED));

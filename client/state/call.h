@@ -77,7 +77,8 @@ struct disq_call {
     uint64_t serial; /* sequence number of the call, starting at 1 */
     struct disq_request *requests;
     bool is_done;
-    bool allow_resend; /* true if the application allows resending a non-idempotent command */
+    bool allow_resend;  /* true if the application allows resending a non-idempotent command */
+    bool is_superseded; /* true if a resend could undo a later call, even though the command is idempotent */
     int rc;
     int64_t started_at_us;
 

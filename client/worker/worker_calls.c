@@ -25,7 +25,7 @@ static struct held *peek_held_job(struct disq_heap *heap)
 
 void disq_worker_set_job_state(struct disq_worker *worker, struct held *held, enum held_state state)
 {
-    int64_t due_us = held->heartbeat_call == 0 ? held->heartbeat_at_us : DISQ_NEVER;
+    int64_t due_us = held->heartbeat == NULL ? held->heartbeat_at_us : DISQ_NEVER;
 
     held->state = state;
     if (held->call != 0) {
@@ -82,7 +82,8 @@ void disq_worker_release_job(struct disq_worker *worker, struct held *held)
     assert(held->state != HELD_FREE && worker->held_count > 0);
     *disq_worker_find_job(worker, held->job) = held->next_in_bucket;
     disq_job_free(worker->client, held->job);
-    held->call = held->heartbeat_call = 0;
+    held->call = 0;
+    held->heartbeat = NULL;
     disq_worker_set_job_state(worker, held, HELD_FREE);
     worker->held_count--;
 }
@@ -177,7 +178,7 @@ static void on_job_result_reply(struct disq_worker *worker, struct held *held, i
 static void finish_heartbeat(struct disq_worker *worker, struct held *held, int rc, int64_t retry_s)
 {
     assert(held->state != HELD_FREE);
-    held->heartbeat_call = 0;
+    held->heartbeat = NULL;
     if (rc == 0 && retry_s > 0 && retry_s <= INT32_MAX) {
         held->has_retry = true;
         held->heartbeat_at_us = worker->client->now_us + retry_s * 1000000 / 2;
@@ -206,7 +207,7 @@ void disq_worker_finish_calls(struct disq_worker *worker)
         rc = disq_finish(client);
         if (call->command->flags & DISQ_ACKS)
             update_backoff(worker, rc);
-        if (held != NULL && held->heartbeat_call == call->serial)
+        if (held != NULL && held->heartbeat == call)
             finish_heartbeat(worker, held, rc, call->number);
         while ((held = peek_held_job(worker->sent)) != NULL && held->call == call->serial)
             on_job_result_reply(worker, held, rc);
@@ -261,8 +262,8 @@ void disq_worker_start_heartbeats(struct disq_worker *worker)
             finish_heartbeat(worker, held, rc, 0);
             continue;
         }
-        held->heartbeat_call = client->call_serial;
-        client->calls_last->done_ctx = held;
+        held->heartbeat = client->calls_last;
+        held->heartbeat->done_ctx = held;
         disq_worker_set_job_state(worker, held, held->state);
         record_call_start(worker, 0);
         worker->counts.heartbeats++;
@@ -287,6 +288,8 @@ static void start_batch(struct disq_worker *worker, enum held_state state, start
     while ((held = peek_held_job(batch)) != NULL) {
         held->call = started ? worker->client->call_serial : 0;
         worker->sent_count += started;
+        if (started && state == HELD_TO_NACK && held->heartbeat != NULL)
+            held->heartbeat->is_superseded = true; /* a resent WORKING would dequeue the job again */
         disq_worker_set_job_state(worker, held, state);
     }
 }

@@ -22,15 +22,15 @@ enum held_state {
     HELD_STATE_COUNT,
 };
 
-/* A slot for a job that the worker holds. Calls are identified by their serial numbers. */
+/* A slot for a job that the worker holds. */
 struct held {
     enum held_state state;
     struct disq_job *job;
-    uint64_t call;           /* serial number of the pending ADDJOB, ACKJOB or NACK, or 0 */
-    uint64_t heartbeat_call; /* serial number of the pending WORKING, or 0 */
-    int64_t heartbeat_at_us; /* time of the next WORKING, or DISQ_NEVER */
-    int64_t nack_at_us;      /* time of the NACK scheduled by disq_worker_retry, or 0 */
-    bool has_retry;          /* true if WORKING confirmed that the job has a nonzero retry time */
+    uint64_t call;               /* serial number of the pending ADDJOB, ACKJOB or NACK, or 0 */
+    struct disq_call *heartbeat; /* the pending WORKING, or NULL */
+    int64_t heartbeat_at_us;     /* time of the next WORKING, or DISQ_NEVER */
+    int64_t nack_at_us;          /* time of the NACK scheduled by disq_worker_retry, or 0 */
+    bool has_retry;              /* true if WORKING confirmed that the job has a nonzero retry time */
 
     struct disq_heap by_state; /* node in the worker's in_state, sent or retrying heap */
     struct disq_heap by_time;  /* node in the timers or untimed heap, until the job's outcome is sent */

@@ -935,6 +935,33 @@ TEST(jobs_waiting_in_batch_get_heartbeats, struct client_fixture *f)
     assert_counts(worker, (struct disq_worker_counts){.done = 3, .heartbeats = 4});
 }
 
+/* If the NACK was executed, a resent WORKING would dequeue the job again for its whole retry time. */
+TEST(heartbeat_is_not_resent_after_nack, struct client_fixture *f)
+{
+    struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
+    struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
+                                              &handler, (struct disq_worker_options){.in_flight = 1});
+    const char *nack;
+
+    scripted_reply_job(f->a, 'a', 1);
+    for (int i = 0; i < 10 && strstr(scripted_requests(f->a), "WORKING") == NULL; i++) {
+        scripted_advance(f->net, 100 * MILLISECONDS);
+        assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
+    }
+    assert_int_equal(disq_worker_done(worker, handler.job, DISQ_JOB_FAILED), 0);
+    assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
+    assert_contains(scripted_requests(f->a), "WORKING " ID(1) "|NACK " ID(1) "|");
+
+    scripted_close_all(f->a);
+    for (int i = 0; i < 10; i++) {
+        scripted_advance(f->net, 100 * MILLISECONDS);
+        assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
+    }
+    nack = strstr(scripted_requests(f->a), "NACK");
+    assert_contains(nack, "HELLO|");
+    assert_null(strstr(nack, "WORKING"));
+}
+
 TEST(rejected_heartbeat_is_not_retried, struct client_fixture *f)
 {
     struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
