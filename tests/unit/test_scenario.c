@@ -84,7 +84,7 @@ TEST_NO_FIXTURE(unknown_cluster_option_error_lists_accepted_options)
 {
 #define OPTIONS MOCKD_OPTIONS_USAGE " [reply_timeout=DURATION] [allow_unfinished=yes|no], got"
     ASSERT_ERRORS({"cluster 2 open=yes\n", "1:11", OPTIONS}, {"cluster 2 clock=manual\n", "1:11", OPTIONS},
-                  {"cluster 2 idle_timeout=1s\n", "1:11", OPTIONS},
+                  {"cluster 2 idle_timeout=1s\n", "1:11", OPTIONS}, {"cluster 2 seed\n", "1:11", OPTIONS},
                   {"cluster 2 jiter=off\n", "1:11", "mean jitter?"},
                   {"cluster 2 reply_timout=1s\n", "1:11", "mean reply_timeout?"});
 #undef OPTIONS

@@ -49,10 +49,12 @@ static const char *get_cluster_option(int index)
 /* Rejects unknown options here, because mockd_options_parse would list those of a served cluster. */
 static bool check_cluster_option(struct cursor *cursor, const struct word *word, struct bytes name)
 {
+    bool has_value = word_get_literal_prefix(word).size > name.size;
+
     if (bytes_has_prefix(name, "config."))
         return true;
     for (int i = 0; get_cluster_option(i) != NULL; i++)
-        if (bytes_equal_text_nocase(name, get_cluster_option(i)))
+        if (has_value && bytes_equal_text_nocase(name, get_cluster_option(i)))
             return true;
     cursor_fail(cursor, word->at, "expected " CLUSTER_USAGE ", got \"%.*s\"", BYTES_ARG(name));
     error_add_suggestion(cursor->error, sizeof(cursor->error), name, get_cluster_option);
