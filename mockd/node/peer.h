@@ -2,7 +2,6 @@
 #ifndef MOCKD_NODE_PEER_H
 #define MOCKD_NODE_PEER_H
 
-#include "mockd/node/event.h"
 #include "mockd/node/job_id.h"
 #include "mockd/sim/bus.h"
 

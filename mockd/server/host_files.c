@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/server/host_files.h"
 
-#include "mockd/base/list.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>

@@ -6,7 +6,6 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <event2/event.h>
 #include <event2/listener.h>
 #include <netdb.h>
 #include <netinet/tcp.h>

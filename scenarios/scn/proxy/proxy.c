@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/proxy/proxy.h"
 
-#include "mockd/base/reply.h"
 #include "mockd/server/cli.h"
 #include "scenarios/scn/runner/run.h"
 

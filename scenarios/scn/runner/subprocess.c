@@ -24,8 +24,6 @@ enum {
     OUTPUT_MAX_BYTES = 1 << 16 /* amount of recent output to keep */
 };
 
-extern char **environ;
-
 /* ---- Supervisor ---- */
 
 /* Reaps all exited children. Returns true if any children are still running. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/sweep/results.h"
 
-#include "mockd/base/duration.h"
 #include "scenarios/scn/proxy/command_name.h"
 #include "scenarios/scn/sweep/allow_list.h"
 #include "scenarios/scn/sweep/regression_test.h"
