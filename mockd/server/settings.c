@@ -3,7 +3,6 @@
 
 #include "mockd/server/cli.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,13 +22,12 @@ bool print_error(const char *format, ...)
 
 static bool parse_number(const char *text, int min, int max, int *number)
 {
-    char *end;
-    long value;
+    int64_t value;
 
-    errno = 0;
-    value = strtol(text, &end, 10);
+    if (!is_digit(text[0]) || !bytes_to_integer(bytes_of(text), &value) || value < min || value > max)
+        return false;
     *number = (int)value;
-    return text[0] >= '0' && text[0] <= '9' && *end == '\0' && errno == 0 && value >= min && value <= max;
+    return true;
 }
 
 /* ---- Option parsers (`field` points into struct settings) ---- */

@@ -242,13 +242,13 @@ static const struct control_command {
 static bool cmd_help(struct control *control, struct client *client, struct args *args)
 {
     struct buffer *out = &client->out;
-    size_t at = out->size, count = 0;
+    size_t at = out->size;
 
-    for (; count < ARRAY_LEN(commands); count++)
-        reply_text(out, commands[count].usage);
-    for (int i = 0; mockd_step_usage(i) != NULL; i++, count++)
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++)
+        reply_text(out, commands[i].usage);
+    for (int i = 0; mockd_step_usage(i) != NULL; i++)
         reply_text(out, mockd_step_usage(i));
-    reply_insert_array_header(out, at, count);
+    reply_wrap_in_array(out, at);
     return true;
 }
 

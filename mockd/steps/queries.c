@@ -37,7 +37,7 @@ bool query_nodes(struct mockd *cluster, struct buffer *out, struct args *args)
 /* Replies with the active faults in order of precedence, which is newest first. */
 bool query_faults(struct mockd *cluster, struct buffer *out, struct args *args)
 {
-    size_t at = out->size, count = 0;
+    size_t at = out->size;
 
     LIST_FOR_EACH (struct activity, entry, &cluster->activities.entries, in_list) {
         if (entry->done)
@@ -46,9 +46,8 @@ bool query_faults(struct mockd *cluster, struct buffer *out, struct args *args)
         reply_add_text_field(out, "name", entry->name != NULL ? entry->name : "");
         reply_add_text_field(out, "step", entry->text);
         reply_add_integer_field(out, "hits", (int64_t)entry->hits);
-        count++;
     }
-    reply_insert_array_header(out, at, count);
+    reply_wrap_in_array(out, at);
     return true;
 }
 

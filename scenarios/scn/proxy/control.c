@@ -23,7 +23,7 @@ struct control_conn {
 static void handle_write_commands_query(struct proxy *proxy, struct buffer *out)
 {
     const struct exchanges *all = &proxy->exchanges;
-    size_t begin = out->size, count = 0;
+    size_t begin = out->size;
 
     for (size_t i = 0; i < all->count; i++) {
         struct bytes name = all->list[i]->name;
@@ -35,26 +35,21 @@ static void handle_write_commands_query(struct proxy *proxy, struct buffer *out)
                             !real_server_is_write_command(&proxy->server, command_get_base_name(name))))
             continue;
         reply_bulk(out, name);
-        count++;
     }
-    reply_insert_array_header(out, begin, count);
+    reply_wrap_in_array(out, begin);
 }
 
 static void handle_unsupported_query(struct proxy *proxy, struct buffer *out)
 {
-    size_t begin = out->size, count = 0;
+    size_t begin = out->size;
 
-    if (!can_identify_client_processes()) {
-        reply_text(out, "worker-killed");
-        reply_text(out, "worker processes cannot be identified without /proc");
-        count += 2;
-    }
-    if (real_server_has_aof(&proxy->server)) {
-        reply_text(out, "write-lost");
-        reply_text(out, "a server with `--appendonly yes` restores every write from its append-only file");
-        count += 2;
-    }
-    reply_insert_array_header(out, begin, count);
+    if (!can_identify_client_processes())
+        reply_add_text_field(out, "worker-killed", "worker processes cannot be identified without /proc");
+    if (real_server_has_aof(&proxy->server))
+        reply_add_text_field(
+            out, "write-lost",
+            "a server with `--appendonly yes` restores every write from its append-only file");
+    reply_wrap_in_array(out, begin);
 }
 
 static void handle_nodes_query(struct proxy *proxy, struct buffer *out)

@@ -72,13 +72,12 @@ struct value real_server_query(struct real_server *server, const char *command, 
     struct bytes words = bytes_of(command);
     struct buffer request = {0};
     struct value reply;
-    size_t count = 0;
 
-    for (; words.size > 0; count++)
+    while (words.size > 0)
         reply_bulk(&request, bytes_next_token(&words, ' '));
     if (last != NULL)
         reply_bulk(&request, *last);
-    reply_insert_array_header(&request, 0, count + (last != NULL));
+    reply_wrap_in_array(&request, 0);
     arena_fini(&server->arena);
     conn_query(&server->env, server->address, buffer_bytes(&request), 1, QUERY_TIMEOUT_US, &server->arena,
                &reply);

@@ -96,8 +96,7 @@ static size_t track_added_jobs(struct real_cluster *real, struct bytes replies)
     size_t done = 0;
     ssize_t size;
 
-    while ((size = value_parse((struct bytes){replies.data + done, replies.size - done}, &arena, &value)) >
-           0) {
+    while ((size = value_parse(bytes_skip_prefix(replies, done), &arena, &value)) > 0) {
         done += (size_t)size;
         if (value.kind == VALUE_STATUS && value.text.size == DISQ_ID_SIZE &&
             bytes_has_prefix(value.text, "D-"))
