@@ -13,17 +13,10 @@ enum {
     FAST_HEADER_MAX = 10,       /* maximum header size for the fast path, excluding CRLF */
 };
 
-static void free_args(struct resp *resp)
-{
-    free(resp->argv);
-    resp->argv = NULL;
-    resp->capacity = 0;
-}
-
 void resp_fini(struct resp *resp)
 {
     buffer_fini(&resp->in);
-    free_args(resp);
+    free(resp->argv);
     *resp = (struct resp){0};
 }
 
@@ -153,8 +146,11 @@ static enum resp_result parse_multibulk(struct resp *resp)
 /* Resets the parser for the next request. Buffers are reused unless they have grown too large. */
 static void reset_request(struct resp *resp)
 {
-    if (resp->capacity > RETAINED_ARGS_MAX)
-        free_args(resp);
+    if (resp->capacity > RETAINED_ARGS_MAX) {
+        free(resp->argv);
+        resp->argv = NULL;
+        resp->capacity = 0;
+    }
     resp->argc = 0;
     if (resp->start < resp->in.size)
         return;

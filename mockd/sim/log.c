@@ -28,7 +28,6 @@ void log_fini(struct log *log)
 
 /* ---- Event formatting ---- */
 
-/* Appends `prefix` followed by `text`. Appends nothing if `text` is empty. */
 static void print_prefixed_if_nonempty(struct buffer *out, const char *prefix, const char *text)
 {
     if (text[0] == '\0')

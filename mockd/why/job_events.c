@@ -68,11 +68,6 @@ static struct bytes subgroup_key(const struct event *event)
                                : bytes_of(event->from);
 }
 
-static struct bytes job_key(const struct event *event)
-{
-    return bytes_of(event->job);
-}
-
 static void add_event(struct job_events *events, struct event_group *group, const struct event *event)
 {
     if (group == NULL)
@@ -187,10 +182,10 @@ static void index_message(struct job_events *events, const struct event *event)
         add_subgroup_to_job(events, map_get(&events->queues, event->queue), message);
         return;
     }
-    add_subgroup_to_job(events, find_or_create_job_group(events, job_key(event)), message);
+    add_subgroup_to_job(events, find_or_create_job_group(events, bytes_of(event->job)), message);
     if (strcmp(event->word, "YOURJOBS") == 0)
         for (const struct event *at = event; at-- > events->first && strcmp(at->by, "NEEDJOBS") == 0;)
-            add_subgroup_to_job(events, find_or_create_job_group(events, job_key(at)), message);
+            add_subgroup_to_job(events, find_or_create_job_group(events, bytes_of(at->job)), message);
 }
 
 static void index_event(struct job_events *events, const struct event *event)
@@ -199,7 +194,7 @@ static void index_event(struct job_events *events, const struct event *event)
 
     switch (event->kind) {
     case EVENT_JOB:
-        job = find_or_create_job_group(events, job_key(event));
+        job = find_or_create_job_group(events, bytes_of(event->job));
         add_event(events, job, event);
         /* The request may have been dropped from the log, but its reply still needs a group. */
         if (cause == NULL && event->from[0] != '\0')

@@ -136,7 +136,8 @@ static void trigger_step_on_reply(struct exchanges *all, struct exchange *exchan
 
 /* ---- Requests ---- */
 
-/* Appends a hash of `text`, so that a resent request can be recognized even after truncation. */
+/* Appends a hash of `text`, so that a resent request can be recognized even after truncation. `text` is
+ * read before anything is appended, so it may point into `out`. */
 static void append_hash(struct buffer *out, struct bytes text)
 {
     uint64_t hash = 14695981039346656037u; /* 64-bit FNV-1a */
@@ -180,14 +181,11 @@ static void print_request(struct buffer *out, struct bytes name, const struct by
 static void truncate_request(struct buffer *request)
 {
     struct bytes whole = buffer_bytes(request);
-    struct buffer hash = {0};
 
     if (request->size <= REQUEST_MAX_BYTES)
         return;
-    append_hash(&hash, whole);
     request->size = REQUEST_MAX_BYTES;
-    buffer_add_bytes(request, buffer_bytes(&hash));
-    buffer_fini(&hash);
+    append_hash(request, whole);
 }
 
 struct exchange *exchanges_add(struct exchanges *all, int64_t now_us, const struct sender *sender,

@@ -132,7 +132,6 @@ static void reset_traffic(struct traffic *traffic)
 {
     resp_fini(&traffic->sent);
     buffer_fini(&traffic->received);
-    *traffic = (struct traffic){0};
 }
 
 /* Reads until EOF before closing, because an in-flight reply may contain the ID of a job to delete. */
