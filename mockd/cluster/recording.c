@@ -50,11 +50,6 @@ static void evict_oldest_events(struct recording *recording)
     }
 }
 
-static bool is_request(const struct recorded_event *event)
-{
-    return event->kind == RECORDED_REQUEST || event->kind == RECORDED_REFUSED;
-}
-
 static void parse_request(struct recorded_event *request)
 {
     struct bytes rest = {request->data, request->size};
@@ -72,7 +67,7 @@ static void parse_request(struct recorded_event *request)
 void recording_parse_requests(struct recording *recording)
 {
     LIST_FOR_EACH (struct recorded_event, event, &recording->events, in_list)
-        if (is_request(event) && event->words == NULL)
+        if ((event->kind == RECORDED_REQUEST || event->kind == RECORDED_REFUSED) && event->words == NULL)
             parse_request(event);
 }
 
