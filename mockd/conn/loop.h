@@ -4,8 +4,6 @@
 
 #include "mockd/sim/clock.h"
 
-#include <sys/types.h>
-
 struct bus;
 struct client_faults;
 struct node;
