@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/server/cli.h"
 
-#include "mockd/base/bytes.h"
+#include "mockd/server/host_files.h"
 
 #include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <getopt.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 enum {
     OPTIONS_MAX = 32,
@@ -136,4 +139,15 @@ void cli_raise_file_limit(void)
         return;
     limit.rlim_cur = limit.rlim_max;
     setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+int cli_read_file(const char *path, struct buffer *text)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC), rc;
+
+    if (fd < 0)
+        return errno;
+    rc = host_file_read_all(fd, text);
+    close(fd);
+    return rc;
 }

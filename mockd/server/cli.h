@@ -4,8 +4,8 @@
 
 /* Table-driven command-line parsing on top of getopt_long, shared by mockd and scn. */
 
-#include <stdbool.h>
-#include <stddef.h>
+#include "mockd/base/bytes.h"
+
 #include <stdio.h>
 
 /* An entry in an option table. The table is terminated by a zeroed entry. */
@@ -51,5 +51,8 @@ bool cli_parse_string(const char *value, void *field);
 
 /* Raises the open file limit to the hard limit, because each connection uses a file descriptor. */
 void cli_raise_file_limit(void);
+
+/* Appends the contents of a file to `text`. Returns 0 or an errno value. */
+int cli_read_file(const char *path, struct buffer *text);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/server/disque_server.h"
 
+#include "mockd/server/cli.h"
 #include "mockd/server/host_files.h"
 
 #include <errno.h>
@@ -69,7 +70,7 @@ static bool read_config_file(struct disque_server *server, const char *name)
 
     if (strcmp(name, "-") == 0) {
         host_file_read_all(STDIN_FILENO, &server->file);
-    } else if (host_file_read(name, &server->file) != 0) {
+    } else if (cli_read_file(name, &server->file) != 0) {
         fprintf(stderr, "Fatal error, can't open config file '%s'\n", name);
         return false;
     } else if (stat(name, &status) == 0 && S_ISREG(status.st_mode)) {

@@ -196,14 +196,3 @@ int host_file_load(struct disk *disk, enum disk_file name, const char *path)
         file->backend->fd = fd;
     return rc;
 }
-
-int host_file_read(const char *path, struct buffer *text)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC), rc;
-
-    if (fd < 0)
-        return errno;
-    rc = host_file_read_all(fd, text);
-    close(fd);
-    return rc;
-}

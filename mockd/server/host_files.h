@@ -13,8 +13,6 @@
  * another server holds the lock. An empty nodes.conf is treated as missing. */
 int host_file_load(struct disk *disk, enum disk_file file, const char *path);
 
-int host_file_read(const char *path, struct buffer *text);
-
 int host_file_read_all(int fd, struct buffer *bytes);
 
 /* Writes all of `bytes` to `fd`, retrying after short writes and EINTR. */

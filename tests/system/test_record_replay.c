@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests that scenarios can be recorded and replayed. Must be run from the source directory. */
 #include "mockd/serve.h"
+#include "mockd/server/cli.h"
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/scenario.h"
 #include "scenarios/scn/runner/scenario_files.h"
@@ -61,9 +62,9 @@ static bool check_replay(const char *name, const struct buffer *scenario, bool e
     close(mkstemp(path));
     if (!run_and_record(name, scenario, path, &error))
         fail_msg("%s: %s", name, error.data);
-    assert_int_equal(file_read(path, &first), 0);
+    assert_int_equal(cli_read_file(path, &first), 0);
     passed = run_and_record(path, &first, path, &error);
-    assert_int_equal(file_read(path, &second), 0);
+    assert_int_equal(cli_read_file(path, &second), 0);
     unlink(path);
     if (passed && expect_same != bytes_equal(buffer_bytes(&first), buffer_bytes(&second))) {
         buffer_printf(&error, "the recording of the replay %s:\n%.*s\n",
@@ -139,7 +140,7 @@ TEST_NO_FIXTURE(all_scenarios_record_and_replay)
         bool expect_same = !is_listed(files.paths[i], replay_differs, ARRAY_LEN(replay_differs));
         struct buffer scenario = {0};
 
-        assert_int_equal(file_read(files.paths[i], &scenario), 0);
+        assert_int_equal(cli_read_file(files.paths[i], &scenario), 0);
         failed += is_replayable && !check_replay(files.paths[i], &scenario, expect_same);
         buffer_fini(&scenario);
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/runner/scenario_files.h"
+#include "mockd/server/cli.h"
 #include "scenarios/scn/sweep/fault.h"
 #include "tests/support/test.h"
 
@@ -7,7 +7,7 @@ static void assert_faults_documented(const char *path, unsigned where)
 {
     struct buffer text = {0};
 
-    assert_int_equal(file_read(path, &text), 0);
+    assert_int_equal(cli_read_file(path, &text), 0);
     for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
         const struct fault_kind *kind = fault_kind_at(i);
         struct buffer row = {0};

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+#include "mockd/server/cli.h"
 #include "mockd/server/host_files.h"
 #include "tests/support/test.h"
 
@@ -294,14 +295,14 @@ TEST(read_appends_whole_file_to_buffer, struct fixture *f)
     int fd = open(f->path, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
 
     buffer_add_text(&text, "before ");
-    assert_int_equal(host_file_read(f->path, &text), 0); /* the file is still empty */
+    assert_int_equal(cli_read_file(f->path, &text), 0); /* the file is still empty */
     assert_int_equal(ftruncate(fd, LONG), 0);
-    assert_int_equal(host_file_read(f->path, &text), 0);
+    assert_int_equal(cli_read_file(f->path, &text), 0);
     assert_int_equal(text.size, strlen("before ") + LONG);
     assert_memory_equal(text.data, "before \0", 8);
     close(fd);
     unlink(f->path);
-    assert_int_equal(host_file_read(f->path, &text), ENOENT);
+    assert_int_equal(cli_read_file(f->path, &text), ENOENT);
     assert_int_equal(text.size, strlen("before ") + LONG);
     buffer_fini(&text);
 }

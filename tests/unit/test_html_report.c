@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
+#include "mockd/server/cli.h"
 #include "scenarios/scn/runner/html_report.h"
 #include "scenarios/scn/runner/page.h"
 #include "scenarios/scn/runner/report.h"
 #include "scenarios/scn/runner/scenario.h"
-#include "scenarios/scn/runner/scenario_files.h"
 #include "tests/support/test.h"
 
 #include <errno.h>
@@ -88,7 +88,7 @@ static const char *finish_report(struct fixture *f)
 {
     html_report_end(f->report.file, NULL);
     assert_null(output_close(&f->report));
-    assert_int_equal(file_read(f->path, &f->content), 0);
+    assert_int_equal(cli_read_file(f->path, &f->content), 0);
     assert_true(f->content.size > page_size);
     assert_memory_equal(f->content.data, page_html, page_size);
     buffer_consume(&f->content, page_size);
@@ -162,7 +162,7 @@ TEST(report_footer_includes_results_table, struct fixture *f)
 {
     html_report_end(f->report.file, "{\"rows\": []}");
     assert_null(output_close(&f->report));
-    assert_int_equal(file_read(f->path, &f->content), 0);
+    assert_int_equal(cli_read_file(f->path, &f->content), 0);
     assert_has(f, "{\"end\": true, \"table\": {\"rows\": []}}</script>\n");
 }
 

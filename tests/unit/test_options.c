@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+#include "mockd/server/cli.h"
 #include "scenarios/scn/runner/options.h"
 #include "scenarios/scn/runner/scenario.h"
 #include "scenarios/scn/runner/scenario_files.h"
@@ -226,11 +227,11 @@ TEST_NO_FIXTURE(file_read_returns_entire_file)
     struct buffer content = {0};
     struct stat program;
 
-    assert_int_equal(file_read("/dev/null", &content), 0);
+    assert_int_equal(cli_read_file("/dev/null", &content), 0);
     assert_int_equal(content.size, 0);
-    assert_int_equal(file_read("/nowhere/at/all", &content), ENOENT);
-    assert_int_equal(file_read("/", &content), EISDIR);
-    assert_int_equal(file_read("/proc/self/exe", &content), 0); /* large enough to need multiple reads */
+    assert_int_equal(cli_read_file("/nowhere/at/all", &content), ENOENT);
+    assert_int_equal(cli_read_file("/", &content), EISDIR);
+    assert_int_equal(cli_read_file("/proc/self/exe", &content), 0); /* large enough to need multiple reads */
     assert_int_equal(stat("/proc/self/exe", &program), 0);
     assert_int_equal(content.size, program.st_size);
     buffer_fini(&content);

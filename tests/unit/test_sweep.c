@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the scheduling and output of `scn sweep`. Simulated runs take 50 ms by default. */
-#include "scenarios/scn/runner/scenario_files.h"
+#include "mockd/server/cli.h"
 #include "tests/support/sweep_fixture.h"
 #include "tests/support/test.h"
 #include "tests/support/wildcard.h"
@@ -782,7 +782,7 @@ static void assert_update(const char *before, const char *arguments, const char 
     close(fd);
     snprintf(args, sizeof(args), "--update --allow-file %s %s", path, arguments);
     run_sweep(&f, failing_script, args, 0);
-    assert_int_equal(file_read(path, &text), 0);
+    assert_int_equal(cli_read_file(path, &text), 0);
     buffer_add_text(&text, ""); /* NUL-terminate the buffer */
     assert_string_equal(text.data, after);
     unlink(path);
@@ -848,7 +848,7 @@ static void run_junit_sweep(struct sweep_fixture *f, const struct behavior *scri
     close(mkstemp(path));
     snprintf(args, sizeof(args), "--format junit --summary %s %s", path, arguments);
     run_sweep(f, script, args, 1);
-    assert_int_equal(file_read(path, &summary), 0);
+    assert_int_equal(cli_read_file(path, &summary), 0);
     buffer_add_text(&summary, ""); /* NUL-terminate the buffer */
     buffer_printf(&expected, "### scn sweep: %s\n\n```\n%s```\n", title, strstr(f->errors.data, "\n\n") + 2);
     assert_string_equal(summary.data, expected.data);

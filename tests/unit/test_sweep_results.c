@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests sweep reporting: the results table, failure groups, JUnit and HTML output, and the allow list. */
+#include "mockd/server/cli.h"
 #include "scenarios/scn/runner/page.h"
-#include "scenarios/scn/runner/scenario_files.h"
 #include "scenarios/scn/sweep/allow_list.h"
 #include "scenarios/scn/sweep/results.h"
 #include "scenarios/scn/sweep/sweep_page.h"
@@ -332,7 +332,7 @@ static const char *write_html_report(struct fixture *f)
     assert_int_equal(f->sweep.error.size, 0);
     f->sweep.options.html = NULL;
     buffer_fini(&f->text);
-    assert_int_equal(file_read(path, &f->text), 0);
+    assert_int_equal(cli_read_file(path, &f->text), 0);
     unlink(path);
     buffer_consume(&f->text, sweep_page_size);
     return f->text.data;

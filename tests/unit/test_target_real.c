@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests running scenarios over TCP, against a cluster served by a background thread. */
 #include "mockd/serve.h"
+#include "mockd/server/cli.h"
 #include "scenarios/scn/runner/run.h"
-#include "scenarios/scn/runner/scenario_files.h"
 #include "tests/support/test.h"
 
 #include <fnmatch.h>
@@ -461,7 +461,7 @@ TEST_NO_FIXTURE(spawn_starts_and_stops_cluster)
     close(out);
 
     assert_int_equal(lseek(fileno(captured), 0, SEEK_END), 0); /* the command must not write to our stdout */
-    assert_int_equal(file_read(path, &content), 0);
+    assert_int_equal(cli_read_file(path, &content), 0);
     buffer_add_text(&content, ""); /* NUL-terminate the buffer */
     port = atoi(content.data + 2);
     snprintf(expected, sizeof(expected), "2 %d 2%d\nend\n", port, port);

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/scenario_files.h"
 
+#include "mockd/server/cli.h"
+
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 void files_fini(struct files *files)
 {
@@ -66,20 +66,6 @@ int files_add(struct files *files, const char *path)
     return add_path(files, path, false);
 }
 
-int file_read(const char *path, struct buffer *content)
-{
-    int file = open(path, O_RDONLY | O_CLOEXEC), rc;
-    ssize_t size;
-
-    if (file < 0)
-        return errno;
-    while ((size = read(file, buffer_reserve(content, 65536), 65536)) > 0)
-        content->size += (size_t)size;
-    rc = size < 0 ? errno : 0;
-    close(file);
-    return rc;
-}
-
 struct scenario *make_invalid_scenario(const char *path, const char *reason)
 {
     struct scenario *scenario = xcalloc(1, sizeof(*scenario));
@@ -92,7 +78,7 @@ struct scenario *make_invalid_scenario(const char *path, const char *reason)
 struct scenario *load_scenario(const char *path)
 {
     struct buffer content = {0};
-    int rc = file_read(path, &content);
+    int rc = cli_read_file(path, &content);
     struct scenario *scenario = rc == 0 ? parse_scenario(path, content.data, content.size)
                                         : make_invalid_scenario(path, strerror(rc));
 

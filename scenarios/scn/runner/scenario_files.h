@@ -17,9 +17,6 @@ void files_fini(struct files *files);
 /* Adds a file, or all .scn files under a directory in name order. Returns 0 or an errno value. */
 int files_add(struct files *files, const char *path);
 
-/* Appends the contents of a file to `content`. Returns 0 or an errno value. */
-int file_read(const char *path, struct buffer *content);
-
 /* Reads and parses a scenario file. Both I/O errors and syntax errors are stored in scenario->error. */
 struct scenario *load_scenario(const char *path);
 

@@ -2,11 +2,11 @@
 /* Implements `scn sweep`. Two baseline runs record the test's requests, then the test runs once per fault. */
 #include "scenarios/scn/sweep/sweep.h"
 
+#include "mockd/server/cli.h"
 #include "mockd/server/output_file.h"
 #include "scenarios/scn/proxy/proxy_step.h"
 #include "scenarios/scn/runner/process_pool.h"
 #include "scenarios/scn/runner/scenario.h"
-#include "scenarios/scn/runner/scenario_files.h"
 #include "scenarios/scn/runner/subprocess.h"
 #include "scenarios/scn/runner/target.h"
 #include "scenarios/scn/sweep/allow_list.h"
@@ -120,7 +120,7 @@ static int report_sweep(struct sweep *sweep)
 
     if (options->update) {
         sweep->allow_entries.size = 0;
-        file_read(options->allow_file, &sweep->allow_entries);
+        cli_read_file(options->allow_file, &sweep->allow_entries);
         allow_list_update(&sweep->plan, &sweep->allow_entries,
                           options->is_quick || options->only[0] != '\0' || scheduler_is_stopped(sweep));
         write_file(sweep, options->allow_file, &allow_file_kind, &sweep->allow_entries);
@@ -147,7 +147,7 @@ static int report_sweep(struct sweep *sweep)
 static bool load_allow_file(struct sweep *sweep)
 {
     const struct sweep_options *options = &sweep->options;
-    int rc = options->allow_file != NULL ? file_read(options->allow_file, &sweep->allow_entries) : 0;
+    int rc = options->allow_file != NULL ? cli_read_file(options->allow_file, &sweep->allow_entries) : 0;
 
     if (rc != 0 && (rc != ENOENT || !options->update))
         buffer_printf(&sweep->error, "cannot read %s: %s", options->allow_file, strerror(rc));
