@@ -209,7 +209,7 @@ struct client_faults *client_faults_new(uint64_t seed, struct activity_list *act
     return faults;
 }
 
-void client_faults_register_session(struct client_faults *faults, struct session *session)
+void client_faults_on_connect(struct client_faults *faults, struct session *session)
 {
     session->connection = ++faults->connections;
     session->opened_after = faults->requests;

@@ -63,7 +63,7 @@ struct client_fault_rule {
 struct client_faults *client_faults_new(uint64_t seed, struct activity_list *activity, void *ctx);
 
 /* Registers a new connection and sets session->connection and session->opened_after. */
-void client_faults_register_session(struct client_faults *faults, struct session *session);
+void client_faults_on_connect(struct client_faults *faults, struct session *session);
 
 /* An action that runs a scenario step, such as `crash A`, before the reply is sent. */
 extern const struct client_fault_action client_fault_step;

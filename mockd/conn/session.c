@@ -170,7 +170,7 @@ void session_init(struct session *session, struct loop *loop, struct node *node,
     *session = (struct session){.loop = loop, .transport = transport};
     session->observer = node != NULL ? loop->observer : NULL;
     if (node != NULL)
-        client_faults_register_session(loop->client_faults, session);
+        client_faults_on_connect(loop->client_faults, session);
     input_init(&session->input, read_deferred_input);
     if (node != NULL)
         inbox_open(&node->inbox, &session->input);

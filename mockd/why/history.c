@@ -185,8 +185,9 @@ const struct event *history_find_missing_message(const struct job_history *histo
     return found;
 }
 
-bool history_would_block_message(const struct job_history *history, struct event_filter filter,
-                                 const struct event *begin, const struct event *then, const struct event *end)
+bool history_would_disrupt_message(const struct job_history *history, struct event_filter filter,
+                                   const struct event *begin, const struct event *then,
+                                   const struct event *end)
 {
     const struct event *sent = history_find_missing_message(history, filter, begin, end);
     const struct event *outcome = sent != NULL ? find_message_blocker(history, sent, end) : NULL, *fault_end;
@@ -304,8 +305,8 @@ bool history_print_missing_messages(const struct job_history *history, const cha
     return true;
 }
 
-bool history_has_blocked_message(const struct job_history *history, struct event_filter filter,
-                                 const struct event *begin, const struct event *end)
+bool history_has_disrupted_message(const struct job_history *history, struct event_filter filter,
+                                   const struct event *begin, const struct event *end)
 {
     const struct event *missing = history_find_missing_message(history, filter, begin, end);
 
@@ -436,7 +437,7 @@ bool history_print_missed_notification(const struct job_history *history, const 
 
     if (unread != NULL && history_find_missing_message(history, filter, request, end) != NULL &&
         (event_find_first(unread, request, query) != NULL ||
-         !history_would_block_message(history, filter, request, unread, end))) {
+         !history_would_disrupt_message(history, filter, request, unread, end))) {
         history_printf(history, "%s", prefix);
         history_print_unexecuted_request(history, unread);
         prefix = ", and ";
@@ -453,7 +454,7 @@ static bool print_initial_failures(const struct job_history *history, struct eve
     arrived.kind = EVENT_ARRIVED;
     if (event_find_first(request, end, arrived) != NULL)
         end = event_find_first(request, end, arrived);
-    return history_has_blocked_message(history, sent, request, end) &&
+    return history_has_disrupted_message(history, sent, request, end) &&
            history_print_missing_messages(history, "", sent, request, end);
 }
 

@@ -74,13 +74,13 @@ bool history_print_missing_messages(const struct job_history *history, const cha
                                     const struct event *end);
 
 /* Returns true if a matching message was lost, delayed or left unread, rather than merely in flight. */
-bool history_has_blocked_message(const struct job_history *history, struct event_filter filter,
-                                 const struct event *begin, const struct event *end);
+bool history_has_disrupted_message(const struct job_history *history, struct event_filter filter,
+                                   const struct event *begin, const struct event *end);
 
 /* Returns true if a fault that stopped a matching message would also block one sent at `then` until `end`. */
-bool history_would_block_message(const struct job_history *history, struct event_filter filter,
-                                 const struct event *begin, const struct event *then,
-                                 const struct event *end);
+bool history_would_disrupt_message(const struct job_history *history, struct event_filter filter,
+                                   const struct event *begin, const struct event *then,
+                                   const struct event *end);
 
 /* ---- Requests ---- */
 

@@ -149,13 +149,13 @@ static void explain_missing_setack_replies(const struct job_history *history, co
             (gone != NULL && strcmp(gone->word, "gone") == 0))
             continue;
         down = history_find_replica_loss(history, at->node, end);
-        if (down != NULL && !history_has_blocked_message(history, msg, ack, end))
+        if (down != NULL && !history_has_disrupted_message(history, msg, ack, end))
             history_report(history, down, ", and replica holder %s %s", at->node,
                            history_describe_outage(down));
-        else if (!history_has_blocked_message(history, msg, ack, end) &&
-                 !history_has_blocked_message(history, relayed, ack, end))
+        else if (!history_has_disrupted_message(history, msg, ack, end) &&
+                 !history_has_disrupted_message(history, relayed, ack, end))
             history_print_missing_messages(history, ", and ", query, ack, end);
-        else if (!history_has_blocked_message(history, query, ack, end) ||
+        else if (!history_has_disrupted_message(history, query, ack, end) ||
                  history_find_outage(history, at->node, end) != NULL)
             history_print_missing_messages(history, ", and ", msg, ack, end);
     }
@@ -209,7 +209,7 @@ static void explain_failed_ack(const struct job_history *history, const struct e
      * and the other holders reply SETACK to the WILLQUEUE that precedes a requeue. */
     down = event_find_first(ack, end, FILTER(EVENT_NODE, "down", .node = ack->node));
     last = event_find_last(ack, down != NULL ? down : end, msg);
-    if (!history_would_block_message(history, msg, ack, end, end) &&
+    if (!history_would_disrupt_message(history, msg, ack, end, end) &&
         !history_print_missing_messages(history, ", and ", query, ack, end) && down != NULL &&
         end->at_us - last->at_us > 1000000 + JITTER_US)
         history_report(history, down, ", and %s %s before it could resend SETACK to %s", ack->node,
@@ -338,7 +338,7 @@ static bool explain_outage(const struct job_history *history, const struct event
             unskewed_at_us = requeue_time_without_skew_us(history, requeue);
 
     if (ack == NULL && outage != NULL && !is_source_replica_untracked(history, delivery, requeue) &&
-        !history_would_block_message(history, any, delivery, outage, cur) &&
+        !history_would_disrupt_message(history, any, delivery, outage, cur) &&
         requeue->at_us - outage->at_us > tenth_us) {
         history_report(history, outage, "%s %s", outage->node, history_describe_outage(outage));
         history_set_advice(history,
@@ -424,8 +424,8 @@ static bool explain_late_delivery(const struct job_history *history, const struc
         early_us > queued->at_us + history_get_retry_seconds(history) * 1000000 ||
         (hit != NULL && event_find_last(history->events, early + 1,
                                         FILTER(EVENT_FAULT, "begins", .from = hit->by)) != NULL) ||
-        history_would_block_message(history, FILTER(EVENT_SENT, "SETACK DELJOB", .from = ack->node), ack,
-                                    early, next != NULL ? next : history->end))
+        history_would_disrupt_message(history, FILTER(EVENT_SENT, "SETACK DELJOB", .from = ack->node), ack,
+                                      early, next != NULL ? next : history->end))
         return false;
     history_set_advice(history, "late-delivery");
     if (history_print_failed_getjob(history, getjob, NULL, delivery) ||
@@ -448,7 +448,7 @@ static bool explain_missed_queued_message(const struct job_history *history, con
 
     if (ack == NULL || begin == NULL ||
         ack->at_us > queued->at_us + history_get_retry_seconds(history) * 1000000 ||
-        !history_has_blocked_message(history, msg, begin, requeue))
+        !history_has_disrupted_message(history, msg, begin, requeue))
         return false;
     history_set_advice(history, "queued-twice");
     history_report(history, queued, "%s had queued the job, but ", queued->node);
@@ -524,7 +524,7 @@ static bool is_ack_too_late(const struct job_history *history, const struct even
         prev->at_us > ack_deadline_us(history, requeue))
         return false;
     return !history_request_was_executed(history, ack) || strcmp(prev->node, msg.node) == 0 ||
-           !history_would_block_message(history, msg, ack, requeue, cur);
+           !history_would_disrupt_message(history, msg, ack, requeue, cur);
 }
 
 /* Returns an acknowledgment that was never executed or was read after the first requeue, or NULL if none. */
@@ -573,7 +573,7 @@ static void explain_retry(const struct job_history *history, const struct event 
     failed = find_unexecuted_ack(history, prev, cur, ack, first);
     msg.from = failed != NULL ? failed->node : "";
     /* Check whether a fault would have blocked the notification even if the request had been executed. */
-    is_blocked = failed != NULL && history_would_block_message(history, msg, history->events, failed, cur);
+    is_blocked = failed != NULL && history_would_disrupt_message(history, msg, history->events, failed, cur);
     if (requeue < prev && explain_late_delivery(history, prev, ack != NULL ? ack : failed)) {
         history_set_advice(history, "transfer-blocked");
         msg.from = ack != NULL ? ack->node : "";

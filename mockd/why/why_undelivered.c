@@ -49,7 +49,7 @@ static void explain_earlier_getjobs(const struct job_history *history, const str
             event_find_first(getjob, end,
                              FILTER(EVENT_JOB, "active", .by = "GETJOB", .from = getjob->from)) != NULL ||
             (!history_request_was_executed(&before, getjob) &&
-             history_would_block_message(history, filter, getjob, getjob, end)) ||
+             history_would_disrupt_message(history, filter, getjob, getjob, end)) ||
             (getjob->kind == EVENT_UNREAD && read != NULL))
             continue;
         reason.size = citations.size = 0;
@@ -127,7 +127,7 @@ static void explain_remote_getjob(const struct job_history *history, const struc
                                     : getjob;
     const struct event *outage = history_find_outage(history, getjob->node, history->end);
     /* An outage of the client's node is irrelevant if a fault still separates the two nodes. */
-    bool is_blocked = history_would_block_message(history, filter, begin, history->end, history->end);
+    bool is_blocked = history_would_disrupt_message(history, filter, begin, history->end, history->end);
     bool is_last = event_find_first(getjob + 1, history->end, FILTER(EVENT_REQUEST, "GETJOB")) == NULL;
     const struct event *down = history_find_next_down_event(history, getjob);
     int64_t waited_us = (reply != NULL ? reply : history->end - 1)->at_us - getjob->at_us;
@@ -137,7 +137,7 @@ static void explain_remote_getjob(const struct job_history *history, const struc
                    has_option(getjob, "NOHANG") ? ", with NOHANG" : "", getjob->node);
     history_set_advice(history, has_option(getjob, "NOHANG") ? "nohang"
                                 : outage != NULL || down != NULL ||
-                                        history_has_blocked_message(history, filter, begin, history->end)
+                                        history_has_disrupted_message(history, filter, begin, history->end)
                                     ? "getjob-failed"
                                     : "still-queued");
     if (outage != NULL && !is_blocked) {
@@ -145,7 +145,7 @@ static void explain_remote_getjob(const struct job_history *history, const struc
                        outage->word);
     } else if (!is_blocked && reply == NULL && down != NULL) {
         history_report(history, down, ", which %s", history_describe_outage(down));
-    } else if (history_has_blocked_message(history, filter, begin, history->end)) {
+    } else if (history_has_disrupted_message(history, filter, begin, history->end)) {
         if (resent != NULL)
             history_print_missing_messages(history, ", and ", filter, begin, history->end);
         else
@@ -198,7 +198,7 @@ static void explain_queued_job(const struct job_history *history, const struct e
             continue; /* keep the earlier GETJOB, which was still blocked */
         if (is_getjob_for_queue(history, at) &&
             (getjob == NULL || at->kind == EVENT_REQUEST || strcmp(at->node, getjob->node) != 0 ||
-             !history_would_block_message(
+             !history_would_disrupt_message(
                  history, FILTER(EVENT_SENT, "NEEDJOBS", .from = at->node, .node = queued->node), getjob,
                  history->end, history->end)))
             getjob = at; /* ignore GETJOBs that the same fault would have blocked */
@@ -275,7 +275,7 @@ static void explain_unqueued_job(const struct job_history *history, const struct
             is_one_of(history_find_missing_message(history, filter, begin, history->end)->word, "ENQUEUE")
                 ? "enqueue-missing"
                 : "transfer-missing");
-        if (!history_has_blocked_message(history, filter, begin, history->end))
+        if (!history_has_disrupted_message(history, filter, begin, history->end))
             return;
         history_printf(history, ", and ");
     }
@@ -311,7 +311,8 @@ static void explain_leftover_job(const struct job_history *history)
     if (added->delay_s > 0 &&
         event_find_first(history->events, history->end, FILTER(EVENT_JOB, "queued")) == NULL &&
         !(is_loaded && history_is_at_most_once(history)) &&
-        !history_has_blocked_message(history, FILTER(EVENT_SENT, "ENQUEUE"), history->events, history->end)) {
+        !history_has_disrupted_message(history, FILTER(EVENT_SENT, "ENQUEUE"), history->events,
+                                       history->end)) {
         if (is_loaded && history->end->at_us - added->at_us > added->delay_s * 1000000LL) {
             history_set_advice(history, "delay-restarted");
             history_report(history, replica, "DELAY %" PRIu32 " s and ", added->delay_s);

@@ -104,7 +104,7 @@ TEST_NO_FIXTURE(verdict_omits_lines_seen_in_any_baseline_run)
 
     baseline_output_add(&baseline, bytes_of("always\nfirst run\n"));
     baseline_output_add(&baseline, bytes_of("always\nsecond run\n"));
-    verdict_add_new_lines(&shown, bytes_of("always\nfirst run\nsecond run\nthird run\n"), &baseline);
+    verdict_add_output_diff(&shown, bytes_of("always\nfirst run\nsecond run\nthird run\n"), &baseline);
     assert_string_equal(shown.data, "third run\n");
     buffer_fini(&shown);
     baseline_output_fini(&baseline);
@@ -115,7 +115,7 @@ TEST_NO_FIXTURE(omits_stack_traces_and_object_dumps)
     const struct baseline_output baseline = {0};
     struct buffer shown = {0};
 
-    verdict_add_new_lines(
+    verdict_add_output_diff(
         &shown,
         bytes_of("Error: READONLY\n    at x.js:9:1 {\n  command: {\n    args: [\n      222, 0, 1,\n"
                  "      115\n    ]\n  }\n}\n\n    Received: 2\n    -   'cups',\n\x1b[31mtea is lost\n"),

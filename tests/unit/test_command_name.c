@@ -365,7 +365,7 @@ static struct proxy_step parse_step(const char *text)
     return step;
 }
 
-TEST_NO_FIXTURE(proxy_parses_all_faults_meant_for_real_servers)
+TEST_NO_FIXTURE(proxy_parses_every_supported_fault)
 {
     for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
         const struct fault_kind *kind = fault_kind_at(i);

@@ -50,7 +50,7 @@ static void assert_max(struct disq_counter *counter, int64_t now_us, const char 
 #define TEAR_DOWN teardown
 
 /* A job is counted for at least 31 of the window's 32 time slots, no matter when it arrives. */
-TEST(job_is_counted_until_last_slot_of_time_window)
+TEST(job_is_counted_until_window_expires)
 {
     int64_t at_us = 10 * WINDOW_US;
 

@@ -197,7 +197,7 @@ static void lab_new_rejects_invalid_options(void **state)
 }
 
 /* Freeing a client closes its connections through the lab, which must be safe even after lab_free. */
-static void clients_can_be_freed_after_lab(void **state)
+static void client_can_outlive_lab(void **state)
 {
     struct lab *(*const constructors[])(const struct mockd_options *options) = {lab_new, lab_new_libevent};
 
@@ -376,7 +376,7 @@ int main(void)
         MEMORY_TEST(fault_can_target_named_environment),
         MEMORY_TEST(consecutive_waits_share_time_budget),
         cmocka_unit_test(lab_new_rejects_invalid_options),
-        cmocka_unit_test(clients_can_be_freed_after_lab),
+        cmocka_unit_test(client_can_outlive_lab),
         cmocka_unit_test(blocked_client_times_out_with_diagnosis),
         MEMORY_TEST(clock_advances_while_client_polls),
         MEMORY_TEST(endless_polling_aborts_with_message),

@@ -346,7 +346,7 @@ TEST(job_outcome_is_tracked_with_more_than_32_clients)
 
 /* The short fault duration is half the longest RETRY. The long duration gives the nodes enough time to detect
  * the failure and requeue the job. */
-TEST(durations_depend_on_retry_and_node_timeout)
+TEST(fault_durations_depend_on_retry_and_node_timeout)
 {
     struct fixture *f = *state;
 

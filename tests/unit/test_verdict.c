@@ -248,7 +248,7 @@ TEST(output_lines_are_classified_against_baseline)
     baseline_output_add(&baseline, bytes_of("handled 3 of 3\ntook 3ms\n"));
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         assert_int_equal(baseline_output_contains(bytes_of(cases[i].line), &baseline), cases[i].in_baseline);
-        assert_int_equal(verdict_is_new_line(bytes_of(cases[i].line), &baseline), cases[i].is_new);
+        assert_int_equal(verdict_is_unseen_line(bytes_of(cases[i].line), &baseline), cases[i].is_new);
     }
     baseline_output_fini(&baseline);
 }

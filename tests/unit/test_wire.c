@@ -262,7 +262,7 @@ TEST_NO_FIXTURE(repljob_includes_holders_and_original_delay)
     }
 }
 
-TEST_NO_FIXTURE(unknown_holders_are_skipped)
+TEST_NO_FIXTURE(job_decoder_skips_unknown_node_ids)
 {
     struct recording recording = recording_load("addjob-ackjob"); /* the job is held by A, B and C */
     const struct buffer *bytes = &recording.messages[0].bytes;

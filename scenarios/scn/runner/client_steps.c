@@ -157,7 +157,7 @@ static struct value origins_to_value(struct run *run, struct disq *handle)
     return value;
 }
 
-bool client_query_parse(struct parser *parser)
+bool parse_client_query_step(struct parser *parser)
 {
     static const char *const queries[] = {"node", "home", "error", "origins"};
     struct words *words = &parser->step->words;
@@ -173,7 +173,7 @@ bool client_query_parse(struct parser *parser)
     return cursor_fail(&parser->cursor, at, "expected node, home, error or origins");
 }
 
-bool client_query_run(struct run *run, const struct step *step)
+bool run_client_query_step(struct run *run, const struct step *step)
 {
     struct disq *handle = run->clients[step->client].handle;
     const struct word *query = &step->words.list[0];

@@ -7,7 +7,7 @@
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/steps.h"
 
-line_parse_fn parse_client_step, parse_call_step, client_query_parse;
-line_run_fn run_client_step, run_call_step, client_query_run, run_collect_step;
+line_parse_fn parse_client_step, parse_call_step, parse_client_query_step;
+line_run_fn run_client_step, run_call_step, run_client_query_step, run_collect_step;
 
 #endif

@@ -79,7 +79,7 @@ static struct bytes find_message(struct bytes output, const struct baseline_outp
 
         output.size = end != NULL ? start - 1 : 0;
         if ((is_heading || has_message(line)) &&
-            (is_strict ? !baseline_output_contains(line, baseline) : verdict_is_new_line(line, baseline)))
+            (is_strict ? !baseline_output_contains(line, baseline) : verdict_is_unseen_line(line, baseline)))
             return is_heading && bytes_trim(after).size > 0 ? first_line(after) : extract_message(line);
         after = (struct bytes){line.data, after.size + (size_t)(after.data - line.data)};
     }

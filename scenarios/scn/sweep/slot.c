@@ -207,7 +207,7 @@ static void finish_trial(struct sweep *sweep, struct slot *slot)
     if (exit_info->error != 0)
         buffer_printf(&sweep->error, "cannot run %s: %s", sweep->argv[0], strerror(exit_info->error));
     trial->took_us = real_now_us() - slot->start_us;
-    verdict_add_new_lines(&trial->new_output, output, &sweep->output);
+    verdict_add_output_diff(&trial->new_output, output, &sweep->output);
     if (sweep->options.html != NULL)
         buffer_add_bytes(
             &trial->output_tail,

@@ -146,7 +146,7 @@ void baseline_output_fini(struct baseline_output *baseline)
     buffer_fini(&baseline->changing);
 }
 
-bool verdict_is_new_line(struct bytes line, const struct baseline_output *baseline)
+bool verdict_is_unseen_line(struct bytes line, const struct baseline_output *baseline)
 {
     return !has_pattern(&baseline->patterns, line);
 }
@@ -169,7 +169,7 @@ static bool is_stack_trace_line(struct bytes line)
     return bytes_match(line, TRACE, error);
 }
 
-void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct baseline_output *baseline)
+void verdict_add_output_diff(struct buffer *out, struct bytes output, const struct baseline_output *baseline)
 {
     while (output.size > 0) {
         struct bytes line = bytes_next_token(&output, '\n');

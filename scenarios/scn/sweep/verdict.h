@@ -29,11 +29,11 @@ void verdict_add_pattern(struct buffer *patterns, struct bytes output);
 bool baseline_output_contains(struct bytes line, const struct baseline_output *baseline);
 
 /* Returns true if no baseline line matches `line`, even when all numbers are ignored. */
-bool verdict_is_new_line(struct bytes line, const struct baseline_output *baseline);
+bool verdict_is_unseen_line(struct bytes line, const struct baseline_output *baseline);
 
 /* Appends the lines of `output` that are not in the baseline. Omits stack traces and source excerpts, such as
  * indented lines that start with `at` or `File`. */
-void verdict_add_new_lines(struct buffer *out, struct bytes output, const struct baseline_output *baseline);
+void verdict_add_output_diff(struct buffer *out, struct bytes output, const struct baseline_output *baseline);
 
 /* Appends each distinct diagnosis in a `why` reply on its own line. Job bodies are looked up in `jobs`. */
 void verdict_add_diagnoses(struct buffer *out, const struct value *why, const struct value *jobs);
