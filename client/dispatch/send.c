@@ -64,7 +64,7 @@ static void send_request(struct disq_request *request, struct disq_conn *conn)
                         request->rejection != 0 ? request->rejection : DISQ_CLOSED);
 }
 
-static bool is_read_from_any_node(const struct disq_request *request)
+static bool can_read_from_any_node(const struct disq_request *request)
 {
     return request->node == NULL && (request->call->command->flags & DISQ_READS);
 }
@@ -74,7 +74,7 @@ static struct disq_node *get_destination(const struct disq_request *request)
 {
     const struct disq *client = request->call->client;
 
-    if (is_read_from_any_node(request))
+    if (can_read_from_any_node(request))
         return disq_get_read_node(client);
     return request->node != NULL ? request->node : client->home;
 }
@@ -111,7 +111,7 @@ static bool advance_request(struct disq_request *request)
     if (node == client->suspicion.node && request->node == NULL && disq_isolation_probe(client))
         return false;
     if (disq_conns_check_ready(client, node)) {
-        if (node == client->origins.target && is_read_from_any_node(request))
+        if (node == client->origins.target && can_read_from_any_node(request))
             disq_switch_read_node(client);
         send_request(request, node->conn);
         return true;
@@ -124,7 +124,7 @@ static bool advance_request(struct disq_request *request)
     if (node->retry_at_us <= client->now_us && /* skip a node that is still in backoff */
         disq_conns_connect(client, node, disq_min(limit_us, client->now_us + DISQ_GRACE_US)) == 0)
         return true;
-    if (is_read_from_any_node(request))
+    if (can_read_from_any_node(request))
         client->origins.target = NULL;
     else
         use_fallback_node(request);
@@ -137,7 +137,7 @@ static struct disq_heap **get_blocked_request_heap(const struct disq_request *re
 
     if (request->node != NULL)
         return &request->node->blocked;
-    return is_read_from_any_node(request) ? &client->blocked_on_reading_node : &client->blocked_on_home;
+    return can_read_from_any_node(request) ? &client->blocked_on_reading_node : &client->blocked_on_home;
 }
 
 static void unblock_oldest_request(struct disq *client, struct disq_heap *blocked)

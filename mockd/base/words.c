@@ -480,7 +480,7 @@ static bool is_pattern_expected(const struct words *words, char next)
     return false;
 }
 
-bool words_parse_step(struct words *words, struct cursor *cursor)
+bool words_parse_step_args(struct words *words, struct cursor *cursor)
 {
     bool ok = true;
 

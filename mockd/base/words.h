@@ -121,7 +121,7 @@ bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys);
 
 /* Splits a mockd step into words. A pattern after `reply`, or a string or regex after `expect`, becomes a
  * single word with its quotes and whitespace preserved for pattern_parse. */
-bool words_parse_step(struct words *words, struct cursor *cursor);
+bool words_parse_step_args(struct words *words, struct cursor *cursor);
 
 /* Expands all words and returns a NULL-terminated array of strings allocated in `arena`. */
 const char *const *words_to_strings(const struct words *words, const struct vars *vars, struct arena *arena);

@@ -15,7 +15,7 @@ int args_split(const char *line, struct arena *arena, const char *const **argv, 
     struct words words = {0};
 
     *outcome = (struct mockd_outcome){0};
-    if (!words_parse_step(&words, &cursor)) {
+    if (!words_parse_step_args(&words, &cursor)) {
         snprintf(outcome->text, sizeof(outcome->text), "%s", cursor.error);
         return -1;
     }

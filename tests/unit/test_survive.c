@@ -526,7 +526,7 @@ TEST(injection_points_depend_on_fault_kind)
 }
 
 /* Nothing changes between events, so ending the fault at other times would be redundant. */
-TEST_NO_FIXTURE(faults_end_just_before_and_after_each_event)
+TEST_NO_FIXTURE(fault_end_times_bracket_each_event)
 {
     static const int64_t events_us[] = {900, 1100, 1102, 1300, 2001, 2100};
     static const int64_t expected_us[] = {99, 101, 103, 299, 301, 1000};

@@ -458,7 +458,7 @@ TEST_NO_FIXTURE(rejected_addjob_lists_unavailable_nodes)
     }
 }
 
-TEST_NO_FIXTURE(blocked_getjob_note_names_node_that_has_job)
+TEST_NO_FIXTURE(note_for_blocked_getjob_mentions_holder)
 {
     struct mockd_conn *conn;
     struct mockd *cluster = start_cluster("partition A | B C", "A.w", "GETJOB FROM tea mail\r\n", &conn);

@@ -221,7 +221,7 @@ TEST(step_values_keep_quotes, struct fixture *f)
 
         f->words = (struct words){0};
         f->cursor = (struct cursor){line, line + strlen(line), &f->arena, &f->names, true, NULL, ""};
-        if (!words_parse_step(&f->words, &f->cursor))
+        if (!words_parse_step_args(&f->words, &f->cursor))
             fail_msg("%s: %s", line, f->cursor.error);
         for (; i < f->words.count; i++)
             if (rows[row].words[i] == NULL || !bytes_equal_text(word(f, i), rows[row].words[i]))
@@ -247,7 +247,7 @@ TEST(step_error_reports_column, struct fixture *f)
 
         f->words = (struct words){0};
         f->cursor = (struct cursor){line, line + strlen(line), &f->arena, &f->names, true, NULL, ""};
-        assert_false(words_parse_step(&f->words, &f->cursor));
+        assert_false(words_parse_step_args(&f->words, &f->cursor));
         assert_int_equal(f->cursor.error_at - line + 1, rows[i].column);
     }
 }

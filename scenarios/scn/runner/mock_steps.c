@@ -22,7 +22,7 @@ bool mock_step_parse(struct parser *parser)
     struct mockd_step *parsed;
     const char *at = parser->cursor.end;
 
-    if (!words_parse_step(words, &parser->cursor))
+    if (!words_parse_step_args(words, &parser->cursor))
         return false;
     if (bytes_equal_text_nocase(word_get_literal_prefix(&words->list[0]), "expect"))
         parser->scenario->cluster.record = true; /* `expect` matches against recorded requests */

@@ -194,7 +194,7 @@ const char *variable_find(struct bytes text, struct bytes name)
 
 /* Detects misspelled variables, which would otherwise silently match any reply. A new variable is rejected if
  * it is used only once and its name resembles that of an existing variable (one of the first `known`). */
-static bool check_new_variables(struct parser *parser, size_t known)
+static bool reject_misspelled_variables(struct parser *parser, size_t known)
 {
     const struct var *names = parser->cursor.names->entries;
     struct bytes source = parser->scenario->source;
@@ -252,7 +252,7 @@ static bool finish_step(struct parser *parser)
         return true;
     known = vars_checkpoint(parser->cursor.names);
     if (!parse_expectation(parser) || !validate_step_expectation(parser) ||
-        !check_new_variables(parser, known))
+        !reject_misspelled_variables(parser, known))
         return false;
     if (parser->scenario->mock_only_line == 0 && (parser->step->kind->flags & STEP_MOCK_ONLY))
         parser->scenario->mock_only_line = parser->step->line;

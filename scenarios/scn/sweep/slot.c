@@ -82,7 +82,7 @@ bool slot_start(struct sweep *sweep, struct slot *slot, struct trial *trial)
 /* ---- Evaluating a run ---- */
 
 /* Returns the result implied by how the test exited. On failure, appends the reason to `message`. */
-static enum trial_result evaluate_exit(const struct slot *slot, int status, struct buffer *message)
+static enum trial_result classify_exit_status(const struct slot *slot, int status, struct buffer *message)
 {
     if (slot->was_killed) {
         buffer_add_text(message, slot->is_runaway ? "still busy after " : "still running after ");
@@ -212,7 +212,7 @@ static void finish_trial(struct sweep *sweep, struct slot *slot)
         buffer_add_bytes(
             &trial->output_tail,
             bytes_skip_prefix(output, output.size > OUTPUT_TAIL_MAX ? output.size - OUTPUT_TAIL_MAX : 0));
-    trial->result = evaluate_exit(slot, exit_info->status, &trial->failure_summary);
+    trial->result = classify_exit_status(slot, exit_info->status, &trial->failure_summary);
     evaluate_server_state(sweep, slot, &arena);
     arena_fini(&arena);
     if (trial_has_failed(trial))

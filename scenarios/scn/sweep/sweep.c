@@ -186,7 +186,7 @@ static bool split_step(struct bytes step, struct arena *arena, struct words *wor
     const char *text = arena_copy(arena, step).data;
     struct cursor cursor = {.at = text, .end = text + step.size, .arena = arena, .allow_comments = true};
 
-    return words_parse_step(words, &cursor);
+    return words_parse_step_args(words, &cursor);
 }
 
 /* Compares two steps word by word, because mockd normalizes spaces, quotes and escapes and drops comments. */
