@@ -53,7 +53,7 @@ static inline bool bytes_has_prefix(struct bytes bytes, const char *prefix)
 
 static inline struct bytes bytes_skip_prefix(struct bytes bytes, size_t size)
 {
-    return (struct bytes){bytes.data + size, bytes.size - size};
+    return size == 0 ? bytes : (struct bytes){bytes.data + size, bytes.size - size}; /* data may be NULL */
 }
 
 struct bytes bytes_trim(struct bytes bytes);
