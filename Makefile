@@ -20,7 +20,7 @@ FIXTURE_PACKAGES = $(RELEASE_PACKAGES) python3-pytest python3-pytest-xdist pytho
 	$$(command -v node >/dev/null || echo nodejs) $$(command -v go >/dev/null || echo golang-go)
 
 # Installing Debian's redis-server package would start a service. The same binary ships as redis-check-rdb in redis-tools,
-# so tests/support/bin provides a redis-server symlink to it as a fallback.
+# so tests/support/bin provides a redis-server symlink to it, which `make bench-mockd` uses as a yardstick.
 export PATH := $(PATH):$(CURDIR)/tests/support/bin
 
 .PHONY: help help-all deps deps-build deps-test demo mockd build test test-all wasm playground diagrams test-page test-playground test-fixtures test-npm test-determinism coverage bench bench-update overhead profile bench-client \
@@ -29,7 +29,7 @@ export PATH := $(PATH):$(CURDIR)/tests/support/bin
 # Install the Debian packages for all tests, including those that are skipped when a language or library is missing.
 deps:
 	@scripts/deps $(TEST_PACKAGES) $(FIXTURE_PACKAGES) lcov clang libclang-rt-dev clang-format \
-		golang-github-gomodule-redigo-dev php-cli php-predis ruby ruby-redis python3-celery
+		golang-github-gomodule-redigo-dev php-cli php-predis ruby ruby-redis
 
 deps-build:
 	@scripts/deps $(BUILD_PACKAGES)
@@ -73,7 +73,7 @@ npm: wasm
 
 diagrams: deps-build ## regenerate the diagrams and screenshots in docs/images
 	@scripts/deps $(BUILD_PACKAGES) chromium && cmake --preset dev >/dev/null && cmake --build --preset dev --target scn mockd-server
-	@python3 tests/browser/diagrams.py build/dev/bin/scn $(REPORT)
+	@python3 tests/browser/diagrams.py build/dev/bin/scn
 
 test-packages: test-fixtures test-page test-playground test-npm ## run end-to-end tests of the language fixtures, web pages and npm package
 
@@ -87,14 +87,13 @@ test-page: deps-build
 # Test each package in fixtures/ using its language's test runner.
 test-fixtures: deps-build mockd
 	@scripts/deps $(FIXTURE_PACKAGES)
-	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
-	@SCN=build/release/bin/scn /usr/bin/python3 tests/fixtures/test_fixtures.py build/mockd/bin/mockd build/fixtures
+	@/usr/bin/python3 tests/fixtures/test_fixtures.py build/mockd/bin/mockd build/fixtures
 
 # Test the npm package, and check that the WebAssembly and native builds produce identical event logs.
 test-npm: deps-build mockd npm playground
 	@scripts/deps $(FIXTURE_PACKAGES)
 	@cmake --preset release >/dev/null && cmake --build --preset release --target scn
-	@SCN=build/release/bin/scn /usr/bin/python3 tests/fixtures/test_package.py build/mockd/bin/mockd build/fixtures build/npm/mockd
+	@/usr/bin/python3 tests/fixtures/test_package.py build/mockd/bin/mockd build/fixtures build/npm/mockd
 	@node tests/system/wasm_logs.js build/release/bin/scn build/wasm/bin/scn.js
 
 # Test the playground in Chromium.
@@ -108,9 +107,8 @@ test-determinism:
 	@scripts/deps $(BUILD_PACKAGES) clang && cmake -DSOURCE="$(CURDIR)" -DBINARY="$(CURDIR)/build" -DSEEDS=$(SEEDS) \
 		"-DBUILDS=gcc -O0;gcc -O2;clang -O0;clang -O2" -P tests/system/seeds.cmake
 
-# Without pytest, tests/system/real_sweep.sh skips the only checks that reach about 60 lines of the proxy.
 coverage: ## report line, function and branch coverage; fail if it is below coverage/floor
-	@scripts/deps $(TEST_PACKAGES) python3-pytest lcov libjson-xs-perl && cmake --preset coverage >/dev/null && scripts/build build/coverage
+	@scripts/deps $(TEST_PACKAGES) lcov libjson-xs-perl && cmake --preset coverage >/dev/null && scripts/build build/coverage
 	@ctest --preset coverage && cmake --build --preset report
 
 bench: deps-test ## verify the origin counter, benchmark the client, and compare with the baseline

@@ -124,29 +124,12 @@ find_program(DEBIAN_PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH) # prefer the 
 find_program(DEBIAN_PYTHON python3)
 add_shell_test(client_sweep $<TARGET_FILE:scn> ${DEBIAN_PYTHON} $<TARGET_FILE_DIR:example-hello> --quick)
 add_shell_test(client_sweep_all $<TARGET_FILE:scn> ${DEBIAN_PYTHON} $<TARGET_FILE_DIR:example-hello>)
-add_shell_test(real_sweep $<TARGET_FILE:scn> ${DEBIAN_PYTHON} --quick)
-add_shell_test(real_sweep_all $<TARGET_FILE:scn> ${DEBIAN_PYTHON})
-# Start with a low soft limit on open files to check that the proxy raises the limit.
-add_test(NAME system/test_proxy
-         COMMAND sh -c "ulimit -Sn 100; exec \"$0\" \"$@\"" ${DEBIAN_PYTHON} ${PROJECT_SOURCE_DIR}/tests/system/test_proxy.py
-                 $<TARGET_FILE:behind_proxy>
-                 "redis-server --port {port} --bind 127.0.0.1 --save '' --maxmemory 100mb --maxmemory-policy allkeys-lru \\
-                  --rename-command CLUSTER NONE --rename-command ECHO CLUSTER")
-label_test(system/test_proxy system)
-set_tests_properties(system/test_proxy PROPERTIES ENVIRONMENT ASAN_OPTIONS=detect_leaks=0) # avoid a leak scan on every server exit
 foreach(language python node go php ruby)
     add_test(NAME system/worker_in_${language}
              COMMAND ${PROJECT_SOURCE_DIR}/tests/system/workers.sh $<TARGET_FILE:scn> ${PROJECT_BINARY_DIR}/workers ${language}
              WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
     label_test(system/worker_in_${language} system)
     mark_slow(system/worker_in_${language})
-endforeach()
-foreach(queue bullmq celery rq)
-    add_test(NAME system/queue_${queue}
-             COMMAND ${PROJECT_SOURCE_DIR}/tests/system/queues.sh $<TARGET_FILE:scn> ${PROJECT_BINARY_DIR}/queues ${queue}
-             WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-    label_test(system/queue_${queue} system)
-    mark_slow(system/queue_${queue})
 endforeach()
 add_shell_test(examples $<TARGET_FILE:mockd-server> $<TARGET_FILE_DIR:example-hello>)
 add_shell_test(examples_empty_queue $<TARGET_FILE:mockd-server> $<TARGET_FILE_DIR:example-hello>)
@@ -231,11 +214,7 @@ add_subdirectory(torture)
 add_subdirectory(explore)
 add_subdirectory(mutants)
 
-# Fall back to the server binary in Debian's redis-tools if redis-server is not installed.
-get_property(tests DIRECTORY PROPERTY TESTS)
-set_property(TEST ${tests} APPEND PROPERTY ENVIRONMENT_MODIFICATION PATH=path_list_append:${CMAKE_CURRENT_SOURCE_DIR}/support/bin)
-
-# `make coverage` skips slow tests. Remove the `slow` label from these three because they cover many lines that no other test does.
+# `make coverage` skips slow tests. Remove the `slow` label from these two because they cover many lines that no other test does.
 if(TESTTUBE_COVERAGE)
-    set_tests_properties(system/survive_all system/client_sweep_all system/real_sweep_all PROPERTIES LABELS system)
+    set_tests_properties(system/survive_all system/client_sweep_all PROPERTIES LABELS system)
 endif()

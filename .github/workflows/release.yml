@@ -32,8 +32,8 @@ jobs:
       - run: make deps
       - run: .ci/run 2>&1 | tee "$RUNNER_TEMP/log"
       - name: Fail if a test was skipped because of a missing tool
-        run: | # Debian 12 does not package RQ 2
-          if grep -E '^Skipped: .*(is not installed|cannot run)|^OK \(skipped=' "$RUNNER_TEMP/log" | grep -v 'RQ 2'; then exit 1; fi
+        run: |
+          if grep -E '^Skipped: .*(is not installed|cannot run)|^OK \(skipped=' "$RUNNER_TEMP/log"; then exit 1; fi
 
   build:
     runs-on: ubuntu-latest

@@ -2,9 +2,8 @@
 /* The HTML report written by `scn sweep --html`. It shows a map of all runs, a list of failures and the details of the selected run.
  * The data comes from a <script type="application/json" class="run-data"> element that is appended to the page:
  *
- *     {test, spawn, only,          the test command, and the values of --spawn and --only if given
+ *     {test, only,                 the test command, and the value of --only if given
  *      took_us,                    the duration of the sweep
- *      omissions,                  notes on what the sweep skipped, one per line
  *      setupCommands,              comma-separated connection setup commands, e.g. "HELLO,AUTH"
  *      hitPrefix,                  the start of the transcript comment that precedes a faulted request
  *      target,                     the phrase in a fault's description that is replaced with the faulted command
@@ -21,14 +20,13 @@
  *                                   newOutput,       output lines that differ from the baseline
  *                                   outputTail,      the tail of the full output
  *                                   transcript,      the transcript excerpt; see verdict_add_excerpt
- *                                   rerunCommand,    the command line that reproduces the run
- *                                   test}            the source of an equivalent regression test
+ *                                   rerunCommand}    the command line that reproduces the run
  *
  * Data from a test or a server is always inserted as text and is never parsed as HTML. */
 
 const SIGNS = { // each result's symbol and optional short label, so that the report does not rely on color alone
-    __proto__: null, passed: ['✓', 'ok'], skipped: ['·'], cancelled: ['·'], flaky: ['~'], missed: ['○'], 'not restarted': ['○'], known: ['≈'],
-    hung: ['∞'], race: ['≠'], failed: ['✗'], 'added twice': ['+', 'twice'], lost: ['−'],
+    __proto__: null, passed: ['✓', 'ok'], skipped: ['·'], cancelled: ['·'], missed: ['○'], known: ['≈'],
+    hung: ['∞'], failed: ['✗'], 'added twice': ['+', 'twice'], lost: ['−'],
 };
 
 const unique = (list) => [...new Set(list)];
@@ -142,8 +140,8 @@ class SweepPage {
     }
 
     drawCoverageGaps() {
-        const {trials, results, omissions = '', commands, only} = this.sweep;
-        const items = omissions.split('\n').filter((line) => line !== '');
+        const {trials, results, commands, only} = this.sweep;
+        const items = [];
         const untested = commands.filter((command) => command.hit < command.sent);
 
         if (untested.length > 0)
@@ -199,8 +197,7 @@ class SweepPage {
             ...trial.transcript ? section('Transcript', transcript.root) : [],
             ...trial.diagnoses ? section('Job diagnoses', element('p', {className: 'reasons', textContent: trial.diagnoses})) : [],
             ...section('Test output', this.drawOutput(trial)),
-            ...section('Reproduce this run', this.drawCommand(trial.rerunCommand)),
-            ...trial.test ? section('Regression test', this.drawCommand(trial.test)) : []);
+            ...section('Reproduce this run', this.drawCommand(trial.rerunCommand)));
     }
 
     drawNavigation(failure) {

@@ -10,7 +10,7 @@ const SHOWN_AFTER_FAULT = 3; // number of requests shown after the fault if the 
  *
  *     client, request, reply    the connection (e.g. "A.1"), the request (empty for a deferred reply) and the possibly multiline reply
  *     isHit, isResend           true for the fault's target request and for a resend of that request, respectively
- *     pause                     the time elapsed since the previous exchange, e.g. "1.100 s" */
+ *     pause                     the time elapsed since the previous exchange, e.g. "1300ms" */
 function parseTranscript(text, commands, hitPrefix) {
     const normalizeCommand = (word) => commands.find((name) => name.toUpperCase() === word.toUpperCase()) ?? word;
     const exchanges = [];
@@ -18,7 +18,7 @@ function parseTranscript(text, commands, hitPrefix) {
 
     for (const line of text.split('\n')) {
         const [, client, sign, request = ''] = /^(\S+?)(>>|>|<)(?: (.*))?$/.exec(line) ?? [];
-        const [, pause] = /^# after (.*)/.exec(line) ?? /^wait (\S+)/.exec(line) ?? [];
+        const [, pause] = /^wait (\S+)/.exec(line) ?? [];
         const [, more] = /^# (\d+) more$/.exec(line) ?? [];
 
         if (line.startsWith('  ') && exchanges.length > 0)
@@ -36,8 +36,6 @@ function parseTranscript(text, commands, hitPrefix) {
             next = {};
         }
     }
-    for (const each of exchanges) // split off the prefix, such as "lost: ", that marks a reply affected by a fault
-        [, each.prefix, each.reply] = /^([a-z][a-z ]*: )?([^]*)$/.exec(each.reply);
     return {exchanges, omitted};
 }
 
@@ -46,19 +44,11 @@ const splitArguments = (request) => request.match(/"(?:[^"\\]|\\.)*"|\S+/g) ?? [
 const isError = (reply) => /^-[A-Z]/.test(reply); // a negative integer such as -2 is not an error
 const commandOf = ({request}) => request.split(' ', 1)[0];
 
-/* Returns a string that identifies the target request's job in replies, or undefined if there is none. For Disque, this is the job body.
- * For Redis-based queues, it is the longest argument that is unique to this request and appears only in later replies. */
-function findJobMarker(exchanges, hit) {
-    const [name, ...args] = splitArguments(exchanges[hit].request);
-    const others = exchanges.filter((each) => each.request !== exchanges[hit].request);
-    const common = new Set(others.filter((each) => each.request.startsWith(`${name} `)).flatMap((each) => splitArguments(each.request)));
-    const earlier = exchanges.slice(0, hit).map((each) => each.reply).join('\n');
-    const isDelivered = (word) => others.filter((each) => each.reply.includes(word)).length > 1;
+/* Returns the job body of an ADDJOB request, which identifies the job in replies, or undefined for any other request. */
+function findJobMarker({request}) {
+    const [name, , body] = splitArguments(request);
 
-    if (name.toUpperCase() === 'ADDJOB')
-        return args[1];
-    return args.filter((word) => word.length > 2 && !common.has(word) && !earlier.includes(word) && isDelivered(word))
-        .sort((a, b) => b.length - a.length)[0];
+    return name.toUpperCase() === 'ADDJOB' ? body : undefined;
 }
 
 /* Parses a trial's transcript and sets isShown on the target request, its predecessor, its resends and the replies that contain its job.
@@ -69,7 +59,7 @@ function selectExchanges({transcript = '', wasResent}, fault, {commands, setupCo
     const isSetupCommand = (each) => setupCommands.split(',').includes(commandOf(each).toUpperCase());
     const hit = exchanges.findIndex((each) => each.isHit), target = exchanges[hit];
     const earlierClients = new Set(exchanges.slice(0, Math.max(hit, 0)).map((each) => each.client).filter((client) => client !== target?.client));
-    const job = wasResent && hit >= 0 ? findJobMarker(exchanges, hit) : undefined;
+    const job = wasResent && hit >= 0 ? findJobMarker(target) : undefined;
     const seen = new Set(); // signatures of earlier exchanges, used to hide the repeats when a client retries indefinitely
     let remaining = wasResent ? 0 : SHOWN_AFTER_FAULT, executions = 0;
 
@@ -122,7 +112,6 @@ class TranscriptView {
     /* `sweep` is the report's JSON data, which is documented in sweep.js. */
     constructor(trial, fault, sweep) {
         Object.assign(this, selectExchanges(trial, fault, sweep), {fault});
-        this.server = sweep.spawn === undefined ? 'cluster' : sweep.spawn.split(' ')[0].split('/').at(-1);
         this.root = element('ol', {className: 'transcript', onclick: ({target}) => target.closest('.label')?.classList.toggle('is-expanded')});
         this.draw(false);
     }
@@ -152,7 +141,7 @@ class TranscriptView {
             this.addRow('gap', shown.length, `${count(this.omitted, 'later request')} omitted`);
         this.root.style = `--lanes: ${this.lanes.count}; --pitch: ${this.isSingleNode ? 26 : 36}px`;
         this.root.replaceChildren(element('li', {className: 'ends'}, element('span', {textContent: 'connections'}),
-            element('span', {textContent: this.server})), ...this.rows);
+            element('span', {textContent: 'cluster'})), ...this.rows);
     }
 
     /* Adds a row, drawing a lane for each connection that is active at that point. `at` is an index into the visible exchanges. */
@@ -177,7 +166,7 @@ class TranscriptView {
 
     /* Adds rows for a request and its reply. If the fault blocked either one, its arrow is drawn as interrupted. */
     addExchange(each, at) {
-        const {client, request, prefix, reply, isHit, job, executions} = each, {from, lane} = this.lanes.clients.get(client);
+        const {client, request, reply, isHit, job, executions} = each, {from, lane} = this.lanes.clients.get(client);
         const fault = isHit && !this.fault.isBefore ? this.fault : {hasEffect: true, hasReply: true};
         const isStopped = !fault.hasEffect && !fault.hasReply;
         const arrow = () => element('span', {className: 'arrow', style: `--lane: ${lane}`});
@@ -196,7 +185,7 @@ class TranscriptView {
         else if (reply !== 'later')
             this.addRow(`reply ${fault.name ? 'fault' : ''} ${fault.hasReply ? '' : 'stopped'} ${isError(reply) ? 'error' : ''}`, at,
                 element('span', {className: 'label', title: reply}, ...fault.name ? [element('strong', {textContent: fault.name})] : [],
-                    element('span', {className: prefix && !fault.hasReply ? 'lost' : ''}, ...highlightJob(reply || 'no reply', job))), arrow());
+                    element('span', {}, ...highlightJob(reply || 'no reply', job))), arrow());
         if (isHit && this.fault.isBefore)
             this.addFault(at);
     }

@@ -63,29 +63,12 @@ add_library(scn_survive STATIC
 )
 target_link_libraries(scn_survive PUBLIC scn_runner PRIVATE project_options)
 
-# The fault proxy, and support for running external clients and servers.
-add_library(scn_proxy STATIC
-    proxy/client_process.c
-    proxy/command_name.c
-    proxy/control.c
-    proxy/exchanges.c
-    proxy/proxy.c
-    proxy/proxy_command.c
-    proxy/proxy_step.c
-    proxy/real_server.c
-    proxy/redis_request.c
-    proxy/resp3.c
-    proxy/sha1.c
-)
-target_link_libraries(scn_proxy PUBLIC scn_runner PRIVATE project_options)
-
 # Fault injection for external test commands (`scn sweep`).
 add_library(scn_sweep STATIC
     sweep/allow_list.c
     sweep/cause.c
     sweep/fault.c
     sweep/plan.c
-    sweep/regression_test.c
     sweep/results.c
     sweep/scheduler.c
     sweep/server.c
@@ -94,7 +77,7 @@ add_library(scn_sweep STATIC
     sweep/sweep_page.c
     sweep/verdict.c
 )
-target_link_libraries(scn_sweep PUBLIC scn_proxy PRIVATE project_options page)
+target_link_libraries(scn_sweep PUBLIC scn_runner PRIVATE project_options page)
 
 # Scenario benchmarks (`scn bench`).
 add_library(scn_bench STATIC bench/bench.c bench/measure.c)

@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""Generates the images for README.md and docs/. Usage: diagrams.py SCN [REPORT], from the source root.
+"""Generates the images for README.md and docs/. Usage: diagrams.py SCN, from the source root.
 
-docs/images/NAME.svg is the diagram exported from the HTML report for scenarios/TOPIC/NAME.scn. sweep.png is a screenshot of a sweep report.
-sweep-redis.png is updated only if REPORT is given. REPORT is the output of the slow BullMQ sweep in docs/sweep-redis.md."""
+docs/images/NAME.svg is the diagram exported from the HTML report for scenarios/TOPIC/NAME.scn. sweep.png is a screenshot of a sweep report."""
 import pathlib
 import re
 import subprocess
@@ -55,8 +54,6 @@ def main():
         with tempfile.TemporaryDirectory(prefix="page-") as directory:
             sweep(sys.argv[1], f"{directory}/report.html")
             screenshot_report(browser, f"{directory}/report.html", "sweep", 640)
-        if len(sys.argv) > 2:
-            screenshot_report(browser, sys.argv[2], "sweep-redis", 700)
 
 
 if __name__ == "__main__":

@@ -86,12 +86,12 @@ class SweepTest(BrowserTest):
     def test_rejected_command_is_not_counted_as_executed(self):
         sweep = json.loads(self.data)
         trial = next(each for each in sweep["trials"] if each["address"] == DUPLICATE_TRIAL)
-        trial["transcript"], count = re.subn("(# Hit by .*\n.*\n  )reset", r"\1lost: -NOREPL not enough nodes", trial["transcript"])
+        trial["transcript"], count = re.subn("(# Hit by .*\n.*\n  )reset", r"\1-NOREPL not enough nodes", trial["transcript"])
         self.assertEqual(count, 1)
         self.open_sweep(sweep)
 
         self.assertEqual(self.texts(".executions"), ["1"])
-        self.assertIn("-NOREPL not enough nodes", self.texts(".transcript .lost"))
+        self.assertIn("-NOREPL not enough nodes", self.text(".transcript .error"))
 
     def test_passed_trial_supports_back_navigation(self):
         self.browser.open(self.report)
@@ -168,7 +168,7 @@ class SweepTest(BrowserTest):
         sweep = self.make_trials([XSS_PAYLOAD], lambda command, fault: fault == "crash-restart")
         for trial in sweep["trials"]:
             trial.update(summary=XSS_PAYLOAD, diagnoses=XSS_PAYLOAD, outputTail=XSS_PAYLOAD, newOutput=XSS_PAYLOAD, transcript=f"A.1> {XSS_PAYLOAD}\n  {XSS_PAYLOAD}", rerunCommand=XSS_PAYLOAD, test=XSS_PAYLOAD)
-        self.open_sweep({**sweep, "test": XSS_PAYLOAD, "omissions": XSS_PAYLOAD})
+        self.open_sweep({**sweep, "test": XSS_PAYLOAD, "only": XSS_PAYLOAD})
         self.assertNotEqual(self.browser.run("document.title"), "owned")
         self.assertEqual(self.browser.run("document.querySelectorAll('img').length"), 0)
         self.assertEqual(self.text(".detail h2"), XSS_PAYLOAD)

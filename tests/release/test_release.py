@@ -17,7 +17,6 @@ import time
 import unittest
 import zipfile
 from pathlib import Path
-from xml.etree import ElementTree
 
 SOURCE = Path(__file__).resolve().parents[2]
 FILES = Path(sys.argv.pop(1)).resolve()
@@ -51,17 +50,6 @@ const { withDisque } = require("disque-mockd");
 require("node:test")("adds job", withDisque(async (disque) => {
     await disque.command("A", "ADDJOB", "mail", "hello", 0);
 }));
-"""
-REDIS_TEST = """
-const { hostname, port } = new URL(process.env.REDIS_URL);
-function push() { // retries until it receives an integer reply
-    const client = require("node:net").connect(port, hostname, () => client.write("*3\\r\\n$5\\r\\nLPUSH\\r\\n$4\\r\\nmail\\r\\n$5\\r\\nhello\\r\\n"));
-    client.setTimeout(1000, () => client.destroy());
-    client.on("error", () => {});
-    client.on("data", (reply) => (reply.toString().startsWith(":") ? process.exit() : client.destroy()));
-    client.on("close", () => setTimeout(push, 100));
-}
-push();
 """
 ENV_WITHOUT_MOCKD = {name: value for name, value in os.environ.items() if name != "MOCKD"}
 
@@ -163,16 +151,6 @@ class Release(unittest.TestCase):
         directory = self.make_npm_project(DISQUE_TEST)
         self.assert_help_locates_docs(directory / "node_modules/.bin/scn")
         self.assert_sweep_finds_failure(directory, ["npx", "--no", "scn"], ["npm", "test"])
-
-    @unittest.skipUnless(shutil.which("npm") and shutil.which("redis-server"), "requires npm and redis-server")
-    def test_bullmq_ci_job_writes_reports(self):
-        """Runs the commands of the BullMQ job in docs/ci.md that work offline. They must be identical for GitLab and GitHub."""
-        directory = self.make_npm_project(REDIS_TEST)
-        commands = re.findall("^ +(?:- )?(npm ci|npx .*)$", (SOURCE / "docs/ci.md").read_text(), re.M)
-        self.assertEqual(commands[:2], commands[2:])
-        subprocess.run(["bash", "-ec", "\n".join(commands[:2])], cwd=directory, env=ENV_WITHOUT_MOCKD, check=True, timeout=TIMEOUT_S)
-        self.assertIn("LPUSH", (directory / "sweep.md").read_text())
-        self.assertTrue(ElementTree.parse(directory / "sweep.xml").findall(".//testcase"))
 
     def unpack(self, directory, arch):
         """Extracts the release archive and returns the name of its top-level directory, such as mockd-0.1.0."""

@@ -56,11 +56,6 @@ static const struct {
      "client/",
      {"client/disq.h", "client/lab/lab.h"},
      "header is internal to the client; use client/disq.h"},
-    {"scenarios/scn/proxy/",
-     {0},
-     "scenarios/",
-     {"scenarios/scn/proxy/", "scenarios/scn/runner/"},
-     "within scenarios/, the proxy may depend only on the runner"},
     {"", {0}, "tests/", {0}, "only tests may include test headers"},
 };
 

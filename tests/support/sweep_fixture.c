@@ -136,8 +136,7 @@ void subprocess_add_cpu_usage(pid_t process, struct cpu_usage *usage)
     const struct test_run *run = &mock.runs[process];
 
     usage->is_runnable = run->behavior->is_starved;
-    usage->cpu_time_us =
-        elapsed_ms(run) * (run->behavior->is_cpu_bound ? 1000 : 10); /* 100% or 1% CPU usage */
+    usage->cpu_time_us = elapsed_ms(run) * 10; /* 1% CPU usage */
 }
 
 void subprocess_fini(struct subprocess *command)
@@ -147,9 +146,9 @@ void subprocess_fini(struct subprocess *command)
 
 /* ---- Mock server ---- */
 
-bool server_start(struct server *server, const char *spawn, struct buffer *error)
+bool server_start(struct server *server, struct buffer *error)
 {
-    *server = (struct server){.spawn = spawn, .error = error, .control = "127.0.0.1:9"};
+    *server = (struct server){.error = error, .control = "127.0.0.1:9"};
     return true;
 }
 
@@ -162,8 +161,8 @@ void server_stop(struct server *server)
 bool server_new_cluster(struct server *server, const char *options, const char *step)
 {
     server->nodes.size = server->names.size = 0;
-    buffer_add_text(&server->nodes, server->spawn != NULL ? "127.0.0.1:1" : "127.0.0.1:1,127.0.0.1:2");
-    buffer_add_text(&server->names, server->spawn != NULL ? "A" : "A B");
+    buffer_add_text(&server->nodes, "127.0.0.1:1,127.0.0.1:2");
+    buffer_add_text(&server->names, "A B");
     snprintf(mock.step, sizeof(mock.step), "%s", step);
     server->process = mock.count; /* index of the run that subprocess_start creates next */
     return true;
@@ -176,21 +175,17 @@ char **subprocess_expand_argv(const struct vars *placeholders, char *const *argv
 
 struct mock_request {
     char name[24];
-    int connection, depth;
+    int connection;
     int64_t opened_after; /* number of requests sent before this request's connection was opened */
     bool is_hit;
 };
 
-/* Parses a request in the form CONNECTION:COMMAND[/DEPTH], such as "2:GET/1". */
+/* Parses a request in the form CONNECTION:COMMAND, such as "2:GETJOB". */
 static struct mock_request parse_request(struct bytes text)
 {
     struct mock_request request = {.connection = text.data[0] - '0'};
-    struct bytes name;
 
-    text = bytes_skip_prefix(text, 2);
-    name = bytes_next_token(&text, '/');
-    snprintf(request.name, sizeof(request.name), "%.*s", BYTES_ARG(name));
-    request.depth = text.size > 0 ? text.data[0] - '0' : 0;
+    snprintf(request.name, sizeof(request.name), "%.*s", BYTES_ARG(bytes_skip_prefix(text, 2)));
     return request;
 }
 
@@ -216,8 +211,7 @@ static struct mock_request *list_requests(const struct test_run *run, size_t *co
 
         while (list[request->opened_after].connection != request->connection)
             request->opened_after++;
-        if (bytes_equal_text(target, request->name) &&
-            (request->depth > 0 || strstr(run->step, "kill") == NULL))
+        if (bytes_equal_text(target, request->name))
             request->is_hit = left-- == 0 && !behavior->is_missed;
         if (connection != NULL)
             request->is_hit = request->connection == atoi(connection + 6);
@@ -232,16 +226,12 @@ static void add_requests(const struct test_run *run, struct buffer *out)
 
     reply_array(out, count);
     for (size_t i = 0; i < count; i++) {
-        reply_array(out, 18);
+        reply_array(out, 10);
         reply_add_text_field(out, "node", list[i].connection % 2 == 1 ? "A" : "B");
         reply_add_text_field(out, "command", list[i].name);
         reply_add_text_field(out, "fault", list[i].is_hit ? run->step : "");
         reply_add_integer_field(out, "conn", list[i].connection);
         reply_add_integer_field(out, "opened-after", list[i].opened_after);
-        reply_add_integer_field(out, "process", list[i].connection);
-        reply_add_integer_field(out, "depth", list[i].depth);
-        reply_add_integer_field(out, "is-queued", 0);
-        reply_add_integer_field(out, "is-chosen", list[i].is_hit);
     }
     free(list);
 }
@@ -304,10 +294,6 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
         add_jobs(run, &text);
     else if (strcmp(line, "why") == 0)
         reply_lines(&text, bytes_of(run->behavior->why_reply != NULL ? run->behavior->why_reply : ""));
-    else if (strcmp(line, "write-commands") == 0)
-        reply_lines(&text, bytes_of("SET\nINCR\n"));
-    else if (strcmp(line, "unsupported") == 0)
-        reply_lines(&text, bytes_of(mock.fixture->unsupported != NULL ? mock.fixture->unsupported : ""));
     else
         log_command(run, line);
     if (text.size == 0)

@@ -14,7 +14,7 @@ struct behavior {
     int64_t duration_ms; /* run time; 0 means 50 ms, and -1 means that the command never exits */
     int status;          /* wait status, as returned by waitpid */
     int error;           /* errno value if the command should fail to start */
-    const char *sends;   /* initial requests as CONNECTION:COMMAND[/WORKER_DEPTH], e.g. "1:SET 2:GET/1" */
+    const char *sends;   /* initial requests as CONNECTION:COMMAND, e.g. "1:ADDJOB 2:GETJOB" */
     const char *jobs;    /* one letter per job, naming its queue; uppercase if the job is never delivered */
     const char *why_reply; /* reply to the `why` control command */
     const char *output;
@@ -22,13 +22,11 @@ struct behavior {
     int64_t print_start_ms, print_duration_ms; /* interval in which the command prints every 100 ms */
     int64_t overflow_at_ms; /* time at which mockd's request log overflows, or 0 for never */
     bool is_starved;        /* whether the process is runnable but starved of CPU time */
-    bool is_cpu_bound;      /* whether the process uses 100% of a CPU */
     bool is_missed;         /* whether the fault fails to trigger */
 };
 
 struct sweep_fixture {
     const struct behavior *behaviors; /* behavior table; the first match applies, and every run must match */
-    const char *unsupported;          /* unsupported fault and the reason on separate lines, or NULL */
     int64_t stop_ms;                  /* time at which to raise `signal`, or 0 for never */
     int signal;                       /* signal number, or 0 for SIGTERM */
     bool ignore_signal;               /* whether `signal` is ignored, as under nohup */

@@ -26,7 +26,6 @@ NOT_RUN = {
     "     0.000 s  A>": "sample output",
     "✗ ": "sample output",
     "pip install": "covered by tests/fixtures",
-    "python3 -m venv": "requires Celery; covered by tests/system/queues.sh",
     "PYTHONPATH=": "tests/fixtures runs pytest",
     "sudo apt-get": "tests/fixtures runs pytest",
     "docker run": "tests/release runs the programs in the image",
@@ -35,8 +34,6 @@ NOT_RUN = {
     "micromamba create": "takes minutes and uses 2 GB",
     "go mod edit": "tests/fixtures uses the module",
     "client w nodes=": "requires an existing job",
-    "scn sweep --spawn": "requires BullMQ or Celery; tests/system/real_sweep.sh sweeps a real server",
-    "$ scn sweep --spawn": "requires BullMQ or Celery",
 }
 # Maps the prefix of each skipped command to the reason, which is usually the test that covers it.
 RUN_ELSEWHERE = {
@@ -45,7 +42,6 @@ RUN_ELSEWHERE = {
     "make npm": "make test-npm",
     "sudo apt-get": "would modify the host's packages",
     "sudo ldconfig": "the libraries are installed in DESTDIR",
-    "scn sweep --quick --spawn 'redis-server --port {port} --bind 127.0.0.1 --save \"\"' -- node orders.js safe": "tests/system/queues.sh",
     "npm install": "make test-npm",
     "make test": "already part of make test-all",
     "python3 docs/workers/worker.py": "runs until SIGTERM; covered by tests/system/workers.sh",

@@ -13,7 +13,6 @@ endfunction()
 check_examples(README.md tests/system/outside/test_mail.c scenarios/client/crash-triggers-failover.scn)
 check_examples(docs/c-library.md tests/system/outside/async.c)
 check_examples(docs/workers.md docs/workers/worker.py)
-check_examples(docs/sweep-redis.md docs/queues/orders.js docs/queues/orders.py)
 check_examples(docs/c-library.md client/examples/test_shop.c)
 
 file(READ ${SOURCE}/README.md readme)

@@ -3,7 +3,7 @@
 #include "scenarios/scn/sweep/fault.h"
 #include "tests/support/test.h"
 
-static void assert_faults_documented(const char *path, unsigned where)
+static void assert_faults_documented(const char *path)
 {
     struct buffer text = {0};
 
@@ -13,7 +13,7 @@ static void assert_faults_documented(const char *path, unsigned where)
         struct buffer row = {0};
 
         buffer_printf(&row, "\n| `%s` | %s", kind->name, kind->description);
-        if ((kind->scope & where) != 0 && strstr(text.data, row.data) == NULL)
+        if (strstr(text.data, row.data) == NULL)
             fail_msg("%s is missing this table row: %s", path, row.data);
         buffer_fini(&row);
     }
@@ -23,8 +23,7 @@ static void assert_faults_documented(const char *path, unsigned where)
 /* The documentation must match the fault descriptions in fault.c, which reports and --help also use. */
 TEST_NO_FIXTURE(docs_match_fault_descriptions)
 {
-    assert_faults_documented("docs/sweep.md", CLUSTER);
-    assert_faults_documented("docs/sweep-redis.md", REAL_SERVER);
+    assert_faults_documented("docs/sweep.md");
 }
 
 RUN_TESTS

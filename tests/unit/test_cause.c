@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/proxy/resp3.h"
 #include "scenarios/scn/sweep/cause.h"
 #include "scenarios/scn/sweep/verdict.h"
 #include "tests/support/test.h"
@@ -310,12 +309,10 @@ TEST_NO_FIXTURE(exceptions_are_grouped_across_commands)
     static const struct {
         const char *error;
         bool is_same;
-    } cases[] = {{"ValueError: 7", true},        {"some.Exception", true},       {"panic: tea", true},
-                 {"READONLY no", true},          {"-OOM command", true},         {"MISCONF disk", true},
-                 {"LOADING data", true},         {"NOSCRIPT none", true},        {"UNBLOCKED by", true},
-                 {"BUSY running", true},         {"NOREPL Timeout at", true},    {"LEAVING node", true},
-                 {"AssertionError: tea", false}, {"assert 3 == 4 Error", false}, {"no tea", false},
-                 {"XREADONLY no", false}};
+    } cases[] = {{"ValueError: 7", true},        {"some.Exception", true}, {"panic: tea", true},
+                 {"-OOM command", true},         {"MISCONF disk", true},   {"LOADING data", true},
+                 {"NOREPL Timeout at", true},    {"LEAVING node", true},   {"AssertionError: tea", false},
+                 {"assert 3 == 4 Error", false}, {"no tea", false},        {"XLEAVING no", false}};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)
         assert_int_equal(same_cause(failed_trial("ADDJOB", cases[i].error, false),
@@ -341,57 +338,6 @@ TEST_NO_FIXTURE(hung_trials_are_grouped_by_whether_reply_is_withheld)
     assert_false(bytes_equal(buffer_bytes(&hang.signature), buffer_bytes(&late.signature)));
     assert_true(same_cause(late, closed));
     trial_reset(&hang);
-}
-
-/* ---- RESP3 replies ---- */
-
-/* Parses `bytes` one byte at a time, then checks the size of the first reply and its conversion to RESP2. */
-static void assert_reply(const char *bytes, size_t size, const char *expected)
-{
-    struct resp3_reader reader = {0};
-    struct buffer resp2 = {0};
-    size_t found = 0;
-
-    for (size_t i = 0; i <= strlen(bytes) && found == 0; i++)
-        found = resp3_scan_reply(&reader, (struct bytes){bytes, i});
-    assert_int_equal(found, size);
-    resp3_convert((struct bytes){bytes, size}, SIZE_MAX, &resp2);
-    if (size > 0)
-        assert_true(bytes_equal_text(buffer_bytes(&resp2), expected));
-    buffer_fini(&resp2);
-}
-
-TEST_NO_FIXTURE(parses_resp3_replies)
-{
-    assert_reply("%2\r\n+a\r\n:1\r\n$1\r\nb\r\n#t\r\n+next\r\n", 23, "*4\r\n+a\r\n:1\r\n$1\r\nb\r\n:1\r\n");
-    assert_reply("~2\r\n_\r\n,1.5\r\n", 13, "*2\r\n$-1\r\n+1.5\r\n");
-    assert_reply(">1\r\n=5\r\ntxt:x\r\n", 15, "*1\r\n$5\r\ntxt:x\r\n");
-    assert_reply("*-1\r\n", 5, "*-1\r\n");
-    assert_reply("*2\r\n*-1\r\n+a\r\n+next\r\n", 13, "*2\r\n*-1\r\n+a\r\n");
-    assert_reply("*2\r\n$0\r\n\r\n+a\r\n", 14, "*2\r\n$0\r\n\r\n+a\r\n");
-    assert_reply("|1\r\n+ttl\r\n:9\r\n$1\r\nb\r\n+next\r\n", 21, "*3\r\n+ttl\r\n:9\r\n$1\r\nb\r\n");
-}
-
-TEST_NO_FIXTURE(converts_resp3_only_types_to_resp2)
-{
-    struct buffer resp2 = {0};
-
-    assert_reply("*5\r\n!3\r\nERR\r\n(12\r\n#f\r\n*0\r\n$-1\r\n", 31,
-                 "*5\r\n$3\r\nERR\r\n+12\r\n:0\r\n*0\r\n$-1\r\n");
-    buffer_add_text(&resp2, "an earlier reply");
-    resp3_convert(bytes_of("$5\r\nhello\r\n"), 4, &resp2);
-    assert_true(bytes_equal_text(buffer_bytes(&resp2), "$4\r\nhell\r\n"));
-    buffer_fini(&resp2);
-}
-
-TEST_NO_FIXTURE(incomplete_reply_has_zero_size)
-{
-    assert_reply("", 0, "");
-    assert_reply("$5\r\nhell", 0, "");
-    assert_reply("*2\r\n:1\r\n", 0, "");
-    assert_reply("$5\r\nhello\r", 0, "");
-    assert_reply("*9223372036854775807\r\n*9223372036854775807\r\n", 0, "");
-    assert_reply("\r\n", 0, "");
 }
 
 RUN_TESTS

@@ -39,7 +39,7 @@ TEST_NO_FIXTURE(error_names_invalid_argument)
         const char *args[ARGS_MAX];
         const char *error_term;
     } rows[] = {
-        {{NULL}, "run, survive, sweep, bench or proxy"},
+        {{NULL}, "run, survive, sweep or bench"},
         {{"walk"}, "walk"},
         {{"runs", "a"}, "runs"},
         {{"run"}, "files"},

@@ -36,13 +36,11 @@ static void add_field(struct value *map, const char *key, struct value value)
     map->items[map->count++] = value;
 }
 
-/* Loads requests into the plan as the control port or proxy would report them. In "1:PING 2:SET/1 2:GET*",
- * the prefix is the connection number, "/1" marks a request from a worker at depth 1, and "*" marks a request
- * queued by MULTI. Each connection opens just before its first request. Odd-numbered connections go to node A
- * and the rest to node B. SET, LPUSH and the script `take` are write commands. */
+/* Loads requests into the plan as the control port would report them. In "1:PING 2:QLEN", the prefix is the
+ * connection number. Each connection opens just before its first request. Odd-numbered connections go to node
+ * A and the rest to node B. */
 static void load_requests(struct fixture *f, const char *sent)
 {
-    static struct value writes[] = {{.text = {"SET", 3}}, {.text = {"LPUSH", 5}}, {.text = {"take#12ab", 9}}};
     struct arena *arena = &f->plan.arena;
     struct value reply = {.kind = VALUE_ARRAY};
     int64_t opened_after[10] = {0};
@@ -50,25 +48,19 @@ static void load_requests(struct fixture *f, const char *sent)
     for (struct bytes rest = bytes_of(sent); rest.size > 0; reply.count++) {
         struct bytes request = bytes_next_token(&rest, ' '), command = bytes_skip_prefix(request, 2);
         int connection = request.data[0] - '0';
-        bool is_queued = request.data[request.size - 1] == '*';
-        struct value map = value_make_array(arena, 12);
+        struct value map = value_make_array(arena, 8);
 
         if (opened_after[connection] == 0)
             opened_after[connection] = 1 + (int64_t)reply.count;
-        command.size = strcspn(command.data, " /*");
         map.count = 0;
         add_field(&map, "conn", value_make_integer(connection));
         add_field(&map, "opened-after", value_make_integer(opened_after[connection] - 1));
         add_field(&map, "node", (struct value){.text = bytes_of(connection % 2 == 1 ? "A" : "B")});
         add_field(&map, "command", value_make_string(arena, VALUE_BULK, command));
-        add_field(&map, "depth",
-                  value_make_integer(command.data[command.size] == '/' ? atoi(command.data + command.size + 1)
-                                                                       : 0));
-        add_field(&map, "is-queued", value_make_integer(is_queued));
         reply.items = arena_grow(arena, reply.items, reply.count, sizeof(map));
         reply.items[reply.count] = map;
     }
-    plan_load_requests(&f->plan, &reply, &(struct value){.items = writes, .count = ARRAY_LEN(writes)});
+    plan_load_requests(&f->plan, &reply);
 }
 
 /* Builds a plan with the given --only filter and asserts that its trials have the given titles. */
@@ -88,8 +80,6 @@ static void assert_step(const struct fixture *f, size_t index, const char *step)
 {
     assert_string_equal(f->plan.trials[index].step, step);
 }
-
-/* ---- Simulated clusters ---- */
 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
@@ -139,14 +129,10 @@ TEST(simultaneous_connections_share_one_trial, struct fixture *f)
 TEST(skips_faults_unsupported_by_cluster, struct fixture *f)
 {
     load_requests(f, "1:PING");
-    assert_plan(f,
-                "refused,all-refused,hang,closed,reply-lost,reply-truncated,reply-late,leaving,crash-restart,"
-                "partition,"
-                "restart,read-only,oom,write-lost,worker-killed",
+    assert_plan(f, "",
                 "refused at connect 1, all-refused at connect 1, hang at connect 1, hang at PING 1, "
                 "closed at PING 1, reply-lost at PING 1, reply-truncated at PING 1, reply-late at PING 1, "
                 "crash-restart at PING 1, partition at PING 1");
-    assert_plan(f, "closed,restart", "closed at PING 1");
     f->plan.nodes = "A";
     assert_plan(f, "crash-restart,partition", "crash-restart at PING 1");
 }
@@ -184,119 +170,6 @@ TEST(sample_option_selects_nth_request, struct fixture *f)
     assert_plan(f, "closed", "closed at ADDJOB 1, closed at GETJOB 1");
 }
 
-/* ---- Real servers ---- */
-
-/* Each command gets at most two trials: its first use by the test and its first use by a worker. If no worker
- * sends the command, the second trial targets its first use with a new preceding command. */
-TEST(real_server_limits_trials_per_command, struct fixture *f)
-{
-    f->plan.is_real = true;
-    load_requests(
-        f, "1:PING 1:PING 1:SET 1:SET 1:SET 2:GET/1 2:SET/1 2:GET/1 1:GET 1:LPUSH 1:LPUSH 1:SET 1:LPUSH");
-    assert_plan(f, "closed",
-                "closed at PING 1, closed at SET 1, closed at GET 1, closed at SET 4, closed at GET 3, "
-                "closed at LPUSH 1, closed at LPUSH 2");
-}
-
-TEST(similar_connections_share_one_trial, struct fixture *f)
-{
-    f->plan.is_real = true;
-    load_requests(f, "1:SET 1:GET 3:SET/1 3:GET/1 5:SET/1 5:TTL/1 7:GET 7:TTL");
-    assert_plan(f, "refused", "refused at connect 1, refused at connect 3, refused at connect 7");
-    assert_step(f, 2, "fault any on TTL : refuse A for 1300ms");
-    f->plan.sample = 4; /* wraps around to the first connection */
-    assert_plan(f, "refused", "refused at connect 1");
-}
-
-TEST(sampling_orders_requests_by_priority, struct fixture *f)
-{
-    f->plan.is_real = true;
-    load_requests(f, "1:SET 1:SET 2:SET/1 3:SET/2 1:GET");
-    f->plan.sample = 1;
-    assert_plan(f, "closed,hang", "hang at SET 1, closed at SET 1, hang at GET 1, closed at GET 1");
-    f->plan.sample = 2; /* the deepest worker's request ranks second */
-    assert_plan(f, "closed", "closed at SET 4, closed at GET 1");
-    f->plan.sample = 3;
-    assert_plan(f, "closed", "closed at SET 3, closed at GET 1");
-    f->plan.sample = 5;
-    assert_plan(f, "closed", "closed at SET 1, closed at GET 1");
-}
-
-TEST(real_server_faults_target_only_eligible_requests, struct fixture *f)
-{
-    static struct value unsupported[] = {{.text = {"write-lost", 10}}, {.text = {"nothing is saved", 16}}};
-
-    f->plan.is_real = true;
-    load_requests(f, "1:LPUSH 2:LPUSH/1 2:GET/1 1:SET* 2:LPUSH/1");
-    /* This fault applies only to workers, so only their requests are counted. */
-    assert_plan(f, "worker-killed", "worker-killed at LPUSH 1, worker-killed at GET 1");
-    assert_step(f, 0, "fault any on LPUSH : execute-then kill");
-    /* This fault applies only to writes that are not queued by MULTI. */
-    assert_plan(f, "write-lost", "write-lost at LPUSH 1, write-lost at LPUSH 2");
-    assert_plan(f, "read-only,GET", "read-only at GET 1");
-    assert_plan(f, "crash-restart,partition,leaving,all-refused", "");
-    f->plan.sample = 2;
-    assert_plan(f, "worker-killed,LPUSH", "worker-killed at LPUSH 2");
-    assert_step(f, 0, "fault any on LPUSH after 1 : execute-then kill");
-    f->plan.sample = 0;
-    f->plan.unsupported = (struct value){.kind = VALUE_ARRAY, .items = unsupported, .count = 2};
-    assert_plan(f, "write-lost,oom,LPUSH", "oom at LPUSH 1, oom at LPUSH 2");
-
-    /* Trial titles use a script's short name, whereas the list of write commands includes its hash. */
-    f->plan.unsupported.count = 0;
-    load_requests(f, "1:take#12ab 1:GET");
-    assert_plan(f, "write-lost", "write-lost at take 1");
-    load_requests(f, "1:take#12ab 1:take#34cd"); /* two scripts with the same short name */
-    assert_plan(f, "closed", "closed at take#12ab 1, closed at take#34cd 1");
-}
-
-/* The proxy cannot make a Disque server a replica or set its memory limit. */
-TEST(real_disque_skips_redis_only_faults, struct fixture *f)
-{
-    f->plan.is_real = true;
-    load_requests(f, "1:ADDJOB");
-    assert_plan(f, "read-only,oom,write-lost,restart", "restart at ADDJOB 1");
-}
-
-/* There are five injection points: the first SET, SET after SET, SET after GET, the worker's SET, and GET.
- * Connection setup commands such as PING do not count. */
-TEST(coverage_counts_distinct_command_pairs, struct fixture *f)
-{
-    struct coverage coverage;
-
-    f->plan.is_real = true;
-    f->plan.sample = 1;
-    load_requests(f, "1:SET 1:SET 1:GET 1:SET 1:SET 2:SET/1 3:PING");
-    assert_plan(f, "closed", "closed at SET 1, closed at GET 1, closed at PING 1");
-    assert_int_equal(plan_measure_coverage(&f->plan).hit, 0);
-    f->plan.trials[0].result = TRIAL_PASSED;
-    f->plan.trials[1].result = TRIAL_MISSED;
-    assert_int_equal(plan_measure_coverage(&f->plan).hit, 1);
-    f->plan.trials[1].result = TRIAL_FAILED;
-    coverage = plan_measure_coverage(&f->plan);
-    assert_int_equal(coverage.points, 5);
-    assert_int_equal(coverage.hit, 2);
-
-    /* Sampling the suggested occurrence must target the injection point that was missed. */
-    assert_ptr_equal(coverage.missed, &f->plan.requests[5]);
-    f->plan.sample = coverage.occurrence;
-    assert_plan(f, "SET,closed", "closed at SET 5");
-    f->plan.trials[0].result = TRIAL_FAILED;
-    coverage = plan_measure_coverage(&f->plan);
-    assert_int_equal(coverage.points, 4);
-    assert_int_equal(coverage.hit, 1);
-    assert_ptr_equal(coverage.missed, &f->plan.requests[0]);
-    assert_int_equal(coverage.occurrence, 1);
-
-    /* A refused connection carries no requests, so it covers no injection points. */
-    f->plan.sample = 1;
-    assert_plan(f, "refused", "refused at connect 1");
-    f->plan.trials[0].result = TRIAL_PASSED;
-    assert_int_equal(plan_measure_coverage(&f->plan).points, 0);
-    f->plan.only = "";
-    assert_int_equal(plan_measure_coverage(&f->plan).hit, 0);
-}
-
 /* ---- Tests that hang ---- */
 
 TEST(plan_skips_equivalent_trials_after_hang, struct fixture *f)
@@ -323,29 +196,22 @@ TEST(each_fault_generates_expected_step, struct fixture *f)
 {
 #define AT "fault any on ADDJOB after 1 : "
     static const struct {
-        bool is_real;
         const char *only;
         const char *steps;
     } cases[] = {
-        {false,
-         "ADDJOB,refused,all-refused,hang,closed,reply-lost,reply-truncated,reply-late,leaving,crash-restart,"
+        {"ADDJOB,refused,all-refused,hang,closed,reply-lost,reply-truncated,reply-late,leaving,crash-restart,"
          "partition",
          AT "hang\n" AT "close\n" AT "execute-then reset\n" AT "truncate 3\n" AT "late\n" AT
             "error \"-LEAVING this node is leaving the cluster\"\n" AT "crash here for 1300ms\n" AT
             "hold here<->* for 13s\n"},
-        {false, "connect,refused,all-refused,hang,closed",
+        {"connect,refused,all-refused,hang,closed",
          "fault any on ADDJOB : refuse B for 1300ms\nfault any on ADDJOB : refuse A B C for 1300ms\n"
          "fault any conn=2 : hang\n"},
-        {true,
-         "ADDJOB,refused,hang,closed,reply-lost,reply-truncated,reply-late,leaving,crash-restart,restart,"
-         "read-only",
-         AT "hang\n" AT "close\n" AT "execute-then reset\n" AT "truncate 3\n" AT "late\n" AT "restart\n"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct buffer steps = {0};
 
-        f->plan.is_real = cases[i].is_real;
         load_requests(f, "1:ADDJOB 2:ADDJOB");
         f->plan.only = cases[i].only;
         f->plan.trials = NULL;
@@ -358,18 +224,6 @@ TEST(each_fault_generates_expected_step, struct fixture *f)
         buffer_fini(&steps);
     }
 #undef AT
-}
-
-/* A single ADDJOB, GETJOB or ACKJOB is enough to identify the server as Disque. */
-TEST(real_disque_is_detected_by_commands, struct fixture *f)
-{
-    f->plan.is_real = true;
-    load_requests(f, "1:GETJOB");
-    assert_plan(f, "read-only,closed", "closed at GETJOB 1");
-    load_requests(f, "1:PING 1:ackjob");
-    assert_plan(f, "oom,PING", "");
-    load_requests(f, "1:PING 1:QLEN");
-    assert_plan(f, "oom,PING", "oom at PING 1");
 }
 
 RUN_TESTS

@@ -11,9 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Requests sent by a typical Disque test and a typical Redis test. */
+/* Requests sent by a typical Disque test. */
 #define DISQUE .sends = "1:ADDJOB 1:GETJOB", .jobs = "a"
-#define REDIS  .sends = "1:SET 1:GET"
 
 enum { FAILS = 1 << 8 }; /* wait status of a process that exits with code 1 */
 
@@ -58,10 +57,7 @@ TEST_NO_FIXTURE(baseline_run_must_pass)
         {"", {DISQUE, .status = 11}, {"no fault", "signal 11 (Segmentation fault)"}},
         {"", {DISQUE, .error = 2}, {"cannot run", "No such file"}},
         {"", {.sends = "", .output = "oh\n"}, {"DISQUE_NODES", "127.0.0.1:1,127.0.0.1:2\n", "\n  oh\n"}},
-        {"",
-         {.sends = "", .output = "oh\n", .status = FAILS},
-         {"status 1\n  oh\n", "no commands", "--spawn"}},
-        {"--spawn x{port}", {.sends = ""}, {"no commands", "REDIS_URL", "redis://127.0.0.1:1\n"}},
+        {"", {.sends = "", .output = "oh\n", .status = FAILS}, {"status 1\n  oh\n", "no commands"}},
         {"", {DISQUE, .duration_ms = -1}, {"1 min 0.110 s", "--timeout"}},
         {"", {DISQUE, .overflow_at_ms = 50}, {"too many requests"}},
         /* Activity does not extend the timeout. */
@@ -126,21 +122,16 @@ TEST_NO_FIXTURE(next_trial_starts_when_slot_is_free)
     sweep_fixture_fini(&f);
 }
 
-/* An idle run is probably hung, so it does not count toward --jobs. The exception is --jobs 1 with a real
- * server, which always means one run at a time. */
+/* An idle run is probably hung, so it does not count toward --jobs. */
 TEST_NO_FIXTURE(concurrency_limit_excludes_idle_runs)
 {
     static const struct behavior script[] = {{.fault = "closed at ADDJOB", DISQUE, .duration_ms = 4000},
                                              {DISQUE}};
-    static const struct behavior real[] = {{.fault = "closed at SET", REDIS, .duration_ms = 4000}, {REDIS}};
     struct sweep_fixture f = {0};
 
     run_sweep(&f, script, "--jobs 1 --only closed,ADDJOB,GETJOB", 0);
     assert_string_equal(strstr(f.finished.data, "closed"),
                         "closed at GETJOB 1: 1500 to 1550\nclosed at ADDJOB 1: 100 to 4100\n");
-    run_sweep(&f, real, "--jobs 1 --spawn x{port} --only closed", 0);
-    assert_string_equal(strstr(f.finished.data, "closed"),
-                        "closed at SET 1: 100 to 4100\nclosed at GET 1: 4100 to 4150\n");
     sweep_fixture_fini(&f);
 }
 
@@ -206,8 +197,7 @@ static uint64_t count_comparisons(const char *arguments, int count)
 TEST_NO_FIXTURE(planning_is_linear_in_request_count)
 {
 #define ONE_RUN "--jobs 1 --budget 160ms --format junit "
-    static const char *const cases[] = {ONE_RUN, ONE_RUN "--quick", ONE_RUN "--spawn x{port}",
-                                        ONE_RUN "--spawn x{port} --quick"};
+    static const char *const cases[] = {ONE_RUN, ONE_RUN "--quick"};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         uint64_t small = count_comparisons(cases[i], 100), large = count_comparisons(cases[i], 400);
@@ -365,180 +355,19 @@ TEST_NO_FIXTURE(clock_advances_while_connections_are_refused)
     sweep_fixture_fini(&f);
 }
 
-/* With a real server, the timeout applies to the entire run, regardless of progress. */
-TEST_NO_FIXTURE(real_server_run_has_total_timeout)
-{
-    static const struct {
-        const char *arguments;
-        struct behavior behavior;
-        const char *finished;
-    } cases[] = {
-        {"", {REDIS, .duration_ms = -1, .print_duration_ms = 90000}, "100 to 20310, killed\n"},
-        {"--timeout 2s", {REDIS, .duration_ms = -1}, "100 to 2210, killed\n"},
-        {"", {REDIS, .duration_ms = 35000, .is_starved = true}, "100 to 35100\n"},
-        {"", {REDIS, .duration_ms = -1, .is_starved = true}, "100 to 40410, killed\n"},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct behavior script[] = {cases[i].behavior, {REDIS}};
-        struct sweep_fixture f = {0};
-        char arguments[100];
-
-        script[0].fault = "closed";
-        snprintf(arguments, sizeof(arguments), "--spawn x{port} --only closed,GET %s", cases[i].arguments);
-        run_sweep(&f, script, arguments, strstr(cases[i].finished, "killed") != NULL);
-        assert_true(bytes_has_prefix(bytes_of(strstr(f.finished.data, "100 to ")), cases[i].finished));
-        assert_string_equal(f.commands.data, "");
-        sweep_fixture_fini(&f);
-    }
-}
-
-/* ---- Isolated reruns (real server only) ---- */
-
-#define FAILING .fault = "closed", REDIS, .status = FAILS, .output = "Error: no\n"
-
-TEST_NO_FIXTURE(failure_is_rerun_in_isolation)
-{
-#define SET1 "closed at SET 1"
-    static const struct {
-        const char *only;
-        struct behavior script[4];
-        const char *started, *expected;
-    } cases[] = {
-        {"closed,SET", {{FAILING}, {REDIS}}, SET1 ", " SET1, "✗ failed in 1 run: Error: no\n"},
-        {"closed,SET",
-         {{FAILING, .from = 1, .to = 1}, {REDIS}},
-         SET1 ", " SET1 ", " SET1 ", " SET1 ", " SET1,
-         ": 0 passed, 0 failed, 1 flaky\n"},
-        {"closed,SET",
-         {{FAILING, .from = 1, .to = 1}, {FAILING, .from = 5, .to = 5}, {REDIS}},
-         SET1 ", " SET1 ", " SET1 ", " SET1 ", " SET1,
-         "✗ race in 1 run: Error: no;*passed 3 *\n"},
-        {"closed,SET",
-         {{FAILING, .from = 1, .to = 1}, {FAILING, .from = 3, .to = 3}, {REDIS}},
-         SET1 ", " SET1 ", " SET1,
-         "✗ race in 1 run: Error: no;*passed 1 *\n"},
-        {"closed,SET",
-         {{FAILING, .from = 1, .to = 1}, {FAILING, .duration_ms = -1}, {REDIS}},
-         SET1 ", " SET1,
-         "\nclosed   1 hung\n"},
-        /* Only one failure per group is rerun. If that rerun passes, the next failure is also rerun. */
-        {"closed", {{FAILING}, {REDIS}}, SET1 ", closed at GET 1, " SET1, "✗ failed in 2 runs: Error: no\n"},
-        {"closed",
-         {{FAILING, .from = 1, .to = 1}, {REDIS}},
-         SET1 ", closed at GET 1, " SET1 ", " SET1 ", " SET1 ", " SET1
-              ", closed at GET 1, closed at GET 1, closed at GET 1, closed at GET 1",
-         ": 0 passed, 0 failed, 2 flaky\n"},
-        {"closed",
-         {{.fault = SET1, REDIS, .status = FAILS}, {.fault = "closed", REDIS, .status = 2 * FAILS}, {REDIS}},
-         SET1 ", closed at GET 1, " SET1 ", closed at GET 1",
-         ": 0 passed, 2 failed\n"},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct sweep_fixture f = {0};
-        char arguments[100];
-
-        snprintf(arguments, sizeof(arguments), "--jobs 2 --spawn x{port} --only %s", cases[i].only);
-        run_sweep(&f, cases[i].script, arguments, strstr(cases[i].expected, "flaky") == NULL);
-        assert_string_equal(f.started.data + strlen("-, -, "), cases[i].started);
-        assert_contains_match(f.output.data, cases[i].expected);
-        sweep_fixture_fini(&f);
-    }
-#undef SET1
-}
-
-/* A hang at the first SET skips the trials for the second SET. They must still run if the hang is flaky. */
-TEST_NO_FIXTURE(sweep_resumes_trials_if_hang_is_not_reproducible)
-{
-    static const struct behavior script[] = {
-        {.fault = "hang at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .duration_ms = -1},
-        {.fault = "reply-late at SET 1", .from = 1, .to = 1, .sends = "1:SET 1:SET", .duration_ms = -1},
-        {.sends = "1:SET 1:SET"}};
-    struct sweep_fixture f = {0};
-
-    run_sweep(&f, script, "--jobs 2 --timeout 2s --spawn x{port} --only hang,reply-late", 0);
-    assert_ends_with(&f.finished, "hang at SET 2: 2610 to 2660\nreply-late at SET 2: 2610 to 2660\n");
-    assert_contains(f.output.data, "hang         1 flaky\nreply-late   1 flaky\n");
-    assert_contains(f.output.data, ": 2 passed, 0 failed, 2 flaky\n");
-    sweep_fixture_fini(&f);
-}
-
-/* On a busy machine, the test may exit before the replacement worker starts. */
-TEST_NO_FIXTURE(sweep_passes_if_killed_worker_is_not_restarted)
-{
-#define NO_REPLACEMENT .fault = "worker-killed", .sends = "1:SET 2:GET/1 1:SET", .status = FAILS
-#define EARLIER_WORKER .fault = "worker-killed", .sends = "3:PING/1 1:SET 2:GET/1", .status = FAILS
-#define REPLACED       .fault = "worker-killed", .sends = "1:SET 2:GET/1 3:GET/1"
-    static const struct {
-        struct behavior script[3];
-        const char *cell;
-        int status;
-    } cases[] = {
-        {{{NO_REPLACEMENT}, {.sends = "1:SET 2:GET/1"}}, "1 not restarted", 0},
-        {{{EARLIER_WORKER}, {.sends = "1:SET 2:GET/1"}}, "1 not restarted", 0},
-        {{{NO_REPLACEMENT, .from = 1, .to = 1}, {REPLACED}, {.sends = "1:SET 2:GET/1"}}, "ok", 0},
-        {{{REPLACED, .status = FAILS}, {.sends = "1:SET 2:GET/1"}}, "1 failed", 1},
-        {{{.fault = "worker-killed", .sends = "1:SET 2:GET/1"}, {.sends = "1:SET 2:GET/1"}}, "ok", 0},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct sweep_fixture f = {0};
-        char expected[100];
-
-        run_sweep(&f, cases[i].script, "--spawn x{port} --only worker-killed", cases[i].status);
-        snprintf(expected, sizeof(expected), "                GET\nworker-killed   %s\n", cases[i].cell);
-        assert_contains(f.output.data, expected);
-        sweep_fixture_fini(&f);
-    }
-#undef NO_REPLACEMENT
-#undef EARLIER_WORKER
-#undef REPLACED
-}
-
-/* A test fixture cannot distinguish the test process from its workers, so a regression test is generated
- * only for commands that the test process does not send. */
-TEST_NO_FIXTURE(regression_test_targets_only_worker_commands)
-{
-    static const struct behavior script[] = {
-        {.fault = "worker-killed", .sends = "1:SET 2:SET/1 2:GET/1 3:GET/1", .status = FAILS},
-        {.sends = "1:SET 2:SET/1 2:GET/1"}};
-    struct sweep_fixture f = {0};
-
-    run_sweep(&f, script, "--spawn x{port} --only worker-killed,GET", 1);
-    assert_contains(f.output.data, "def test_worker_killed_at_get_1");
-    run_sweep(&f, script, "--spawn x{port} --only worker-killed,SET", 1);
-    assert_null(strstr(f.output.data, "def test_"));
-    sweep_fixture_fini(&f);
-}
-
-TEST_NO_FIXTURE(sweep_reruns_one_trial_if_worker_is_not_restarted)
-{
-    static const struct behavior script[] = {
-        {.fault = "worker-killed", .sends = "1:SET 2:GET/1 2:TTL/1", .status = FAILS},
-        {.sends = "1:SET 2:GET/1 2:TTL/1"}};
-    struct sweep_fixture f = {0};
-
-    run_sweep(&f, script, "--jobs 1 --spawn x{port} --only worker-killed", 0);
-    assert_string_equal(f.started.data,
-                        "-, -, worker-killed at GET 1, worker-killed at TTL 1, worker-killed at GET 1");
-    assert_ends_with(&f.output, ": 0 passed, 0 failed, 2 not restarted\n");
-    sweep_fixture_fini(&f);
-}
-
 /* ---- Signals ---- */
 
 TEST_NO_FIXTURE(signal_stops_sweep_with_partial_report)
 {
 #define STOPPED_EARLY "scn: *stopped*before*fault*\n"
-#define NOT_RERUN     "*stopped*rerun*\n"
-    static const struct behavior script[] = {{.fault = "closed", REDIS, .status = FAILS, .duration_ms = 10},
-                                             {REDIS}};
-    static const struct behavior fails[] = {{REDIS, .status = FAILS}};
-    static const struct behavior passes[] = {{REDIS}},
-                                 hangs[] = {
-                                     {.fault = "hang at SET 1", .sends = "1:SET 1:SET", .duration_ms = -1},
-                                     {.sends = "1:SET 1:SET"}};
+    static const struct behavior script[] = {{.fault = "closed", DISQUE, .status = FAILS, .duration_ms = 10},
+                                             {DISQUE}};
+    static const struct behavior fails[] = {{DISQUE, .status = FAILS}};
+    static const struct behavior passes[] = {{DISQUE}};
+    static const struct behavior hangs[] = {
+        {.fault = "hang at ADDJOB 1", .sends = "1:ADDJOB 1:ADDJOB", .duration_ms = -1},
+        {.fault = "closed", .sends = "1:ADDJOB 1:ADDJOB", .duration_ms = -1, .print_duration_ms = 90000},
+        {.sends = "1:ADDJOB 1:ADDJOB"}};
     static const struct {
         const struct behavior *script;
         int64_t stop_ms;
@@ -551,15 +380,9 @@ TEST_NO_FIXTURE(signal_stops_sweep_with_partial_report)
         {fails, 45, "--only closed", 2, "scn: *./test*no fault*status 1\n"},
         {script, 70, "--only closed", 2, STOPPED_EARLY},
         {script, 130, "--jobs 2 --only closed,reply-lost", 1, "**: 0 passed, 2 failed, 2 cancelled\n"},
-        {passes, 120, "--jobs 2 --only closed,reply-lost,SET", 0, "**: 0 passed, 0 failed, 2 cancelled\n"},
-        /* The signal arrives while a failure is being rerun. */
-        {script, 165, "--jobs 2 --spawn x{port} --only closed,reply-lost", 1,
-         "**: 2 passed, 2 failed\n" NOT_RERUN},
-        /* The signal arrives after the last rerun has finished. */
-        {script, 185, "--jobs 2 --spawn x{port} --only closed,reply-lost", 1, "**: 2 passed, 2 failed\n"},
+        {passes, 120, "--jobs 2 --only closed,reply-lost,ADDJOB", 0, "**: 0 passed, 0 failed, 2 cancelled\n"},
         /* A trial that was already skipped because of a hang is not counted as cancelled. */
-        {hangs, 20400, "--spawn x{port} --only hang", 1,
-         "**: 0 passed, 0 failed, 1 hung\n" NOT_RERUN "*1 of 2*SET 2 after SET*--quick --occurrence 2*\n"},
+        {hangs, 12000, "--only hang,closed,ADDJOB", 1, "**: 0 passed, 0 failed, 1 hung, 2 cancelled\n"},
     };
     static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT};
 
@@ -572,68 +395,36 @@ TEST_NO_FIXTURE(signal_stops_sweep_with_partial_report)
         sweep_fixture_fini(&f);
     }
 #undef STOPPED_EARLY
-#undef NOT_RERUN
 }
 
-/* With --budget, faults that are likely to lose a job run first, and reruns start before time runs out. */
-TEST_NO_FIXTURE(time_budget_prioritizes_faults_likely_to_lose_jobs)
+TEST_NO_FIXTURE(time_budget_cancels_remaining_trials)
 {
-    static const struct behavior script[] = {{.fault = "reply-lost", REDIS, .status = FAILS}, {REDIS}};
-    static const struct {
-        const char *budget, *started, *totals;
-    } cases[] = {
-        {"1s",
-         "reply-lost at SET 1, closed at SET 1, closed at GET 1, reply-lost at GET 1, reply-lost at SET 1, "
-         "reply-lost at GET 1",
-         ": 2 passed, 2 failed\n"},
-        {"260ms", "reply-lost at SET 1, closed at SET 1, reply-lost at SET 1, closed at GET 1",
-         ": 1 passed, 1 failed, 2 cancelled\n"},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct sweep_fixture f = {0};
-        char arguments[100];
-
-        snprintf(arguments, sizeof(arguments),
-                 "--jobs 1 --spawn x{port} --only closed,reply-lost --budget %s", cases[i].budget);
-        run_sweep(&f, script, arguments, 1);
-        assert_string_equal(f.started.data + strlen("-, -, "), cases[i].started);
-        assert_contains(f.output.data, cases[i].totals);
-        sweep_fixture_fini(&f);
-    }
-}
-
-/* A failure that turns out to be flaky is printed a second time with the corrected result. */
-TEST_NO_FIXTURE(new_failure_groups_are_printed_immediately)
-{
-    static const struct behavior script[] = {
-        {.fault = "closed", REDIS, .status = FAILS, .output = "Error: no\n"},
-        {.fault = "reply-lost at SET", .from = 1, .to = 1, REDIS, .status = FAILS},
-        {REDIS}};
+    static const struct behavior script[] = {{.fault = "reply-lost", DISQUE, .status = FAILS}, {DISQUE}};
     struct sweep_fixture f = {0};
 
-    run_sweep(&f, script, "--jobs 1 --spawn x{port} --only closed,reply-lost", 1);
-    assert_true(bytes_has_prefix(buffer_bytes(&f.output), "✗ reply-lost at SET 1: failed: exit status 1\n"
-                                                          "✗ closed at SET 1: failed: Error: no\n"
-                                                          "~ reply-lost at SET 1: flaky\n\n"));
+    run_sweep(&f, script, "--jobs 1 --only closed,reply-lost --budget 220ms", 1);
+    assert_contains(f.output.data, ": 1 passed, 1 failed, 2 cancelled\n");
     sweep_fixture_fini(&f);
 }
 
-/* This models ioredis, which retries a rejected command in a tight loop. */
-TEST_NO_FIXTURE(busy_looping_run_is_killed_early)
+TEST_NO_FIXTURE(new_failure_groups_are_printed_immediately)
 {
     static const struct behavior script[] = {
-        {.fault = "closed", REDIS, .duration_ms = -1, .is_cpu_bound = true}, {REDIS}};
+        {.fault = "closed", DISQUE, .status = FAILS, .output = "Error: no\n"},
+        {.fault = "reply-lost at ADDJOB", DISQUE, .status = FAILS},
+        {DISQUE}};
     struct sweep_fixture f = {0};
 
-    run_sweep(&f, script, "--jobs 1 --spawn x{port} --only closed,GET", 1);
-    assert_contains_match(f.output.data, "✗ closed at GET 1: hung: *busy* 5.110 s");
+    run_sweep(&f, script, "--jobs 1 --only closed,reply-lost", 1);
+    assert_true(bytes_has_prefix(buffer_bytes(&f.output),
+                                 "✗ closed at ADDJOB 1: failed: Error: no\n"
+                                 "✗ reply-lost at ADDJOB 1: failed: exit status 1\n\n"));
     sweep_fixture_fini(&f);
 }
 
 TEST_NO_FIXTURE(ignored_sighup_does_not_stop_sweep)
 {
-    static const struct behavior behavior = {REDIS};
+    static const struct behavior behavior = {DISQUE};
     struct sweep_fixture f = {.stop_ms = 120, .signal = SIGHUP, .ignore_signal = true};
 
     run_sweep(&f, &behavior, "--jobs 1 --only closed", 0);
@@ -685,46 +476,30 @@ TEST_NO_FIXTURE(report_describes_failure)
          {DISQUE, .status = FAILS},
          1,
          "    scn sweep --fault 'refuse A B for 1300ms' -- ./test\n"},
-        /* With a real server, the transcript omits clients that are unrelated to the fault. */
-        {"--only closed,SET",
-         {.sends = "2:PING 1:SET 2:PING"},
-         {.sends = "2:PING 1:SET 2:PING", .status = FAILS},
+        /* The transcript includes other clients. */
+        {"--only closed,ADDJOB",
+         {.sends = "2:PING 1:ADDJOB 2:PING"},
+         {.sends = "2:PING 1:ADDJOB 2:PING", .status = FAILS},
          1,
-         "        # Hit by fault any on SET : close\n        A.1> SET\n          _\n        A.2> PING\n"},
-        {"--spawn x{port} --only closed,SET",
-         {.sends = "2:PING 1:SET 2:PING"},
-         {.sends = "2:PING 1:SET 2:PING", .status = FAILS},
-         1,
-         "of closed at SET 1:\n        # Hit by fault any on SET : close\n        A.1> SET\n          _\n\n"},
+         "        # Hit by fault any on ADDJOB : close\n        A.1> ADDJOB\n          _\n        A.2> "
+         "PING\n"},
         /* Refused connections are not logged, so the fault counts as triggered if any request was sent. */
         {"--only refused", {DISQUE}, {DISQUE}, 0, "\nrefused   ok\n"},
         {"--only refused", {DISQUE}, {.sends = "", .jobs = "a"}, 0, "\nrefused   1 missed\n"},
-        {"--spawn x{port} --only refused", {REDIS}, {REDIS, .status = FAILS}, 1, "\nrefused   1 failed\n"},
-        /* With a real server, a failure that occurs before the fault triggers is reported as missed. */
-        {"--spawn x{port} --only closed,SET",
-         {REDIS},
-         {REDIS, .status = FAILS, .is_missed = true},
-         0,
-         "\nclosed   1 missed\n"},
-        {"--only closed,SET",
-         {REDIS},
-         {REDIS, .status = FAILS, .is_missed = true},
+        {"--only closed,ADDJOB",
+         {DISQUE},
+         {DISQUE, .status = FAILS, .is_missed = true},
          1,
          "\nclosed   1 failed\n"},
-        /* Setup commands and requests from a replacement worker are not reported as resends. */
-        {"--only closed,SET",
-         {REDIS},
-         {.sends = "1:SET 1:SET", .status = FAILS},
+        /* Setup commands are not reported as resends. */
+        {"--only closed,ADDJOB",
+         {DISQUE},
+         {.sends = "1:ADDJOB 1:ADDJOB", .jobs = "a", .status = FAILS},
          1,
-         "failed in 1 run: exit status 1; *SET*resent\n"},
+         "failed in 1 run: exit status 1; *ADDJOB*resent\n"},
         {"--only closed,HELLO",
          {.sends = "1:HELLO"},
          {.sends = "1:HELLO 2:HELLO", .status = FAILS},
-         1,
-         "failed in 1 run: exit status 1\n"},
-        {"--spawn x{port} --only worker-killed",
-         {.sends = "1:SET 2:GET/1"},
-         {.sends = "1:SET 2:GET/1 3:GET/1", .status = FAILS},
          1,
          "failed in 1 run: exit status 1\n"},
     };
@@ -747,18 +522,15 @@ TEST_NO_FIXTURE(sweep_exports_cluster_environment_variables)
     struct sweep_fixture f = {0};
 
     unsetenv("COLUMNS");
-    unsetenv("REDIS_URL");
     run_sweep(&f, &behavior, "--cluster 5~seed=2 --only closed,ADDJOB", 0);
     assert_string_equal(getenv("DISQUE_NODES"), "127.0.0.1:1,127.0.0.1:2");
     assert_string_equal(getenv("DISQUE_CONTROL"), "127.0.0.1:9");
     assert_string_equal(getenv("DISQUE_CLUSTER"), "5 seed=2");
     assert_string_equal(getenv("SCN_FAULT"), "closed at ADDJOB 1");
     assert_string_equal(getenv("COLUMNS"), "160"); /* pytest truncates errors to this width */
-    assert_null(getenv("REDIS_URL"));
     setenv("COLUMNS", "70", true);
-    run_sweep(&f, &behavior, "--spawn x{port} --only closed,ADDJOB", 0);
+    run_sweep(&f, &behavior, "--only closed,ADDJOB", 0);
     assert_string_equal(getenv("COLUMNS"), "70");
-    assert_string_equal(getenv("REDIS_URL"), "redis://127.0.0.1:1");
     sweep_fixture_fini(&f);
 }
 
@@ -946,11 +718,11 @@ TEST_NO_FIXTURE(single_run_prints_full_transcript)
          "\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n\npassed\n",
          ""},
         /* The test never sends the command that the fault targets. */
-        {"--spawn x{port} --fault fault~any~on~QLEN~:~close",
+        {"--fault fault~any~on~QLEN~:~close",
          {DISQUE, .status = FAILS},
          1,
          "fault any on QLEN : close",
-         "\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n\nnever triggered: fault any on QLEN : close\nmissed: exit "
+         "\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n\nnever triggered: fault any on QLEN : close\nfailed: exit "
          "status 1\n",
          ""},
     };
@@ -974,14 +746,10 @@ TEST_NO_FIXTURE(rejects_invalid_option_combinations)
 {
     static const char *const cases[][2] = {
         {"--update", "--allow-file"},
-        {"--spawn x", "{port}"},
-        {"--spawn port", "{port}"},
-        {"--spawn x{port} --cluster 5", "simulated cluster"},
-        {"--spawn x{port} --fault x --save y", "simulated cluster"},
         {"--fault x --html /dev/null", "scn run --html"},
         {"--save x", "--fault STEP"},
         {"--save x --html /dev/null", "--fault STEP"},
-        {"--only GETJOB,restart", "--only GETJOB,restart"},
+        {"--only ADDJOB,refused", "--only ADDJOB,refused"},
     };
     static const struct behavior behavior = {DISQUE};
 
@@ -1003,11 +771,7 @@ TEST_NO_FIXTURE(invalid_filter_error_lists_valid_names)
     run_sweep(&f, &behavior, "--only FROB", 2);
     assert_contains(f.errors.data, "'FROB'");
     assert_contains(f.errors.data, " partition");
-    assert_null(strstr(f.errors.data, "read-only"));
     assert_ends_with(&f.errors, " ADDJOB GETJOB\n");
-    run_sweep(&f, &behavior, "--spawn x{port} --only FROB", 2);
-    assert_contains(f.errors.data, " read-only");
-    assert_null(strstr(f.errors.data, "partition"));
     sweep_fixture_fini(&f);
 }
 

@@ -170,7 +170,6 @@ TEST(failures_are_sorted_by_severity, struct fixture *f)
     add_trial(f, "closed", "E", 1, TRIAL_LOST, "e");
     add_trial(f, "closed", "F", 1, TRIAL_ADDED_TWICE, "f");
     add_trial(f, "closed", "G", 1, TRIAL_LOST, "g")->is_allowed = true;
-    add_trial(f, "closed", "H", 1, TRIAL_FLAKY, "h");
     results_find_groups(&f->sweep.plan);
 
     list = results_list_failures(&f->sweep.plan, &count);
@@ -221,10 +220,8 @@ TEST(failure_group_includes_example, struct fixture *f)
     assert_output(f, "scn sweep --cluster '5 loss=1%' --fault");
     buffer_add_text(&trial->new_output, "10\n");
     f->sweep.options.cluster = DEFAULT_CLUSTER;
-    f->sweep.options.spawn = "redis-server --port {port}";
     write_report(f);
     assert_output(f, "(2 lines omitted)\n        3\n");
-    assert_output(f, "scn sweep --spawn 'redis-server --port {port}' --fault");
 }
 
 /* ---- Totals ---- */
@@ -255,32 +252,13 @@ TEST(totals_count_runs_and_known_failures, struct fixture *f)
 
     add_trial(f, "closed", "A", 2, TRIAL_PASSED, "");
     add_trial(f, "closed", "B", 1, TRIAL_LOST, "b");
-    add_trial(f, "closed", "B", 2, TRIAL_RACE, "b")->is_allowed = true;
+    add_trial(f, "closed", "B", 2, TRIAL_HUNG, "b")->is_allowed = true;
     add_trial(f, "hang", "C", 1, TRIAL_SKIPPED, "");
     add_trial(f, "hang", "C", 2, TRIAL_CANCELLED, "");
     write_report(f);
     assert_output(f, "\n4 runs in ");
-    assert_output(f, ": 2 passed, 1 lost, 0 failed, 1 race, 1 cancelled; 1 known failure\n");
+    assert_output(f, ": 2 passed, 1 lost, 0 failed, 1 hung, 1 cancelled; 1 known failure\n");
     assert_int_equal(results_count_new_failures(&f->sweep.plan), 1);
-}
-
-TEST(report_lists_skipped_faults_and_uncovered_requests, struct fixture *f)
-{
-    struct value unsupported[] = {{.text = bytes_of("write-lost")}, {.text = bytes_of("nothing is saved")}};
-    struct request request = {
-        .command = bytes_of("SET"), .previous = bytes_of("GET"), .is_new_point = true, .earlier = 3};
-
-    f->sweep.is_unconfirmed = true;
-    f->sweep.plan.unsupported = (struct value){.items = unsupported, .kind = VALUE_ARRAY, .count = 2};
-    f->sweep.plan.is_real = true;
-    f->sweep.plan.nodes = "A";
-    f->sweep.plan.requests = &request;
-    f->sweep.plan.request_count = 1;
-    write_report(f);
-    assert_output(f, "\nThe sweep was stopped before all failures were rerun");
-    assert_output(
-        f, "\nSkipped write-lost because nothing is saved\n"
-           "Covered 0 of 1 injection points. Not covered: SET 4 after GET; try --quick --occurrence 1\n");
 }
 
 /* ---- JUnit ---- */
@@ -350,7 +328,6 @@ TEST(html_report_includes_all_trials, struct fixture *f)
     f->sweep.plan.requests = requests;
     f->sweep.plan.request_count = ARRAY_LEN(requests);
     f->sweep.start_us = real_now_us() - INT64_C(7200000000);
-    f->sweep.is_unconfirmed = true;
     add_trial(f, "closed", "GETJOB", 1, TRIAL_PASSED, "");
     add_trial(f, "closed", "GETJOB", 2, TRIAL_FAILED, "no job")->is_allowed = true;
     trial = add_trial(f, "reply-lost", "ADDJOB", 2, TRIAL_ADDED_TWICE, "4 jobs");
@@ -364,7 +341,7 @@ TEST(html_report_includes_all_trials, struct fixture *f)
     write_html_report(f);
 
     assert_output(f, "<script type=\"application/json\" class=\"run-data\">{\"took_us\": 72");
-    assert_output(f, ", \"test\": \"./test '{nodes}'\", \"omissions\": \"The sweep was stopped");
+    assert_output(f, ", \"test\": \"./test '{nodes}'\"");
     assert_output(f, ", \"setupCommands\": \"HELLO,AUTH,");
     assert_output(
         f,
@@ -373,8 +350,8 @@ TEST(html_report_includes_all_trials, struct fixture *f)
     assert_output(
         f, "\"results\": [{\"name\": \"skipped\", \"meaning\": \"another run already hung waiting for a "
            "reply to this command\"},\n{\"name\": \"cancelled\", \"meaning\": \"the sweep was stopped "
-           "before this run finished\"},\n{\"name\": \"passed\"},\n{\"name\": \"flaky\", \"meaning\": ");
-    assert_output(f, "{\"name\": \"hung\"},\n{\"name\": \"race\"},\n{\"name\": \"failed\"},\n{\"name\": "
+           "before this run finished\"},\n{\"name\": \"passed\"},\n{\"name\": \"missed\", \"meaning\": ");
+    assert_output(f, "{\"name\": \"hung\"},\n{\"name\": \"failed\"},\n{\"name\": "
                      "\"added twice\"},\n"
                      "{\"name\": \"lost\"}], \"commands\": ");
     assert_output(f, ", \"isAllowed\": true, \"address\": \"#closed-at-GETJOB-2\"");
@@ -406,7 +383,7 @@ static void assert_fault_flags(struct fixture *f, const char *fault, const char 
     buffer_fini(&line);
 }
 
-/* The expected flags match the fault descriptions in docs/sweep.md and docs/sweep-redis.md. */
+/* The expected flags match the fault descriptions in docs/sweep.md. */
 TEST(html_report_includes_fault_flags, struct fixture *f)
 {
 #define BEFORE     ", \"isBefore\": true"
@@ -427,19 +404,10 @@ TEST(html_report_includes_fault_flags, struct fixture *f)
     write_html_report(f);
     for (size_t i = 0; i < ARRAY_LEN(faults); i++)
         assert_fault_flags(f, faults[i][0], faults[i][1]);
-    assert_null(strstr(f->text.data, "\"restart\"")); /* this fault requires a real server */
 
-    f->sweep.plan.is_real = true;
-    f->sweep.plan.only = "SET";
-    f->sweep.options.spawn = "redis-server";
+    f->sweep.plan.only = "GETJOB";
     write_html_report(f);
-    assert_fault_flags(f, "restart", HAS_EFFECT);
-    assert_fault_flags(f, "read-only", HAS_EFFECT HAS_REPLY);
-    assert_fault_flags(f, "oom", HAS_EFFECT HAS_REPLY);
-    assert_fault_flags(f, "write-lost", HAS_REPLY);
-    assert_fault_flags(f, "worker-killed", HAS_EFFECT);
-    assert_null(strstr(f->text.data, "\"partition\""));
-    assert_output(f, ", \"spawn\": \"redis-server\", \"only\": \"SET\"");
+    assert_output(f, ", \"only\": \"GETJOB\"");
 #undef BEFORE
 #undef OPEN
 #undef HAS_EFFECT
@@ -483,15 +451,6 @@ TEST(job_loss_must_be_allowed_explicitly, struct fixture *f)
     assert_true(entry_allows(f, "lost reply-lost", TRIAL_LOST));
 }
 
-/* A race is an intermittent failure, so an entry that allows failures also allows races. */
-TEST(allowing_failures_also_allows_races, struct fixture *f)
-{
-    assert_true(entry_allows(f, "failed", TRIAL_RACE));
-    assert_true(entry_allows(f, "race", TRIAL_RACE));
-    assert_false(entry_allows(f, "race", TRIAL_FAILED));
-    assert_false(entry_allows(f, "hung", TRIAL_RACE));
-}
-
 TEST(rejects_malformed_entry, struct fixture *f)
 {
     const char *const entries[] = {"thrice",
@@ -524,7 +483,7 @@ TEST(update_keeps_comments_and_matching_entries, struct fixture *f)
     add_trial(f, "closed", "ADDJOB", 1, TRIAL_FAILED, "");
     add_trial(f, "closed", "GETJOB", 1, TRIAL_ADDED_TWICE, "");
     add_trial(f, "closed", "GETJOB", 2, TRIAL_ADDED_TWICE, "");
-    add_trial(f, "hang", "GETJOB", 1, TRIAL_RACE, "");
+    add_trial(f, "hang", "GETJOB", 1, TRIAL_HUNG, "");
     add_trial(f, "hang", "GETJOB", 2, TRIAL_LOST, "");
     add_trial(f, "hang", "GETJOB", 3, TRIAL_HUNG, "");
     add_trial(f, "refused", "GETJOB", 3, TRIAL_ADDED_TWICE, "");
@@ -532,7 +491,7 @@ TEST(update_keeps_comments_and_matching_entries, struct fixture *f)
     buffer_add_text(&allow_file, before);
     allow_list_update(&f->sweep.plan, &allow_file, false);
     assert_string_equal(allow_file.data,
-                        "# why\n\nclosed at ADDJOB\nadded-twice closed at GETJOB\nhang at GETJOB\n"
+                        "# why\n\nclosed at ADDJOB\nadded-twice closed at GETJOB\nhung hang at GETJOB\n"
                         "lost hang at GETJOB\nadded-twice refused at GETJOB\n");
     assert_int_equal(results_count_new_failures(&f->sweep.plan), 0);
 

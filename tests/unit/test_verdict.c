@@ -143,12 +143,12 @@ TEST(resend_detection_ignores_baseline_duplicates, struct fixture *f)
 }
 
 /* Returns the transcript as it would appear in the report. */
-static const char *format_transcript(struct fixture *f, const char *input, const char *step, bool show_others)
+static const char *format_transcript(struct fixture *f, const char *input, const char *step)
 {
     const struct value transcript = split_lines(f, input);
 
     buffer_fini(&f->text);
-    verdict_add_transcript(&f->text, &transcript, step, show_others);
+    verdict_add_transcript(&f->text, &transcript, step);
     return f->text.data;
 }
 
@@ -156,35 +156,29 @@ TEST(transcript_starts_shortly_before_fault, struct fixture *f)
 {
     const char *input =
         HEAD "A.1> HELLO\n  _\nA.1> PING\n  +PONG\nwait 3s\nB.1>> \"\"\nB.1> PING\n  +PONG\n" HIT
-             "A.1> ADDJOB q a\n  later\nwait 20ms\n# after 2 s\nB.1> QLEN q\n  0\nC.1> ADDJOB q b\n  later\n"
+             "A.1> ADDJOB q a\n  later\nwait 20ms\nB.1> QLEN q\n  0\nC.1> ADDJOB q b\n  later\n"
              "wait 2s\n" HIT "A.1<\n  closed";
 
-    assert_string_equal(
-        format_transcript(f, input, STEP, true),
-        "...\nA.1> PING\n  +PONG\nB.1> PING\n  +PONG\n" HIT "A.1> ADDJOB q a\n  later\n"
-        "# after 2 s\nB.1> QLEN q\n  0\nC.1> ADDJOB q b\n  no reply\nwait 2s of cluster time\n"
-        "A.1<\n  closed\n");
-    /* B.1 is omitted because it connected before the fault and was not affected. */
-    assert_string_equal(format_transcript(f, input, STEP, false),
-                        "...\n" HIT "A.1> ADDJOB q a\n  later\nC.1> ADDJOB q b\n  no reply\n"
-                        "wait 2s of cluster time\nA.1<\n  closed\n");
-    assert_true(bytes_has_prefix(bytes_of(format_transcript(f, input, NULL, true)), HEAD "A.1> HELLO\n"));
+    assert_string_equal(format_transcript(f, input, STEP),
+                        "...\nA.1> PING\n  +PONG\nB.1> PING\n  +PONG\n" HIT "A.1> ADDJOB q a\n  later\n"
+                        "B.1> QLEN q\n  0\nC.1> ADDJOB q b\n  no reply\nwait 2s of cluster time\n"
+                        "A.1<\n  closed\n");
+    assert_true(bytes_has_prefix(bytes_of(format_transcript(f, input, NULL)), HEAD "A.1> HELLO\n"));
     assert_non_null(strstr(f->text.data, "wait 20ms"));
 }
 
 /* A reply to client A.10 must not be mistaken for a reply to A.1. */
 TEST(unanswered_request_shows_no_reply, struct fixture *f)
 {
-    assert_string_equal(format_transcript(f, HIT "A.1> GETJOB FROM q\n  later\nA.1<\n  closed", STEP, true),
+    assert_string_equal(format_transcript(f, HIT "A.1> GETJOB FROM q\n  later\nA.1<\n  closed", STEP),
                         HIT "A.1> GETJOB FROM q\n  later\nA.1<\n  closed\n");
-    assert_string_equal(format_transcript(f, HIT "A.1> GETJOB FROM q\n  later\nA.10<\n  closed", STEP, true),
+    assert_string_equal(format_transcript(f, HIT "A.1> GETJOB FROM q\n  later\nA.10<\n  closed", STEP),
                         HIT "A.1> GETJOB FROM q\n  no reply\nA.10<\n  closed\n");
 }
 
 TEST(transcript_starts_with_untriggered_fault, struct fixture *f)
 {
-    assert_string_equal(format_transcript(f, HEAD "A.1> PING\n  +PONG", STEP, true),
-                        STEP "\nA.1> PING\n  +PONG\n");
+    assert_string_equal(format_transcript(f, HEAD "A.1> PING\n  +PONG", STEP), STEP "\nA.1> PING\n  +PONG\n");
 }
 
 TEST(long_transcript_keeps_resent_request, struct fixture *f)
@@ -195,7 +189,7 @@ TEST(long_transcript_keeps_resent_request, struct fixture *f)
     for (int i = 0; i < 6; i++)
         buffer_printf(&input, "A.1> QLEN q%d\n  0\n", i);
     buffer_add_text(&input, "A.1> ADDJOB q a\n  $job\nwait 1s\n");
-    assert_non_null(strstr(format_transcript(f, input.data, STEP, true),
+    assert_non_null(strstr(format_transcript(f, input.data, STEP),
                            "A.1> QLEN q4\n  0\n... 2 more lines\nA.1> ADDJOB q a\n"
                            "  $job\n... 1 more line\n"));
     buffer_fini(&input);

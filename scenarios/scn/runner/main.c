@@ -217,8 +217,6 @@ static int run_command(int argc, char **argv)
         return sweep_main(argv + 1);
     if (argc > 1 && strcmp(argv[1], "bench") == 0)
         return bench_main(argv + 1);
-    if (argc > 1 && strcmp(argv[1], "proxy") == 0)
-        return proxy_main(argv + 1);
     if (!options_parse(&options, argv, stderr))
         return EXIT_INVALID;
     if (options.show_help)

@@ -130,11 +130,11 @@ bool options_parse(struct options *options, char **argv, FILE *errors)
         return false;
     options->file_count = count - 1;
     if (count > 0 && strcmp(argv[1], "run") != 0)
-        return usage_error(errors, "expected run, survive, sweep, bench or proxy, got %s", argv[1]);
+        return usage_error(errors, "expected run, survive, sweep or bench, got %s", argv[1]);
     if (options->show_help || options->show_version)
         return true;
     if (count == 0)
-        return usage_error(errors, "%s", "expected run, survive, sweep, bench or proxy (see scn --help)");
+        return usage_error(errors, "%s", "expected run, survive, sweep or bench (see scn --help)");
     return check_options(options, errors);
 }
 
@@ -176,14 +176,12 @@ void options_help(FILE *out)
           "       scn survive [OPTION ...] FILE\n"
           "       scn sweep [OPTION ...] -- COMMAND [ARGUMENT ...]\n"
           "       scn bench [OPTION ...] FILE ...\n"
-          "       scn proxy --spawn COMMAND\n"
           "\n"
           "`scn run` runs each scenario (.scn file) on its own simulated Disque cluster;\n"
           "see docs/scenarios.md for the syntax. `scn survive` runs exhaustive fault\n"
           "injection on a scenario. `scn sweep` runs your client's test repeatedly, with a\n"
           "different fault each time. `scn bench` counts the instructions executed by the\n"
-          "C client library. `scn proxy` starts a real server behind a fault proxy for test\n"
-          "fixtures. For the options of these commands, run scn COMMAND --help.\n"
+          "C client library. For the options of these commands, run scn COMMAND --help.\n"
           "\n"
           "Exit status: 0 on success; 1 if a scenario failed or is invalid, or if all\n"
           "scenarios were skipped; 2 if the command line is invalid.\n"

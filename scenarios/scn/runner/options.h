@@ -52,12 +52,10 @@ bool option_parse_html_path(const char *value, void *field);  /* const char *; a
 bool option_parse_format(const char *value, void *field);     /* bool; true for junit, false for plain */
 bool option_parse_transport(const char *value, void *field);  /* bool; true for libevent, false for memory */
 
-/* Subcommand entry points, defined in survive/survive.c, sweep/sweep.c, proxy/proxy_command.c and
- * bench/bench.c. argv[0] is the subcommand's name, and `run` is the implementation of `scn run`. Each
- * function returns the process exit status. */
+/* Subcommand entry points, defined in survive/survive.c, sweep/sweep.c and bench/bench.c. argv[0] is the
+ * subcommand's name, and `run` is the implementation of `scn run`. Each returns the process exit status. */
 int survive_main(char **argv, int (*run)(const struct options *options));
 int sweep_main(char **argv);
-int proxy_main(char **argv);
 int bench_main(char **argv);
 
 /* Parses the `scn run` command line, reordering argv. Prints an error and returns false if it is invalid. */

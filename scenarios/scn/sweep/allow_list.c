@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/sweep/allow_list.h"
 
-#include "scenarios/scn/proxy/command_name.h"
-
 #define EXAMPLE "added-twice reply-lost at ADDJOB"
 
 struct entry {
@@ -50,10 +48,9 @@ static bool entry_matches(const struct entry *entry, const struct trial *trial)
 {
     return trial_has_failed(trial) &&
            (entry->result == trial->result ||
-            (entry->result == TRIAL_FAILED && trial->result == TRIAL_RACE) ||
             (entry->result == TRIAL_SKIPPED && trial->result != TRIAL_LOST)) &&
            (entry->fault == NULL || entry->fault == trial->fault.kind) &&
-           (entry->command.size == 0 || command_matches(trial->command, entry->command));
+           (entry->command.size == 0 || bytes_equal(trial->command, entry->command));
 }
 
 /* Marks the trials that match the entry as allowed and returns their number. */
@@ -105,15 +102,12 @@ void allow_list_update(const struct plan *plan, struct buffer *entries, bool kee
     }
     for (size_t i = 0; i < plan->count; i++) {
         const struct trial *trial = &plan->trials[i];
-        bool is_race = trial->result == TRIAL_RACE; /* races can fail in different ways */
-        const struct entry entry = {is_race ? TRIAL_SKIPPED : trial->result, trial->fault.kind,
-                                    trial->command};
+        const struct entry entry = {trial->result, trial->fault.kind, trial->command};
 
         if (!trial_has_failed(trial) || trial->is_allowed)
             continue;
-        if (!is_race)
-            buffer_printf(&kept, "%s ", trial_result_keyword((int)trial->result));
-        buffer_printf(&kept, "%s at %.*s\n", trial->fault.kind->name, BYTES_ARG(trial->command));
+        buffer_printf(&kept, "%s %s at %.*s\n", trial_result_keyword((int)trial->result),
+                      trial->fault.kind->name, BYTES_ARG(trial->command));
         mark_allowed_trials(plan, &entry);
     }
     buffer_fini(entries);

@@ -26,7 +26,7 @@
 /* Matches an exception name, or a server error code that client libraries raise as an exception. */
 #define EXCEPTION                                                                                            \
     "(Error|Exception|panic: "                                                                               \
-    "|(^|[^A-Z])(READONLY|OOM|MISCONF|LOADING|NOSCRIPT|UNBLOCKED|BUSY|NOREPL|LEAVING) )"
+    "|(^|[^A-Z])(OOM|MISCONF|LOADING|NOREPL|LEAVING) )"
 
 static bool matches_regex(struct bytes line, const char *pattern)
 {

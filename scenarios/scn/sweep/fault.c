@@ -3,41 +3,30 @@
 
 #include <inttypes.h>
 
-#define ANYWHERE         (CLUSTER | REAL_SERVER)
 #define REFUSAL_DURATION "1300ms"
 
 /* clang-format off */
 static const struct fault_kind kinds[] = {
     {"refused", "connections are refused for at least 1.3 seconds",
-     BEFORE_CONNECTION, "refuse", ANYWHERE, .preserves = 0},
+     BEFORE_CONNECTION, "refuse", .preserves = 0},
     {"all-refused", "all nodes refuse connections for at least 1.3 seconds",
-     BEFORE_ANY, "refuse", CLUSTER, .preserves = 0},
+     BEFORE_ANY, "refuse", .preserves = 0},
     {"hang", "the connection stays open, but all replies stop, starting with " TARGET,
-     AT_REQUEST, "hang", ANYWHERE, .is_open_ended = true},
+     AT_REQUEST, "hang", .is_open_ended = true},
     {"closed", "the connection closes before " TARGET " is executed",
-     AT_REQUEST, "close", ANYWHERE, .preserves = 0},
+     AT_REQUEST, "close", .preserves = 0},
     {"reply-lost", TARGET " is executed, but the connection is reset before the reply",
-     AT_REQUEST, "execute-then reset", ANYWHERE, .preserves = EFFECT},
+     AT_REQUEST, "execute-then reset", .preserves = EFFECT},
     {"reply-truncated", TARGET " is executed, but only three bytes of the reply arrive",
-     AT_REQUEST, "truncate 3", ANYWHERE, .preserves = EFFECT},
+     AT_REQUEST, "truncate 3", .preserves = EFFECT},
     {"reply-late", TARGET " is executed, but the reply is late",
-     AT_REQUEST, "late", ANYWHERE, .is_open_ended = true, .preserves = EFFECT | REPLY},
+     AT_REQUEST, "late", .is_open_ended = true, .preserves = EFFECT | REPLY},
     {"leaving", "the node rejects " TARGET " with -LEAVING, so the client must switch nodes",
-     AT_REQUEST, "error \"-LEAVING this node is leaving the cluster\"", CLUSTER, .commands = "ADDJOB,GETJOB", .preserves = REPLY},
+     AT_REQUEST, "error \"-LEAVING this node is leaving the cluster\"", .commands = "ADDJOB,GETJOB", .preserves = REPLY},
     {"crash-restart", "the node crashes during " TARGET " and restarts without its jobs after 1.3 seconds",
-     AT_REQUEST, "crash here for 1300ms", CLUSTER, .preserves = EFFECT},
+     AT_REQUEST, "crash here for 1300ms", .preserves = EFFECT},
     {"partition", "the node is partitioned from the cluster for 13 seconds, starting at " TARGET,
-     AT_REQUEST, "hold here<->* for 13s", CLUSTER, .preserves = EFFECT | REPLY},
-    {"restart", TARGET " is executed, but the server restarts before replying",
-     AT_REQUEST, "restart", REAL_SERVER, .preserves = EFFECT},
-    {"read-only", "starting at " TARGET ", open connections become read-only, as after a failover",
-     AT_REQUEST, "read-only", REAL_SERVER | REDIS, .preserves = EFFECT | REPLY},
-    {"oom", "starting at " TARGET ", the server is out of memory for 1.3 seconds",
-     AT_REQUEST, "oom", REAL_SERVER | REDIS, .preserves = EFFECT | REPLY},
-    {"write-lost", TARGET " is acknowledged, but its write is rolled back, as after a failover",
-     AT_REQUEST, "lose-write", REAL_SERVER | REDIS | WRITES, .preserves = REPLY},
-    {"worker-killed", "the worker that sent " TARGET " is killed when the reply arrives",
-     AT_REQUEST, "execute-then kill", REAL_SERVER | WORKERS, .preserves = EFFECT},
+     AT_REQUEST, "hold here<->* for 13s", .preserves = EFFECT | REPLY},
 };
 /* clang-format on */
 
@@ -59,12 +48,4 @@ void fault_print(const struct fault *fault, struct buffer *out)
     buffer_add_text(out, fault->kind->action);
     if (fault->kind->site >= BEFORE_CONNECTION)
         buffer_printf(out, " %.*s for " REFUSAL_DURATION, BYTES_ARG(fault->nodes));
-}
-
-const struct fault_kind *fault_find(const char *action)
-{
-    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-        if (bytes_has_prefix(bytes_of(action), kinds[i].action))
-            return &kinds[i];
-    return NULL;
 }

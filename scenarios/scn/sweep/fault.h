@@ -2,8 +2,7 @@
 #ifndef SCN_SWEEP_FAULT_H
 #define SCN_SWEEP_FAULT_H
 
-/* The faults that a sweep can inject, with their names, descriptions and steps. mockd executes the steps for
- * a simulated cluster, and the proxy executes them for a real server (see proxy/proxy_step.h). */
+/* The faults that a sweep can inject, with their names, descriptions and steps. mockd executes the steps. */
 
 #include "mockd/base/bytes.h"
 
@@ -12,15 +11,6 @@ enum fault_site {
     AT_CONNECTION,     /* affects every request on one connection */
     BEFORE_CONNECTION, /* affects one node, starting at the last request before the client connects */
     BEFORE_ANY,        /* like BEFORE_CONNECTION, but affects all nodes, as clients may pick any */
-};
-
-/* Flags that define where a fault applies. CLUSTER, REAL_SERVER or both must be set. */
-enum {
-    CLUSTER = 1,     /* applies to simulated clusters */
-    REAL_SERVER = 2, /* applies to real servers, through the proxy */
-    REDIS = 4,       /* requires Redis; not supported with Disque */
-    WRITES = 8,      /* targets write commands only */
-    WORKERS = 16,    /* targets only commands from workers (processes started by another client) */
 };
 
 /* Flags that specify what still happens to the target command despite the fault. */
@@ -37,7 +27,6 @@ struct fault_kind {
     const char *description; /* description used in the help, docs and reports; see TARGET */
     enum fault_site site;
     const char *action;   /* action part of the step, e.g. "truncate 3"; "refuse" for BEFORE_* sites */
-    unsigned scope;       /* bitmask of CLUSTER, REAL_SERVER, REDIS, WRITES and WORKERS */
     const char *commands; /* comma-separated commands that the fault applies to, or NULL for all */
     unsigned preserves;   /* bitmask of EFFECT and REPLY */
     bool is_open_ended;   /* the fault persists for as long as the client waits for the reply */
@@ -46,9 +35,9 @@ struct fault_kind {
 struct fault {
     const struct fault_kind *kind; /* NULL if there is no fault */
     struct bytes command; /* triggering command; empty if the fault targets a connection or startup */
-    uint64_t after; /* occurrences of the command to skip; with WORKERS, counts only those from workers */
-    uint64_t connection; /* 1-based connection number (AT_CONNECTION only) */
-    struct bytes nodes;  /* nodes that refuse connections, e.g. "A B C" */
+    uint64_t after;       /* occurrences of the command to skip */
+    uint64_t connection;  /* 1-based connection number (AT_CONNECTION only) */
+    struct bytes nodes;   /* nodes that refuse connections, e.g. "A B C" */
 };
 
 /* Returns the fault kind at a 0-based index, or NULL if the index is out of range. */
@@ -56,8 +45,5 @@ const struct fault_kind *fault_kind_at(size_t index);
 
 /* Appends the step that injects the fault, e.g. "fault any on ADDJOB after 1 : execute-then reset". */
 void fault_print(const struct fault *fault, struct buffer *out);
-
-/* Returns the fault kind that matches an action such as "refuse A for 1300ms", or NULL if none does. */
-const struct fault_kind *fault_find(const char *action);
 
 #endif

@@ -2,16 +2,12 @@
 #include "scenarios/scn/sweep/plan.h"
 
 #include "mockd/base/map.h"
-#include "scenarios/scn/proxy/command_name.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdarg.h>
-#include <stdlib.h>
 
 #define CONNECT "connect"
-
-/* Maximum number of requests to target per command on a real server, where runs are slow. */
-enum { TARGETS_PER_COMMAND = 2 };
 
 static const struct {
     const char *name;
@@ -20,13 +16,9 @@ static const struct {
     [TRIAL_SKIPPED] = {"skipped", "another run already hung waiting for a reply to this command"},
     [TRIAL_CANCELLED] = {"cancelled", "the sweep was stopped before this run finished"},
     [TRIAL_PASSED] = {"passed", NULL},
-    [TRIAL_FLAKY] = {"flaky", "the test failed once, then passed four times in isolation"},
     [TRIAL_MISSED] = {"missed", "the fault was never triggered, had no effect, or affected a reply that the "
                                 "test did not wait for"},
-    [TRIAL_UNSUPERVISED] = {"not restarted", "the killed worker was not replaced, so the remaining jobs "
-                                             "were never processed"},
     [TRIAL_HUNG] = {"hung", NULL},
-    [TRIAL_RACE] = {"race", NULL},
     [TRIAL_FAILED] = {"failed", NULL},
     [TRIAL_ADDED_TWICE] = {"added twice", NULL},
     [TRIAL_LOST] = {"lost", NULL},
@@ -50,7 +42,7 @@ struct tally {
     struct map_link link;
     struct bytes key;
     uint64_t count;
-    const void *item; /* the request or trial associated with the key, or NULL */
+    const void *item; /* the trial associated with the key, or NULL */
 };
 
 struct tallies {
@@ -99,99 +91,34 @@ __attribute__((format(printf, 2, 3))) static struct tally *tallies_get(struct ta
 
 /* ---- Baseline requests ---- */
 
-static bool list_has_text(const struct value *list, struct bytes text)
+static struct bytes copy_uppercase(struct arena *arena, struct bytes word)
 {
-    for (size_t i = 0; i < list->count; i++)
-        if (bytes_equal(list->items[i].text, text))
-            return true;
-    return false;
+    char *copy = arena_new(arena, word.size + 1, 1);
+
+    for (size_t i = 0; i < word.size; i++)
+        copy[i] = (char)toupper((unsigned char)word.data[i]);
+    return (struct bytes){copy, word.size};
 }
 
-/* Sets the request's fields that depend on earlier requests. Must be called in request order. */
-static void annotate_request(struct tallies *seen, struct request *request)
+void plan_load_requests(struct plan *plan, const struct value *reply)
 {
-    struct tally *connection = tallies_get(seen, "connection %" PRIu64, request->connection);
-    struct tally *command = tallies_get(seen, "command %s", request->command.data);
-    const struct request *previous = connection->item, *same = command->item;
-
-    connection->item = command->item = request;
-    request->is_first = previous == NULL;
-    request->previous = previous != NULL ? previous->command : bytes_of("");
-    request->earlier = command->count++;
-    request->earlier_of_workers = same != NULL ? same->earlier_of_workers + (same->depth > 0) : 0;
-    request->is_new_point =
-        tallies_get(seen, "point %d %s %s", request->depth, request->command.data, request->previous.data)
-            ->count++ == 0;
-    request->is_new_connection =
-        request->is_first &&
-        tallies_get(seen, "first %d %s", request->depth, request->command.data)->count++ == 0;
-}
-
-enum { DEPTHS = 16, SCORE_MAX = 3 + DEPTHS };
-
-/* Scores a request as a fault target. A command's first use by the test process scores highest, followed by
- * its first use at each worker depth (deepest first), other new injection points, and finally repeats. */
-static int score_fault_target(struct tallies *seen, const struct request *request)
-{
-    if (tallies_get(seen, "sender %d %s", request->depth, request->command.data)->count++ > 0)
-        return request->is_new_point;
-    return request->depth == 0 ? SCORE_MAX : 2 + (request->depth < DEPTHS ? request->depth : DEPTHS);
-}
-
-static void rank_requests(struct plan *plan, struct tallies *seen)
-{
-    int *scores = xcalloc(plan->request_count, sizeof(*scores));
-
-    for (size_t i = 0; i < plan->request_count; i++)
-        scores[i] = score_fault_target(seen, &plan->requests[i]);
-    for (int level = SCORE_MAX; level >= 0; level--)
-        for (size_t i = 0; i < plan->request_count; i++)
-            if (scores[i] == level)
-                plan->requests[i].rank =
-                    tallies_get(seen, "rank %s", plan->requests[i].command.data)->count++;
-    free(scores);
-}
-
-void plan_load_requests(struct plan *plan, const struct value *reply, const struct value *write_commands)
-{
-    struct bytes *names = xcalloc(reply->count, sizeof(*names)); /* distinct command names */
-    size_t name_count = 0;
     struct tallies seen;
 
     tallies_init(&seen);
     plan->requests = arena_new(&plan->arena, reply->count, sizeof(*plan->requests));
     plan->request_count = reply->count;
-    plan->uses_disque = false;
-    for (size_t i = 0; i < reply->count; i++) {
-        struct bytes name = value_get_field(&reply->items[i], "command")->text;
-
-        if (tallies_get(&seen, "name %.*s", BYTES_ARG(name))->count++ == 0)
-            names[name_count++] = name;
-    }
     for (size_t i = 0; i < reply->count; i++) {
         const struct value *fields = &reply->items[i];
-        struct bytes name = value_get_field(fields, "command")->text;
         struct request *request = &plan->requests[i];
 
         request->connection = (uint64_t)value_get_field(fields, "conn")->integer;
         request->opened_after = (uint64_t)value_get_field(fields, "opened-after")->integer;
         request->node = value_get_field(fields, "node")->text;
-        if (plan->is_real) {
-            request->command = command_shorten(&plan->arena, name, names, name_count);
-            request->depth = (int)value_get_field(fields, "depth")->integer;
-            request->can_write =
-                list_has_text(write_commands, name) && value_get_field(fields, "is-queued")->integer == 0;
-        } else {
-            request->command = command_uppercase(&plan->arena, name);
-        }
-        plan->uses_disque |=
-            bytes_list_contains(bytes_of("ADDJOB,GETJOB,ACKJOB"), ',', request->command.data);
-        annotate_request(&seen, request);
+        request->command = copy_uppercase(&plan->arena, value_get_field(fields, "command")->text);
+        request->is_first = tallies_get(&seen, "connection %" PRIu64, request->connection)->count++ == 0;
+        request->earlier = tallies_get(&seen, "command %s", request->command.data)->count++;
     }
-    if (plan->is_real)
-        rank_requests(plan, &seen);
     tallies_fini(&seen);
-    free(names);
 }
 
 /* ---- The --only filter ---- */
@@ -202,13 +129,6 @@ static bool is_fault_name(struct bytes word)
         if (bytes_equal_text_nocase(word, fault_kind_at(i)->name))
             return true;
     return false;
-}
-
-/* Returns true if `word` equals `name` or the part of `name` before a colon, ignoring case. */
-static bool name_matches(struct bytes name, struct bytes word)
-{
-    return word.size <= name.size && strncasecmp(name.data, word.data, word.size) == 0 &&
-           (word.size == name.size || name.data[word.size] == ':');
 }
 
 /* Returns true if the comma-separated `list` of faults and commands selects `name`. A list without fault
@@ -223,7 +143,7 @@ static bool matches_filter(const char *list, struct bytes name, bool is_fault)
 
         if (is_fault_name(word) != is_fault)
             continue;
-        if (name_matches(name, word))
+        if (bytes_equal_text_nocase(word, name.data))
             return true;
         has_any = true;
     }
@@ -239,13 +159,12 @@ bool plan_validate_filter(const struct plan *plan, struct buffer *error)
         bool is_known = is_fault_name(word) || bytes_equal_text_nocase(word, CONNECT);
 
         for (size_t i = 0; i < plan->request_count && !is_known; i++)
-            is_known = name_matches(plan->requests[i].command, word);
+            is_known = bytes_equal_text_nocase(word, plan->requests[i].command.data);
         if (is_known)
             continue;
         buffer_printf(error, "--only: unknown name '%.*s'; expected a fault (", BYTES_ARG(word));
         for (size_t i = 0; fault_kind_at(i) != NULL; i++)
-            if (fault_kind_at(i)->scope & (plan->is_real ? REAL_SERVER : CLUSTER))
-                buffer_printf(error, "%s ", fault_kind_at(i)->name);
+            buffer_printf(error, "%s ", fault_kind_at(i)->name);
         error->size--;
         buffer_add_text(error, ") or one of the test's commands:");
         for (size_t i = 0; i < plan->request_count; i++)
@@ -276,36 +195,9 @@ static struct fault build_fault(const struct plan *plan, const struct fault_kind
     }
     if (request != NULL) {
         fault.command = request->command;
-        fault.after = (kind->scope & WORKERS) != 0 ? request->earlier_of_workers : request->earlier;
+        fault.after = request->earlier;
     }
     return fault;
-}
-
-static bool is_setup_command(const struct request *request)
-{
-    return bytes_list_contains(bytes_of(SETUP_COMMANDS), ',', request->command.data);
-}
-
-static bool should_test_request(const struct plan *plan, enum fault_site site, const struct request *request)
-{
-    if (!plan->is_real)
-        return true;
-    if (site != AT_REQUEST)
-        return request->is_new_connection;
-    return plan->sample > 0 || request->rank < (is_setup_command(request) ? 1 : TARGETS_PER_COMMAND);
-}
-
-static bool is_request_covered(const struct plan *plan, const struct request *request)
-{
-    for (size_t i = 0; i < plan->count; i++)
-        if (plan->trials[i].request == request && trial_has_hit_target(&plan->trials[i]))
-            return true;
-    return false;
-}
-
-static bool is_fault_unsupported(const struct plan *plan, const struct fault_kind *kind)
-{
-    return plan->unsupported.count > 0 && value_get_field(&plan->unsupported, kind->name)->text.size > 0;
 }
 
 static bool fault_applies(const struct plan *plan, const struct fault_kind *kind, enum fault_site site,
@@ -313,48 +205,12 @@ static bool fault_applies(const struct plan *plan, const struct fault_kind *kind
 {
     bool is_request = site == AT_REQUEST;
 
-    return (kind->scope & (plan->is_real ? REAL_SERVER : CLUSTER)) != 0 &&
-           (!is_request || request->command.size > 0) &&
+    return (!is_request || request->command.size > 0) &&
            (strchr(plan->nodes, ' ') != NULL || strstr(kind->action, "<->") == NULL) &&
            (kind->commands == NULL ||
             bytes_list_contains(bytes_of(kind->commands), ',', request->command.data)) &&
-           ((kind->scope & WRITES) == 0 || request->can_write) &&
-           ((kind->scope & WORKERS) == 0 || request->depth > 0) &&
            matches_filter(plan->only, bytes_of(kind->name), true) &&
-           matches_filter(plan->only, is_request ? request->command : bytes_of(CONNECT), false) &&
-           ((kind->scope & REDIS) == 0 || !plan->uses_disque) && !is_fault_unsupported(plan, kind);
-}
-
-static bool is_request_targetable(const struct plan *plan, const struct request *request)
-{
-    for (size_t i = 0; fault_kind_at(i) != NULL; i++)
-        if (fault_kind_at(i)->site == AT_REQUEST &&
-            fault_applies(plan, fault_kind_at(i), AT_REQUEST, request))
-            return true;
-    return false;
-}
-
-struct coverage plan_measure_coverage(const struct plan *plan)
-{
-    struct coverage coverage = {.occurrence = 1};
-
-    for (size_t i = 0; i < plan->request_count && plan->is_real; i++) {
-        const struct request *request = &plan->requests[i];
-        bool is_hit;
-
-        if (!request->is_new_point || is_setup_command(request) || !is_request_targetable(plan, request))
-            continue;
-        is_hit = is_request_covered(plan, request);
-        coverage.points++;
-        coverage.hit += is_hit;
-        if (!is_hit && (coverage.missed == NULL || request->rank < coverage.missed->rank))
-            coverage.missed = request;
-    }
-    for (size_t i = 0; i < plan->request_count && coverage.missed != NULL; i++)
-        coverage.occurrence += plan->requests[i].rank < coverage.missed->rank &&
-                               bytes_equal(plan->requests[i].command, coverage.missed->command) &&
-                               is_request_targetable(plan, &plan->requests[i]);
-    return coverage;
+           matches_filter(plan->only, is_request ? request->command : bytes_of(CONNECT), false);
 }
 
 /* A potential trial. Kept much smaller than struct trial because --quick discards most candidates. */
@@ -362,7 +218,6 @@ struct candidate {
     const struct fault_kind *kind;
     const struct request *request;
     enum fault_site site;
-    bool is_discarded;
 };
 
 struct planner {
@@ -384,7 +239,7 @@ static void add_candidate(struct planner *planner, const struct fault_kind *kind
 {
     const struct plan *plan = planner->plan;
 
-    if (!should_test_request(plan, site, request) || !fault_applies(plan, kind, site, request))
+    if (!fault_applies(plan, kind, site, request))
         return;
     if (site != AT_REQUEST) {
         struct fault fault = build_fault(plan, kind, site, request);
@@ -401,40 +256,28 @@ static void add_candidate(struct planner *planner, const struct fault_kind *kind
         (struct candidate){.kind = kind, .request = request, .site = site};
 }
 
-static int compare_ranks(const void *a, const void *b)
+static struct tally *tally_candidate(struct planner *planner, const char *name,
+                                     const struct candidate *candidate)
 {
-    const struct candidate *one = *(struct candidate *const *)a, *two = *(struct candidate *const *)b;
-
-    if (one->request->rank != two->request->rank)
-        return one->request->rank < two->request->rank ? -1 : 1;
-    return (one > two) - (one < two);
+    return tallies_get(&planner->seen, "%s %s %s", name, candidate->kind->name,
+                       get_candidate_command(candidate).data);
 }
 
-/* Keeps only the Nth candidate by rank for each (fault, command) pair, wrapping around if N is too large. */
+/* Keeps only the Nth candidate for each (fault, command) pair, wrapping around if N is too large. */
 static void sample_candidates(struct planner *planner)
 {
-    struct candidate **sorted = xcalloc(planner->count + 1, sizeof(*sorted));
     size_t kept = 0;
 
-    for (size_t i = 0; i < planner->count; i++) {
-        sorted[i] = &planner->candidates[i];
-        tallies_get(&planner->seen, "total %s %s", sorted[i]->kind->name,
-                    get_candidate_command(sorted[i]).data)
-            ->count++;
-    }
-    qsort(sorted, planner->count, sizeof(*sorted), compare_ranks);
-    for (size_t i = 0; i < planner->count; i++) {
-        const char *fault = sorted[i]->kind->name, *command = get_candidate_command(sorted[i]).data;
-        uint64_t total = tallies_get(&planner->seen, "total %s %s", fault, command)->count;
-        uint64_t index = tallies_get(&planner->seen, "index %s %s", fault, command)->count++;
-
-        sorted[i]->is_discarded = index != (planner->plan->sample - 1) % total;
-    }
     for (size_t i = 0; i < planner->count; i++)
-        if (!planner->candidates[i].is_discarded)
-            planner->candidates[kept++] = planner->candidates[i];
+        tally_candidate(planner, "total", &planner->candidates[i])->count++;
+    for (size_t i = 0; i < planner->count; i++) {
+        const struct candidate *candidate = &planner->candidates[i];
+        uint64_t total = tally_candidate(planner, "total", candidate)->count;
+
+        if (tally_candidate(planner, "index", candidate)->count++ == (planner->plan->sample - 1) % total)
+            planner->candidates[kept++] = *candidate;
+    }
     planner->count = kept;
-    free(sorted);
 }
 
 static struct trial build_trial(struct plan *plan, const struct candidate *candidate)
@@ -484,7 +327,7 @@ void plan_build(struct plan *plan)
             const struct fault_kind *kind = fault_kind_at(k);
 
             /* Also try hanging the whole connection, as Disque may not recognize its first command. */
-            if (request->is_first && !plan->is_real && strcmp(kind->name, "hang") == 0)
+            if (request->is_first && strcmp(kind->name, "hang") == 0)
                 add_candidate(&planner, kind, AT_CONNECTION, request);
             if (request->is_first || kind->site == AT_REQUEST)
                 add_candidate(&planner, kind, kind->site, request);
@@ -525,18 +368,6 @@ bool plan_skips(const struct plan *plan, const struct trial *trial)
     return first != trial && first->result == TRIAL_HUNG;
 }
 
-struct trial trial_copy_for_rerun(const struct trial *trial)
-{
-    return (struct trial){.fault = trial->fault,
-                          .command = trial->command,
-                          .number = trial->number,
-                          .title = trial->title,
-                          .step = trial->step,
-                          .request = trial->request,
-                          .request_command = trial->request_command,
-                          .first_open_ended = trial->first_open_ended};
-}
-
 void trial_reset(struct trial *trial)
 {
     buffer_fini(&trial->failure_summary);
@@ -550,10 +381,7 @@ void trial_reset(struct trial *trial)
 
 void plan_fini(struct plan *plan)
 {
-    for (size_t i = 0; i < plan->count; i++) {
+    for (size_t i = 0; i < plan->count; i++)
         trial_reset(&plan->trials[i]);
-        if (plan->trials[i].rerun != NULL)
-            trial_reset(plan->trials[i].rerun);
-    }
     arena_fini(&plan->arena);
 }

@@ -8,40 +8,28 @@
 #include "scenarios/scn/runner/text.h"
 #include "scenarios/scn/sweep/fault.h"
 
-/* Connection setup commands. With a real server, only one occurrence of each is targeted. */
-#define SETUP_COMMANDS "HELLO,AUTH,CLIENT,INFO,SELECT,COMMAND,PING,SCRIPT,EVALSHA"
+/* Connection setup commands. Clients repeat them on every connection. */
+#define SETUP_COMMANDS "HELLO,AUTH,CLIENT,INFO,SELECT,COMMAND,PING"
 
 /* A request recorded during the baseline (fault-free) run. */
 struct request {
     uint64_t connection;   /* 1-based connection number */
     uint64_t opened_after; /* number of requests sent before the connection was opened */
     struct bytes node;
-    struct bytes command; /* command name (see command_shorten); empty if mockd does not recognize it */
+    struct bytes command; /* uppercase command name; empty if mockd does not recognize it */
     uint64_t earlier;     /* number of earlier requests with the same command */
-    uint64_t earlier_of_workers; /* like `earlier`, but counts only requests from workers */
-    bool is_first;               /* true for the first request on a connection */
-
-    /* The remaining fields are used only with a real server. */
-    int depth;              /* 0 for the test process, > 0 for a worker; see client_processes_depth */
-    bool can_write;         /* true for a write command, unless it was only queued by MULTI */
-    struct bytes previous;  /* preceding command on the same connection, or empty */
-    bool is_new_point;      /* true if this (depth, previous, command) triple is new */
-    bool is_new_connection; /* true if no earlier connection at this depth began with this command */
-    uint64_t rank;          /* priority among requests with the same command; 0 is the highest */
+    bool is_first;        /* true for the first request on a connection */
 };
 
 enum trial_result {
     TRIAL_SKIPPED,   /* not started, or still running */
     TRIAL_CANCELLED, /* the sweep was stopped before the trial finished */
     TRIAL_PASSED,
-    TRIAL_FLAKY,        /* failed in parallel, then passed four times in isolation */
-    TRIAL_MISSED,       /* the fault was never triggered or had no effect */
-    TRIAL_UNSUPERVISED, /* the killed worker was not replaced */
-    TRIAL_HUNG,         /* the test timed out */
-    TRIAL_RACE,         /* failed intermittently even in isolation */
-    TRIAL_FAILED,       /* the test itself reported a failure */
-    TRIAL_ADDED_TWICE,  /* the test passed, but a job was added twice */
-    TRIAL_LOST,         /* the test passed, but a job was not added or not delivered */
+    TRIAL_MISSED,      /* the fault was never triggered or had no effect */
+    TRIAL_HUNG,        /* the test timed out */
+    TRIAL_FAILED,      /* the test itself reported a failure */
+    TRIAL_ADDED_TWICE, /* the test passed, but a job was added twice */
+    TRIAL_LOST,        /* the test passed, but a job was not added or not delivered */
     TRIAL_RESULT_COUNT,
 };
 
@@ -71,18 +59,14 @@ struct trial {
     struct buffer output_tail;      /* end of the test's unfiltered output, for the HTML report */
     int64_t took_us;                /* wall-clock duration, including server startup */
     bool started;
-    bool reproduced;        /* true if the result comes from a rerun in isolation */
-    bool is_announced;      /* true if the failure was already shown in the progress output */
-    struct trial *rerun;    /* pending rerun of this trial, or NULL */
-    struct trial *original; /* trial that this one reruns, or NULL */
-    int passed_on_rerun;    /* number of reruns that passed */
-    bool was_resent;        /* true if the test resent the target request */
-    bool is_allowed;        /* true if the failure matches an entry in --allow or --allow-file */
+    bool is_announced; /* true if the failure was already shown in the progress output */
+    bool was_resent;   /* true if the test resent the target request */
+    bool is_allowed;   /* true if the failure matches an entry in --allow or --allow-file */
 };
 
 static inline bool trial_has_failed(const struct trial *trial)
 {
-    return trial->result > TRIAL_UNSUPERVISED;
+    return trial->result >= TRIAL_HUNG;
 }
 
 /* Returns true if the trial's fault persists for as long as the client waits for the reply. */
@@ -110,26 +94,15 @@ static inline bool trials_are_same_kind(const struct trial *a, const struct tria
     return a->fault.kind == b->fault.kind && bytes_equal(a->command, b->command);
 }
 
-/* Injection point coverage. An injection point is a (sender, previous command, command) triple. */
-struct coverage {
-    size_t points;
-    size_t hit;
-    const struct request *missed; /* highest-priority point that was not covered, or NULL */
-    uint64_t occurrence;          /* value of --occurrence that makes --quick target `missed` */
-};
-
 struct plan {
     struct arena arena;       /* owns the data that outlives a single run */
     struct request *requests; /* requests recorded during the baseline run */
     size_t request_count;
     struct trial *trials;
     size_t count;
-    const char *only;         /* comma-separated fault and command names from --only; empty selects all */
-    const char *nodes;        /* space-separated node names, e.g. "A B C" */
-    bool is_real;             /* true if the test runs against a real server */
-    bool uses_disque;         /* true if the test sends ADDJOB, GETJOB or ACKJOB */
-    struct value unsupported; /* faults that the real server does not support, with the reasons */
-    uint64_t sample;          /* if nonzero, keep only the Nth trial of each (fault, command) pair */
+    const char *only;  /* comma-separated fault and command names from --only; empty selects all */
+    const char *nodes; /* space-separated node names, e.g. "A B C" */
+    uint64_t sample;   /* if nonzero, keep only the Nth trial of each (fault, command) pair */
 };
 
 const char *trial_result_name(int result);
@@ -137,29 +110,22 @@ const char *trial_result_name(int result);
 /* Returns the explanation of an inconclusive result, or NULL for a pass or a failure. */
 const char *trial_result_description(int result);
 
-/* Loads the baseline requests from the control port's replies to `requests` and, for a real server,
- * `write-commands`. Both replies must be allocated in the plan's arena. */
-void plan_load_requests(struct plan *plan, const struct value *reply, const struct value *write_commands);
+/* Loads the baseline requests from the reply to `requests`, which must be allocated in the plan's arena. */
+void plan_load_requests(struct plan *plan, const struct value *reply);
 
 /* Returns false and sets `error` if a name in plan->only is neither a fault nor a recorded command. */
 bool plan_validate_filter(const struct plan *plan, struct buffer *error);
 
-/* Creates a trial for each fault at each request and connection. With a real server, only the two
- * highest-priority requests of each command are targeted. */
+/* Creates a trial for each fault at each request and connection. */
 void plan_build(struct plan *plan);
 
 /* Returns true if no earlier trial in the plan has the same fault and command as `trial`. */
 bool plan_is_first_occurrence(const struct plan *plan, const struct trial *trial);
 
-/* Computes the injection point coverage of the trials. The result is empty for a simulated cluster. */
-struct coverage plan_measure_coverage(const struct plan *plan);
-
 const struct trial *plan_find_step(const struct plan *plan, const char *step);
 
 /* Returns true if `trial` is open-ended and an earlier trial with the same fault and command hung. */
 bool plan_skips(const struct plan *plan, const struct trial *trial);
-
-struct trial trial_copy_for_rerun(const struct trial *trial);
 
 void trial_reset(struct trial *trial);
 void plan_fini(struct plan *plan);

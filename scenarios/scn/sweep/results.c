@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/sweep/results.h"
 
-#include "scenarios/scn/proxy/command_name.h"
 #include "scenarios/scn/sweep/allow_list.h"
-#include "scenarios/scn/sweep/regression_test.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -214,8 +212,6 @@ static void add_option(struct buffer *out, const char *name, const char *value)
 void results_add_command(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
 {
     buffer_add_text(out, "scn sweep ");
-    if (sweep->options.spawn != NULL)
-        add_option(out, "--spawn", sweep->options.spawn);
     if (strcmp(sweep->options.cluster, DEFAULT_CLUSTER) != 0)
         add_option(out, "--cluster", sweep->options.cluster);
     add_option(out, "--fault", trial->step);
@@ -241,28 +237,6 @@ void results_add_failure_message(struct buffer *out, const struct trial *trial)
                       BYTES_ARG(trial->request_command));
 }
 
-void results_add_regression_test(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
-{
-    const struct plan *plan = &sweep->plan;
-    bool kills_worker = (trial->fault.kind->scope & WORKERS) != 0;
-
-    /* A fixture treats every child process as a worker, so the fault would kill the test command. */
-    for (size_t i = 0; i < plan->request_count && kills_worker; i++)
-        if (plan->requests[i].depth == 0 && command_matches(plan->requests[i].command, trial->command))
-            return;
-    regression_test_write(out, trial->title, trial->step, sweep->argv);
-}
-
-static void add_regression_test(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
-{
-    struct buffer test = {0};
-
-    results_add_regression_test(&test, sweep, trial);
-    text_add_lines(out, buffer_bytes(&test), SIZE_MAX, "\n    ");
-    buffer_add_text(out, test.size > 0 ? "\n" : "");
-    buffer_fini(&test);
-}
-
 /* Appends the details of a failure: test output, job diagnoses, transcript and how to reproduce it. */
 static void add_failure_details(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
 {
@@ -278,8 +252,6 @@ static void add_failure_details(struct buffer *out, const struct sweep *sweep, c
     buffer_add_text(out, "\n\n    ");
     results_add_command(out, sweep, trial);
     buffer_add_char(out, '\n');
-    if (sweep->plan.is_real)
-        add_regression_test(out, sweep, trial);
 }
 
 static void add_group(struct buffer *out, const struct sweep *sweep, const struct trial *group,
@@ -324,27 +296,6 @@ static void add_inconclusive_results(struct buffer *out, const struct plan *plan
         }
 }
 
-void results_add_coverage_gaps(struct buffer *out, const struct sweep *sweep)
-{
-    const struct plan *plan = &sweep->plan;
-    const struct coverage coverage = plan_measure_coverage(plan);
-    const struct request *missed = coverage.missed;
-
-    if (sweep->is_unconfirmed)
-        buffer_add_text(out, "The sweep was stopped before all failures were rerun in isolation, so some may "
-                             "be caused by machine load.\n");
-    for (size_t i = 0; i + 1 < plan->unsupported.count; i += 2)
-        buffer_printf(out, "Skipped %.*s because %.*s\n", BYTES_ARG(plan->unsupported.items[i].text),
-                      BYTES_ARG(plan->unsupported.items[i + 1].text));
-    if (missed == NULL)
-        return;
-    buffer_printf(out, "Covered %zu of %zu injection points. Not covered: %.*s %" PRIu64, coverage.hit,
-                  coverage.points, BYTES_ARG(missed->command), missed->earlier + 1);
-    if (missed->previous.size > 0)
-        buffer_printf(out, " after %.*s", BYTES_ARG(missed->previous));
-    buffer_printf(out, "; try --quick --occurrence %" PRIu64 "\n", coverage.occurrence);
-}
-
 static void add_totals(struct buffer *out, const struct sweep *sweep)
 {
     const struct plan *plan = &sweep->plan;
@@ -366,7 +317,6 @@ static void add_totals(struct buffer *out, const struct sweep *sweep)
     if (known > 0)
         buffer_printf(out, "; %zu known failure%s", known, known == 1 ? "" : "s");
     buffer_add_char(out, '\n');
-    results_add_coverage_gaps(out, sweep);
 }
 
 void results_write(const struct sweep *sweep, struct buffer *out)

@@ -26,13 +26,6 @@ void results_add_anchor(struct buffer *out, const struct trial *trial);
 
 void results_add_command(struct buffer *out, const struct sweep *sweep, const struct trial *trial);
 
-/* Appends a pytest or Jest test that reproduces a failure on a real server, or nothing if a fixture cannot
- * inject the trial's fault. */
-void results_add_regression_test(struct buffer *out, const struct sweep *sweep, const struct trial *trial);
-
-/* Appends notes about anything that the sweep did not cover or confirm, one per line. */
-void results_add_coverage_gaps(struct buffer *out, const struct sweep *sweep);
-
 /* Appends the text report, which consists of the results table, the new failure groups and the totals. */
 void results_write(const struct sweep *sweep, struct buffer *out);
 

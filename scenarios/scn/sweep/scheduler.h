@@ -2,11 +2,7 @@
 #ifndef SCN_SWEEP_SCHEDULER_H
 #define SCN_SWEEP_SCHEDULER_H
 
-/* Runs the trials of a sweep in parallel.
- *
- * With a real server, the trials most likely to lose a job run first. Because machine load can make a test
- * exceed its own timeouts, one failure from each group is rerun while no other run is using the CPU. If that
- * failure turns out to be flaky, another one from the group is rerun. */
+/* Runs the trials of a sweep in parallel. */
 
 #include "scenarios/scn/sweep/sweep.h"
 

@@ -2,7 +2,6 @@
 #include "scenarios/scn/sweep/server.h"
 
 #include "mockd/base/reply.h"
-#include "scenarios/scn/proxy/proxy.h"
 #include "scenarios/scn/runner/subprocess.h"
 
 #include <errno.h>
@@ -63,18 +62,11 @@ static bool start_mockd(struct server *server)
     return true;
 }
 
-bool server_start(struct server *server, const char *spawn, struct buffer *error)
+bool server_start(struct server *server, struct buffer *error)
 {
-    int rc;
-
-    *server = (struct server){.error = error, .spawn = spawn};
+    *server = (struct server){.error = error};
     disq_env_default(&server->env);
-    if (spawn == NULL)
-        return start_mockd(server);
-    rc = proxy_start(spawn, server->control, &server->process);
-    if (rc != 0)
-        buffer_printf(error, "cannot start the proxy: %s", strerror(rc));
-    return rc == 0;
+    return start_mockd(server);
 }
 
 void server_stop(struct server *server)
@@ -103,10 +95,7 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
         conn_query(&server->env, server->control, buffer_bytes(&request), 1, QUERY_TIMEOUT_US, arena, reply);
     buffer_fini(&request);
     if (!has_reply)
-        buffer_printf(server->error, "%s did not reply to %s",
-                      server->spawn == NULL ? "mockd" : "the --spawn proxy", line);
-    else if (reply->kind == VALUE_ERROR && server->spawn != NULL)
-        buffer_add_bytes(server->error, reply->text);
+        buffer_printf(server->error, "mockd did not reply to %s", line);
     else if (reply->kind == VALUE_ERROR)
         buffer_printf(server->error, "%s: %.*s", line, BYTES_ARG(reply->text));
     return has_reply && reply->kind != VALUE_ERROR;

@@ -2,14 +2,13 @@
 #ifndef SCN_SWEEP_SERVER_H
 #define SCN_SWEEP_SERVER_H
 
-/* Manages the mockd or proxy process that a test connects to. The process is reused across runs. */
+/* Manages the mockd process that a test connects to. The process is reused across runs. */
 
 #include "mockd/base/value.h"
 #include "scenarios/scn/runner/conn.h"
 
 struct server {
     struct disq_env env;
-    const char *spawn; /* command that starts a real server behind the proxy, or NULL to use mockd */
     pid_t process;
     struct buffer *error;     /* receives the error message when a server_* function fails */
     char control[32];         /* address of the control port */
@@ -18,15 +17,15 @@ struct server {
     struct vars placeholders; /* values of {port}, {port2}, {nodes} and {control} */
 };
 
-/* Starts mockd or the proxy as a child process that exits with scn. Borrows `spawn` and `error`. */
-bool server_start(struct server *server, const char *spawn, struct buffer *error);
+/* Starts mockd as a child process that exits with scn. Borrows `error`. */
+bool server_start(struct server *server, struct buffer *error);
 void server_stop(struct server *server);
 
 /* Sends a command to the control port. Returns false and sets server->error if there is no reply or an error
  * reply. Once an error is set, all later queries fail immediately. */
 bool server_query(struct server *server, const char *line, struct arena *arena, struct value *reply);
 
-/* Creates a new cluster with the given options, or starts a new real server, which ignores them. Then runs
+/* Creates a new cluster with the given options. Then runs
  * `step`, unless it is empty, before any client can connect. */
 bool server_new_cluster(struct server *server, const char *options, const char *step);
 

@@ -15,18 +15,15 @@
  * - Effective time is wall-clock time minus the time lost to machine load (stalled_us). Limits are measured
  *   in effective time so that a busy machine does not make a run look hung.
  *
- * With a simulated cluster, syncing starts once the run is slow, or earlier if nodes refuse connections.
+ * Syncing starts once the run is slow, or earlier if nodes refuse connections.
  * After half of trial->timeout_us without progress, the cluster's clock jumps ahead. After the full timeout,
- * the run is killed as hung. With a real server, the timeout covers the whole run, regardless of progress.
+ * the run is killed as hung.
  * Idle runs continue but do not count toward --jobs. */
 #define CHECK_INTERVAL_US 100000    /* interval between checks of a running test */
 #define SLOW_MARGIN_US    100000    /* a run is slow after twice the baseline time plus this margin */
 #define IDLE_MARGIN_US    1000000   /* margin added to twice the baseline time to detect an idle run */
-#define CPU_IDLE_US       250000    /* a real-server run is idle after this long without CPU use */
-#define LOAD_FACTOR       2         /* wall-clock limit of a real-server run, as a multiple of its timeout */
-#define CPU_MARGIN_US     5000000   /* CPU time allowed on a real server beyond five times the baseline */
 #define CLOCK_JUMP_US     120000000 /* size of the clock jump, which lets RETRY timers expire */
-#define TOTAL_MARGIN_US   60000000  /* run time allowed in a simulation beyond ten times the baseline */
+#define TOTAL_MARGIN_US   60000000  /* run time allowed beyond ten times the baseline */
 
 /* Commands that do not count as progress, because a stuck client may send them repeatedly. */
 #define POLLING_COMMANDS "GETJOB,HELLO,PING,INFO"
@@ -43,7 +40,6 @@ enum {
 static bool start_test(struct sweep *sweep, struct slot *slot)
 {
     struct arena arena = {0};
-    char url[64];
     int rc;
 
     setenv("DISQUE_NODES", slot->server.nodes.data, true);
@@ -52,10 +48,6 @@ static bool start_test(struct sweep *sweep, struct slot *slot)
     setenv("SCN_FAULT", slot->trial->title, true);
     setenv("COLUMNS", "160", false); /* pytest truncates errors to this width (default 80) */
     setenv("NO_COLOR", "1", false);  /* in CI, Vitest colors its errors even when piped */
-    if (sweep->options.spawn != NULL) {
-        snprintf(url, sizeof(url), "redis://%s", slot->server.nodes.data);
-        setenv("REDIS_URL", url, true);
-    }
     rc = subprocess_start(
         &slot->test, subprocess_expand_argv(&slot->server.placeholders, sweep->argv, &arena), sweep->verbose);
     if (rc != 0)
@@ -68,12 +60,8 @@ bool slot_start(struct sweep *sweep, struct slot *slot, struct trial *trial)
 {
     int64_t now = real_now_us();
 
-    *slot = (struct slot){.server = slot->server,
-                          .test = slot->test,
-                          .trial = trial,
-                          .start_us = now,
-                          .checked_us = now,
-                          .active_at_us = now};
+    *slot = (struct slot){
+        .server = slot->server, .test = slot->test, .trial = trial, .start_us = now, .checked_us = now};
     if (!server_new_cluster(&slot->server, sweep->options.cluster, trial->step) || !start_test(sweep, slot))
         slot->trial = NULL;
     return slot->trial != NULL;
@@ -85,9 +73,9 @@ bool slot_start(struct sweep *sweep, struct slot *slot, struct trial *trial)
 static enum trial_result classify_exit_status(const struct slot *slot, int status, struct buffer *message)
 {
     if (slot->was_killed) {
-        buffer_add_text(message, slot->is_runaway ? "still busy after " : "still running after ");
+        buffer_add_text(message, slot->has_overflowed ? "still busy after " : "still running after ");
         text_add_duration(message, slot->trial->took_us);
-        buffer_add_text(message, slot->is_runaway ? ", doing far more work than the baseline run"
+        buffer_add_text(message, slot->has_overflowed ? ", doing far more work than the baseline run"
                                  : trial_is_open_ended(slot->trial)
                                      ? "; set a read timeout in the client, or increase --timeout"
                                      : " of real time; the test is stuck or needs a longer --timeout");
@@ -102,45 +90,14 @@ static enum trial_result classify_exit_status(const struct slot *slot, int statu
     return TRIAL_FAILED;
 }
 
-/* Returns the index of the first request that triggered a fault, or the request count if none did. */
-static size_t find_first_faulted_request(const struct value *requests)
-{
-    size_t i = 0;
-
-    while (i < requests->count && value_get_field(&requests->items[i], "fault")->text.size == 0)
-        i++;
-    return i;
-}
-
 /* Returns true if the trial's fault was triggered. Only `fault` steps mark the requests that they affect, so
  * any other step, such as `refuse`, is assumed to have triggered if the test sent a request. */
 static bool fault_was_triggered(const struct value *requests, const struct trial *trial)
 {
-    return find_first_faulted_request(requests) < requests->count ||
-           (requests->count > 0 && !bytes_has_prefix(bytes_of(trial->step), "fault "));
-}
-
-/* Returns true if any other worker, new or existing, sent a request after the target worker was killed. */
-static bool worker_was_replaced(const struct value *requests)
-{
-    size_t hit = find_first_faulted_request(requests);
-
-    for (size_t i = hit + 1; i < requests->count; i++)
-        if (value_get_field(&requests->items[i], "depth")->integer > 0 &&
-            value_get_field(&requests->items[i], "process")->integer !=
-                value_get_field(&requests->items[hit], "process")->integer)
-            return true;
-    return false;
-}
-
-/* Returns true if the test sent the target command to the real server. A failure before that point must have
- * another cause, such as machine load. */
-static bool has_reached_target(const struct value *requests)
-{
     for (size_t i = 0; i < requests->count; i++)
-        if (value_get_field(&requests->items[i], "is-chosen")->integer != 0)
+        if (value_get_field(&requests->items[i], "fault")->text.size > 0)
             return true;
-    return false;
+    return requests->count > 0 && !bytes_has_prefix(bytes_of(trial->step), "fault ");
 }
 
 /* Queries the server to refine the trial's result and to collect the transcript and job diagnoses. */
@@ -150,7 +107,6 @@ static void evaluate_server_state(struct sweep *sweep, struct slot *slot, struct
     struct server *server = &slot->server;
     enum trial_result result = TRIAL_PASSED;
     struct value jobs, requests, reply = {0};
-    bool kills_worker = trial->fault.kind != NULL && (trial->fault.kind->scope & WORKERS) != 0;
 
     if (!server_query(server, "jobs", arena, &jobs) || !server_query(server, "requests", arena, &requests))
         return;
@@ -164,21 +120,16 @@ static void evaluate_server_state(struct sweep *sweep, struct slot *slot, struct
         result = TRIAL_MISSED;
     if (trial->result == TRIAL_PASSED)
         trial->result = result;
-    if (trial_has_failed(trial) && kills_worker && !worker_was_replaced(&requests))
-        trial->result = TRIAL_UNSUPERVISED;
-    if (sweep->plan.is_real && trial->fault.command.size > 0 && !has_reached_target(&requests))
-        trial->result = TRIAL_MISSED;
     if (!trial_has_failed(trial) && !sweep->verbose && sweep->options.html == NULL)
         return;
     if (server_query(server, "transcript", arena, &reply)) {
-        verdict_add_transcript(&trial->short_transcript, &reply, sweep->verbose ? NULL : trial->step,
-                               !sweep->plan.is_real);
+        verdict_add_transcript(&trial->short_transcript, &reply, sweep->verbose ? NULL : trial->step);
         if (sweep->options.html != NULL)
             verdict_add_excerpt(&trial->html_transcript, &reply, trial->step,
                                 trial_has_failed(trial) ? FAILED_EXCERPT_REQUESTS : EXCERPT_REQUESTS);
     }
-    /* Ignore expected repeats: setup commands, and requests from a killed worker's replacement. */
-    trial->was_resent = trial->step[0] != '\0' && !kills_worker &&
+    /* Setup commands are expected to repeat. */
+    trial->was_resent = trial->step[0] != '\0' &&
                         !bytes_list_contains(bytes_of(SETUP_COMMANDS), ',', trial->request_command.data) &&
                         verdict_has_resent_request(&reply, &sweep->transcript, trial->step);
     if (server_query(server, "why", arena, &reply))
@@ -275,8 +226,6 @@ static void update_stall_time(struct slot *slot)
         effective_delta_us > 0 ? effective_delta_us : 0; /* the total drops when threads exit */
     if (effective_delta_us < interval_us && !slot->has_new_requests)
         slot->stalled_us += interval_us - effective_delta_us;
-    if (usage.is_runnable || usage.cpu_time_us - slot->cpu_time_us > interval_us / 5)
-        slot->active_at_us = now;
     slot->cpu_time_us = usage.cpu_time_us;
     slot->checked_us = now;
 }
@@ -298,7 +247,7 @@ static void sync_cluster_clock(struct slot *slot)
         slot->progress = progress;
         slot->progress_us = elapsed_us;
         slot->has_jumped = false;
-    } else if (!slot->has_jumped && elapsed_us - slot->progress_us > half_us && slot->server.spawn == NULL) {
+    } else if (!slot->has_jumped && elapsed_us - slot->progress_us > half_us) {
         advance_clock(slot, CLOCK_JUMP_US);
         slot->progress_us = elapsed_us - half_us;
         slot->has_jumped = true;
@@ -307,14 +256,8 @@ static void sync_cluster_clock(struct slot *slot)
 
 bool slot_is_busy(const struct sweep *sweep, const struct slot *slot)
 {
-    bool is_real = slot->server.spawn != NULL;
-
-    if (slot->trial == NULL || (is_real && sweep->options.jobs == 1))
-        return slot->trial != NULL;
-    if (is_real && slot->trial->original == NULL && effective_us(slot) > sweep->baseline_us / 2 &&
-        slot->checked_us - slot->active_at_us > CPU_IDLE_US)
-        return false;
-    return effective_us(slot) - slot->progress_us < 2 * sweep->baseline_us + IDLE_MARGIN_US;
+    return slot->trial != NULL &&
+           effective_us(slot) - slot->progress_us < 2 * sweep->baseline_us + IDLE_MARGIN_US;
 }
 
 /* Returns true if the run has taken so much longer than the baseline that it may be waiting on a timer. */
@@ -329,18 +272,14 @@ static bool should_advance_clock(const struct sweep *sweep, const struct slot *s
 {
     if (trial_has_connect_fault(slot->trial))
         return effective_us(slot) > 2 * sweep->connect_us;
-    return slot->server.spawn == NULL && is_run_slow(slot, sweep->baseline_us);
+    return is_run_slow(slot, sweep->baseline_us);
 }
 
-/* Returns true if the run has timed out. With a simulated cluster, progress restarts the timeout, except in a
- * baseline run. With a real server, the timeout covers the whole run. Machine load extends it by at most
- * LOAD_FACTOR, which is safe because failures are later confirmed in isolation. */
+/* Returns true if the run has timed out. Progress restarts the timeout, except in a baseline run. */
 static bool has_timed_out(const struct slot *slot, int64_t baseline_us)
 {
     int64_t elapsed_us = effective_us(slot), timeout_us = slot->trial->timeout_us;
 
-    if (slot->server.spawn != NULL)
-        return elapsed_us > timeout_us || slot->checked_us - slot->start_us > LOAD_FACTOR * timeout_us;
     if (baseline_us > 0 && elapsed_us > 10 * baseline_us + TOTAL_MARGIN_US)
         return true;
     return is_run_slow(slot, baseline_us) && elapsed_us - slot->progress_us > timeout_us;
@@ -359,11 +298,8 @@ bool slot_is_done(struct sweep *sweep, struct slot *slot)
         measure_progress(slot);
     else if (should_advance_clock(sweep, slot))
         sync_cluster_clock(slot);
-    slot->is_runaway =
-        sweep->baseline_us > 0 &&
-        (slot->has_overflowed ||
-         (slot->server.spawn != NULL && slot->cpu_time_us > 5 * sweep->baseline_cpu_us + CPU_MARGIN_US));
-    slot->was_killed = slot->is_runaway || has_timed_out(slot, sweep->baseline_us);
+    slot->was_killed =
+        (sweep->baseline_us > 0 && slot->has_overflowed) || has_timed_out(slot, sweep->baseline_us);
     if (slot->was_killed)
         subprocess_kill(&slot->test);
     return false;

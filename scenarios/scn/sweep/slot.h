@@ -2,7 +2,7 @@
 #ifndef SCN_SWEEP_SLOT_H
 #define SCN_SWEEP_SLOT_H
 
-/* A slot runs one trial at a time, each against a fresh cluster or server. A sweep uses multiple slots to run
+/* A slot runs one trial at a time, each against a fresh cluster. A sweep uses multiple slots to run
  * trials in parallel. See slot.c for the timing model. */
 
 #include "scenarios/scn/runner/subprocess.h"
@@ -17,7 +17,6 @@ struct slot {
     int64_t advanced_us;   /* wall-clock time already applied to the cluster's clock */
     int64_t checked_us;    /* wall-clock time of the last check */
     int64_t cpu_time_us;   /* CPU time used by the test and its server */
-    int64_t active_at_us;  /* wall-clock time of the last significant CPU activity */
     int64_t stalled_us;    /* total time lost to machine load */
     int64_t progress_us;   /* effective time at which the test last made progress */
     uint64_t progress;     /* last value returned by measure_progress */
@@ -26,15 +25,13 @@ struct slot {
     bool has_new_requests; /* true if the test sent requests between the last two checks */
     bool has_jumped;       /* true if the cluster's clock has jumped since the last progress */
     bool was_killed;       /* true if the test was killed for exceeding a limit */
-    bool is_runaway;       /* true if the test far exceeded the baseline's CPU time or request count */
     bool has_overflowed;   /* true if the test sent more requests than the server can record */
 };
 
 /* Starts running a trial. Returns false and sets sweep->error on failure. */
 bool slot_start(struct sweep *sweep, struct slot *slot, struct trial *trial);
 
-/* Returns true if the slot counts toward --jobs, which requires recent progress and, with a real server,
- * recent CPU activity. With `--spawn --jobs 1`, every running trial counts so that runs never overlap. */
+/* Returns true if the slot counts toward --jobs, which requires recent progress. */
 bool slot_is_busy(const struct sweep *sweep, const struct slot *slot);
 
 /* Polls the running trial and returns true once it has finished and its result is set. Must be called

@@ -4,7 +4,6 @@
 
 #include "mockd/server/cli.h"
 #include "mockd/server/output_file.h"
-#include "scenarios/scn/proxy/proxy_step.h"
 #include "scenarios/scn/runner/process_pool.h"
 #include "scenarios/scn/runner/scenario.h"
 #include "scenarios/scn/runner/subprocess.h"
@@ -30,14 +29,12 @@ static int64_t run_baseline(struct sweep *sweep, struct value *jobs)
     struct buffer *error = &sweep->error;
     struct server *server = &sweep->slots[0].server;
     const char *name = sweep->argv[0];
-    struct value requests, write_commands = {0};
+    struct value requests;
 
     if (scheduler_run_one(sweep, &baseline) && server_query(server, "requests", &plan->arena, &requests) &&
-        (!plan->is_real || (server_query(server, "write-commands", &plan->arena, &write_commands) &&
-                            server_query(server, "unsupported", &plan->arena, &plan->unsupported))) &&
         server_query(server, "jobs", &plan->arena, jobs) &&
         server_query(server, "transcript", &plan->arena, &sweep->transcript)) {
-        plan_load_requests(plan, &requests, &write_commands);
+        plan_load_requests(plan, &requests);
         if (trial_has_failed(&baseline)) {
             buffer_printf(error, "%s failed with no fault injected: %s%s", name,
                           baseline.failure_summary.data,
@@ -48,14 +45,10 @@ static int64_t run_baseline(struct sweep *sweep, struct value *jobs)
             buffer_printf(error, "%s%s sent too many requests; try a shorter test",
                           error->size > 0 ? "\n" : "", name);
         else if (plan->request_count == 0)
-            buffer_printf(error, "%s%s sent no commands to the %s%s%s", error->size > 0 ? "\n" : "", name,
-                          server->spawn == NULL
-                              ? "Disque cluster; it must connect to {nodes} or DISQUE_NODES, set to "
-                              : "server; it must connect to {port} or REDIS_URL, set to redis://",
-                          server->nodes.data,
-                          server->spawn == NULL ? "\nFor a Redis test, add --spawn 'redis-server --port "
-                                                  "{port} --bind 127.0.0.1 --save \"\"'"
-                                                : "");
+            buffer_printf(error,
+                          "%s%s sent no commands to the Disque cluster; it must connect to {nodes} or "
+                          "DISQUE_NODES, set to %s",
+                          error->size > 0 ? "\n" : "", name, server->nodes.data);
         if (error->size > 0 && !trial_has_failed(&baseline))
             text_add_lines(error, buffer_bytes(&baseline.new_output), OUTPUT_LINES, "\n  ");
     }
@@ -82,7 +75,6 @@ static bool measure_baseline(struct sweep *sweep)
     if (took_us == 0)
         return false;
     sweep->baseline_us = took_us - slot->stalled_us;
-    sweep->baseline_cpu_us = slot->cpu_time_us;
     sweep->connect_us = slot->connect_us > 0 ? slot->connect_us : sweep->baseline_us;
     sweep->has_stable_baseline = verdict_compare_jobs(&jobs, &sweep->jobs, &difference) == TRIAL_PASSED;
     if (!sweep->has_stable_baseline)
@@ -217,6 +209,21 @@ static bool is_required_fault(struct bytes step)
     return true;
 }
 
+/* Removes and returns the first of the steps, which are separated by an unquoted " then ". */
+static struct bytes next_step(struct bytes *steps)
+{
+    struct bytes step = {steps->data, 0};
+    bool is_quoted = false;
+
+    for (; steps->size > 0 && (is_quoted || !bytes_has_prefix(*steps, " then ")); step.size++) {
+        is_quoted ^= steps->data[0] == '"' && (step.size == 0 || steps->data[-1] != '\\');
+        *steps = bytes_skip_prefix(*steps, 1);
+    }
+    if (steps->size > 0)
+        *steps = bytes_skip_prefix(*steps, strlen(" then "));
+    return step;
+}
+
 /* Appends a line for each --fault step that should have triggered in the last run but did not. */
 static bool list_untriggered_faults(struct sweep *sweep, struct buffer *out)
 {
@@ -226,13 +233,13 @@ static bool list_untriggered_faults(struct sweep *sweep, struct buffer *out)
     if (!server_query(&sweep->slots[0].server, "requests", &sweep->plan.arena, &requests))
         return false;
     while (steps.size > 0 && requests.kind != VALUE_NIL_ARRAY) {
-        struct bytes step = proxy_step_next(&steps);
+        struct bytes step = next_step(&steps);
         size_t hits = 0, newer_duplicates = 0;
 
         for (size_t i = 0; i < requests.count; i++)
             hits += is_same_step(value_get_field(&requests.items[i], "fault")->text, step);
         for (struct bytes rest = steps; rest.size > 0;)
-            newer_duplicates += is_same_step(proxy_step_next(&rest), step);
+            newer_duplicates += is_same_step(next_step(&rest), step);
         if (hits <= newer_duplicates && is_required_fault(step))
             buffer_printf(out, "never triggered: %.*s\n", BYTES_ARG(step));
     }
@@ -246,8 +253,6 @@ static int run_custom_trial(struct sweep *sweep)
     struct trial trial = {
         .request_command = bytes_of("command"), .title = options->fault.data, .step = options->fault.data};
     const struct trial *planned;
-    struct bytes steps = buffer_bytes(&options->fault);
-    struct proxy_step step;
     struct buffer untriggered = {0};
     int code = EXIT_INVALID;
 
@@ -255,8 +260,6 @@ static int run_custom_trial(struct sweep *sweep)
     planned = plan_find_step(&sweep->plan, options->fault.data);
     if (planned != NULL)
         trial = *planned;
-    else if (sweep->plan.is_real && proxy_step_parse(proxy_step_next(&steps), &step, &sweep->error))
-        trial.fault = (struct fault){.kind = fault_find(step.action->name), .command = step.command};
     sweep->verbose = true;
     if (scheduler_run_one(sweep, &trial) && (options->save == NULL || save_run(sweep)) &&
         list_untriggered_faults(sweep, &untriggered)) {
@@ -302,9 +305,8 @@ static const struct cli_option table[] = {
     {"--quick",      NULL,          NULL,                               "inject each fault only once per command name", NULL, offsetof(struct sweep_options, is_quick)},
     {"--occurrence", "N",           "a positive integer",               "with --quick, target the Nth occurrence of each command (default 1)", option_parse_number, offsetof(struct sweep_options, occurrence)},
     {"--jobs",       "N",           "a number from 1 to 1024",          "number of parallel runs (default 2 per CPU)", option_parse_jobs, offsetof(struct sweep_options, jobs)},
-    {"--budget",     "DURATION",    "a duration such as 3m",            "stop after this long and report partial results; with --spawn, the faults most likely to lose jobs run first", option_parse_duration, offsetof(struct sweep_options, budget_us)},
-    {"--timeout",    "DURATION",    "a duration such as 30s",           "abort a run after this long without progress (default 10s, or less if the test has shorter timeouts); with --spawn, limit the whole run (default twice the fault-free run time plus 20s)", option_parse_duration, offsetof(struct sweep_options, timeout_us)},
-    {"--spawn",      "COMMAND",     "a command",                        "use a real server started by COMMAND, such as redis-server --port {port} --bind 127.0.0.1", cli_parse_string, offsetof(struct sweep_options, spawn)},
+    {"--budget",     "DURATION",    "a duration such as 3m",            "stop after this long and report partial results", option_parse_duration, offsetof(struct sweep_options, budget_us)},
+    {"--timeout",    "DURATION",    "a duration such as 30s",           "abort a run after this long without progress (default 10s, or less if the test has shorter timeouts)", option_parse_duration, offsetof(struct sweep_options, timeout_us)},
     {"--cluster",    "OPTIONS",     "options such as 3 seed=2",         "cluster size and options, as for mockd's `new` command (default 3)", cli_parse_string, offsetof(struct sweep_options, cluster)},
     {"--allow",      "RESULT,...",  "results such as added-twice",      "allow these failures, such as added-twice or `hung at GETJOB`", cli_parse_string, offsetof(struct sweep_options, allow)},
     {"--allow-file", "FILE",        "a file",                           "read allowed failures from FILE, one per line", cli_parse_string, offsetof(struct sweep_options, allow_file)},
@@ -335,9 +337,6 @@ static int print_help(void)
           "control address in DISQUE_CONTROL, and the fault name in SCN_FAULT. In its\n"
           "arguments, {nodes} and {control} expand to the same addresses, and {port} and\n"
           "{port2} expand to the ports of the first and second nodes.\n"
-          "\n"
-          "With --spawn, each run uses its own real server behind a proxy instead. The\n"
-          "test must connect to {port} or REDIS_URL. See docs/sweep-redis.md.\n"
           "\n"
           "Exit status: 0 if all runs passed, 1 if any failed, 2 if the sweep cannot run.\n"
           "\n"
@@ -372,16 +371,8 @@ static bool parse_sweep_options(struct sweep *sweep, char **argv)
         print_error("expected a command: scn sweep -- COMMAND");
     else if (options->update && options->allow_file == NULL)
         print_error("--update requires --allow-file FILE");
-    else if (options->spawn != NULL && strstr(options->spawn, "{port}") == NULL)
-        print_error(
-            "--spawn command must listen on {port}, such as redis-server --port {port} --bind 127.0.0.1");
-    else if (options->spawn != NULL &&
-             (options->save != NULL || strcmp(options->cluster, DEFAULT_CLUSTER) != 0))
-        print_error("--cluster and --save require a simulated cluster and cannot be used with --spawn");
     else if (options->html != NULL && options->fault.size > 0)
-        print_error(options->spawn != NULL
-                        ? "--html cannot be used with --fault"
-                        : "--html cannot be used with --fault; use --save, then `scn run --html`");
+        print_error("--html cannot be used with --fault; use --save, then `scn run --html`");
     else if (options->save != NULL && options->fault.size == 0)
         print_error("--save requires --fault STEP");
     else
@@ -393,18 +384,12 @@ static int run_sweep(struct sweep *sweep)
 {
     const struct sweep_options *options = &sweep->options;
     int code = EXIT_INVALID;
-    struct bytes steps = buffer_bytes(&options->fault);
-    struct proxy_step step;
 
     sweep->start_us = real_now_us();
     signals_block_fatal(&sweep->blocked_signals);
     sweep->slots = xcalloc(SLOTS_PER_JOB * options->jobs, sizeof(*sweep->slots));
     sweep->plan.only = options->only;
-    sweep->plan.is_real = options->spawn != NULL;
-    while (options->spawn != NULL && steps.size > 0 && sweep->error.size == 0)
-        proxy_step_parse(proxy_step_next(&steps), &step, &sweep->error);
-    if (sweep->error.size == 0 && load_allow_file(sweep) &&
-        server_start(&sweep->slots[0].server, options->spawn, &sweep->error)) {
+    if (load_allow_file(sweep) && server_start(&sweep->slots[0].server, &sweep->error)) {
         sweep->slot_count = 1;
         if (measure_baseline(sweep)) {
             sweep->plan.nodes = sweep->slots[0].server.names.data;

@@ -4,7 +4,7 @@
 
 /* `scn sweep` runs a test once for each fault that can be injected at each of its requests.
  *
- * struct sweep owns the plan, its trials and the slots. Each slot has its own mockd or proxy and borrows the
+ * struct sweep owns the plan, its trials and the slots. Each slot has its own mockd and borrows the
  * trial that it runs. Requests and replies that outlive a run belong to the plan's arena. */
 
 #include "scenarios/scn/runner/options.h"
@@ -20,7 +20,6 @@ struct slot;
 enum { SLOTS_PER_JOB = 8 }; /* maximum slots per parallel job; idle runs occupy the extra slots */
 
 struct sweep_options {
-    const char *spawn;
     const char *cluster;
     const char *only;
     const char *allow;
@@ -47,7 +46,6 @@ struct sweep {
     struct plan plan;
     int64_t start_us;
     sigset_t blocked_signals;    /* termination signals, blocked until the report has been written */
-    bool is_unconfirmed;         /* true if the sweep stopped before confirming every failure */
     bool has_announced;          /* true if any failure was shown in the progress output */
     bool verbose;                /* print the test's output and the full transcript */
     struct buffer allow_entries; /* contents of the file given by --allow-file */
@@ -55,7 +53,6 @@ struct sweep {
 
     /* Measurements from the baseline runs. All fields are zero until those runs have finished. */
     int64_t baseline_us;     /* effective duration of a baseline run */
-    int64_t baseline_cpu_us; /* CPU time used by the test and its server */
     int64_t connect_us;      /* time until the test sends its first request */
     struct value jobs;       /* control port's reply to `jobs`, allocated in the plan's arena */
     struct value transcript; /* control port's reply to `transcript`, allocated in the plan's arena */

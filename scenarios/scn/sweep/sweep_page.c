@@ -17,26 +17,22 @@ static void write_flag(FILE *out, const char *name, bool is_set)
 
 static void write_metadata(FILE *out, const struct sweep *sweep)
 {
-    struct buffer test = {0}, omissions = {0};
+    struct buffer test = {0};
 
     for (char *const *word = sweep->argv; *word != NULL; word++) {
         buffer_add_text(&test, word > sweep->argv ? " " : "");
         text_add_shell_word(&test, *word);
     }
-    results_add_coverage_gaps(&omissions, sweep);
     fprintf(out, "{\"took_us\": %" PRId64, real_now_us() - sweep->start_us);
     html_report_write_field(out, "test", buffer_bytes(&test));
-    html_report_write_field(out, "spawn", bytes_of(sweep->options.spawn != NULL ? sweep->options.spawn : ""));
     html_report_write_field(out, "only", bytes_of(sweep->plan.only));
-    html_report_write_field(out, "omissions", buffer_bytes(&omissions));
     html_report_write_field(out, "setupCommands", bytes_of(SETUP_COMMANDS));
     html_report_write_field(out, "hitPrefix", bytes_of(HIT_BY));
     html_report_write_field(out, "target", bytes_of(TARGET));
     buffer_fini(&test);
-    buffer_fini(&omissions);
 }
 
-static void write_faults(FILE *out, const struct plan *plan)
+static void write_faults(FILE *out)
 {
     const char *comma = "";
 
@@ -44,8 +40,6 @@ static void write_faults(FILE *out, const struct plan *plan)
     for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
         const struct fault_kind *kind = fault_kind_at(i);
 
-        if ((kind->scope & (plan->is_real ? REAL_SERVER : CLUSTER)) == 0)
-            continue;
         fprintf(out, "%s{\"name\": \"%s\", \"description\": \"%s\"", comma, kind->name, kind->description);
         write_flag(out, "isBefore", kind->site >= BEFORE_CONNECTION);
         write_flag(out, "isOpenEnded", kind->is_open_ended);
@@ -103,7 +97,7 @@ static void write_commands(FILE *out, const struct plan *plan)
 
 static void write_trial(FILE *out, const struct sweep *sweep, const struct trial *trial)
 {
-    struct buffer anchor = {0}, command = {0}, test = {0};
+    struct buffer anchor = {0}, command = {0};
 
     results_add_anchor(&anchor, trial);
     results_add_command(&command, sweep, trial);
@@ -122,13 +116,9 @@ static void write_trial(FILE *out, const struct sweep *sweep, const struct trial
     html_report_write_field(out, "outputTail", buffer_bytes(&trial->output_tail));
     html_report_write_field(out, "transcript", buffer_bytes(&trial->html_transcript));
     html_report_write_field(out, "rerunCommand", buffer_bytes(&command));
-    if (sweep->plan.is_real && trial_has_failed(trial))
-        results_add_regression_test(&test, sweep, trial);
-    html_report_write_field(out, "test", buffer_bytes(&test));
     fputs("}", out);
     buffer_fini(&anchor);
     buffer_fini(&command);
-    buffer_fini(&test);
 }
 
 static void write_trials(FILE *out, const struct sweep *sweep)
@@ -158,7 +148,7 @@ void sweep_page_write(struct sweep *sweep)
     if (error == NULL) {
         fputs("<script type=\"application/json\" class=\"run-data\">", output.file);
         write_metadata(output.file, sweep);
-        write_faults(output.file, &sweep->plan);
+        write_faults(output.file);
         write_results(output.file);
         write_commands(output.file, &sweep->plan);
         write_trials(output.file, sweep);

@@ -351,31 +351,6 @@ bool verdict_has_resent_request(const struct value *transcript, const struct val
            (first == baseline->count || find_request(baseline, first + 1, request) == baseline->count);
 }
 
-/* Returns the client that sent a request line, e.g. "A.1", or an empty string for any other line. */
-static struct bytes extract_client_name(const struct value *line)
-{
-    struct bytes rest = line->text;
-
-    return extract_request(line).size > 0 ? bytes_next_token(&rest, '>') : bytes_of("");
-}
-
-/* Returns true if line `i` is a request (or its comment) from another client active before the fault. */
-static bool is_from_other_client(const struct value *transcript, size_t i, size_t fault)
-{
-    struct bytes client;
-
-    while (i + 1 < transcript->count && transcript->items[i].text.data[0] == '#')
-        i++;
-    client = extract_client_name(&transcript->items[i]);
-    if (fault + 1 >= transcript->count ||
-        bytes_equal(client, extract_client_name(&transcript->items[fault + 1])))
-        return false;
-    for (size_t k = 0; k < fault; k++)
-        if (client.size > 0 && bytes_equal(client, extract_client_name(&transcript->items[k])))
-            return true;
-    return false;
-}
-
 static void add_omitted_count(struct buffer *out, size_t *count)
 {
     if (*count > 0)
@@ -384,25 +359,22 @@ static void add_omitted_count(struct buffer *out, size_t *count)
 }
 
 /* A long transcript is truncated after TRANSCRIPT_LINES lines, but a resent request is always shown. */
-void verdict_add_transcript(struct buffer *out, const struct value *transcript, const char *step,
-                            bool show_others)
+void verdict_add_transcript(struct buffer *out, const struct value *transcript, const char *step)
 {
     size_t fault = step != NULL ? find_fault(transcript, step) : 0, from = fault, shown = 0, omitted = 0;
     size_t resend = find_resent_request(transcript, fault);
-    bool is_other = false, is_shown = true;
+    bool is_shown = true;
 
-    for (int before = 0; from > HEAD_LINES && before < CONTEXT_REQUESTS && show_others;)
+    for (int before = 0; from > HEAD_LINES && before < CONTEXT_REQUESTS;)
         before += transcript->items[--from].text.data[0] != ' ' &&
                   !bytes_has_prefix(transcript->items[from].text, WAIT) &&
                   !bytes_equal_text(extract_request(&transcript->items[from]), BARE_CONNECT);
     if (from > HEAD_LINES)
         buffer_add_text(out, "...\n");
     for (size_t i = from; i < transcript->count; i++) {
-        if (transcript->items[i].text.data[0] != ' ') { /* replies follow their request */
-            is_other = !show_others && is_from_other_client(transcript, i, fault);
+        if (transcript->items[i].text.data[0] != ' ') /* replies follow their request */
             is_shown = step == NULL || shown < TRANSCRIPT_LINES || i == resend;
-        }
-        if (step != NULL && (is_other || is_noise_line(transcript, i, fault)))
+        if (step != NULL && is_noise_line(transcript, i, fault))
             continue;
         if (is_shown) {
             add_omitted_count(out, &omitted);

@@ -43,10 +43,8 @@ void verdict_add_diagnoses(struct buffer *out, const struct value *why, const st
 bool verdict_has_resent_request(const struct value *transcript, const struct value *baseline,
                                 const char *step);
 
-/* Appends the part of the transcript around the fault injected by `step`, or all of it if `step` is NULL.
- * Unless `show_others` is set, omits unaffected clients that were already active before the fault. */
-void verdict_add_transcript(struct buffer *out, const struct value *transcript, const char *step,
-                            bool show_others);
+/* Appends the part of the transcript around the fault injected by `step`, or all of it if `step` is NULL. */
+void verdict_add_transcript(struct buffer *out, const struct value *transcript, const char *step);
 
 #define RESEND_MARKER "# Again" /* transcript line that precedes a resend of the target request */
 
