@@ -252,13 +252,17 @@ int disq_env_resolve_async(int *pending, const char *address, char (*found)[DISQ
 {
     int rc = resolve_with_flags(address, AI_NUMERICHOST, found, DISQ_HOSTS_MAX);
     struct lookup lookup;
+    int64_t start_us;
     ssize_t n;
 
     if (rc != DISQ_REFUSED) /* only host names need a resolver thread */
         return rc;
     if (*pending < 0 && (*pending = start_lookup(address)) < 0)
         return *pending;
-    n = recv(*pending, &lookup, sizeof(lookup), 0);
+    start_us = now_us(NULL);
+    do /* a virtual clock stands still, so wait for the result instead of letting it jump */
+        n = recv(*pending, &lookup, sizeof(lookup), 0);
+    while (n < 0 && errno == EAGAIN && now_us(NULL) == start_us);
     if (n < 0)
         return DISQ_AGAIN;
     disq_env_cancel_lookup(*pending);
