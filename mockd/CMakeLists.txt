@@ -105,6 +105,7 @@ if(NOT EMSCRIPTEN)
         server/save_file.c
         server/server_thread.c
         server/socket.c
+        server/virtual_net.c
     )
 endif()
 add_library(mockd STATIC ${core_sources} ${server_sources})
@@ -117,6 +118,7 @@ if(NOT EMSCRIPTEN)
     add_library(clock STATIC clock_interpose.c)
     set_target_properties(clock PROPERTIES POSITION_INDEPENDENT_CODE ON)
     target_link_libraries(clock PRIVATE base_options) # built without sanitizers, which read the clock before they are initialized
+    target_link_libraries(clock INTERFACE mockd)
 endif()
 
 # Embed the web UI (`mockd --web`) as a single HTML file in a C array.

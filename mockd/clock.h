@@ -45,6 +45,10 @@ extern "C" {
  * getrandom are seeded with `seed`. Pass this function as mockd_serve_options.set_clock. */
 void mockd_set_clock(int64_t now_us, uint64_t seed);
 
+/* For internal use: libmockd's implementation of connect(2) in virtual time. */
+struct sockaddr;
+int mockd_clock_connect(int fd, const struct sockaddr *address, unsigned size);
+
 #pragma GCC visibility pop
 
 #ifdef __cplusplus

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/timerfd.h>
@@ -98,6 +99,15 @@ int poll(struct pollfd *fds, nfds_t count, int timeout_ms)
               stderr);
     state.has_warned |= count > 0;
     return 0;
+}
+
+/* With _GNU_SOURCE, glibc declares the address as a union, so define the symbol under another C name. */
+int override_connect(int fd, const struct sockaddr *address, socklen_t size) __asm__("connect");
+int override_connect(int fd, const struct sockaddr *address, socklen_t size)
+{
+    if (state.now_us == 0)
+        return (int)syscall(SYS_connect, fd, address, size);
+    return mockd_clock_connect(fd, address, size);
 }
 
 ssize_t getrandom(void *bytes, size_t size, unsigned flags)

@@ -118,6 +118,14 @@ void node_ports_free(struct node_ports *ports)
     free(ports);
 }
 
+struct listener *node_ports_find(const struct node_ports *ports, int port)
+{
+    for (int i = 0; i < ports->size; i++)
+        if (ports->numbers[i] == port)
+            return ports->nodes[i].port;
+    return NULL;
+}
+
 static bool is_local_host(void *ctx, const char *host)
 {
     const struct node_ports *ports = ctx;

@@ -34,6 +34,9 @@ void node_ports_free(struct node_ports *ports);
  * numbers. On failure, writes a message to `error`, leaves the set unchanged and returns false. */
 bool node_ports_reserve(struct node_ports *ports, int nodes, char error[NODE_PORTS_ERROR_SIZE]);
 
+/* Returns the listener for the client port `port`, or NULL. */
+struct listener *node_ports_find(const struct node_ports *ports, int port);
+
 /* Fills in the host, ports, bus transport and loop in the options for a new cluster. */
 void node_ports_configure_cluster(struct node_ports *ports, struct cluster_options *options);
 

@@ -5,6 +5,7 @@
 #include "mockd/server/host.h"
 #include "mockd/server/host_time.h"
 #include "mockd/server/node_ports.h"
+#include "mockd/server/virtual_net.h"
 #include "mockd/steps/step.h"
 
 #include <assert.h>
@@ -302,6 +303,8 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
     node_ports_configure_cluster(server->ports, &config);
     server->cluster = cluster_new(&config);
     node_ports_open(server->ports, server->cluster);
+    if (server->options.set_clock != NULL)
+        virtual_net_start(server->ports);
     if (server->options.base != NULL)
         return true;
     rc = pipe2(server->request_pipe, O_CLOEXEC) == 0 ? start_thread(server) : errno;
@@ -350,6 +353,7 @@ int mockd_server_free(struct mockd_server *server)
         pthread_mutex_unlock(&server->mutex);
     }
     rc = mockd_free(server->cluster);
+    virtual_net_stop(server->ports);
     node_ports_free(server->ports);
     loop_free(server->loop);
     close(server->request_pipe[0]);
