@@ -4,6 +4,7 @@
 #include "mockd/clock.h"
 
 #include <errno.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -108,6 +109,14 @@ int override_connect(int fd, const struct sockaddr *address, socklen_t size)
     if (state.now_us == 0)
         return (int)syscall(SYS_connect, fd, address, size);
     return mockd_clock_connect(fd, address, size);
+}
+
+/* Ignores TCP options on the Unix sockets that mockd_clock_connect substitutes for TCP sockets. */
+int setsockopt(int fd, int level, int name, const void *value, socklen_t size)
+{
+    int rc = (int)syscall(SYS_setsockopt, fd, level, name, value, size);
+
+    return rc != 0 && errno == EOPNOTSUPP && level == IPPROTO_TCP && state.now_us != 0 ? 0 : rc;
 }
 
 ssize_t getrandom(void *bytes, size_t size, unsigned flags)

@@ -6,6 +6,7 @@
 #include "mockd/conn/session.h"
 #include "mockd/serve.h"
 #include "mockd/server/host.h"
+#include "mockd/server/virtual_net.h"
 
 #include <errno.h>
 #include <event2/event.h>
@@ -104,7 +105,8 @@ static void socket_free(struct session *session)
     else
         while (reads < DRAIN_READS_MAX && recv(fd, bytes, sizeof(bytes), MSG_DONTWAIT) > 0)
             reads++;
-    close(fd);
+    if (!virtual_net_close(fd, session->end == SESSION_RESET))
+        close(fd);
     free(socket);
 }
 
