@@ -15,11 +15,15 @@
  * are deterministic. If the loop is never idle, for example because a client polls with GETJOB NOHANG, time
  * advances at roughly the rate that it would on a real machine.
  *
- * The library overrides clock_gettime, gettimeofday, time, timespec_get, poll, getentropy, getrandom and
- * timerfd_settime for the whole process, including shared libraries, so link it only into tests. These
- * functions behave normally on other threads and when no such server exists.
+ * The library overrides clock_gettime, gettimeofday, time, timespec_get, poll, connect, setsockopt,
+ * getentropy, getrandom and timerfd_settime for the whole process, including shared libraries, so link it
+ * only into tests. These functions behave normally on other threads and when no such server exists.
  *
  * Limitations:
+ * - Connecting to a node replaces the TCP socket with a Unix socket, which buffers about 400 KiB. Options set
+ *   before connect are lost, TCP options are ignored and cannot be read, and getpeername reports AF_UNIX.
+ * - A connection attempt made during `ignore` is never answered, even after `accept`.
+ * - The clock waits for disq's host name lookups, but not for other asynchronous resolvers.
  * - The cluster always has a pending event, so event_base_loop with EVLOOP_NONBLOCK and event_base_dispatch
  *   never return unless a callback calls event_base_loopbreak. Use EVLOOP_ONCE or mockd_server_run instead.
  * - Determinism requires epoll, which is libevent's default backend on Linux. The poll and select backends
