@@ -13,8 +13,9 @@
 /* Records a connection error, unless doing so would hide an authentication failure during discovery. */
 static void set_connect_error(struct disq *client, const char *text)
 {
-    if (!client->discovery.is_active || client->discovery.failure != DISQ_NOAUTH)
-        snprintf(client->connect_error, sizeof(client->connect_error), "%s", text);
+    if (client->discovery.is_active && client->discovery.failure == DISQ_NOAUTH)
+        return;
+    snprintf(client->connect_error, sizeof(client->connect_error), "%s", text);
 }
 
 /* ---- Handshake ----
@@ -33,23 +34,46 @@ int disq_set_password(struct disq *client, const char *password)
         disq_writer_fini(&auth);
         return DISQ_NO_MEMORY;
     }
+
     disq_writer_fini(&client->auth);
     client->auth = auth;
     return 0;
 }
 
+static int enqueue_command(struct disq_conn *conn, struct disq_expected *expected,
+                           const struct disq_writer *command)
+{
+    return disq_conn_enqueue(conn, expected, command->buffer + command->begin, command->end - command->begin);
+}
+
+/* Buffers HELLO, preceded by the setup commands that the connection needs. Returns 0 or DISQ_NO_MEMORY. */
 static int send_handshake(const struct disq *client, struct disq_conn *conn, int64_t deadline_us)
 {
     static const char hello[] = "*1\r\n$5\r\nHELLO\r\n";
-    const struct disq_writer *auth = &client->auth, *name = &client->setname;
+    bool has_name = client->setname.end > 0;
+    int rc;
 
-    conn->auth.deadline_us = conn->setname.deadline_us = conn->hello.deadline_us = deadline_us;
-    if ((conn->needs_auth &&
-         disq_conn_enqueue(conn, &conn->auth, auth->buffer + auth->begin, auth->end - auth->begin) != 0) ||
-        (!conn->is_ready && name->end > 0 &&
-         disq_conn_enqueue(conn, &conn->setname, name->buffer + name->begin, name->end - name->begin) != 0) ||
-        disq_conn_enqueue(conn, &conn->hello, hello, sizeof(hello) - 1) != 0)
-        return DISQ_NO_MEMORY;
+    conn->auth.deadline_us = deadline_us;
+    conn->setname.deadline_us = deadline_us;
+    conn->hello.deadline_us = deadline_us;
+
+    if (conn->needs_auth) {
+        rc = enqueue_command(conn, &conn->auth, &client->auth);
+        if (rc != 0)
+            return rc;
+    }
+
+    /* The name lasts as long as the connection, so only the first handshake sets it. */
+    if (has_name && !conn->is_ready) {
+        rc = enqueue_command(conn, &conn->setname, &client->setname);
+        if (rc != 0)
+            return rc;
+    }
+
+    rc = disq_conn_enqueue(conn, &conn->hello, hello, sizeof(hello) - 1);
+    if (rc != 0)
+        return rc;
+
     conn->needs_auth = false;
     conn->hello_at_us = client->now_us;
     return 0;
@@ -61,13 +85,16 @@ void disq_conns_refresh_handshake(struct disq *client, struct disq_conn *conn)
 {
     int64_t age_us = client->now_us - conn->hello_at_us;
     bool is_stale = age_us >= client->settings.options.hello_interval_ms * 1000;
+    bool needs_handshake = is_stale || conn->needs_auth;
 
-    if ((is_stale || conn->needs_auth) && conn->setup_replies == 0)
+    /* A connection can track only one handshake at a time. */
+    if (needs_handshake && conn->setup_replies == 0)
         send_handshake(client, conn, DISQ_NEVER);
 }
 
 /* ---- Connecting ---- */
 
+/* Connects to `host`, one of the hosts that `address` resolved to, and starts the handshake. */
 static int open_conn(struct disq *client, struct disq_node *node, const char *address, const char *host,
                      int64_t deadline_us)
 {
@@ -77,23 +104,31 @@ static int open_conn(struct disq *client, struct disq_node *node, const char *ad
     int rc;
 
     assert(node->conn == NULL);
+
     /* Grow the poll array now, because disq_wait has no way to report an allocation failure. */
     ready = disq_buffer_grow(client->ready, &client->ready_size, (client->conn_count + 1) * sizeof(*ready));
     if (ready == NULL)
         return DISQ_NO_MEMORY;
     client->ready = ready;
+
     rc = disq_conn_open(env, address, host, &client->settings.options, &conn);
     if (rc != 0)
         return rc;
+
     conn->needs_auth = disq_has_password(client);
-    if ((rc = send_handshake(client, conn, deadline_us)) != 0 || (rc = disq_conn_write(conn, env)) != 0) {
+    rc = send_handshake(client, conn, deadline_us);
+    if (rc == 0)
+        rc = disq_conn_write(conn, env);
+    if (rc != 0) {
         disq_conn_close(conn, env);
         return rc;
     }
+
     set_connect_error(client, "");
     conn->used_at_us = client->now_us;
     conn->node = node;
     node->conn = conn;
+
     conn->next = client->conns;
     client->conns = conn;
     client->conn_count++;
@@ -115,56 +150,98 @@ static void report_unreachable_node(struct disq *client, const char *address, in
     disq_emit_event(client, DISQ_EVENT_UNREACHABLE, NULL, address, rc);
 }
 
+/* Stores the hosts for `address` in node->hosts. Returns their number, DISQ_AGAIN or an error. */
+static int look_up_hosts(struct disq *client, struct disq_node *node, const char *address)
+{
+    const struct disq_env *env = disq_get_env(client);
+
+    if (client->resolves_async)
+        return disq_env_resolve_async(&node->lookup, address, node->hosts);
+    if (env->resolve != NULL)
+        return env->resolve(env->ctx, address, node->hosts, DISQ_HOSTS_MAX);
+
+    /* Without a resolver, the address is passed to env->connect unchanged. */
+    strcpy(node->hosts[0], address);
+    return 1;
+}
+
 /* Resolves `address` into node->hosts. Returns 0, DISQ_AGAIN if the lookup is in progress, or an error. */
 static int resolve_node(struct disq *client, struct disq_node *node, const char *address)
 {
-    const struct disq_env *env = disq_get_env(client);
-    int rc = 1;
+    int found = look_up_hosts(client, node, address);
 
+    assert(found <= DISQ_HOSTS_MAX);
     node->hosts_tried = 0;
-    if (client->resolves_async)
-        rc = disq_env_resolve_async(&node->lookup, address, node->hosts);
-    else if (env->resolve != NULL)
-        rc = env->resolve(env->ctx, address, node->hosts, DISQ_HOSTS_MAX);
-    else
-        strcpy(node->hosts[0], address);
-    assert(rc <= DISQ_HOSTS_MAX);
-    if (rc > 0) {
-        node->host_count = rc;
-        return 0;
+
+    if (found == DISQ_AGAIN)
+        return DISQ_AGAIN;
+    if (found <= 0) {
+        int error = found < 0 ? found : DISQ_REFUSED;
+
+        report_unreachable_node(client, address, error);
+        return error;
     }
-    rc = rc < 0 ? rc : DISQ_REFUSED;
-    if (rc != DISQ_AGAIN)
+
+    node->host_count = found;
+    return 0;
+}
+
+/* Tries the remaining hosts of `address` until a connection opens. Returns 0 or the last error. */
+static int connect_to_address(struct disq *client, struct disq_node *node, const char *address,
+                              bool has_fallback)
+{
+    int rc = DISQ_REFUSED;
+
+    if (node->host_count == 0) {
+        rc = resolve_node(client, node, address);
+        if (rc != 0)
+            return rc;
+    }
+
+    while (node->hosts_tried < node->host_count) {
+        const char *host = node->hosts[node->hosts_tried];
+        int attempts_left = node->host_count - node->hosts_tried;
+        int64_t timeout_us;
+
+        /* Split the remaining time evenly, so that an unresponsive host cannot use it all. */
+        if (has_fallback)
+            attempts_left++;
+        timeout_us = (node->connect_deadline_us - client->now_us) / attempts_left;
+
+        node->hosts_tried++;
+        rc = open_conn(client, node, address, host, client->now_us + timeout_us);
+        if (rc == 0)
+            return 0;
+
         report_unreachable_node(client, address, rc);
+        if (rc == DISQ_NO_MEMORY)
+            break;
+    }
     return rc;
 }
 
-/* Tries the remaining hosts of the node's current address, then those of its alternate address, until a
- * connection opens. The time left is split evenly so that an unresponsive host cannot use it all. */
+/* Tries the node's preferred address and then its alternate address, until a connection opens. The progress
+ * is kept in `node`, so that a call after a failed handshake continues with the next host. */
 static int connect_next_host(struct disq *client, struct disq_node *node)
 {
     const char *address = disq_node_address(node, node->is_trying_alternate);
     int rc = DISQ_REFUSED;
 
     while (address != NULL && rc != DISQ_NO_MEMORY) {
-        const char *other = node->is_trying_alternate ? NULL : disq_node_address(node, true);
+        const char *fallback = NULL;
 
-        if (node->host_count == 0)
-            rc = resolve_node(client, node, address);
-        while (node->hosts_tried < node->host_count && rc != DISQ_NO_MEMORY) {
-            int64_t remaining_us = node->connect_deadline_us - client->now_us;
-            int tries = node->host_count - node->hosts_tried + (other != NULL);
+        if (!node->is_trying_alternate)
+            fallback = disq_node_address(node, true /* alternate */);
 
-            rc = open_conn(client, node, address, node->hosts[node->hosts_tried++],
-                           client->now_us + remaining_us / tries);
-            if (rc == 0)
-                return 0;
-            report_unreachable_node(client, address, rc);
-        }
-        address = other;
+        rc = connect_to_address(client, node, address, fallback != NULL);
+        if (rc == 0)
+            return 0;
+
+        address = fallback;
         node->is_trying_alternate = true;
-        node->host_count = 0;
+        node->host_count = 0; /* the fallback is not resolved yet */
     }
+
     start_backoff(client, node);
     return rc;
 }
@@ -187,51 +264,72 @@ int disq_conns_probe_node(struct disq *client, struct disq_node *node, int64_t d
 
 /* ---- Closing ---- */
 
-/* Notifies outstanding requests that the connection closed. A timeout or protocol error is reported only to
- * the request that caused it, and the other requests get DISQ_CLOSED. */
+/* Returns the error for a request that was outstanding when its connection closed. A timeout or protocol
+ * error is reported only to the request that caused it, and the other requests get DISQ_CLOSED. */
+static int get_request_error(const struct disq_conn *conn, const struct disq_expected *expected, int reason)
+{
+    /* handle_replies has already dequeued and failed the request whose reply was malformed. */
+    if (reason == DISQ_PROTOCOL)
+        return DISQ_CLOSED;
+    if (reason == DISQ_TIMEOUT && expected != conn->due)
+        return DISQ_CLOSED;
+    return reason;
+}
+
 static void notify_requests_of_disconnect(struct disq_conn *conn, int reason)
 {
     struct disq_expected *next;
 
     for (struct disq_expected *expected = conn->expected; expected != NULL; expected = next) {
-        bool is_cause = reason != DISQ_PROTOCOL && (reason != DISQ_TIMEOUT || expected == conn->due);
+        bool was_sent = conn->sent > expected->stream_offset;
 
-        next = expected->next;
+        next = expected->next; /* the request owns `expected` and may reuse it */
         if (expected->request != NULL)
-            disq_request_on_disconnect(expected->request, conn->sent > expected->stream_offset,
-                                       is_cause ? reason : DISQ_CLOSED);
+            disq_request_on_disconnect(expected->request, was_sent,
+                                       get_request_error(conn, expected, reason));
     }
 }
 
-/* Handles a connection that closed during the handshake by trying the node's next address. If the node sent
- * an error reply, it is reachable, so its alternate address is skipped. */
+/* Handles a connection that closed during the handshake by trying the node's next host. */
 static void on_failed_handshake(struct disq *client, struct disq_conn *conn, int reason)
 {
     struct disq_node *node = conn->node;
 
+    /* Keep the text of an error reply, which says more than the error code. */
     if (client->connect_error[0] == '\0')
         set_connect_error(client, disq_strerror(reason));
     disq_emit_event(client, DISQ_EVENT_UNREACHABLE, NULL, conn->address, reason);
+
     if (node->conn != NULL) /* the node already has another connection */
         return;
+
+    /* A node that sent an error reply is reachable, so its alternate address would not help. */
     if (disq_error_is_from_server(reason) && node->hosts_tried == node->host_count)
         start_backoff(client, node);
     else
         connect_next_host(client, node);
 }
 
-void disq_conns_drop(struct disq *client, struct disq_conn *conn, int reason)
+static void unlink_conn(struct disq *client, const struct disq_conn *conn)
 {
-    bool is_in_use = conn->node->conn == conn; /* false for a duplicate connection to the node */
     struct disq_conn **link = &client->conns;
 
-    assert(reason != 0);
     while (*link != conn)
         link = &(*link)->next;
     *link = conn->next;
     client->conn_count--;
+}
+
+void disq_conns_drop(struct disq *client, struct disq_conn *conn, int reason)
+{
+    bool is_in_use = conn->node->conn == conn; /* false for a duplicate connection to the node */
+
+    assert(reason != 0);
+
+    unlink_conn(client, conn);
     if (is_in_use)
         conn->node->conn = NULL;
+
     if (conn->is_ready) {
         disq_emit_event(client, DISQ_EVENT_DISCONNECTED, conn->address, NULL, reason);
         if (is_in_use)
@@ -239,6 +337,7 @@ void disq_conns_drop(struct disq *client, struct disq_conn *conn, int reason)
     } else {
         on_failed_handshake(client, conn, reason);
     }
+
     notify_requests_of_disconnect(conn, reason);
     disq_conn_close(conn, disq_get_env(client));
 }
@@ -251,10 +350,12 @@ static void reassign_conn(struct disq *client, struct disq_conn *conn, struct di
     struct disq_node *previous = conn->node;
 
     assert(node != previous);
+
     disq_pool_deselect_node(client, previous, DISQ_CLOSED);
     previous->conn = NULL;
     if (previous->id[0] != '\0') /* an entry with no ID was just an alias for `node` */
         start_backoff(client, previous);
+
     if (client->discovery.node == previous)
         client->discovery.node = node;
     conn->node = node;
@@ -262,137 +363,230 @@ static void reassign_conn(struct disq *client, struct disq_conn *conn, struct di
         node->conn = conn;
 }
 
+/* Returns true if the node sent data although no reply is outstanding. */
+static bool has_unsolicited_data(const struct disq_conn *conn)
+{
+    return conn->expected == NULL && disq_reader_has_bytes(&conn->reader);
+}
+
+/* Updates the node list and completes the handshake. Returns 0, or the reason to close the connection. */
 static int apply_hello_reply(struct disq *client, struct disq_conn *conn, const struct disq_reply *reply)
 {
     struct disq_hello hello;
     struct disq_node *node;
     int rc;
 
-    /* Fail the handshake if unsolicited data follows the reply. Otherwise, the connection would be closed
-     * before its first use and reopened in a loop. */
-    if (conn->expected == NULL && disq_reader_has_bytes(&conn->reader))
+    /* Fail the handshake now. Otherwise, the connection would be closed before its first use and reopened in
+     * a loop. */
+    if (has_unsolicited_data(conn))
         return DISQ_PROTOCOL;
+
     rc = disq_hello_parse(reply, conn->address, &client->settings.options, &conn->reader.arena, &hello);
     if (rc != 0)
         return rc;
+
     node = disq_pool_identify_node(client, conn->node, hello.id, conn->address);
     if (node == NULL)
         return DISQ_NO_MEMORY;
     if (node != conn->node)
         reassign_conn(client, conn, node);
+
     rc = disq_pool_update(client, &hello);
     if (rc != 0)
         return rc;
+
     node->failures = 0;
     node->retry_at_us = 0;
     conn->hello_at_us = client->now_us;
-    if (!conn->is_ready)
+    if (!conn->is_ready) {
         disq_emit_event(client, DISQ_EVENT_CONNECTED, NULL, conn->address, DISQ_OK);
-    conn->is_ready = true;
-    return node->conn == conn ? 0 : DISQ_CLOSED; /* close a duplicate connection */
+        conn->is_ready = true;
+    }
+
+    /* The node was already connected through another address, so this connection is a duplicate. */
+    if (node->conn != conn)
+        return DISQ_CLOSED;
+    return 0;
 }
 
-static int on_hello_reply(struct disq *client, struct disq_conn *conn, const struct disq_reply *reply)
+/* Records the error with which a node rejected the first HELLO, and returns its code. */
+static int on_handshake_rejected(struct disq *client, const struct disq_conn *conn,
+                                 const struct disq_reply *reply)
 {
-    int rc;
+    int rc = disq_error_from_reply(reply->text, reply->size);
+    bool is_password_wrong = rc == DISQ_NOAUTH && disq_has_password(client);
 
-    if (conn->is_ready && conn->node == client->discovery.from) /* ignore the node we are moving away from */
-        return 0;
-    if (reply->type != DISQ_REPLY_ERROR)
-        return apply_hello_reply(client, conn, reply);
-    if (conn->is_ready) /* a failed refresh of the node list is harmless */
-        return 0;
-    rc = disq_error_from_reply(reply->text, reply->size);
-    if (!disq_has_password(client) || rc != DISQ_NOAUTH)
+    /* For a wrong password, keep the more specific error from the reply to AUTH. */
+    if (!is_password_wrong)
         set_connect_error(client, reply->text);
+
     if (rc == DISQ_NOAUTH && client->discovery.node == conn->node)
         client->discovery.failure = DISQ_NOAUTH;
     return rc;
 }
 
+static int on_hello_reply(struct disq *client, struct disq_conn *conn, const struct disq_reply *reply)
+{
+    bool is_refresh = conn->is_ready;
+
+    /* Ignore the node that the client is moving away from. */
+    if (is_refresh && conn->node == client->discovery.from)
+        return 0;
+
+    if (reply->type != DISQ_REPLY_ERROR)
+        return apply_hello_reply(client, conn, reply);
+
+    /* A failed refresh of the node list is harmless. */
+    if (is_refresh)
+        return 0;
+    return on_handshake_rejected(client, conn, reply);
+}
+
 /* ---- Reading and writing ---- */
 
+/* Passes a reply to the request or setup command that expects it. Returns 0 or an error. */
+static int dispatch_reply(struct disq *client, struct disq_conn *conn, const struct disq_expected *expected,
+                          const struct disq_reply *reply)
+{
+    if (expected->request != NULL)
+        return disq_request_on_reply(expected->request, conn, reply);
+    if (expected == &conn->hello)
+        return on_hello_reply(client, conn, reply);
+
+    /* A failed AUTH is not fatal, because the node may not need a password. */
+    if (expected == &conn->auth && reply->type == DISQ_REPLY_ERROR)
+        set_connect_error(client, reply->text);
+    return 0;
+}
+
+/* Dispatches every complete reply in the input buffer. Returns 0, or the reason to close the connection. */
 static int handle_replies(struct disq *client, struct disq_conn *conn)
 {
-    const struct disq_reply *reply;
-    struct disq_expected *expected;
-    int rc;
+    for (;;) {
+        const struct disq_reply *reply;
+        struct disq_expected *expected;
+        int rc = disq_conn_next_reply(conn, &expected, &reply);
 
-    while ((rc = disq_conn_next_reply(conn, &expected, &reply)) == 0) {
+        if (rc == DISQ_AGAIN)
+            return 0;
+        if (rc != 0) {
+            /* A malformed reply dequeues its request, so closing the connection would not notify it. */
+            if (rc == DISQ_PROTOCOL && expected->request != NULL)
+                disq_request_on_disconnect(expected->request, true /* was_sent */, rc);
+            return rc;
+        }
+
         conn->used_at_us = client->now_us;
-        if (expected->request != NULL)
-            rc = disq_request_on_reply(expected->request, conn, reply);
-        else if (expected == &conn->hello)
-            rc = on_hello_reply(client, conn, reply);
-        else if (expected == &conn->auth && reply->type == DISQ_REPLY_ERROR)
-            set_connect_error(client, reply->text); /* not fatal, since the node may not need a password */
+        rc = dispatch_reply(client, conn, expected, reply);
         if (rc != 0)
             return rc;
     }
-    if (rc == DISQ_PROTOCOL && expected->request != NULL)
-        disq_request_on_disconnect(expected->request, true, rc);
-    return rc == DISQ_AGAIN ? 0 : rc;
 }
 
-/* Replies are processed even if the read fails, because the node may have sent an error before closing.
- *
- * The input is parsed after every read to keep the buffer small, because hiredis shifts all unparsed input
- * each time it consumes 1 KiB. */
-void disq_conns_process(struct disq *client, struct disq_conn *conn)
+/* Reads and dispatches replies until the socket is drained or none is outstanding. Returns 0, or the reason
+ * to close the connection. */
+static int read_replies(struct disq *client, struct disq_conn *conn)
 {
     enum { READS_MAX = 64 }; /* keeps a fast server from starving the timeout checks */
-    const struct disq_expected *due;
-    int read, rc, reads = 0;
+
+    for (int reads = 0; reads < READS_MAX && conn->expected != NULL; reads++) {
+        int read_rc = disq_conn_read(conn, disq_get_env(client));
+        int reply_rc;
+
+        /* Parse after every read to keep the buffer small, because hiredis shifts all unparsed input each
+         * time it consumes 1 KiB. Do so even if the read failed: the node may have sent an error before
+         * closing. */
+        reply_rc = handle_replies(client, conn);
+        if (reply_rc != 0)
+            return reply_rc;
+
+        if (read_rc == DISQ_AGAIN)
+            return 0;
+        if (read_rc != 0)
+            return read_rc;
+    }
+    return 0;
+}
+
+void disq_conns_process(struct disq *client, struct disq_conn *conn)
+{
+    int rc;
 
     if (conn->expected == NULL)
         return;
-    do {
-        read = disq_conn_read(conn, disq_get_env(client));
-        rc = handle_replies(client, conn);
-    } while (read == 0 && rc == 0 && conn->expected != NULL && ++reads < READS_MAX);
-    if (rc == 0 && read != DISQ_AGAIN)
-        rc = read;
-    due = conn->due;
-    if (due != NULL && due->request != NULL && conn->used_at_us == client->now_us)
-        disq_request_set_deadline(due->request); /* the previous request just got its reply */
-    if (rc == 0 && due != NULL && due->deadline_us <= client->now_us)
-        rc = DISQ_TIMEOUT;
+
+    rc = read_replies(client, conn);
+
+    if (conn->due != NULL) {
+        const struct disq_expected *due = conn->due;
+        bool just_got_reply = conn->used_at_us == client->now_us;
+
+        /* The node executes requests in order, so a timeout starts over when the previous request is
+         * answered. */
+        if (just_got_reply && due->request != NULL)
+            disq_request_set_deadline(due->request);
+        if (rc == 0 && due->deadline_us <= client->now_us)
+            rc = DISQ_TIMEOUT;
+    }
+
     if (rc != 0)
         disq_conns_drop(client, conn, rc);
 }
 
 bool disq_conns_flush(struct disq *client)
 {
-    bool ok = true;
+    bool all_written = true;
     struct disq_conn *next;
 
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
-        int rc = disq_conn_has_output(conn) ? disq_conn_write(conn, disq_get_env(client)) : 0;
+        int rc;
 
-        next = conn->next;
+        next = conn->next; /* `conn` may be freed below */
+        if (!disq_conn_has_output(conn))
+            continue;
+
+        rc = disq_conn_write(conn, disq_get_env(client));
         if (rc != 0) {
             disq_conns_drop(client, conn, rc);
-            ok = false;
+            all_written = false;
         }
     }
-    return ok;
+    return all_written;
+}
+
+/* Checks a connection that has no outstanding replies. Returns 0, or the reason to close it. */
+static int check_idle_conn(struct disq *client, struct disq_conn *conn)
+{
+    /* Only a read reveals that the node has closed the connection. */
+    if (client->now_us - conn->used_at_us >= IDLE_CHECK_US) {
+        int rc = disq_conn_read(conn, disq_get_env(client));
+
+        conn->used_at_us = client->now_us;
+        if (rc != 0 && rc != DISQ_AGAIN)
+            return rc;
+    }
+
+    if (has_unsolicited_data(conn))
+        return DISQ_PROTOCOL;
+    return 0;
 }
 
 bool disq_conns_check_ready(struct disq *client, struct disq_node *node)
 {
     struct disq_conn *conn = node->conn;
-    int rc = 0;
+    int rc;
 
     if (conn == NULL || !conn->is_ready)
         return false;
-    if (conn->expected == NULL && client->now_us - conn->used_at_us >= IDLE_CHECK_US) {
-        rc = disq_conn_read(conn, disq_get_env(client));
-        rc = rc == DISQ_AGAIN ? 0 : rc;
-        conn->used_at_us = client->now_us;
-    }
-    if (rc == 0 && conn->expected == NULL && disq_reader_has_bytes(&conn->reader))
-        rc = DISQ_PROTOCOL; /* the node sent unsolicited data */
-    if (rc != 0)
+
+    /* A busy connection is checked by disq_conns_process. */
+    if (conn->expected != NULL)
+        return true;
+
+    rc = check_idle_conn(client, conn);
+    if (rc != 0) {
         disq_conns_drop(client, conn, rc);
-    return rc == 0;
+        return false;
+    }
+    return true;
 }

@@ -10,6 +10,9 @@
 #include <assert.h>
 #include <string.h>
 
+#define MILLISECOND_US INT64_C(1000)
+#define SECOND_US      INT64_C(1000000)
+
 /* Minimum interval between GETJOB calls that return no jobs, to avoid busy polling. */
 #define MIN_FETCH_INTERVAL_US INT64_C(100000)
 
@@ -23,29 +26,66 @@ static struct held *peek_held_job(struct disq_heap *heap)
     return heap != NULL ? DISQ_HEAP_ENTRY(heap, struct held, by_state) : NULL;
 }
 
+/* Returns true if the job's NACK is being delayed at the request of disq_worker_retry. */
+static bool has_delayed_nack(const struct held *held)
+{
+    return held->state == HELD_PENDING && held->nack_at_us > 0;
+}
+
+/* Moves the job to `sent`, `retrying` or `in_state`. In each heap, the smallest key is on top. */
+static void update_state_heap(struct disq_worker *worker, struct held *held)
+{
+    if (held->call != 0) {
+        /* Calls finish in the order of their serial numbers. */
+        disq_heap_move(&worker->sent, &held->by_state, (int64_t)held->call);
+    } else if (has_delayed_nack(held)) {
+        /* The top job is the next to be evicted. Negating the time puts the longest delay first, and 0 puts
+         * last the jobs that Disque might never redeliver. */
+        int64_t eviction_order = held->has_retry ? -held->nack_at_us : 0;
+
+        disq_heap_move(&worker->retrying, &held->by_state, eviction_order);
+    } else {
+        /* Equal keys keep the jobs in slot order. */
+        disq_heap_move(&worker->in_state[held->state], &held->by_state, 0);
+    }
+}
+
+/* Schedules the job's next WORKING or delayed NACK, whichever is due first. */
+static void update_timer_heap(struct disq_worker *worker, struct held *held)
+{
+    int64_t due_us = DISQ_NEVER;
+    bool is_already_scheduled;
+
+    /* A job needs heartbeats until its outcome is sent, which may be long after it was handled. */
+    if (held->state == HELD_FREE || held->call != 0) {
+        disq_heap_remove(&held->by_time);
+        return;
+    }
+
+    /* While a WORKING is pending, the time of the next one is not known. */
+    if (held->heartbeat == NULL)
+        due_us = held->heartbeat_at_us;
+    if (has_delayed_nack(held))
+        due_us = disq_min(due_us, held->nack_at_us);
+
+    is_already_scheduled = held->by_time.link != NULL && held->by_time.key == due_us;
+    if (is_already_scheduled)
+        return;
+    disq_heap_move(due_us == DISQ_NEVER ? &worker->untimed : &worker->timers, &held->by_time, due_us);
+}
+
 void disq_worker_set_job_state(struct disq_worker *worker, struct held *held, enum held_state state)
 {
-    int64_t due_us = held->heartbeat == NULL ? held->heartbeat_at_us : DISQ_NEVER;
-
     held->state = state;
-    if (held->call != 0) {
-        disq_heap_move(&worker->sent, &held->by_state, (int64_t)held->call);
-    } else if (state == HELD_PENDING && held->nack_at_us > 0) {
-        disq_heap_move(&worker->retrying, &held->by_state, held->has_retry ? -held->nack_at_us : 0);
-        due_us = disq_min(due_us, held->nack_at_us);
-    } else {
-        disq_heap_move(&worker->in_state[state], &held->by_state, 0);
-    }
-    /* A job needs heartbeats until its outcome is sent, which may be long after it was handled. */
-    if (state == HELD_FREE || held->call != 0)
-        disq_heap_remove(&held->by_time);
-    else if (held->by_time.link == NULL || held->by_time.key != due_us)
-        disq_heap_move(due_us != DISQ_NEVER ? &worker->timers : &worker->untimed, &held->by_time, due_us);
+    update_state_heap(worker, held);
+    update_timer_heap(worker, held);
 }
 
 struct held **disq_worker_find_job(struct disq_worker *worker, const struct disq_job *job)
 {
-    uint64_t hash = (uintptr_t)job * UINT64_C(0x9e3779b97f4a7c15) >> 32;
+    /* Fibonacci hashing spreads out the pointers, whose low bits are all alike because of alignment. */
+    const uint64_t golden_ratio = UINT64_C(0x9e3779b97f4a7c15);
+    uint64_t hash = ((uintptr_t)job * golden_ratio) >> 32;
     struct held **link = &worker->buckets[hash % worker->held_size];
 
     while (*link != NULL && (*link)->job != job)
@@ -55,10 +95,13 @@ struct held **disq_worker_find_job(struct disq_worker *worker, const struct disq
 
 bool disq_worker_should_dead_letter(const struct disq_worker *worker, const struct disq_job *job)
 {
-    return worker->options.deliveries_max > 0 &&
-           1 + job->nacks + job->additional_deliveries > worker->options.deliveries_max;
+    int64_t limit = worker->options.deliveries_max;
+
+    /* Disque's two counters do not include the first delivery. */
+    return limit > 0 && 1 + job->nacks + job->additional_deliveries > limit;
 }
 
+/* Returns the entry for `id` in the cache of finished jobs. It may hold the ID of another job. */
 static char *get_finished_job_slot(const struct disq_worker *worker, const char *id)
 {
     return worker->finished[(disq_job_id_hash(id) >> 32) % DISQ_FINISHED_IDS];
@@ -79,45 +122,74 @@ bool disq_worker_has_finished_job(const struct disq_worker *worker, const struct
 
 void disq_worker_release_job(struct disq_worker *worker, struct held *held)
 {
-    assert(held->state != HELD_FREE && worker->held_count > 0);
-    *disq_worker_find_job(worker, held->job) = held->next_in_bucket;
+    struct held **bucket_link = disq_worker_find_job(worker, held->job);
+
+    assert(held->state != HELD_FREE);
+    assert(worker->held_count > 0);
+
+    *bucket_link = held->next_in_bucket;
     disq_job_free(worker->client, held->job);
+
     held->call = 0;
     held->heartbeat = NULL;
     disq_worker_set_job_state(worker, held, HELD_FREE);
     worker->held_count--;
 }
 
+/* Returns true for an error that retrying cannot fix. */
+static bool is_permanent_error(int rc)
+{
+    return rc == DISQ_NOAUTH || rc == DISQ_INVALID || rc == DISQ_ERR || rc == DISQ_BADID;
+}
+
+/* Returns true if a call failed without getting an answer from the node. */
+static bool is_transport_error(int rc)
+{
+    return rc == DISQ_TIMEOUT || rc == DISQ_CLOSED || rc == DISQ_CANNOT_CONNECT || rc == DISQ_NO_MEMORY;
+}
+
 /* Updates the backoff state after a call. A failure pauses new calls, and a success ends the pause. */
 static void update_backoff(struct disq_worker *worker, int rc)
 {
+    const struct disq *client = worker->client;
+
     if (rc == 0) {
         worker->failures = 0;
         worker->pause_until_us = 0;
         return;
     }
-    if (rc == DISQ_NOAUTH || rc == DISQ_INVALID || rc == DISQ_ERR || rc == DISQ_BADID)
-        worker->rc = rc; /* permanent error, so stop the worker */
+
+    if (is_permanent_error(rc))
+        worker->rc = rc; /* stops the worker */
     worker->failures++;
-    worker->pause_until_us =
-        worker->client->now_us + disq_settings_backoff_us(&worker->client->settings, worker->failures);
+    worker->pause_until_us = client->now_us + disq_settings_backoff_us(&client->settings, worker->failures);
 }
 
-static void hold_job(struct disq_worker *worker, struct disq_job *job)
+/* Returns an empty slot that is not in any heap. Released slots are reused before untouched ones. */
+static struct held *allocate_slot(struct disq_worker *worker)
 {
-    const struct disq_worker_options *options = &worker->options;
-    struct held *held = peek_held_job(worker->in_state[HELD_FREE]);
+    struct held *released = peek_held_job(worker->in_state[HELD_FREE]);
 
     assert(worker->held_count < worker->held_size);
-    if (held == NULL)
-        held = &worker->held[worker->held_end++];
-    disq_heap_remove(&held->by_state);
-    *held = (struct held){
-        .job = job,
-        .heartbeat_at_us = options->no_heartbeat ? DISQ_NEVER : worker->client->now_us + FIRST_HEARTBEAT_US,
-    };
     worker->held_count++;
-    *disq_worker_find_job(worker, job) = held;
+
+    if (released == NULL)
+        return &worker->held[worker->held_end++];
+    disq_heap_remove(&released->by_state);
+    return released;
+}
+
+/* Takes ownership of a fetched job until disq_worker_release_job. */
+static void hold_job(struct disq_worker *worker, struct disq_job *job)
+{
+    struct held *held = allocate_slot(worker);
+    struct held **bucket_end = disq_worker_find_job(worker, job);
+
+    *held = (struct held){.job = job, .heartbeat_at_us = DISQ_NEVER};
+    if (!worker->options.no_heartbeat)
+        held->heartbeat_at_us = worker->client->now_us + FIRST_HEARTBEAT_US;
+
+    *bucket_end = held;
     disq_worker_set_job_state(worker, held, HELD_FETCHED);
 }
 
@@ -128,8 +200,11 @@ static void finish_fetch(struct disq_worker *worker)
 
     worker->fetch = 0;
     update_backoff(worker, rc);
+
+    /* MIN_FETCH_INTERVAL_US applies only after an empty reply. After a failure, the backoff applies. */
     if (rc != 0 || jobs != NULL)
         worker->fetch_at_us = 0;
+
     while (jobs != NULL) {
         struct disq_job *job = jobs;
 
@@ -148,28 +223,46 @@ static bool should_drop_unsent_results(const struct disq_worker *worker, int rc)
 {
     enum { MAX_SHUTDOWN_FAILURES = 3 };
 
-    return worker->is_stopping && (rc == DISQ_CANNOT_CONNECT || worker->failures > MAX_SHUTDOWN_FAILURES);
+    if (!worker->is_stopping)
+        return false;
+    return rc == DISQ_CANNOT_CONNECT || worker->failures > MAX_SHUTDOWN_FAILURES;
+}
+
+/* Releases a job whose outcome could not be reported, leaving its redelivery to Disque. */
+static void abandon_job(struct disq_worker *worker, struct held *held)
+{
+    /* A job that was waiting for its ACKJOB has already been counted as done or dead. */
+    if (held->state != HELD_TO_ACK)
+        worker->counts.unacked++;
+    disq_worker_release_job(worker, held);
 }
 
 /* Handles the result of a job's ADDJOB, ACKJOB or NACK. Only acknowledgments are retried. After any other
  * failure, the worker drops the job and lets Disque redeliver it. */
 static void on_job_result_reply(struct disq_worker *worker, struct held *held, int rc)
 {
-    assert(held->state >= HELD_TO_ADD && worker->sent_count > 0);
+    assert(held->state >= HELD_TO_ADD);
+    assert(worker->sent_count > 0);
+
     held->call = 0;
     worker->sent_count--;
-    if (held->state == HELD_TO_ACK && rc != 0 && !should_drop_unsent_results(worker, rc)) {
-        disq_worker_set_job_state(worker, held, HELD_TO_ACK);
+
+    if (rc != 0) {
+        if (held->state == HELD_TO_ACK && !should_drop_unsent_results(worker, rc))
+            disq_worker_set_job_state(worker, held, HELD_TO_ACK);
+        else
+            abandon_job(worker, held);
         return;
     }
+
     /* Acknowledge the original job only after it was definitely added to dead_queue. The job may be handled
      * twice, but it is never lost. */
-    if (held->state == HELD_TO_ADD && rc == 0) {
+    if (held->state == HELD_TO_ADD) {
         worker->counts.dead++;
         disq_worker_finish_job(worker, held);
         return;
     }
-    worker->counts.unacked += rc != 0 && held->state != HELD_TO_ACK;
+
     disq_worker_release_job(worker, held);
 }
 
@@ -177,40 +270,59 @@ static void on_job_result_reply(struct disq_worker *worker, struct held *held, i
  * -TOOLATE or -NOJOB, because there is no redelivery that can be postponed. */
 static void finish_heartbeat(struct disq_worker *worker, struct held *held, int rc, int64_t retry_s)
 {
+    const struct disq *client = worker->client;
+    bool was_postponed = rc == 0 && retry_s > 0 && retry_s <= INT32_MAX;
+
     assert(held->state != HELD_FREE);
     held->heartbeat = NULL;
-    if (rc == 0 && retry_s > 0 && retry_s <= INT32_MAX) {
+
+    if (was_postponed) {
         held->has_retry = true;
-        held->heartbeat_at_us = worker->client->now_us + retry_s * 1000000 / 2;
-    } else if (rc == DISQ_TIMEOUT || rc == DISQ_CLOSED || rc == DISQ_CANNOT_CONNECT || rc == DISQ_NO_MEMORY)
-        held->heartbeat_at_us =
-            worker->client->now_us + disq_settings_backoff_us(&worker->client->settings, 1);
-    else
+        held->heartbeat_at_us = client->now_us + retry_s * SECOND_US / 2;
+    } else if (is_transport_error(rc)) {
+        /* The retry timer keeps running, so always try again after the shortest backoff. */
+        held->heartbeat_at_us = client->now_us + disq_settings_backoff_us(&client->settings, 1);
+    } else {
         held->heartbeat_at_us = DISQ_NEVER;
+    }
     disq_worker_set_job_state(worker, held, held->state);
+}
+
+/* Finishes the oldest call, which is a WORKING or reports the outcome of one or more jobs. */
+static void finish_job_call(struct disq_worker *worker)
+{
+    const struct disq_call *call = worker->client->calls; /* valid until the next call is finished */
+    struct held *heartbeat_job = call->done_ctx;          /* NULL unless the call is a WORKING */
+    int rc = disq_finish(worker->client);
+
+    if (call->command->flags & DISQ_ACKS)
+        update_backoff(worker, rc);
+
+    /* The slot may have been released or reused since the WORKING was sent. */
+    if (heartbeat_job != NULL && heartbeat_job->heartbeat == call)
+        finish_heartbeat(worker, heartbeat_job, rc, call->number);
+
+    /* The jobs that this call reported are at the top of `sent`. */
+    while (worker->sent != NULL) {
+        struct held *held = peek_held_job(worker->sent);
+
+        if (held->call != call->serial)
+            break;
+        on_job_result_reply(worker, held, rc);
+    }
 }
 
 void disq_worker_finish_calls(struct disq_worker *worker)
 {
     struct disq *client = worker->client;
 
-    for (; worker->call_count > 0 && disq_is_done(client); worker->call_count--) {
-        const struct disq_call *call = client->calls; /* valid until the next call is finished */
-        struct held *held = call->done_ctx;           /* WORKING only; the slot may have been reused */
-        int rc;
-
+    while (worker->call_count > 0 && disq_is_done(client)) {
         client->worker_call_count--;
-        if (call->serial == worker->fetch) {
+        if (client->calls->serial == worker->fetch)
             finish_fetch(worker);
-            continue;
-        }
-        rc = disq_finish(client);
-        if (call->command->flags & DISQ_ACKS)
-            update_backoff(worker, rc);
-        if (held != NULL && held->heartbeat == call)
-            finish_heartbeat(worker, held, rc, call->number);
-        while ((held = peek_held_job(worker->sent)) != NULL && held->call == call->serial)
-            on_job_result_reply(worker, held, rc);
+        else
+            finish_job_call(worker);
+        worker->call_count--;
     }
 }
 
@@ -227,15 +339,18 @@ bool disq_worker_has_unsent_results(const struct disq_worker *worker)
            worker->in_state[HELD_TO_NACK] != NULL;
 }
 
-/* Records the result of starting a call, and returns true on success. A call that failed to start is retried
- * later, because a job with RETRY 0 would otherwise be lost. */
-static bool record_call_start(struct disq_worker *worker, int rc)
+static void count_started_call(struct disq_worker *worker)
 {
-    worker->call_count += rc == 0;
-    worker->client->worker_call_count += rc == 0;
-    if (rc != 0)
-        update_backoff(worker, rc);
-    return rc == 0;
+    worker->call_count++;
+    worker->client->worker_call_count++;
+}
+
+/* Records that the call just started carries the job's outcome. */
+static void mark_outcome_sent(struct disq_worker *worker, struct held *held)
+{
+    held->call = worker->client->call_serial;
+    worker->sent_count++;
+    disq_worker_set_job_state(worker, held, held->state);
 }
 
 static void end_retry_delay(struct disq_worker *worker, struct held *held)
@@ -244,76 +359,141 @@ static void end_retry_delay(struct disq_worker *worker, struct held *held)
     disq_worker_set_job_state(worker, held, HELD_TO_NACK);
 }
 
+static void start_heartbeat(struct disq_worker *worker, struct held *held)
+{
+    int rc = disq_working_start(worker->client, held->job->id);
+
+    if (rc != 0) {
+        finish_heartbeat(worker, held, rc, 0);
+        return;
+    }
+    count_started_call(worker);
+    worker->counts.heartbeats++;
+
+    held->heartbeat = worker->client->calls_last;
+    held->heartbeat->done_ctx = held;
+    disq_worker_set_job_state(worker, held, held->state);
+}
+
 void disq_worker_start_heartbeats(struct disq_worker *worker)
 {
-    struct disq *client = worker->client;
+    const struct disq *client = worker->client;
 
+    /* A stopping worker does not wait for retry delays to expire. */
     while (worker->retrying != NULL && worker->is_stopping)
         end_retry_delay(worker, peek_held_job(worker->retrying));
+
+    /* Both branches reschedule the job, which brings the next timer to the top. */
     while (worker->timers != NULL && worker->timers->key <= client->now_us) {
         struct held *held = DISQ_HEAP_ENTRY(worker->timers, struct held, by_time);
-        int rc;
 
-        if (held->state == HELD_PENDING && held->nack_at_us > 0 && held->nack_at_us <= client->now_us) {
+        if (has_delayed_nack(held) && held->nack_at_us <= client->now_us)
             end_retry_delay(worker, held);
-            continue;
-        }
-        if ((rc = disq_working_start(client, held->job->id)) != 0) {
-            finish_heartbeat(worker, held, rc, 0);
-            continue;
-        }
-        held->heartbeat = client->calls_last;
-        held->heartbeat->done_ctx = held;
-        disq_worker_set_job_state(worker, held, held->state);
-        record_call_start(worker, 0);
-        worker->counts.heartbeats++;
+        else
+            start_heartbeat(worker, held);
     }
 }
 
 typedef int start_ids_fn(struct disq *client, const char *const *ids, size_t count);
 
-/* Starts a single call for all jobs in the given state. */
+/* Starts a single call for all jobs in the given state. If the call fails to start, the worker keeps the jobs
+ * and tries again later, because a job with RETRY 0 would otherwise be lost. */
 static void start_batch(struct disq_worker *worker, enum held_state state, start_ids_fn *start)
 {
     struct disq_heap *batch = NULL;
-    struct held *held;
     size_t count = 0;
-    bool started;
+    int rc;
 
-    while ((held = peek_held_job(worker->in_state[state])) != NULL) {
+    /* A heap cannot be iterated, so collect the IDs while moving the jobs to a temporary one. */
+    while (worker->in_state[state] != NULL) {
+        struct held *held = peek_held_job(worker->in_state[state]);
+
         worker->ids[count++] = held->job->id;
         disq_heap_move(&batch, &held->by_state, 0);
     }
-    started = count > 0 && record_call_start(worker, start(worker->client, worker->ids, count));
-    while ((held = peek_held_job(batch)) != NULL) {
-        held->call = started ? worker->client->call_serial : 0;
-        worker->sent_count += started;
-        if (started && state == HELD_TO_NACK && held->heartbeat != NULL)
-            held->heartbeat->is_superseded = true; /* a resent WORKING would dequeue the job again */
-        disq_worker_set_job_state(worker, held, state);
+    if (count == 0)
+        return;
+
+    rc = start(worker->client, worker->ids, count);
+    if (rc != 0) {
+        update_backoff(worker, rc);
+        while (batch != NULL) /* move the jobs back to in_state */
+            disq_worker_set_job_state(worker, peek_held_job(batch), state);
+        return;
+    }
+    count_started_call(worker);
+
+    while (batch != NULL) {
+        struct held *held = peek_held_job(batch);
+
+        /* A WORKING that is resent after the NACK would dequeue the job again. */
+        if (state == HELD_TO_NACK && held->heartbeat != NULL)
+            held->heartbeat->is_superseded = true;
+        mark_outcome_sent(worker, held);
     }
 }
 
-/* Adds dead jobs to dead_queue. Requests at most two replicas by default, because Disque's default of three
- * makes ADDJOB fail in a three-node cluster while any node is down. */
+static void start_acks(struct disq_worker *worker)
+{
+    start_ids_fn *start = disq_ackjob_start;
+
+    if (worker->needs_reack)
+        start = disq_ackjob_again_start;
+    else if (worker->options.fast_ack)
+        start = disq_fastack_start;
+
+    start_batch(worker, HELD_TO_ACK, start);
+    worker->needs_reack = false;
+}
+
+/* Returns the default REPLICATE for dead_queue. It is at most two, because Disque's default of three makes
+ * ADDJOB fail in a three-node cluster while any node is down. */
+static int64_t get_dead_letter_replicas(const struct disq_worker *worker)
+{
+    enum { REPLICAS_MAX = 2 };
+    int64_t cluster_size = 0;
+
+    if (worker->options.add.at_most_once)
+        return 1;
+
+    for (const struct disq_node *node = worker->client->nodes; node != NULL; node = node->next) {
+        if (node->is_listed)
+            cluster_size++;
+    }
+    return disq_min(cluster_size, REPLICAS_MAX);
+}
+
+/* Starts one ADDJOB to dead_queue for each dead job. After a failure, the remaining jobs are tried later. */
 static void send_dead_letters(struct disq_worker *worker)
 {
     struct disq_addjob_options options = worker->options.add;
-    int64_t nodes = 0;
 
-    for (const struct disq_node *node = worker->client->nodes; node != NULL; node = node->next)
-        nodes += node->is_listed;
-    if (options.replicate == 0)
-        options.replicate = options.at_most_once ? 1 : disq_min(nodes, 2);
     options.queue_size = worker->dead_queue->size;
     options.delay_s = 0;
-    for (struct held *held; (held = peek_held_job(worker->in_state[HELD_TO_ADD])) != NULL;) {
-        if (!record_call_start(worker, disq_addjob_start(worker->client, worker->dead_queue->data,
-                                                         held->job->body, held->job->body_size, &options)))
+    if (options.replicate == 0)
+        options.replicate = get_dead_letter_replicas(worker);
+
+    while (worker->in_state[HELD_TO_ADD] != NULL) {
+        struct held *held = peek_held_job(worker->in_state[HELD_TO_ADD]);
+        const struct disq_job *job = held->job;
+        int rc =
+            disq_addjob_start(worker->client, worker->dead_queue->data, job->body, job->body_size, &options);
+
+        if (rc != 0) {
+            update_backoff(worker, rc);
             return;
-        held->call = worker->client->call_serial;
-        worker->sent_count++;
-        disq_worker_set_job_state(worker, held, HELD_TO_ADD);
+        }
+        count_started_call(worker);
+        mark_outcome_sent(worker, held);
+    }
+}
+
+/* Gives up on the jobs whose ADDJOB, ACKJOB or NACK failed to start. */
+static void drop_unsent_results(struct disq_worker *worker)
+{
+    for (int state = HELD_TO_ADD; state <= HELD_TO_NACK; state++) {
+        while (worker->in_state[state] != NULL)
+            abandon_job(worker, peek_held_job(worker->in_state[state]));
     }
 }
 
@@ -327,87 +507,106 @@ static int64_t count_in_flight(const struct disq_worker *worker)
 static int64_t get_getjob_batch_size(const struct disq_worker *worker)
 {
     int64_t free_slots = (int64_t)(worker->held_size - worker->held_count);
+    int64_t allowed = worker->options.in_flight - count_in_flight(worker);
 
-    return disq_min(worker->options.batch,
-                    disq_min(worker->options.in_flight - count_in_flight(worker), free_slots));
+    return disq_min(worker->options.batch, disq_min(allowed, free_slots));
 }
 
 bool disq_worker_can_fetch(const struct disq_worker *worker)
 {
-    return worker->fetch == 0 && !worker->is_stopping && worker->fetch_at_us <= worker->client->now_us &&
-           get_getjob_batch_size(worker) > 0;
+    bool is_fetching = worker->fetch != 0;
+
+    if (is_fetching || worker->is_stopping)
+        return false;
+    if (worker->client->now_us < worker->fetch_at_us)
+        return false;
+    return get_getjob_batch_size(worker) > 0;
 }
 
 /* Returns the GETJOB timeout. A blocked GETJOB delays any ACKJOB or WORKING on the same connection, so it
  * must return by the next heartbeat. Outcomes reported in the meantime then arrive before a redelivery. */
 static int64_t get_getjob_timeout_ms(const struct disq_worker *worker)
 {
-    int64_t now_us = worker->client->now_us, until_us = now_us + worker->options.poll_ms * 1000;
+    int64_t timeout_us = worker->options.poll_ms * MILLISECOND_US;
 
     if (worker->timers != NULL)
-        until_us = disq_min(until_us, worker->timers->key);
+        timeout_us = disq_min(timeout_us, worker->timers->key - worker->client->now_us);
+
+    /* An untimed job has no known deadline, so assume the shortest retry time. */
     if (worker->untimed != NULL)
-        until_us = disq_min(until_us, now_us + FIRST_HEARTBEAT_US);
-    return (until_us - now_us + 999) / 1000;
+        timeout_us = disq_min(timeout_us, FIRST_HEARTBEAT_US);
+
+    /* Round up, because a timeout of 0 would block forever. */
+    return (timeout_us + MILLISECOND_US - 1) / MILLISECOND_US;
 }
 
 /* If delayed retries fill every slot, releases the one with the longest remaining delay. Otherwise, they
  * would starve newer jobs, because Disque delivers the oldest job first. */
 static void evict_delayed_job(struct disq_worker *worker)
 {
-    struct held *last = peek_held_job(worker->retrying);
+    struct held *longest_delayed = peek_held_job(worker->retrying);
+    bool has_room = count_in_flight(worker) < worker->options.in_flight;
 
-    if (worker->is_stopping || count_in_flight(worker) < worker->options.in_flight ||
-        worker->in_state[HELD_PENDING] != NULL || disq_worker_has_unsent_results(worker))
+    if (longest_delayed == NULL || has_room || worker->is_stopping)
         return;
-    if (last != NULL && last->has_retry) {
-        worker->counts.unacked++;
-        disq_worker_release_job(worker, last);
-    }
+
+    /* Any other job will make room by itself once its outcome is sent. */
+    if (worker->in_state[HELD_PENDING] != NULL || disq_worker_has_unsent_results(worker))
+        return;
+
+    /* Releasing a job loses it, unless Disque is known to redeliver it. */
+    if (longest_delayed->has_retry)
+        abandon_job(worker, longest_delayed);
 }
 
 static void start_fetch(struct disq_worker *worker)
 {
-    const struct disq_worker_options *options = &worker->options;
-    struct disq_getjob_options getjob = {
+    struct disq *client = worker->client;
+    const struct disq_getjob_options getjob = {
         .queues = worker->queues,
         .queue_count = worker->queue_count,
         .count = get_getjob_batch_size(worker),
         .timeout_ms = get_getjob_timeout_ms(worker),
-        .withcounters = options->deliveries_max > 0,
+        .withcounters = worker->options.deliveries_max > 0,
     };
+    int rc = disq_getjob_start(client, NULL, &getjob);
 
-    if (!disq_worker_can_fetch(worker) ||
-        !record_call_start(worker, disq_getjob_start(worker->client, NULL, &getjob)))
+    if (rc != 0) {
+        update_backoff(worker, rc);
         return;
-    worker->fetch = worker->client->call_serial;
-    worker->fetch_at_us = worker->client->now_us + disq_min(1000 * getjob.timeout_ms, MIN_FETCH_INTERVAL_US);
+    }
+    count_started_call(worker);
+
+    worker->fetch = client->call_serial;
+    worker->fetch_at_us =
+        client->now_us + disq_min(getjob.timeout_ms * MILLISECOND_US, MIN_FETCH_INTERVAL_US);
 }
 
-/* While fetched jobs remain to be handled, only heartbeats are sent, so that outcomes can be batched. */
 void disq_worker_start_calls(struct disq_worker *worker)
 {
-    start_ids_fn *ack = worker->needs_reack        ? disq_ackjob_again_start
-                        : worker->options.fast_ack ? disq_fastack_start
-                                                   : disq_ackjob_start;
+    bool has_unhandled_jobs = disq_worker_next_job(worker) != NULL;
+    bool is_backing_off = worker->client->now_us < worker->pause_until_us;
 
-    if (disq_worker_next_job(worker) != NULL || worker->pause_until_us > worker->client->now_us) {
+    /* Outcomes wait until every fetched job has been handled, so that they can be batched. */
+    if (has_unhandled_jobs || is_backing_off) {
         disq_worker_start_heartbeats(worker);
         return;
     }
-    start_batch(worker, HELD_TO_ACK, ack);
-    worker->needs_reack = false;
+
+    /* Send the outcomes first, because their jobs then no longer need heartbeats. */
+    start_acks(worker);
     start_batch(worker, HELD_TO_NACK, disq_nack_start);
     send_dead_letters(worker);
-    disq_worker_start_heartbeats(worker);       /* after the outcomes, whose jobs no longer need heartbeats */
-    if (worker->in_state[HELD_TO_NACK] != NULL) /* a retry delay has just expired */
+
+    /* This also expires retry delays, which can leave more jobs to NACK. */
+    disq_worker_start_heartbeats(worker);
+    if (worker->in_state[HELD_TO_NACK] != NULL)
         start_batch(worker, HELD_TO_NACK, disq_nack_start);
-    for (int state = HELD_TO_ADD; state <= HELD_TO_NACK && should_drop_unsent_results(worker, 0); state++) {
-        while (worker->in_state[state] != NULL) { /* abandon jobs whose call failed to start */
-            worker->counts.unacked += state != HELD_TO_ACK;
-            disq_worker_release_job(worker, peek_held_job(worker->in_state[state]));
-        }
-    }
+
+    if (should_drop_unsent_results(worker, DISQ_OK))
+        drop_unsent_results(worker);
+
     evict_delayed_job(worker);
-    start_fetch(worker);
+    if (disq_worker_can_fetch(worker))
+        start_fetch(worker);
 }
