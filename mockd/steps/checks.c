@@ -74,7 +74,7 @@ static int run_delivery_check(struct mockd *cluster, struct mockd_step *step, st
     for (int i = 0; i < DELIVERY_FINDING_COUNT; i++)
         if (report.found[i] > 0)
             buffer_printf(&summary, ", %s=%" PRIu64, findings[i].name, report.found[i]);
-    step_fail(outcome, 0, "%s", summary.data);
+    step_set_output(outcome, "%s", summary.data);
     buffer_fini(&summary);
     return 0;
 }
@@ -124,8 +124,8 @@ static int run_unfinished_steps_check(struct mockd *cluster, struct mockd_step *
 
     if (unfinished == NULL)
         return 0;
-    snprintf(outcome->got, sizeof(outcome->got), "%s: %s", unfinished, reason);
-    step_fail(outcome, 0, "no unfinished step");
+    step_set_expected(outcome, "no unfinished step");
+    step_set_actual(outcome, "%s: %s", unfinished, reason);
     return step_wait(cluster, step, outcome);
 }
 

@@ -221,12 +221,14 @@ int step_run_hits(struct mockd *cluster, struct mockd_step *step, struct mockd_o
 
     if (entry == NULL)
         return fail_unknown_fault(step, outcome);
-    if (count == NULL)
-        return step_fail(outcome, 0, "%" PRIu64, entry->hits);
+    if (count == NULL) {
+        step_set_output(outcome, "%" PRIu64, entry->hits);
+        return 0;
+    }
     if (entry->hits >= *count)
         return 0;
-    snprintf(outcome->text, sizeof(outcome->text), "a hit count of %" PRIu64 " for %s", *count, step->name);
-    snprintf(outcome->got, sizeof(outcome->got), "%" PRIu64, entry->hits);
+    step_set_expected(outcome, "a hit count of %" PRIu64 " for %s", *count, step->name);
+    step_set_actual(outcome, "%" PRIu64, entry->hits);
     return step_wait(cluster, step, outcome);
 }
 

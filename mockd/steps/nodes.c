@@ -6,91 +6,181 @@
 
 #include <ctype.h>
 
-#define SKEW_MAX_US (3650 * INT64_C(86400000000))
+#define DAY_US      INT64_C(86400000000)
+#define SKEW_MAX_US (3650 * DAY_US)
 
-static void restart_node(struct process *process, bool argument)
+static void crash_node(struct process *process)
 {
-    process_start(process);
+    process_stop(process, true /* is_crash */);
 }
 
-static void mark_node_leaving(struct process *process, bool argument)
+static void stop_node(struct process *process)
+{
+    process_stop(process, false /* is_crash */);
+}
+
+static void restart_node(struct process *process)
+{
+    process_start(process); /* a failure is left in process->error */
+}
+
+static void freeze_node(struct process *process)
+{
+    process_set_frozen(process, true);
+}
+
+static void thaw_node(struct process *process)
+{
+    process_set_frozen(process, false);
+}
+
+static void accept_connections(struct process *process)
+{
+    process_set_refusing_clients(process, false);
+}
+
+/* Makes the node refuse new connections, or leave them unanswered if `is_ignoring` is set. */
+static void stop_accepting(struct process *process, bool is_ignoring)
+{
+    /* End an earlier `refuse` or `ignore` first, so that the new mode takes effect. */
+    if (process->node->is_refusing)
+        accept_connections(process);
+
+    process->node->is_ignoring = is_ignoring;
+    process_set_refusing_clients(process, true);
+}
+
+static void refuse_connections(struct process *process)
+{
+    stop_accepting(process, false /* is_ignoring */);
+}
+
+static void ignore_connections(struct process *process)
+{
+    stop_accepting(process, true /* is_ignoring */);
+}
+
+static void mark_node_leaving(struct process *process)
 {
     process->node->self->is_leaving = true;
     nodes_conf_save(process->node);
 }
 
-static void refuse_connections(struct process *process, bool is_ignoring)
-{
-    if (process->node->is_refusing)
-        process_set_refusing_clients(process, false);
-    process->node->is_ignoring = is_ignoring;
-    process_set_refusing_clients(process, true);
-}
+struct node_action {
+    const char *name;
+    void (*apply)(struct process *process);
+    const char *undo;     /* step that reverses the action when `for D` expires, or NULL */
+    bool needs_down_node; /* true if the node must be down, false if it must be up */
+};
 
 /* When adding a node fault, also update heal_all_faults (settle.c), is_fault_free_since (cluster.c) and the
  * diagnosis of unread requests (why/history.c). Otherwise `why` will report the wrong cause. */
-static const struct node_action {
-    const char *name;
-    void (*apply)(struct process *process, bool argument);
-    bool argument;    /* passed to `apply` as is_crash, is_frozen, is_refusing or is_ignoring */
-    const char *undo; /* step that reverses the action when `for D` expires, or NULL */
-} node_actions[] = {
-    {"crash", process_stop, true, "restart"},
-    {"stop", process_stop, false, "restart"},
-    {"freeze", process_set_frozen, true, "thaw"},
-    {"thaw", process_set_frozen, false, NULL},
-    {"refuse", refuse_connections, false, "accept"},
-    {"ignore", refuse_connections, true, "accept"},
-    {"accept", process_set_refusing_clients, false, NULL},
-    {"restart", restart_node, false, NULL},
-    {"leave", mark_node_leaving, false, NULL},
+static const struct node_action node_actions[] = {
+    {"crash", crash_node, .undo = "restart"},
+    {"stop", stop_node, .undo = "restart"},
+    {"restart", restart_node, .needs_down_node = true},
+    {"freeze", freeze_node, .undo = "thaw"},
+    {"thaw", thaw_node, .undo = NULL},
+    {"refuse", refuse_connections, .undo = "accept"},
+    {"ignore", ignore_connections, .undo = "accept"},
+    {"accept", accept_connections, .undo = NULL},
+    {"leave", mark_node_leaving, .undo = NULL},
 };
 
-struct nodes_data {
+/* Returns the action with the given name, which must exist. */
+static const struct node_action *find_node_action(const char *name)
+{
+    const struct node_action *action = node_actions;
+
+    while (strcmp(action->name, name) != 0)
+        action++;
+    return action;
+}
+
+struct nodes_step {
     const struct node_action *action;
     int count;
     int nodes[]; /* node indexes, without duplicates */
 };
 
+/* Parses one node and appends it to the step's list. */
+static bool parse_listed_node(struct args *args, struct nodes_step *data)
+{
+    enum { FIRST_NODE_ARG = 1 }; /* argument 0 is the step's name */
+
+    if (!args_parse_node(args, &data->nodes[data->count]))
+        return false;
+    data->count++;
+    return args_check_unique(args, FIRST_NODE_ARG);
+}
+
 bool step_parse_nodes(struct args *args, struct mockd_step *step)
 {
-    struct nodes_data *data =
-        step_alloc_data(step, sizeof(*data) + (size_t)args->argc * sizeof(data->nodes[0]));
+    size_t nodes_size = (size_t)args->argc * sizeof(int);
+    struct nodes_step *data = step_alloc_data(step, sizeof(*data) + nodes_size);
+    bool accepts_duration;
 
-    data->action = node_actions;
-    while (strcmp(data->action->name, step->kind->name) != 0)
-        data->action++;
-    do {
-        if (data->count > 0 && data->action->undo != NULL && isdigit((unsigned char)args_peek(args)[0]))
+    data->action = find_node_action(step->kind->name);
+    accepts_duration = data->action->undo != NULL;
+
+    if (!parse_listed_node(args, data))
+        return false;
+
+    while (args_peek(args) != NULL) {
+        bool looks_like_duration = isdigit((unsigned char)args_peek(args)[0]);
+
+        if (accepts_duration && args_next_equals(args, "for"))
+            break; /* the caller parses `for D` */
+        if (accepts_duration && looks_like_duration)
             return args_fail_expected(args,
                                       "another node, or `for` before the duration, as in crash A for 1s");
-        if (!args_parse_node(args, &data->nodes[data->count++]) || !args_check_unique(args, 1))
+        if (!parse_listed_node(args, data))
             return false;
-    } while (args_peek(args) != NULL && !(data->action->undo != NULL && args_next_equals(args, "for")));
+    }
     return true;
 }
 
-/* Applies the action to every listed node. Fails without side effects unless all nodes are up (or down, for
- * `restart`). The action replaces any pending undo, so the latest `crash` determines when a node restarts. */
+/* Checks that every listed node is in the state that the action requires. Returns 0 or MOCKD_FAILED. */
+static int check_node_states(struct mockd *cluster, const struct nodes_step *data,
+                             struct mockd_outcome *outcome)
+{
+    for (int i = 0; i < data->count; i++) {
+        const char *name = mockd_node_name(cluster, data->nodes[i]);
+        bool is_up = mockd_node_is_up(cluster, data->nodes[i]);
+
+        if (is_up && data->action->needs_down_node)
+            return step_fail(outcome, MOCKD_FAILED, "%s is up", name);
+        if (!is_up && !data->action->needs_down_node)
+            return step_fail(outcome, MOCKD_FAILED, "%s is down", name);
+    }
+    return 0;
+}
+
 int step_run_nodes(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
-    const struct nodes_data *data = step->data;
+    const struct nodes_step *data = step->data;
     const struct node_action *action = data->action;
+    int rc;
 
-    for (int i = 0; i < data->count; i++)
-        if (mockd_node_is_up(cluster, data->nodes[i]) == (action->apply == restart_node))
-            return step_fail(outcome, MOCKD_FAILED, "%s is %s", mockd_node_name(cluster, data->nodes[i]),
-                             action->apply == restart_node ? "up" : "down");
+    /* Check all nodes first, so that a node in the wrong state leaves the others untouched. */
+    rc = check_node_states(cluster, data, outcome);
+    if (rc != 0)
+        return rc;
+
     for (int i = 0; i < data->count; i++) {
         struct process *process = &cluster->processes[data->nodes[i]];
+        const char *name = mockd_node_name(cluster, data->nodes[i]);
 
-        action->apply(process, action->argument);
+        action->apply(process);
         if (process->error != NULL)
-            return step_fail(outcome, MOCKD_FAILED, "%s cannot start: %s",
-                             mockd_node_name(cluster, data->nodes[i]), process->error);
+            return step_fail(outcome, MOCKD_FAILED, "%s cannot start: %s", name, process->error);
     }
-    for (int i = 0; i < data->count && action->undo != NULL; i++)
-        step_schedule_undo(cluster, step->for_us, action->undo, mockd_node_name(cluster, data->nodes[i]));
+
+    /* This replaces any pending undo, so the latest `crash` determines when a node restarts. */
+    if (action->undo != NULL) {
+        for (int i = 0; i < data->count; i++)
+            step_schedule_undo(cluster, step->for_us, action->undo, mockd_node_name(cluster, data->nodes[i]));
+    }
     return 0;
 }
 
@@ -103,19 +193,23 @@ bool step_parse_skew(struct args *args, struct mockd_step *step)
 {
     struct skew_step *data = step_alloc_data(step, sizeof(*data));
     const char *offset;
+    int64_t magnitude_us;
 
     if (!args_parse_node(args, &data->node))
         return false;
+
+    /* Consume the offset only once it is known to be valid, so that errors point at it. */
     offset = args_peek(args);
     if (offset == NULL || (offset[0] != '+' && offset[0] != '-'))
         return args_fail_expected(args, "a clock offset such as +3s or -3s");
-    if (!args_convert_duration(args, bytes_of(offset + 1), &data->skew_us))
+    if (!args_convert_duration(args, bytes_of(offset + 1), &magnitude_us))
         return false;
-    if (data->skew_us > SKEW_MAX_US)
+    if (magnitude_us > SKEW_MAX_US)
         return args_fail_expected(args, "a skew of at most 3650d");
-    if (offset[0] == '-')
-        data->skew_us = -data->skew_us;
-    return args_advance_if(args, true);
+    args_next(args);
+
+    data->skew_us = offset[0] == '-' ? -magnitude_us : magnitude_us;
+    return true;
 }
 
 int step_run_skew(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
@@ -129,7 +223,8 @@ int step_run_skew(struct mockd *cluster, struct mockd_step *step, struct mockd_o
 }
 
 struct announce_step {
-    int node; /* node index, or -1 to clear all announced addresses, including for future clusters */
+    bool is_none; /* true for `announce none`, which uses neither `node` nor `address` */
+    int node;
     struct address address;
 };
 
@@ -137,17 +232,27 @@ bool step_parse_announce(struct args *args, struct mockd_step *step)
 {
     struct announce_step *data = step_alloc_data(step, sizeof(*data));
 
-    data->node = -1;
-    return args_consume_keyword(args, "none") ||
-           (args_parse_node(args, &data->node) && args_parse_address(args, &data->address));
+    if (args_consume_keyword(args, "none")) {
+        data->is_none = true;
+        return true;
+    }
+
+    if (!args_parse_node(args, &data->node))
+        return false;
+    return args_parse_address(args, &data->address);
 }
 
 int step_run_announce(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
 {
     const struct announce_step *data = step->data;
 
-    for (int i = 0; i < CLUSTER_NODES_MAX; i++)
-        if (data->node == -1 || data->node == i)
-            cluster->announced[i] = data->address;
+    if (data->is_none) {
+        /* Also clear the entries beyond this cluster's size, because future clusters inherit them. */
+        for (int i = 0; i < CLUSTER_NODES_MAX; i++)
+            cluster->announced[i] = (struct address){0};
+        return 0;
+    }
+
+    cluster->announced[data->node] = data->address;
     return 0;
 }

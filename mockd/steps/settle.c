@@ -194,8 +194,8 @@ int step_run_settle(struct mockd *cluster, struct mockd_step *step, struct mockd
         return MOCKD_FAILED;
     running = background_find_unfinished(cluster);
     if (running != NULL) {
-        step_fail(outcome, 0, "`%s` to finish", running);
-        snprintf(outcome->got, sizeof(outcome->got), "still running");
+        step_set_expected(outcome, "`%s` to finish", running);
+        step_set_actual(outcome, "still running");
     }
     /* Run the cheapest check first, because this step may be polled every millisecond. */
     if (running != NULL || !is_drained(cluster, outcome) || !is_converged(cluster, outcome))

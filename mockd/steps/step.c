@@ -90,10 +90,38 @@ int step_fail(struct mockd_outcome *outcome, int rc, const char *format, ...)
 {
     va_list args;
 
+    assert(rc != 0);
     va_start(args, format);
     vsnprintf(outcome->text, sizeof(outcome->text), format, args);
     va_end(args);
     return rc;
+}
+
+void step_set_output(struct mockd_outcome *outcome, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(outcome->text, sizeof(outcome->text), format, args);
+    va_end(args);
+}
+
+void step_set_expected(struct mockd_outcome *outcome, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(outcome->text, sizeof(outcome->text), format, args);
+    va_end(args);
+}
+
+void step_set_actual(struct mockd_outcome *outcome, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(outcome->got, sizeof(outcome->got), format, args);
+    va_end(args);
 }
 
 /* Returns true if argv[i] is a `reply` value or a quoted `expect` argument, which must not be requoted. */

@@ -89,8 +89,19 @@ void step_print_failure(const char *script, int rc, const struct mockd_outcome *
 /* Returns true if `name` is a step that acts immediately on nodes or links, such as `crash`. */
 bool step_is_cluster_action(const char *name);
 
+/* Stores the reason for a failure in outcome->text and returns `rc`, which must be an error. */
 int step_fail(struct mockd_outcome *outcome, int rc, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* Sets the output of a step that succeeds, such as the count that `hits` returns. */
+void step_set_output(struct mockd_outcome *outcome, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* These functions describe an unmet condition, which a failed step reports as "expected X, got Y". */
+void step_set_expected(struct mockd_outcome *outcome, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void step_set_actual(struct mockd_outcome *outcome, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
 /* Name of the activity that marks the run as unfinished between `chaos` and the next `settle`. */
 #define CHAOS_ENTRY "(chaos)"
