@@ -381,7 +381,8 @@ void mockd_record_refused(struct mockd *cluster, const char *name, const void *d
     int node = mockd_node_index(cluster, name);
 
     if (node >= 0 && log_is_enabled(&cluster->log))
-        session_log_unread(&cluster->log, bus_node_name(cluster->bus, node), name, "refused with", request);
+        session_log_unread(&cluster->log, bus_node_name(cluster->bus, node), name, true /* is_refused */,
+                           request);
     if (node >= 0 && cluster->recording != NULL)
         recording_add_refused_request(cluster->recording, node, cluster_conn_name(name), request);
 }

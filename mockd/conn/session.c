@@ -88,7 +88,7 @@ static void log_client_event(const struct session *session, enum event_kind kind
                   .from = session->client.label, .word = word, .text = text);
 }
 
-void session_log_unread(struct log *log, const char *node, const char *label, const char *what,
+void session_log_unread(struct log *log, const char *node, const char *label, bool is_refused,
                         struct bytes requests)
 {
     struct resp reader = {0};
@@ -97,7 +97,8 @@ void session_log_unread(struct log *log, const char *node, const char *label, co
 
     resp_feed(&reader, requests.data, requests.size);
     if (resp_next_request(&reader, &argv, &argc) == RESP_REQUEST)
-        log_event(log, EVENT_UNREAD, .node = node, .from = label, .by = what, .argv = argv, .argc = argc);
+        log_event(log, EVENT_UNREAD, .node = node, .from = label, .is_refused = is_refused, .argv = argv,
+                  .argc = argc);
     resp_fini(&reader);
 }
 
@@ -254,7 +255,7 @@ void session_feed(struct session *session, const void *bytes, size_t size)
         return;
     if (client->label != NULL && client_is_frozen(client) && !client_is_blocked(client) &&
         session_unread_size(session) == 0)
-        session_log_unread(client->node->log, client->node->name, client->label, "waits with",
+        session_log_unread(client->node->log, client->node->name, client->label, false /* is_refused */,
                            (struct bytes){bytes, size});
     if (defer_input_if_backlogged(session))
         buffer_add(&session->unread, bytes, size);

@@ -54,9 +54,8 @@ struct observer {
     void *ctx;
 };
 
-/* Logs an EVENT_UNREAD for the first request in `requests`. `what` is the keyword printed between the client
- * label and the request, such as "waits with". */
-void session_log_unread(struct log *log, const char *node, const char *label, const char *what,
+/* Logs an EVENT_UNREAD for the first request in `requests`, which was refused or waits for a frozen node. */
+void session_log_unread(struct log *log, const char *node, const char *label, bool is_refused,
                         struct bytes requests);
 
 /* Handles requests on control port sessions, which have no node. */

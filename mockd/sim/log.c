@@ -64,7 +64,8 @@ static void print_event_text(const struct event *event, struct buffer *out)
         print_prefixed_if_nonempty(out, event->from[0] != '\0' ? " " : " by ", event->by);
         break;
     case EVENT_UNREAD:
-        buffer_printf(out, "%s %s %s", event->from, event->by, event->text);
+        buffer_printf(out, "%s %s with %s", event->from, event->is_refused ? "refused" : "waits",
+                      event->text);
         break;
     case EVENT_REQUEST:
     case EVENT_REPLY:

@@ -56,6 +56,7 @@ struct event {
     int64_t ttl_s;
     int64_t skew_us; /* amount by which the node's clock jumps forward */
     bool is_crash;   /* for "down": true if the node crashed, false if it shut down cleanly */
+    bool is_refused; /* for EVENT_UNREAD: true if the connection was refused, false if the node is frozen */
 };
 
 /* The cause recorded for subsequent job events, such as a client command or a bus message. */

@@ -40,11 +40,16 @@ static const struct event *find_fault_start(const struct job_history *history, c
     return event_find_last(history->events, event, FILTER(EVENT_FAULT, "begins", .from = event->by));
 }
 
+static bool is_caused_by_fault(const struct event *event)
+{
+    return bytes_has_prefix(bytes_of(event->by), "fault ");
+}
+
 static const char *describe_event_cause(const struct job_history *history, const struct event *event)
 {
     const struct event *fault;
 
-    if (strncmp(event->by, "fault ", 6) != 0)
+    if (!is_caused_by_fault(event))
         return event->by;
     fault = find_fault_start(history, event);
     return fault != NULL ? fault->text : "a fault that predates the log";
@@ -80,16 +85,20 @@ const struct event *history_find_next_down_event(const struct job_history *histo
 
 const char *history_describe_outage(const struct event *outage)
 {
-    return strcmp(outage->word, "frozen") == 0 ? "was frozen" : outage->is_crash ? "crashed" : "shut down";
+    if (strcmp(outage->word, "frozen") == 0)
+        return "was frozen";
+    return outage->is_crash ? "crashed" : "shut down";
 }
 
 int64_t history_clock_shift_us(const char *node, const struct event *begin, const struct event *end)
 {
-    int64_t jump_us = 0;
+    int64_t shift_us = 0;
 
-    for (; begin < end; begin++)
-        jump_us += strcmp(begin->node, node) == 0 ? begin->skew_us : 0;
-    return jump_us;
+    for (const struct event *event = begin; event < end; event++) {
+        if (strcmp(event->node, node) == 0)
+            shift_us += event->skew_us;
+    }
+    return shift_us;
 }
 
 /* ---- Messages ---- */
@@ -98,17 +107,48 @@ int64_t history_clock_shift_us(const char *node, const struct event *begin, cons
  * holding the message, all causes except other faults are ignored, including a closed connection. */
 static const struct event *find_next_drop_or_hold(const struct event *from, const struct event *before)
 {
-    bool is_released = from->kind == EVENT_SENT;
+    bool is_moving = from->kind == EVENT_SENT;
 
     for (const struct event *event = from + 1; event < before; event++) {
-        if (event->kind < EVENT_SENT || event->message != from->message)
+        if (event->message != from->message)
             continue;
-        if ((event->kind == EVENT_LOST || event->kind == EVENT_HELD) &&
-            (is_released || (strncmp(event->by, "fault ", 6) == 0 && strcmp(event->by, from->by) != 0)))
-            return event;
-        is_released |= event->kind == EVENT_RELEASED;
+
+        if (event->kind == EVENT_RELEASED) {
+            is_moving = true;
+        } else if (event->kind == EVENT_LOST || event->kind == EVENT_HELD) {
+            bool is_other_fault = is_caused_by_fault(event) && strcmp(event->by, from->by) != 0;
+
+            if (is_moving || is_other_fault)
+                return event;
+        }
     }
     return NULL;
+}
+
+/* Gets the delay of the link fault behind `stop`. Returns false if `stop` did not delay a message. */
+static bool get_link_delay(const struct job_history *history, const struct event *stop, int64_t *delay_us)
+{
+    static const char key[] = "delay=";
+    const char *option;
+    struct bytes rest;
+
+    if (strcmp(stop->word, "late") != 0)
+        return false;
+
+    /* The log records the delay only as part of the fault's step. */
+    option = strstr(describe_event_cause(history, stop), key);
+    if (option == NULL)
+        return false;
+    rest = bytes_of(option + strlen(key));
+    return duration_parse(bytes_next_token(&rest, ' '), delay_us);
+}
+
+/* Returns the event that ended a node's outage or a fault, or NULL if it has not ended. */
+static const struct event *find_disruption_end(const struct job_history *history, const struct event *begin)
+{
+    if (begin->kind == EVENT_NODE)
+        return event_find_first(begin, history->end, FILTER(EVENT_NODE, "thawed down", .node = begin->node));
+    return event_find_first(begin, history->end, FILTER(EVENT_FAULT, "ends", .from = begin->from));
 }
 
 /* Returns when a message sent at `sent` would have been read if `stop` had been the only fault. Returns 0 if
@@ -116,25 +156,52 @@ static const struct event *find_next_drop_or_hold(const struct event *from, cons
 static int64_t estimate_arrival_us(const struct job_history *history, const struct event *stop,
                                    const struct event *sent)
 {
-    const struct event *begin = stop->kind == EVENT_NODE ? stop : find_fault_start(history, stop), *end;
-    const char *delay =
-        strcmp(stop->word, "late") == 0 ? strstr(describe_event_cause(history, stop), "delay=") : NULL;
-    int64_t end_us, delay_us;
+    const int64_t unaffected = 0;
+    const int64_t never = INT64_MAX;
+    const struct event *begin = stop->kind == EVENT_NODE ? stop : find_fault_start(history, stop);
+    const struct event *end;
+    int64_t resumed_us;
+    int64_t delay_us;
 
-    if (begin == NULL)
-        return event_find_first(sent, stop, FILTER(EVENT_NODE, "down", .node = stop->node)) == NULL
-                   ? INT64_MAX
-                   : 0;
-    end = event_find_first(begin, history->end,
-                           begin == stop ? FILTER(EVENT_NODE, "thawed down", .node = stop->node)
-                                         : FILTER(EVENT_FAULT, "ends", .from = begin->from));
-    end_us = end != NULL ? end->at_us + MESSAGE_US : INT64_MAX;
-    if (begin > sent || (end != NULL && end <= sent))
-        return 0;
-    if (delay != NULL && duration_parse((struct bytes){delay + 6, strcspn(delay + 6, " ")}, &delay_us) &&
-        sent->at_us + delay_us < end_us)
+    /* Without a fault, the cause is a missing connection. A message sent before the receiver went down was
+     * safe. */
+    if (begin == NULL) {
+        const struct event *down =
+            event_find_first(sent, stop, FILTER(EVENT_NODE, "down", .node = stop->node));
+
+        return down != NULL ? unaffected : never;
+    }
+
+    end = find_disruption_end(history, begin);
+    if (sent < begin || (end != NULL && sent >= end))
+        return unaffected;
+
+    /* A delayed or held message is released when the fault ends, unless its delay expires first. */
+    resumed_us = end != NULL ? end->at_us + MESSAGE_US : never;
+    if (get_link_delay(history, stop, &delay_us) && sent->at_us + delay_us < resumed_us)
         return sent->at_us + delay_us;
-    return stop->kind == EVENT_LOST ? INT64_MAX : end_us;
+    return stop->kind == EVENT_LOST ? never : resumed_us;
+}
+
+/* Returns true if the receiver's `outage` was a freeze that kept it from reading a message when it mattered.
+ */
+static bool did_freeze_block_message(const struct job_history *history, const struct event *outage,
+                                     const struct event *sent, const struct event *before)
+{
+    enum { IMMEDIATE_DELIVERY_US = 20 * MESSAGE_US }; /* long enough for a transfer to another node */
+    const struct event *delivery;
+
+    if (outage == NULL || strcmp(outage->word, "frozen") != 0)
+        return false;
+    if (estimate_arrival_us(history, outage, sent) < before->at_us)
+        return false;
+    if (strcmp(before->word, "queued") != 0)
+        return true;
+
+    /* Before an enqueue, a freeze matters only if a client was already blocked in GETJOB. Otherwise, the
+     * thawed node reads the message before it serves the next GETJOB. */
+    delivery = event_find_first(before, history->end, FILTER(EVENT_JOB, "active", .by = "GETJOB"));
+    return delivery != NULL && delivery->at_us - before->at_us < IMMEDIATE_DELIVERY_US;
 }
 
 /* Returns the event that stopped a message: EVENT_LOST, EVENT_HELD, or the EVENT_NODE that froze the
@@ -143,46 +210,80 @@ static int64_t estimate_arrival_us(const struct job_history *history, const stru
 static const struct event *find_message_blocker(const struct job_history *history, const struct event *sent,
                                                 const struct event *before)
 {
-    const struct event *first = find_next_drop_or_hold(sent, before),
-                       *outage = history_find_outage(history, sent->node, sent);
-    const struct event *next =
-        event_find_first(before, history->end, FILTER(EVENT_JOB, "active", .by = "GETJOB"));
-    /* If the event `before` is an enqueue, a freeze matters only if a client was already blocked in GETJOB.
-     * Otherwise, the thawed node reads the message before it serves the next GETJOB. */
-    bool is_frozen = outage != NULL && strcmp(outage->word, "frozen") == 0 &&
-                     estimate_arrival_us(history, outage, sent) >= before->at_us &&
-                     (strcmp(before->word, "queued") != 0 ||
-                      (next != NULL && next->at_us - before->at_us < 20 * MESSAGE_US));
+    const struct event *first_stop;
+    const struct event *outage;
+    bool is_frozen;
 
     if (event_find_first(sent, before, FILTER(EVENT_ARRIVED, .message = sent->message)) != NULL)
         return NULL;
-    /* Blame the freeze if it started before the other fault. */
-    if (first != NULL && is_frozen &&
-        (find_fault_start(history, first) == NULL || outage < find_fault_start(history, first)))
-        return outage;
-    for (const struct event *stop = first; stop != NULL; stop = find_next_drop_or_hold(stop, before))
+
+    first_stop = find_next_drop_or_hold(sent, before);
+    outage = history_find_outage(history, sent->node, sent);
+
+    /* Nothing happened to the message itself, so only an outage of the receiver can have stopped it. */
+    if (first_stop == NULL) {
+        if (outage == NULL) /* one may have begun while the message was in flight */
+            outage = event_find_first(sent, before, FILTER(EVENT_NODE, "down frozen", .node = sent->node));
+        return outage != NULL ? outage : sent;
+    }
+
+    /* Blame a freeze if it started before the other fault. */
+    is_frozen = did_freeze_block_message(history, outage, sent, before);
+    if (is_frozen) {
+        const struct event *fault = find_fault_start(history, first_stop);
+
+        if (fault == NULL || outage < fault)
+            return outage;
+    }
+
+    for (const struct event *stop = first_stop; stop != NULL; stop = find_next_drop_or_hold(stop, before)) {
         if (estimate_arrival_us(history, stop, sent) >= before->at_us)
             return stop;
-    if (outage == NULL) /* an outage may have started and ended while the message was in flight */
-        outage = event_find_first(sent, before, FILTER(EVENT_NODE, "down frozen", .node = sent->node));
-    return is_frozen || (first == NULL && outage != NULL) ? outage : first != NULL ? first : sent;
+    }
+
+    /* No drop or hold would have been enough on its own. */
+    return is_frozen ? outage : first_stop;
+}
+
+/* Like find_message_blocker, but also returns NULL if the message was merely in flight. */
+static const struct event *find_disruption(const struct job_history *history, const struct event *sent,
+                                           const struct event *before)
+{
+    const struct event *blocker = find_message_blocker(history, sent, before);
+
+    return blocker != sent ? blocker : NULL;
 }
 
 const struct event *history_find_missing_message(const struct job_history *history,
                                                  struct event_filter filter, const struct event *begin,
                                                  const struct event *end)
 {
-    const struct event *found = NULL;
+    const struct event *first_in_flight = NULL;
 
-    for (const struct event *sent = begin; (sent = event_find_first(sent, end, filter)) != NULL; sent++) {
-        const struct event *outcome = find_message_blocker(history, sent, end);
+    for (const struct event *sent = begin; sent < end; sent++) {
+        const struct event *blocker;
 
-        if (outcome != NULL && outcome != sent)
+        if (!event_matches(sent, &filter))
+            continue;
+
+        blocker = find_message_blocker(history, sent, end);
+        if (blocker == NULL)
+            continue; /* the message arrived */
+        if (blocker != sent)
             return sent;
-        if (outcome != NULL && found == NULL)
-            found = sent;
+        if (first_in_flight == NULL)
+            first_in_flight = sent;
     }
-    return found;
+    return first_in_flight;
+}
+
+/* Returns true if the fault behind `stop` expired by stopping that message, as a `drop ... x1` does. */
+static bool was_fault_used_up(const struct job_history *history, const struct event *stop)
+{
+    const struct event *end =
+        event_find_first(stop, history->end, FILTER(EVENT_FAULT, "ends", .from = stop->by));
+
+    return end != NULL && end->at_us <= stop->at_us;
 }
 
 bool history_would_disrupt_message(const struct job_history *history, struct event_filter filter,
@@ -190,17 +291,24 @@ bool history_would_disrupt_message(const struct job_history *history, struct eve
                                    const struct event *end)
 {
     const struct event *sent = history_find_missing_message(history, filter, begin, end);
-    const struct event *outcome = sent != NULL ? find_message_blocker(history, sent, end) : NULL, *fault_end;
+    const struct event *stop;
 
-    while (outcome != NULL) {
-        fault_end = event_find_first(outcome, history->end, FILTER(EVENT_FAULT, "ends", .from = outcome->by));
-        /* A fault that expired after stopping this message would not have stopped the next one. */
-        if (outcome != sent && estimate_arrival_us(history, outcome, then) >= end->at_us &&
-            (fault_end == NULL || fault_end->at_us > outcome->at_us))
-            break;
-        outcome = find_next_drop_or_hold(outcome, history->end);
+    if (sent == NULL)
+        return false;
+
+    /* Try every fault that this message ran into, even after `end`, on a message sent at `then`. */
+    stop = find_message_blocker(history, sent, end);
+    if (stop == sent)
+        stop = find_next_drop_or_hold(sent, history->end);
+
+    while (stop != NULL) {
+        bool is_blocked_until_end = estimate_arrival_us(history, stop, then) >= end->at_us;
+
+        if (is_blocked_until_end && !was_fault_used_up(history, stop))
+            return true;
+        stop = find_next_drop_or_hold(stop, history->end);
     }
-    return outcome != NULL;
+    return false;
 }
 
 /* Returns true if `outcome` was the only fault that would have kept this message from arriving. */
@@ -208,99 +316,157 @@ static bool is_sole_cause(const struct job_history *history, const struct event 
                           const struct event *outcome, struct event_filter filter, const struct event *begin,
                           const struct event *end)
 {
-    for (const struct event *other = begin; (other = event_find_first(other, end, filter)) != NULL; other++) {
-        const struct event *stopped = find_message_blocker(history, other, end);
+    for (const struct event *other = begin; other < end; other++) {
+        const struct event *rival;
+        bool is_on_path;
 
-        if (stopped != NULL && stopped != other && strcmp(stopped->by, outcome->by) != 0 &&
-            (stopped->kind == EVENT_NODE || strcmp(other->from, sent->from) == 0) &&
-            estimate_arrival_us(history, stopped, sent) >= end->at_us)
+        if (!event_matches(other, &filter))
+            continue;
+
+        rival = find_disruption(history, other, end);
+        if (rival == NULL || strcmp(rival->by, outcome->by) == 0)
+            continue;
+
+        /* An outage affects every sender, but a link fault affects only one. */
+        is_on_path = rival->kind == EVENT_NODE || strcmp(other->from, sent->from) == 0;
+        if (is_on_path && estimate_arrival_us(history, rival, sent) >= end->at_us)
             return false;
     }
     return true;
 }
 
-/* Describes why a message was lost or held. Adds the cause to `named` if it is a fault or a crash. */
-static void print_stop_cause(const struct job_history *history, const struct event *lost,
-                             struct buffer *named)
+/* Describes why there was no connection for a message. Adds the cause to `named` if it is an outage. */
+static void print_missing_connection(const struct job_history *history, const struct event *lost,
+                                     struct buffer *named)
 {
     const struct event *outage = history_find_outage(history, lost->node, lost);
+    const struct event *restart =
+        event_find_last(history->events, lost, FILTER(EVENT_NODE, "up", .node = lost->node));
 
-    if (lost->kind == EVENT_NODE) {
-        history_report(history, lost, "%s was frozen", lost->node);
-    } else if (strcmp(lost->by, "unknown") == 0) {
-        history_printf(history, "%s did not know %s", lost->node, lost->from);
-        history_set_advice(history, "forgotten-node");
-    } else if (is_one_of(lost->by, "down closed") && outage != NULL) {
+    if (outage != NULL) {
         history_report(history, outage, "%s was %s", lost->node, outage->word);
         buffer_printf(named, "%s\n", outage->word);
-    } else if (strcmp(lost->by, "closed") == 0 &&
-               event_find_last(history->events, lost, FILTER(EVENT_NODE, "up", .node = lost->node)) != NULL) {
-        history_report(history,
-                       event_find_last(history->events, lost, FILTER(EVENT_NODE, "down", .node = lost->node)),
-                       "%s was down earlier", lost->node);
-        buffer_add_text(named, "down\n");
-    } else if (is_one_of(lost->by, "down closed")) {
-        history_printf(history, "%s had no connection to %s", lost->from, lost->node);
-    } else {
-        history_printf(history, "%s", history_cite_cause(history, lost));
-        buffer_printf(named, "%s\n", describe_event_cause(history, lost));
+        return;
     }
+
+    /* The receiver is up again, but the sender was still using the connection from before the restart. */
+    if (restart != NULL && strcmp(lost->by, "closed") == 0) {
+        const struct event *down =
+            event_find_last(history->events, lost, FILTER(EVENT_NODE, "down", .node = lost->node));
+
+        history_report(history, down, "%s was down earlier", lost->node);
+        buffer_add_text(named, "down\n");
+        return;
+    }
+
+    history_printf(history, "%s had no connection to %s", lost->from, lost->node);
+}
+
+/* Describes why a message was lost or held. Adds the cause to `named` if it is a fault or a crash. */
+static void print_stop_cause(const struct job_history *history, const struct event *stop,
+                             struct buffer *named)
+{
+    if (stop->kind == EVENT_NODE) {
+        history_report(history, stop, "%s was frozen", stop->node);
+    } else if (strcmp(stop->by, "unknown") == 0) {
+        history_printf(history, "%s did not know %s", stop->node, stop->from);
+        history_set_advice(history, "forgotten-node");
+    } else if (is_one_of(stop->by, "down closed")) {
+        print_missing_connection(history, stop, named);
+    } else {
+        const char *fault = history_cite_cause(history, stop);
+
+        history_printf(history, "%s", fault);
+        buffer_printf(named, "%s\n", fault);
+    }
+}
+
+static const char *describe_message_fate(const struct event *stop)
+{
+    if (stop->kind == EVENT_NODE)
+        return "not read";
+    if (stop->kind == EVENT_LOST)
+        return "lost";
+    return strcmp(stop->word, "held") == 0 ? "blocked" : "delayed";
 }
 
 /* Describes a message that did not arrive, followed by the causes in parentheses. */
 static void print_missing_message(const struct job_history *history, const struct event *sent,
                                   const struct event *end, struct buffer *named)
 {
-    const struct event *outcome = find_message_blocker(history, sent, end);
+    const struct event *stop = find_message_blocker(history, sent, end);
 
     history_report(history, sent, "%s from %s to %s was ", sent->word, sent->from, sent->node);
-    history_cite(history, outcome);
-    if (outcome == sent) {
+    if (stop == sent) {
         history_printf(history, "still in flight");
         return;
     }
-    history_printf(history, "%s (",
-                   outcome->kind == EVENT_NODE          ? "not read"
-                   : outcome->kind == EVENT_LOST        ? "lost"
-                   : strcmp(outcome->word, "held") == 0 ? "blocked"
-                                                        : "delayed");
-    print_stop_cause(history, outcome, named);
-    while (estimate_arrival_us(history, outcome, sent) < end->at_us &&
-           (outcome = find_next_drop_or_hold(outcome, end)) != NULL) {
+
+    history_report(history, stop, "%s (", describe_message_fate(stop));
+    print_stop_cause(history, stop, named);
+
+    /* Add later causes until one of them accounts for the message still being missing at `end`. */
+    while (estimate_arrival_us(history, stop, sent) < end->at_us) {
+        stop = find_next_drop_or_hold(stop, end);
+        if (stop == NULL)
+            break;
         history_printf(history, ", then ");
-        print_stop_cause(history, outcome, named);
+        print_stop_cause(history, stop, named);
     }
     history_printf(history, ")");
+}
+
+/* Returns true if `stop` has the same cause as the last one printed, or a cause that is listed in `named`. */
+static bool is_cause_repeated(const struct job_history *history, const struct event *stop,
+                              const struct event *last_printed, const struct buffer *named)
+{
+    if (last_printed == NULL)
+        return false;
+    if (strcmp(stop->by, last_printed->by) == 0)
+        return true;
+    if (stop->kind == EVENT_NODE)
+        return false;
+    return strstr(buffer_bytes(named).data, describe_event_cause(history, stop)) != NULL;
 }
 
 bool history_print_missing_messages(const struct job_history *history, const char *prefix,
                                     struct event_filter filter, const struct event *begin,
                                     const struct event *end)
 {
-    const struct event *last = history_find_missing_message(history, filter, begin, end), *printed = NULL;
+    const struct event *last_missing = history_find_missing_message(history, filter, begin, end);
+    const struct event *last_printed = NULL;
     struct buffer named = {0};
 
-    if (last == NULL)
+    if (last_missing == NULL)
         return false;
     history_printf(history, "%s", prefix);
-    for (const struct event *sent = begin; (sent = event_find_first(sent, end, filter)) != NULL; sent++) {
-        const struct event *outcome = find_message_blocker(history, sent, end);
 
-        if (outcome == NULL || outcome == sent)
+    /* Describe one message for each distinct cause. */
+    for (const struct event *sent = begin; sent < end; sent++) {
+        const struct event *stop;
+
+        if (!event_matches(sent, &filter))
             continue;
-        last = sent;
-        if ((printed != NULL &&
-             (strcmp(printed->by, outcome->by) == 0 ||
-              (outcome->kind != EVENT_NODE &&
-               strstr(buffer_bytes(&named).data, describe_event_cause(history, outcome)) != NULL))) ||
-            !is_sole_cause(history, sent, outcome, filter, begin, end))
+        stop = find_disruption(history, sent, end);
+        if (stop == NULL)
             continue;
-        history_printf(history, printed != NULL ? ", and " : "");
+        last_missing = sent;
+
+        if (is_cause_repeated(history, stop, last_printed, &named))
+            continue;
+        if (!is_sole_cause(history, sent, stop, filter, begin, end))
+            continue;
+
+        if (last_printed != NULL)
+            history_printf(history, ", and ");
         print_missing_message(history, sent, end, &named);
-        printed = outcome;
+        last_printed = stop;
     }
-    if (printed == NULL)
-        print_missing_message(history, last, end, &named);
+
+    /* No single cause was decisive, or the messages were merely in flight. */
+    if (last_printed == NULL)
+        print_missing_message(history, last_missing, end, &named);
+
     buffer_fini(&named);
     return true;
 }
@@ -310,7 +476,7 @@ bool history_has_disrupted_message(const struct job_history *history, struct eve
 {
     const struct event *missing = history_find_missing_message(history, filter, begin, end);
 
-    return missing != NULL && find_message_blocker(history, missing, end) != missing;
+    return missing != NULL && find_disruption(history, missing, end) != NULL;
 }
 
 /* ---- Requests ---- */
@@ -335,54 +501,114 @@ const struct event *history_find_unread_event(const struct job_history *history,
 
 bool history_request_was_executed(const struct job_history *history, const struct event *request)
 {
-    const struct event *fault = history_find_result(history, request, EVENT_HIT),
-                       *reply = history_find_result(history, request, EVENT_REPLY);
+    const struct event *fault;
+    const struct event *reply;
 
     if (request->kind == EVENT_UNREAD)
         return false;
+
+    /* The listed actions leave the request alone. Any other replaces it, unless it has the prefix. */
+    fault = history_find_result(history, request, EVENT_HIT);
     if (fault != NULL && !is_one_of(fault->word, "truncate dribble delay late step"))
-        return strncmp(fault->word, "execute-then", 12) == 0;
+        return bytes_has_prefix(bytes_of(fault->word), "execute-then");
+
+    /* An error reply means that the node rejected the request. */
+    reply = history_find_result(history, request, EVENT_REPLY);
     return reply == NULL || reply->text[0] != '-';
+}
+
+/* Returns true if the client's last GETJOB before `event` never got a reply. */
+static bool is_blocked_in_getjob(const struct job_history *history, const struct event *event)
+{
+    const struct event *read =
+        event_find_last(history->events, event, FILTER(EVENT_REQUEST, "GETJOB", .from = event->from));
+    const struct event *since = read != NULL ? read : history->events;
+    const struct event *unread =
+        event_find_last(since, event, FILTER(EVENT_UNREAD, "GETJOB", .from = event->from));
+    const struct event *getjob = unread != NULL ? unread : read;
+
+    return getjob != NULL && history_find_result(history, getjob, EVENT_REPLY) == NULL;
 }
 
 bool history_event_is_ack(const struct job_history *history, const struct event *event)
 {
-    const struct event *query;
+    if (event->kind == EVENT_REQUEST)
+        return is_one_of(event->word, ACKS);
+    if (event->kind == EVENT_UNREAD)
+        return is_one_of(event->word, ACKS) && !is_blocked_in_getjob(history, event);
+    return false;
+}
 
-    if (event->kind != EVENT_UNREAD || !is_one_of(event->word, ACKS))
-        return event->kind == EVENT_REQUEST && is_one_of(event->word, ACKS);
-    for (query = event; query-- > history->events;)
-        if ((query->kind == EVENT_REQUEST || query->kind == EVENT_UNREAD) &&
-            is_one_of(query->word, "GETJOB") && strcmp(query->from, event->from) == 0)
-            return history_find_result(history, query, EVENT_REPLY) != NULL;
-    return true;
+/* Returns the EVENT_HIT of the request that caused the state change `job`, or NULL if it triggered no fault.
+ */
+static const struct event *find_reply_fault(const struct job_history *history, const struct event *job)
+{
+    const struct event *request =
+        event_find_last(history->events, job, FILTER(EVENT_REQUEST, job->by, .from = job->from));
+
+    return request != NULL ? history_find_result(history, request, EVENT_HIT) : NULL;
+}
+
+static bool is_delaying_fault(const struct event *fault)
+{
+    return fault != NULL && is_one_of(fault->word, "delay late dribble");
+}
+
+/* Moves `end` past the events at the time of `job`, because a reply is logged last among them. */
+static const struct event *extend_to_reply(const struct job_history *history, const struct event *job,
+                                           const struct event *end)
+{
+    while (end < history->end && end->at_us == job->at_us)
+        end++;
+    return end;
+}
+
+bool history_is_reply_lost(const struct job_history *history, const struct event *job,
+                           const struct event *end)
+{
+    const struct event *fault = find_reply_fault(history, job);
+
+    end = extend_to_reply(history, job, end);
+
+    /* A delayed reply reaches the client only when the fault releases it. */
+    if (is_delaying_fault(fault))
+        return event_find_first(job, end, FILTER(EVENT_CONTINUED, .from = job->from)) == NULL;
+
+    /* Every other fault destroys the reply, except one that merely runs a step. */
+    if (fault != NULL && !is_one_of(fault->word, "step"))
+        return true;
+
+    return event_find_first(job, end, FILTER(EVENT_REPLY, .from = job->from)) == NULL;
 }
 
 bool history_print_lost_reply(const struct job_history *history, const struct event *job,
                               const struct event *end)
 {
-    const struct event *request =
-        event_find_last(history->events, job, FILTER(EVENT_REQUEST, job->by, .from = job->from));
-    const struct event *fault = request != NULL ? history_find_result(history, request, EVENT_HIT) : NULL;
-    bool is_late = fault != NULL && is_one_of(fault->word, "delay late dribble");
-    bool is_add = is_one_of(job->by, "ADDJOB");
-    const struct event *reply, *outage;
+    const struct event *fault = find_reply_fault(history, job);
+    const struct event *outage = history_find_outage(history, job->node, extend_to_reply(history, job, end));
 
-    while (end < history->end &&
-           end->at_us == job->at_us) /* replies are logged last among events with the same timestamp */
-        end++;
-    reply = event_find_first(job, end, FILTER(is_late ? EVENT_CONTINUED : EVENT_REPLY, .from = job->from));
-    if (reply != NULL && (fault == NULL || is_late || is_one_of(fault->word, "step")))
+    if (!history_is_reply_lost(history, job, end))
         return false;
-    history_report(history, job, "%s's reply %s %s did not reach %s%s (", job->node, is_add ? "with" : "to",
-                   is_add ? job->job : "GETJOB", job->from, is_late ? " in time" : "");
-    history_set_advice(history, is_late ? "reply-late" : "reply-lost");
-    if (fault != NULL)
-        history_printf(history, "%s)", history_cite_cause(history, fault));
-    else if ((outage = history_find_outage(history, job->node, end)) != NULL)
-        history_report(history, outage, "%s %s)", job->node, history_describe_outage(outage));
+
+    if (is_one_of(job->by, "ADDJOB"))
+        history_report(history, job, "%s's reply with %s", job->node, job->job);
     else
-        history_printf(history, "the connection was closed)");
+        history_report(history, job, "%s's reply to GETJOB", job->node);
+
+    if (is_delaying_fault(fault)) {
+        history_set_advice(history, "reply-late");
+        history_printf(history, " did not reach %s in time", job->from);
+    } else {
+        history_set_advice(history, "reply-lost");
+        history_printf(history, " did not reach %s", job->from);
+    }
+
+    if (fault != NULL)
+        history_printf(history, " (%s)", history_cite_cause(history, fault));
+    else if (outage != NULL)
+        history_report(history, outage, " (%s %s)", job->node, history_describe_outage(outage));
+    else
+        history_printf(history, " (the connection was closed)");
     return true;
 }
 
@@ -400,7 +626,7 @@ static void print_why_request_was_not_read(const struct job_history *history, co
     const struct event *outage = history_find_outage(history, unread->node, unread);
 
     history_cite(history, unread);
-    if (strcmp(unread->by, "refused with") == 0) {
+    if (unread->is_refused) {
         history_report(history, outage, "%s %s", unread->node,
                        outage != NULL ? "was down" : "refused the connection");
         return;
@@ -445,45 +671,73 @@ bool history_print_missed_notification(const struct job_history *history, const 
     return history_print_missing_messages(history, prefix, filter, request, end);
 }
 
-/* Describes the matching messages that were stopped before any of them got through. */
-static bool print_initial_failures(const struct job_history *history, struct event_filter sent,
-                                   const struct event *request, const struct event *end)
+/* Returns the first arrival of a message that matches `sent` in [begin, end), or `end` if none arrived. */
+static const struct event *find_first_arrival(struct event_filter sent, const struct event *begin,
+                                              const struct event *end)
 {
     struct event_filter arrived = sent;
+    const struct event *arrival;
 
     arrived.kind = EVENT_ARRIVED;
-    if (event_find_first(request, end, arrived) != NULL)
-        end = event_find_first(request, end, arrived);
-    return history_has_disrupted_message(history, sent, request, end) &&
-           history_print_missing_messages(history, "", sent, request, end);
+    arrival = event_find_first(begin, end, arrived);
+    return arrival != NULL ? arrival : end;
+}
+
+/* A set of messages that a fault stopped before any of them got through. */
+struct stalled_messages {
+    struct event_filter filter;
+    const struct event *until; /* the first arrival, or the end of the search */
+};
+
+/* Finds the NEEDJOBS or YOURJOBS messages that held up a GETJOB. Returns false if there are none. */
+static bool find_stalled_transfer(const struct job_history *history, const struct event *request,
+                                  const char *node, const struct event *end, struct stalled_messages *stalled)
+{
+    const struct event_filter stages[] = {
+        FILTER(EVENT_SENT, "NEEDJOBS", .from = request->node, .node = node),
+        FILTER(EVENT_SENT, "YOURJOBS", .from = node, .node = request->node),
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(stages); i++) {
+        stalled->filter = stages[i];
+        stalled->until = find_first_arrival(stages[i], request, end);
+        if (history_has_disrupted_message(history, stalled->filter, request, stalled->until))
+            return true;
+    }
+    return false;
+}
+
+bool history_has_getjob_fault(const struct job_history *history, const struct event *request,
+                              const char *node, const struct event *end)
+{
+    struct stalled_messages stalled;
+
+    if (!history_request_was_executed(history, request))
+        return true;
+    return find_stalled_transfer(history, request, node, end, &stalled);
 }
 
 bool history_print_getjob_fault(const struct job_history *history, const struct event *request,
                                 const char *node, const struct event *end)
 {
-    const struct event_filter needjobs = FILTER(EVENT_SENT, "NEEDJOBS", .from = request->node, .node = node);
-    const struct event_filter yourjobs = FILTER(EVENT_SENT, "YOURJOBS", .from = node, .node = request->node);
+    struct stalled_messages stalled;
 
     if (!history_request_was_executed(history, request)) {
         history_print_unexecuted_request(history, request);
         return true;
     }
-    return print_initial_failures(history, needjobs, request, end) ||
-           print_initial_failures(history, yourjobs, request, end);
+
+    if (!find_stalled_transfer(history, request, node, end, &stalled))
+        return false;
+    history_print_missing_messages(history, "", stalled.filter, request, stalled.until);
+    return true;
 }
 
-bool history_print_failed_getjob(const struct job_history *history, const struct event *request,
+void history_print_failed_getjob(const struct job_history *history, const struct event *request,
                                  const char *node, const struct event *end)
 {
-    size_t size = history->out->size, citations = history->citations->size;
-
     history_report(history, request, "%s sent GETJOB, but ", request->from);
-    if (history_print_getjob_fault(history, request, node, end))
-        return true;
-    history->out->size = size;
-    history->out->data[size] = '\0';
-    history->citations->size = citations;
-    return false;
+    history_print_getjob_fault(history, request, node, end);
 }
 
 /* ---- The job ---- */

@@ -30,6 +30,8 @@ void history_cite(const struct job_history *history, const struct event *event);
 /* Cites an event and appends formatted text to the diagnosis. */
 #define history_report(job, event, ...) (history_cite(job, event), history_printf(job, __VA_ARGS__))
 
+#define SECOND_US INT64_C(1000000)
+
 enum {
     JITTER_US = 250000, /* maximum deviation of a retry timer, in either direction */
     MESSAGE_US = 1000,  /* latency of a message between two nodes */
@@ -98,8 +100,12 @@ bool history_request_was_executed(const struct job_history *history, const struc
  * blocked in GETJOB, because it must have been pipelined before the job was delivered. */
 bool history_event_is_ack(const struct job_history *history, const struct event *event);
 
-/* Reports that the reply to GETJOB or ADDJOB did not reach the client. `job` is the state change caused by
- * that command. Writes nothing and returns false if the client received the reply. */
+/* Returns true if the reply to GETJOB or ADDJOB had not reached the client by `end`. `job` is the state
+ * change caused by that command. */
+bool history_is_reply_lost(const struct job_history *history, const struct event *job,
+                           const struct event *end);
+
+/* Reports that such a reply was lost. Writes nothing and returns false if the client received it. */
 bool history_print_lost_reply(const struct job_history *history, const struct event *job,
                               const struct event *end);
 
@@ -116,13 +122,16 @@ bool history_print_missed_notification(const struct job_history *history, const 
                                        struct event_filter filter, const struct event *request,
                                        const struct event *end);
 
-/* Describes the fault that kept a GETJOB from receiving a job from `node` (any node if NULL) before `end`.
- * Writes nothing and returns false if there was no such fault. */
+/* Returns true if a fault kept a GETJOB from receiving a job from `node` (any node if NULL) before `end`. */
+bool history_has_getjob_fault(const struct job_history *history, const struct event *request,
+                              const char *node, const struct event *end);
+
+/* Describes that fault. Writes nothing and returns false if there was none. */
 bool history_print_getjob_fault(const struct job_history *history, const struct event *request,
                                 const char *node, const struct event *end);
 
-/* Like history_print_getjob_fault, but names the client and its request first. */
-bool history_print_failed_getjob(const struct job_history *history, const struct event *request,
+/* Names the client and its request, and then describes the fault, which must exist. */
+void history_print_failed_getjob(const struct job_history *history, const struct event *request,
                                  const char *node, const struct event *end);
 
 /* ---- The job ---- */

@@ -27,7 +27,7 @@ static bool matches_optional_text(const char *text, const char *wanted)
     return wanted == NULL || strcmp(text, wanted) == 0;
 }
 
-static bool matches_filter(const struct event *event, const struct event_filter *filter)
+bool event_matches(const struct event *event, const struct event_filter *filter)
 {
     return event->kind == filter->kind && (filter->words == NULL || is_one_of(event->word, filter->words)) &&
            (filter->by == NULL || is_one_of(event->by, filter->by)) &&
@@ -40,7 +40,7 @@ const struct event *event_find_first(const struct event *begin, const struct eve
                                      struct event_filter filter)
 {
     for (; begin < end; begin++)
-        if (matches_filter(begin, &filter))
+        if (event_matches(begin, &filter))
             return begin;
     return NULL;
 }
@@ -49,7 +49,7 @@ const struct event *event_find_last(const struct event *begin, const struct even
                                     struct event_filter filter)
 {
     while (end-- > begin)
-        if (matches_filter(end, &filter))
+        if (event_matches(end, &filter))
             return end;
     return NULL;
 }

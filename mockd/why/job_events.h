@@ -61,6 +61,8 @@ struct event_filter {
 /* Builds an event_filter, for example FILTER(EVENT_NODE, "down frozen", .node = name). */
 #define FILTER(...) ((struct event_filter){.kind = __VA_ARGS__})
 
+bool event_matches(const struct event *event, const struct event_filter *filter);
+
 /* These functions return the first and last matching event in [begin, end), or NULL if none matches. */
 const struct event *event_find_first(const struct event *begin, const struct event *end,
                                      struct event_filter filter);

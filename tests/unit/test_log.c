@@ -69,7 +69,7 @@ TEST(formats_each_event_kind, struct fixture *f)
     log_event(log, EVENT_PEER, .node = "A", .from = "B", .word = "fail?");
     log_event(log, EVENT_QUEUE, .node = "A", .queue = {"a\"b", 3}, .word = "made");
     log_event(log, EVENT_CLIENT, .from = "A.worker", .word = "connected");
-    log_event(log, EVENT_UNREAD, .from = "A.worker", .by = "waits with", .text = "\"ACKJOB\"");
+    log_event(log, EVENT_UNREAD, .from = "A.worker", .text = "\"ACKJOB\"");
     log_event(log, EVENT_REQUEST, .from = "A.worker", .text = "\"PING\"");
     log_event(log, EVENT_REPLY, .from = "A.worker", .text = "+PONG");
     log_event(log, EVENT_HIT, .from = "A.worker", .word = "close", .by = "fault 1");
