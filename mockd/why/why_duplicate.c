@@ -821,6 +821,8 @@ static void print_missing_resend(const struct job_history *history, const struct
     if (down == NULL)
         return;
     last_sent = event_find_last(ack, down, notification);
+    if (last_sent == NULL)
+        return;
     if (end->at_us - last_sent->at_us > SETACK_RESEND_US + JITTER_US)
         history_report(history, down, ", and %s %s before it could resend SETACK to %s", ack->node,
                        history_describe_outage(down), requeuer);
