@@ -7,15 +7,15 @@
 #include "mockd/node/event.h"
 #include "mockd/node/job_id.h"
 
-/* Implements the `check delivery` step, which detects lost jobs and excess deliveries. Every node reports its
- * job events here, and each job is tracked for as long as a replica could still be delivered.
+/* Implements the `check guarantees` step, which detects lost jobs and excess deliveries. Every node reports
+ * its job events here, and each job is tracked for as long as a replica could still be delivered.
  *
  * Unlike history.h, this module does not use the event log. Logging may be disabled, and the log discards old
  * events that would be needed to detect the loss of an old job. */
 
-/* The categories of findings, each with its keyword in `check delivery` and the number of occurrences allowed
- * by default. The first four violate Disque's guarantees. Each delivery and each undelivered job is counted
- * in the first category that applies. */
+/* The categories of findings, each with its keyword in `check guarantees` and the number of occurrences
+ * allowed by default. The first four violate Disque's guarantees. Each delivery and each undelivered job is
+ * counted in the first category that applies. */
 /* clang-format off */
 #define DELIVERY_FINDINGS(X) \
     X(LOST,              "lost",              0) \

@@ -9,12 +9,12 @@
 
 struct check_step {
     step_run_fn *run;
-    /* Allowed number of occurrences of each finding, for `check delivery`. */
+    /* Allowed number of occurrences of each finding, for `check guarantees`. */
     struct range allowed[DELIVERY_FINDING_COUNT];
     const char *diagnosis; /* diagnosis expected by `check why`, in event log format */
 };
 
-/* ---- check delivery: verifies Disque's delivery guarantees ---- */
+/* ---- check guarantees: verifies Disque's delivery guarantees ---- */
 
 static const struct {
     const char *name;
@@ -63,7 +63,8 @@ static int run_delivery_check(struct mockd *cluster, struct mockd_step *step, st
     struct buffer summary = {0};
 
     if (cluster->delivery_check == NULL)
-        return step_fail(outcome, MOCKD_INVALID, "check delivery requires a cluster with check_delivery=yes");
+        return step_fail(outcome, MOCKD_INVALID,
+                         "check guarantees requires a cluster with check_delivery=yes");
     delivery_check_get_report(cluster->delivery_check, mockd_now_us(cluster), &report);
     for (int i = 0; i < DELIVERY_FINDING_COUNT; i++)
         if (report.found[i] < allowed[i].min || report.found[i] > allowed[i].max)
@@ -133,7 +134,7 @@ bool step_parse_check(struct args *args, struct mockd_step *step)
 {
     struct check_step *data = step_alloc_data(step, sizeof(*data));
 
-    if (args_consume_keyword(args, "delivery")) {
+    if (args_consume_keyword(args, "guarantees")) {
         data->run = run_delivery_check;
         return parse_delivery_check(args, data->allowed);
     }
@@ -149,7 +150,7 @@ bool step_parse_check(struct args *args, struct mockd_step *step)
     step->is_unlogged = true;
     return args_consume_keyword(args, "why")
                ? parse_diagnosis_check(args, &data->diagnosis)
-               : args_fail_expected(args, "delivery, converged, finished or why");
+               : args_fail_expected(args, "guarantees, converged, finished or why");
 }
 
 int step_run_check(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)

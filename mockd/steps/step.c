@@ -66,7 +66,7 @@ static const struct step_kind kinds[] = {
      WAITS_BY_DEFAULT | NEEDS_CLIENTS | IN_REAL_TIME},
     {"expect", "expect NODE|any COMMAND [ARG ...] [xN] [within D]", step_parse_expect, step_run_expect,
      CAN_WAIT | NEEDS_CLIENTS},
-    {"check", "check converged [within D]; check why JOB KIND DIAGNOSIS; check delivery [FINDING=N[..M] ...]\n"
+    {"check", "check converged [within D]; check why JOB KIND DIAGNOSIS; check guarantees [FINDING=N[..M] ...]\n"
      "    or check finished [within D]; FINDING is one of" DELIVERY_WORDS,
      step_parse_check, step_run_check, CAN_WAIT},
     {"hits", "hits NAME [N [within D]]", step_parse_hits, step_run_hits, CAN_WAIT | NEEDS_CLIENTS},

@@ -198,7 +198,7 @@ static void emit_recovery(struct fault_phase *phase)
         job->location = LOCATION_UNTRACKED;
     }
     generator_emit(gen, "settle within 10m");
-    generator_emit(gen, "check delivery");
+    generator_emit(gen, "check guarantees");
 }
 
 void generator_emit_fault_phase(struct generator *gen)

@@ -5,7 +5,7 @@
 /* Runs a generated scenario and classifies any failure. The following properties are checked:
  *
  * - In the absence of faults, every reply matches docs/disque.md exactly.
- * - After faults, `settle` and `check delivery` succeed, and every disq call completes by its deadline.
+ * - After faults, `settle` and `check guarantees` succeed, and every disq call completes by its deadline.
  * - A second run produces the same event log. */
 
 #include "tests/explore/choices.h"

@@ -32,7 +32,7 @@ run_steps() {
 
 # If the program could not tell whether a job was added, consume for five minutes and add the job again if it does not arrive.
 for job in "${unconfirmed[@]}"; do
-    run_steps "consume others = B queue=orders" "advance 5m" "cancel others" "check delivery"
+    run_steps "consume others = B queue=orders" "advance 5m" "cancel others" "check guarantees"
     read -r -u "$control" summary # for example, "3 added, 3 delivered"
     [[ $summary = *" 3 delivered"* ]] || run_worker "$job"
 done

@@ -108,7 +108,7 @@ TEST(requeue_time_ignores_node_clock_skew)
     assert_int_equal(job.requeued_at_us, -1);
 }
 
-/* `check delivery` is more lenient after a fault, so the cluster must track when faults start and end. */
+/* `check guarantees` is more lenient after a fault, so the cluster must track when faults start and end. */
 TEST(cluster_tracks_when_last_fault_ended)
 {
     static const struct {

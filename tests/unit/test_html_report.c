@@ -147,7 +147,7 @@ TEST(report_includes_details_for_each_outcome, struct fixture *f)
 {
     run_and_report(f, "# T\ncluster 1\nA.w> GETJOB FROM q\n  blocked\nA> ADDJOB q b 0\nA> PING\n");
     run_and_report(f, "# T\ncluster 1\nfault A on PING : reply [1, 2]\nA> PING\n  [1, 3]\n");
-    run_and_report(f, "# T\ncluster 1\nA> ADDJOB q b 0 RETRY 0\nA> GETJOB FROM q\ncheck delivery\n");
+    run_and_report(f, "# T\ncluster 1\nA> ADDJOB q b 0 RETRY 0\nA> GETJOB FROM q\ncheck guarantees\n");
     run_and_report(f, "# T\ncluster 2\ndrop A->B SETACK\n");
     finish_report(f);
 

@@ -162,10 +162,10 @@ TEST(error_identifies_offending_token)
         {"settle soon", 1, "soon"},
         {"check", 1, "converged"},
         {"check nothing", 1, "nothing"},
-        {"check delivery lost=many", 2, "lost=many"},
-        {"check delivery lost=5..3", 2, "lost=5..3"},
-        {"check delivery found=1", 2, "found=1"},
-        {"check delivery", 0, "check_delivery=yes"},
+        {"check guarantees lost=many", 2, "lost=many"},
+        {"check guarantees lost=5..3", 2, "lost=5..3"},
+        {"check guarantees found=1", 2, "found=1"},
+        {"check guarantees", 0, "check_delivery=yes"},
         {"drain", 0, "check_delivery=yes"},
         {"expect A PING x", 0, "record"},
         {"check why D-1 duplicate", 2, "JOB KIND"},
@@ -373,20 +373,20 @@ static void send_requests(struct mockd *cluster, const char *request)
 }
 
 /* The test delivers one job three times, which counts as two duplicates. */
-TEST_NO_FIXTURE(check_delivery_reports_first_violation)
+TEST_NO_FIXTURE(check_guarantees_reports_first_violation)
 {
     static const struct {
         const char *step, *message, *actual; /* `actual` is a prefix, or NULL if the check passes */
     } rows[] = {
-        {"check delivery", "1 added, 1 delivered, duplicates=2", NULL},
-        {"check delivery duplicates=2", "1 added, 1 delivered, duplicates=2", NULL},
-        {"check delivery duplicates=0..2 lost=0", "1 added, 1 delivered, duplicates=2", NULL},
-        {"check delivery duplicates=2..9", "1 added, 1 delivered, duplicates=2", NULL},
-        {"check delivery duplicates=0", "duplicates=0", "2, first D-"},
-        {"check delivery duplicates=0..1", "duplicates=0..1", "2, first D-"},
-        {"check delivery duplicates=3..4", "duplicates=3..4", "2, first D-"},
-        {"check delivery lost=1 duplicates=0", "lost=1", "0"},
-        {"check delivery unexpected=1..2", "unexpected=1..2", "0"},
+        {"check guarantees", "1 added, 1 delivered, duplicates=2", NULL},
+        {"check guarantees duplicates=2", "1 added, 1 delivered, duplicates=2", NULL},
+        {"check guarantees duplicates=0..2 lost=0", "1 added, 1 delivered, duplicates=2", NULL},
+        {"check guarantees duplicates=2..9", "1 added, 1 delivered, duplicates=2", NULL},
+        {"check guarantees duplicates=0", "duplicates=0", "2, first D-"},
+        {"check guarantees duplicates=0..1", "duplicates=0..1", "2, first D-"},
+        {"check guarantees duplicates=3..4", "duplicates=3..4", "2, first D-"},
+        {"check guarantees lost=1 duplicates=0", "lost=1", "0"},
+        {"check guarantees unexpected=1..2", "unexpected=1..2", "0"},
     };
     struct mockd *cluster = mockd_new(&(struct mockd_options){.check_delivery = true});
 

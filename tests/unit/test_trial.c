@@ -32,8 +32,8 @@ TEST_NO_FIXTURE(failures_are_grouped_by_command_and_mismatch)
         {"A> SHOW $job\n  {\"state\": \"active\", ...}", "A> SHOW $job\n  {\"state\": \"acked\", ...}"},
         {"A> SHOW $job\n  {\"nacks\": 3, ...}", "A> SHOW $job\n  {\"nacks\": 4, ...}"},
         {"A> SHOW x\n  nil", "A> SHOW y\n  _\nA> SHOW y\n  +OK"},
-        {"check delivery lost=1", "check delivery lost=2"},
-        {"check delivery imported-ack-lost=1", "check delivery imported-ack-lost=2"},
+        {"check guarantees lost=1", "check guarantees lost=2"},
+        {"check guarantees imported-ack-lost=1", "check guarantees imported-ack-lost=2"},
         {"expect A PING", "expect A INFO"},
     };
     enum { COUNT = sizeof(groups) / sizeof(groups[0]) };
