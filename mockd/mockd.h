@@ -79,7 +79,7 @@ struct mockd_options {
     int base_port;         /* node i uses port base_port + i, at most 65535. Default: 7711 */
     bool no_jitter;        /* disable the +/-250 ms of jitter that Disque adds to some timers */
     bool no_join;          /* start the nodes standalone instead of joined into a cluster */
-    bool check_delivery;   /* track every job; required by the `check guarantees` and `drain` steps */
+    bool track_jobs;       /* track every job; required by the `check guarantees` and `drain` steps */
     bool record;           /* record requests, replies and steps; required by mockd_save, and by `expect`
                               steps that match arguments */
     bool allow_unfinished; /* let mockd_free succeed even if a step is unfinished */
@@ -189,7 +189,7 @@ void mockd_end_log(struct mockd *cluster);
  * `new` command and mockd_options_parse. */
 #define MOCKD_OPTIONS_USAGE                                                                                  \
     "N [seed=S] [jitter=on|off] [joined=yes|no] [link_delay=DURATION] "                                      \
-    "[check_delivery=yes|no] [config.NAME=VALUE ...]"
+    "[track_jobs=yes|no] [config.NAME=VALUE ...]"
 
 /* Syntax of the options for a served cluster, which also include the clock settings. */
 #define MOCKD_SERVED_OPTIONS_USAGE MOCKD_OPTIONS_USAGE " [clock=wall|manual|auto] [idle_timeout=DURATION]"

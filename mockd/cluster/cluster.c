@@ -214,7 +214,7 @@ void cluster_init(struct mockd *cluster, const struct cluster_options *params)
     list_init(&cluster->deferred_steps);
     cluster->client_faults = client_faults_new(options->seed, &cluster->activities, cluster);
     init_loop(cluster, params);
-    if (options->check_delivery)
+    if (options->track_jobs)
         cluster->delivery_check =
             delivery_check_new(options->link_delay_us, is_fault_free_since, any_node_holds_job, cluster);
     list_init(&cluster->background_clients);

@@ -193,7 +193,7 @@ bool settings_finalize(struct settings *settings)
     const char *error = mockd_options_check(cluster);
 
     settings->control_enabled = settings->control_port >= 0 || settings->web_port >= 0;
-    cluster->check_delivery = settings->control_enabled;
+    cluster->track_jobs = settings->control_enabled;
     cluster->record = settings->control_enabled || settings->record_path != NULL;
     settings->listening.has_bus =
         settings->bus != NULL ? strcmp(settings->bus, "yes") == 0 : cluster->clock == MOCKD_WALL;

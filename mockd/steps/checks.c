@@ -63,8 +63,7 @@ static int run_delivery_check(struct mockd *cluster, struct mockd_step *step, st
     struct buffer summary = {0};
 
     if (cluster->delivery_check == NULL)
-        return step_fail(outcome, MOCKD_INVALID,
-                         "check guarantees requires a cluster with check_delivery=yes");
+        return step_fail(outcome, MOCKD_INVALID, "check guarantees requires a cluster with track_jobs=yes");
     delivery_check_get_report(cluster->delivery_check, mockd_now_us(cluster), &report);
     for (int i = 0; i < DELIVERY_FINDING_COUNT; i++)
         if (report.found[i] < allowed[i].min || report.found[i] > allowed[i].max)

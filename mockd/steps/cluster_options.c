@@ -91,8 +91,8 @@ static bool parse_option(struct args *args, struct mockd_options *options, struc
         return parse_bool_option(args, "on", "off", &options->no_jitter, false);
     if (args_consume_key(args, "joined"))
         return parse_bool_option(args, "yes", "no", &options->no_join, false);
-    if (args_consume_key(args, "check_delivery"))
-        return parse_bool_option(args, "yes", "no", &options->check_delivery, true);
+    if (args_consume_key(args, "track_jobs"))
+        return parse_bool_option(args, "yes", "no", &options->track_jobs, true);
     return args_fail_unknown(args, MOCKD_SERVED_OPTIONS_USAGE, find_option_usage);
 }
 

@@ -135,7 +135,7 @@ bool query_jobs(struct mockd *cluster, struct buffer *out, struct args *args)
     size_t start = out->size;
 
     if (check == NULL)
-        return args_fail(args, "jobs requires a cluster with check_delivery=yes");
+        return args_fail(args, "jobs requires a cluster with track_jobs=yes");
 
     LIST_FOR_EACH (const struct tracked_job, job, &check->jobs, in_list) {
         struct job_status status = get_job_status(cluster, job);
@@ -356,7 +356,7 @@ int step_run_drain(struct mockd *cluster, struct mockd_step *step, struct mockd_
     int rc;
 
     if (cluster->delivery_check == NULL)
-        return step_fail(outcome, MOCKD_INVALID, "drain requires a cluster with check_delivery=yes");
+        return step_fail(outcome, MOCKD_INVALID, "drain requires a cluster with track_jobs=yes");
 
     /* The queues are not drained while a `produce` step still has jobs to add. */
     producer = background_find_producer(cluster, drain->queues, drain->count);

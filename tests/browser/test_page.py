@@ -118,7 +118,7 @@ class PageTest(BrowserTest):
                                                                     "A.w sent: GETJOB NOHANG FROM mail"])
 
     def test_same_diagnosis_is_grouped_across_nodes(self):
-        self.open_scenario("cluster 2 allow_unfinished=yes check_delivery=no\n" + "".join(
+        self.open_scenario("cluster 2 allow_unfinished=yes track_jobs=no\n" + "".join(
             f"{node}> ADDJOB {node} hello 0 RETRY 1 REPLICATE 1\n  _\n{node}.w> GETJOB FROM {node}\n  _\n"
             f"wait 2s\n{node}.w> GETJOB FROM {node}\n  _\n" for node in "AB"))
         self.assertEqual(self.browser.run("document.querySelectorAll('.why li').length"), 1)
@@ -194,7 +194,7 @@ class PageTest(BrowserTest):
         return self.text(".rows").splitlines()
 
     def test_clicking_diagnosis_selects_decisive_event(self):
-        self.open_scenario("cluster 9 allow_unfinished=yes check_delivery=no\nA> ADDJOB mail hello 5000 REPLICATE 5 RETRY 5\n  $job\nI.w> GETJOB FROM mail\n  _\n"
+        self.open_scenario("cluster 9 allow_unfinished=yes track_jobs=no\nA> ADDJOB mail hello 5000 REPLICATE 5 RETRY 5\n  $job\nI.w> GETJOB FROM mail\n  _\n"
                            "partition A B C D | E F G H I\nI.w> FASTACK $job\n  1\nwait 8s\nA.v> GETJOB FROM mail\n  _\n")
         decisive = "DELJOB for job 1 from I to C was blocked (partition A B C D | E F G H I)."
         self.assertEqual(self.text(".row.decisive .what"), decisive)  # the report initially highlights the decisive event

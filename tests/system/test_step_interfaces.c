@@ -195,7 +195,7 @@ TEST_NO_FIXTURE(steps_give_same_result_through_every_interface)
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         const struct mockd_options options = {
-            .nodes = cases[i].nodes, .link_delay_us = 1000, .check_delivery = true};
+            .nodes = cases[i].nodes, .link_delay_us = 1000, .track_jobs = true};
 
         for (size_t k = 0; k < ARRAY_LEN(interfaces); k++) {
             int verdict = interfaces[k].run(&options, cases[i].script);

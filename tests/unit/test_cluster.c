@@ -122,7 +122,7 @@ TEST(cluster_tracks_when_last_fault_ended)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .check_delivery = true});
+        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .track_jobs = true});
         const struct delivery_check *check = cluster->delivery_check;
         int64_t now_us;
 

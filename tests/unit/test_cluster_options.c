@@ -32,7 +32,7 @@ TEST_NO_FIXTURE(creates_cluster_from_option_string)
 {
     struct mockd_outcome outcome;
     struct mockd *cluster = cluster_from_line(
-        "2 seed=7 jitter=off joined=no link_delay=5ms check_delivery=yes config.maxmemory=1mb config.hz=20",
+        "2 seed=7 jitter=off joined=no link_delay=5ms track_jobs=yes config.maxmemory=1mb config.hz=20",
         &outcome);
     struct mockd *same = mockd_new(&(struct mockd_options){.nodes = 2, .seed = 7});
 
@@ -60,7 +60,7 @@ TEST_NO_FIXTURE(error_reports_index_of_invalid_argument)
         {"3 joined=yes size=4", "got \"size=4\"", 2},
         {"3 link_delay=5", "expected a duration", 1},
         {"3 \"joined=yes", "quote", 0},
-        {"3 check_delivery=perhaps", "expected yes or no", 1},
+        {"3 track_jobs=perhaps", "expected yes or no", 1},
         {"3 config.port=1", "CONFIG SET", 1},
         {"3 config.hz=20 config.hz=", "invalid CONFIG SET setting: hz ", 2},
         {"3 config.hz", "expected config.NAME=VALUE, got \"config.hz\"", 1},
@@ -105,8 +105,7 @@ TEST_NO_FIXTURE(zero_selects_default_for_each_option)
 
 TEST_NO_FIXTURE(omitted_options_keep_their_defaults)
 {
-    const struct mockd_options defaults = {
-        .seed = 9, .no_join = true, .check_delivery = true, .config = "hz 20"};
+    const struct mockd_options defaults = {.seed = 9, .no_join = true, .track_jobs = true, .config = "hz 20"};
     const char *const argv[] = {"2", "seed=18446744073709551615", "joined=yes", "config.hz=30"};
     struct mockd_options options = defaults;
     struct mockd_outcome outcome;
@@ -116,7 +115,7 @@ TEST_NO_FIXTURE(omitted_options_keep_their_defaults)
     assert_int_equal(options.nodes, 2);
     assert_true(options.seed == UINT64_MAX);
     assert_false(options.no_join);
-    assert_true(options.check_delivery);
+    assert_true(options.track_jobs);
     assert_string_equal(options.config, "hz 30\n");
     free(config);
 }
@@ -138,8 +137,8 @@ TEST_NO_FIXTURE(each_argument_sets_its_option)
         {"jitter=off", "3 9 auto -7 8 101 hz 20"},
         {"joined=no", "3 9 auto -7 8 111 hz 20"},
         {"joined=yes", "3 9 auto -7 8 101 hz 20"},
-        {"check_delivery=no", "3 9 auto -7 8 100 hz 20"},
-        {"check_delivery=yes", "3 9 auto -7 8 101 hz 20"},
+        {"track_jobs=no", "3 9 auto -7 8 100 hz 20"},
+        {"track_jobs=yes", "3 9 auto -7 8 101 hz 20"},
         {"config.maxmemory=1mb", "3 9 auto -7 8 101 maxmemory 1mb\n"},
     };
     static const char *const clocks[] = {"wall", "manual", "auto"};
@@ -152,13 +151,13 @@ TEST_NO_FIXTURE(each_argument_sets_its_option)
                                   .link_delay_us = -7,
                                   .idle_timeout_us = 8,
                                   .no_jitter = true,
-                                  .check_delivery = true,
+                                  .track_jobs = true,
                                   .config = "hz 20"};
 
         assert_int_equal(
             mockd_options_parse(&o, &config, 2, (const char *const[]){"3", rows[i].word}, &outcome), 0);
         snprintf(options, sizeof(options), "%d %d %s %d %d %d%d%d %s", o.nodes, (int)o.seed, clocks[o.clock],
-                 (int)o.link_delay_us, (int)o.idle_timeout_us, o.no_jitter, o.no_join, o.check_delivery,
+                 (int)o.link_delay_us, (int)o.idle_timeout_us, o.no_jitter, o.no_join, o.track_jobs,
                  o.config);
         assert_string_equal(options, rows[i].options);
         free(config);

@@ -54,7 +54,7 @@ static int set_up_clock(void **state, enum mockd_clock clock)
                                           .no_jitter = true,
                                           .clock = clock,
                                           .record = true,
-                                          .check_delivery = true,
+                                          .track_jobs = true,
                                           .on_event = ignore_event};
     struct fixture *f = xcalloc(1, sizeof(*f));
 

@@ -19,7 +19,7 @@
 
 enum { LINES_MAX = 7, ID_SIZE = 40 };
 
-static const struct mockd_options two_nodes = {.nodes = 2, .no_jitter = true, .check_delivery = true};
+static const struct mockd_options two_nodes = {.nodes = 2, .no_jitter = true, .track_jobs = true};
 
 /* Sends a request of the form "NODE> COMMAND". A trailing `$` expands to the most recent job ID. */
 static void send_request(struct mockd *cluster, const char *line, char *id)

@@ -440,8 +440,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct mockd_options options = {
-            .nodes = 2, .no_jitter = true, .record = true, .check_delivery = true};
+        struct mockd_options options = {.nodes = 2, .no_jitter = true, .record = true, .track_jobs = true};
         struct mockd *cluster = mockd_new(&options);
         size_t count = 0;
         char *text;

@@ -43,7 +43,7 @@ static char *describe(const struct settings *settings, const struct settings *de
     NUMBER(cluster.no_join);
     NUMBER(cluster.clock);
     NUMBER(cluster.idle_timeout_us);
-    NUMBER(cluster.check_delivery);
+    NUMBER(cluster.track_jobs);
     NUMBER(cluster.record);
     NUMBER(control_enabled);
     TEXT(listening.hosts);
@@ -128,7 +128,7 @@ TEST_NO_FIXTURE(mockd_defaults_to_one_node_on_loopback)
 
 TEST_NO_FIXTURE(each_option_sets_expected_fields)
 {
-#define STEPS "cluster.check_delivery=1 cluster.record=1 control_enabled=1 "
+#define STEPS "cluster.track_jobs=1 cluster.record=1 control_enabled=1 "
     static const struct row rows[] = {
         {{"--nodes", "1000"}, "cluster.nodes=1000 "},
         {{"--port", "0"}, "cluster.base_port=0 "},

@@ -165,8 +165,8 @@ TEST(error_identifies_offending_token)
         {"check guarantees lost=many", 2, "lost=many"},
         {"check guarantees lost=5..3", 2, "lost=5..3"},
         {"check guarantees found=1", 2, "found=1"},
-        {"check guarantees", 0, "check_delivery=yes"},
-        {"drain", 0, "check_delivery=yes"},
+        {"check guarantees", 0, "track_jobs=yes"},
+        {"drain", 0, "track_jobs=yes"},
         {"expect A PING x", 0, "record"},
         {"check why D-1 duplicate", 2, "JOB KIND"},
         {"check why D-1 duplicate for nothing", 2, "JOB KIND"},
@@ -388,7 +388,7 @@ TEST_NO_FIXTURE(check_guarantees_reports_first_violation)
         {"check guarantees lost=1 duplicates=0", "lost=1", "0"},
         {"check guarantees unexpected=1..2", "unexpected=1..2", "0"},
     };
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.check_delivery = true});
+    struct mockd *cluster = mockd_new(&(struct mockd_options){.track_jobs = true});
 
     send_requests(cluster, "ADDJOB q body 0 RETRY 1\r\nGETJOB FROM q\r\n");
     for (int i = 0; i < 2; i++) {

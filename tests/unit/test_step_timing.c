@@ -15,7 +15,7 @@ static void ignore_event(void *ctx, const char *line)
 }
 
 static const struct mockd_options two_nodes = {
-    .nodes = 2, .no_jitter = true, .check_delivery = true, .on_event = ignore_event};
+    .nodes = 2, .no_jitter = true, .track_jobs = true, .on_event = ignore_event};
 
 /* Creates a cluster, runs the NULL-terminated list of steps and advances the clock by `ms` milliseconds. */
 static struct mockd *run_steps(const char *const *steps, int ms)

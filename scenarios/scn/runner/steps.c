@@ -40,8 +40,8 @@ void bind_node_variables(struct vars *vars, const struct target_node *nodes, int
 /* Returns the name of the `cluster` option at `index`, or NULL after the last one. */
 static const char *get_cluster_option(int index)
 {
-    static const char *const names[] = {"seed",           "jitter",        "joined",           "link_delay",
-                                        "check_delivery", "reply_timeout", "allow_unfinished", NULL};
+    static const char *const names[] = {"seed",       "jitter",        "joined",           "link_delay",
+                                        "track_jobs", "reply_timeout", "allow_unfinished", NULL};
 
     return names[index];
 }
@@ -111,7 +111,7 @@ static bool parse_cluster_step(struct parser *parser)
 {
     struct mockd_options *options = &parser->scenario->cluster;
 
-    options->check_delivery = true;
+    options->track_jobs = true;
     if (!words_parse(&parser->step->words, &parser->cursor, false) || !parse_runner_options(parser) ||
         !parse_cluster_options(parser))
         return false;

@@ -580,7 +580,7 @@ enum job_outcome attempt_run(const struct test_scenario *subject, const struct i
     struct target *target;
     enum job_outcome outcome;
 
-    options.check_delivery = false;
+    options.track_jobs = false;
     options.record |= script != NULL; /* may already be set for `expect` steps */
     options.on_event = points != NULL ? on_event : NULL;
     options.event_ctx = &attempt;

@@ -14,9 +14,8 @@ static enum disq_outcome send_mail(void *sent, struct disq_worker *worker, const
 
 static void job_survives_node_crash(void **state)
 {
-    struct mockd_serve_options options = {.cluster = {.nodes = 3, .check_delivery = true},
-                                          .base = event_base_new(),
-                                          .set_clock = mockd_set_clock};
+    struct mockd_serve_options options = {
+        .cluster = {.nodes = 3, .track_jobs = true}, .base = event_base_new(), .set_clock = mockd_set_clock};
     struct mockd_server *server = mockd_serve(&options, NULL, 0);
     char address[32];
     int sent = 0;
