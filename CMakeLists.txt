@@ -13,6 +13,10 @@ option(TESTTUBE_TESTS "Build the tests and benchmarks" ${PROJECT_IS_TOP_LEVEL})
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
+# Public headers are included by their installed names, and private headers by their paths from the project root.
+set(disq_include_dir ${PROJECT_SOURCE_DIR}/client/include)
+set(mockd_include_dir ${PROJECT_SOURCE_DIR}/mockd/include)
+
 set(THREADS_PREFER_PTHREAD_FLAG ON)
 find_package(Threads REQUIRED)
 if(EMSCRIPTEN)
@@ -35,7 +39,7 @@ target_compile_features(base_options INTERFACE c_std_11)
 target_compile_definitions(base_options INTERFACE _GNU_SOURCE MOCKD_VERSION="${PROJECT_VERSION}")
 target_compile_options(base_options INTERFACE -Wall -Wextra -Wno-unused-parameter -Wshadow -Wconversion -Wstrict-prototypes
                                        -Wmissing-prototypes -fno-strict-aliasing)
-target_include_directories(base_options INTERFACE ${PROJECT_SOURCE_DIR})
+target_include_directories(base_options INTERFACE ${PROJECT_SOURCE_DIR} ${disq_include_dir} ${mockd_include_dir})
 set(CMAKE_C_VISIBILITY_PRESET hidden) # export only the symbols declared in public headers
 if(TESTTUBE_WERROR)
     target_compile_options(base_options INTERFACE -Werror)

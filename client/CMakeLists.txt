@@ -33,13 +33,13 @@ add_library(disq STATIC
 set_target_properties(disq PROPERTIES POSITION_INDEPENDENT_CODE ON) # the shared library uses the same objects
 target_link_libraries(disq PRIVATE project_options PkgConfig::HIREDIS)
 target_compile_options(disq PRIVATE ${lto_flags})
-target_include_directories(disq PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>)
+target_include_directories(disq PUBLIC ${disq_include_dir})
 
 # Connects libdisq to a simulated cluster in the same process.
 add_library(lab STATIC lab/lab.c)
 set_target_properties(lab PROPERTIES POSITION_INDEPENDENT_CODE ON) # the shared library uses the same objects
 target_link_libraries(lab PUBLIC mockd disq PRIVATE project_options)
-target_include_directories(lab PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}>)
+target_include_directories(lab PUBLIC ${mockd_include_dir})
 
 foreach(example hello producer worker events test_shop)
     add_executable(example-${example} examples/${example}.c)

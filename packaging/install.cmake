@@ -1,6 +1,6 @@
 # Install rules for the programs, documentation, headers, libraries, and CMake and pkg-config package files. Each library is
 # built both shared and static, and exports only its public API. Projects that embed this one with add_subdirectory or
-# FetchContent get the same targets and headers from the build directory.
+# FetchContent get the same targets from the build directory.
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
@@ -26,20 +26,6 @@ install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/mockd MESSA
 install(DIRECTORY scenarios/ DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/mockd/examples MESSAGE_NEVER
         FILES_MATCHING PATTERN *.scn PATTERN scn EXCLUDE) # scenarios/scn contains the runner's source code
 
-# Installs a header or example, rewriting its #include paths from the source tree layout to the installed layout.
-function(install_source source dir)
-    cmake_path(GET source FILENAME name)
-    file(READ ${PROJECT_SOURCE_DIR}/${source} text)
-    string(REPLACE "\"client/disq.h\"" "<disq/disq.h>" text "${text}")
-    string(REPLACE "\"client/adapters/" "\"disq/" text "${text}")
-    string(REGEX REPLACE "\"(mockd/[a-z]+.h)\"" "<\\1>" text "${text}")
-    file(WRITE ${staging_dir}/staged "${text}")
-    file(MAKE_DIRECTORY ${staging_dir}/${dir})
-    file(COPY_FILE ${staging_dir}/staged ${staging_dir}/${dir}/${name} ONLY_IF_DIFFERENT) # avoids needless rebuilds
-    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/${source})
-    install(FILES ${staging_dir}/${dir}/${name} DESTINATION ${dir})
-endfunction()
-
 add_custom_target(libraries) # builds all installable libraries
 
 # Builds libNAME.so from LIBRARY's objects and exports it as PACKAGE::LIBRARY. Extra arguments are link dependencies.
@@ -50,7 +36,7 @@ function(add_shared library name package)
     target_link_libraries(${library}_shared PRIVATE $<BUILD_INTERFACE:project_options> ${ARGN})
     target_link_options(${library}_shared PRIVATE ${lto_flags} LINKER:--as-needed)
     target_include_directories(${library}_shared INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>
-                               $<BUILD_INTERFACE:${staging_dir}/${CMAKE_INSTALL_INCLUDEDIR}>)
+                               $<BUILD_INTERFACE:${${package}_include_dir}>)
     add_library(${package}::${library} ALIAS ${library}_shared)
     install(TARGETS ${library}_shared EXPORT ${package}Targets LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR})
     add_dependencies(libraries ${library}_shared)
@@ -76,7 +62,7 @@ function(add_static library name package)
     set(target ${package}::${library}_static)
     add_library(${target} STATIC IMPORTED GLOBAL)
     set_target_properties(${target} PROPERTIES IMPORTED_LOCATION ${archive})
-    target_include_directories(${target} INTERFACE ${staging_dir}/${CMAKE_INSTALL_INCLUDEDIR})
+    target_include_directories(${target} INTERFACE ${${package}_include_dir})
     target_link_libraries(${target} INTERFACE ${ARGN})
     add_dependencies(${target} ${library}_static)
 endfunction()
@@ -103,11 +89,8 @@ endfunction()
 
 add_shared(disq disq disq PkgConfig::HIREDIS)
 add_static(disq disq disq PkgConfig::HIREDIS)
-install_source(client/disq.h ${CMAKE_INSTALL_INCLUDEDIR}/disq)
-install_source(client/adapters/libevent.h ${CMAKE_INSTALL_INCLUDEDIR}/disq)
-foreach(example hello producer worker events test_shop)
-    install_source(client/examples/${example}.c ${CMAKE_INSTALL_DATAROOTDIR}/doc/disq/examples)
-endforeach()
+install(DIRECTORY client/include/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
+install(DIRECTORY client/examples DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/disq)
 install_package(disq)
 install_pkgconfig(disq)
 
@@ -121,10 +104,7 @@ set_target_properties(clock_shared PROPERTIES INSTALL_RPATH "$ORIGIN")
 add_static(mockd mockd mockd PkgConfig::EVENT Threads::Threads)
 add_static(lab mockd-lab mockd mockd::mockd_static disq::disq_static)
 add_static(clock mockd-clock mockd mockd::mockd_static)
-install_source(mockd/mockd.h ${CMAKE_INSTALL_INCLUDEDIR}/mockd)
-install_source(mockd/serve.h ${CMAKE_INSTALL_INCLUDEDIR}/mockd)
-install_source(mockd/clock.h ${CMAKE_INSTALL_INCLUDEDIR}/mockd)
-install_source(client/lab/lab.h ${CMAKE_INSTALL_INCLUDEDIR}/mockd)
+install(DIRECTORY mockd/include/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install_package(mockd)
 install_pkgconfig(mockd)
 install_pkgconfig(mockd-lab)

@@ -12,7 +12,7 @@
  *
  * Timestamps must be less than 2^57. If the caller's clock goes backward, the window does not move. */
 
-#include "client/disq.h"
+#include "disq/disq.h"
 
 enum { DISQ_COUNTER_SLOTS = 32 };
 

@@ -4,7 +4,7 @@
 
 /* Helpers for formatting error messages and mapping Disque's error replies to error codes. */
 
-#include "client/disq.h"
+#include "disq/disq.h"
 
 enum { DISQ_ERROR_TEXT_SIZE = 256 };
 

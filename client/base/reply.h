@@ -4,7 +4,7 @@
 
 /* RESP reply parsing, built on the hiredis reader. No other module depends on hiredis. */
 
-#include "client/disq.h"
+#include "disq/disq.h"
 
 #define DISQ_ARRAY_LEN(array) (sizeof(array) / sizeof((array)[0]))
 

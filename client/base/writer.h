@@ -5,7 +5,7 @@
 /* Encodes commands in RESP, reusing one buffer from command to command. Allocation failures while adding
  * arguments are deferred and reported by disq_writer_end. */
 
-#include "client/disq.h"
+#include "disq/disq.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
 
 /* Validation of ADDJOB and GETJOB options, exposed so that a worker can check its options up front. */
 
-#include "client/disq.h"
+#include "disq/disq.h"
 
 /* Returns true if the arguments are valid. Otherwise, writes a message to `error` and returns false. */
 bool disq_addjob_is_valid(const struct disq_addjob_options *options, char *error);

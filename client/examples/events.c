@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Adds, fetches and acknowledges a job in a libevent loop, without blocking a periodic timer.
  * Usage: events NODES QUEUE */
-#include "client/adapters/libevent.h"
+#include <disq/libevent.h>
 
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Adds a job, then fetches and acknowledges it. Usage: hello NODES */
-#include "client/disq.h"
+#include <disq/disq.h>
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Adds a job for each line of standard input, pipelining the requests in batches of 100.
  * Usage: producer NODES QUEUE <LINES */
-#include "client/disq.h"
+#include <disq/disq.h>
 
 #include <stdio.h>
 #include <string.h>

@@ -3,8 +3,8 @@
  * one virtual clock with a three-node cluster. In the second test, the node that receives the sixth order
  * crashes and restarts 30 s later.
  * Usage: test_shop [PORT]. The nodes use consecutive ports from PORT, or any free ports by default. */
-#include "client/adapters/libevent.h"
-#include "mockd/clock.h"
+#include <disq/libevent.h>
+#include <mockd/clock.h>
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 /* Prints each job it receives. On SIGTERM or SIGINT, finishes its current jobs and exits. A job with the body
  * "later" is retried after one second. A job moves to the queue "dead" if its body is "fail" or it exceeds
  * three deliveries. Usage: worker NODES QUEUE */
-#include "client/disq.h"
+#include <disq/disq.h>
 
 #include <signal.h>
 #include <stdio.h>

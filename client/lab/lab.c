@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "client/lab/lab.h"
+#include "mockd/lab.h"
 
 #include <assert.h>
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Workloads that build up a large backlog of calls or jobs and wake the client about once per item. They
  * detect code that scans the whole backlog on each wakeup. */
-#include "client/lab/lab.h"
+#include "mockd/lab.h"
 #include "tests/bench/workloads.h"
 
 #include <stdio.h>

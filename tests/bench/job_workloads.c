@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Job processing workloads. The client and the simulated cluster run in this process, in virtual time. */
 #include "client/base/counter.h"
-#include "client/lab/lab.h"
 #include "client/state/client.h"
+#include "mockd/lab.h"
 #include "tests/bench/workloads.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
 /* Counts the allocations and disq_env calls made during a measurement. The simulated cluster runs inside the
  * disq_env callbacks, and its allocations are excluded. */
 
-#include "client/disq.h"
+#include "disq/disq.h"
 
 struct tally {
     int64_t allocations; /* calls to malloc, calloc and realloc by the client or hiredis */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Fuzzes the client library with concurrent calls and injected faults. Each pair of input bytes encodes an
  * operation and its argument. Every call must finish in bounded time without failing an assertion. */
-#include "client/lab/lab.h"
+#include "mockd/lab.h"
 
 #include <stdio.h>
 #include <stdlib.h>

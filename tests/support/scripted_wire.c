@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/support/scripted_wire.h"
 
-#include "client/disq.h"
+#include "disq/disq.h"
 
 #include <stdio.h>
 #include <stdlib.h>

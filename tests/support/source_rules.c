@@ -31,31 +31,32 @@ static const struct {
     const char *path;
     const char *exempt[2];
     const char *header;
-    const char *allowed[5];
+    const char *allowed[8];
     const char *reason;
 } include_rules[] = {
     {"mockd/", {"mockd/server/"}, "event2/", {0}, "in mockd, only mockd/server/ may use libevent"},
-    {"client/", {"client/adapters/"}, "event2/", {0}, "in the client, only adapters may use libevent"},
+    {"client/", {"client/include/disq/libevent.h"}, "event2/", {0}, "only the adapter may use libevent"},
     {"scenarios/", {0}, "event2/", {0}, "scenarios/ must not use libevent"},
     {"", {"client/"}, "hiredis/", {0}, "only client/ may use hiredis"},
-    {"client/disq.h", {0}, "hiredis/", {0}, "the public client header must not expose hiredis"},
+    {"client/include/", {0}, "hiredis/", {0}, "the public client headers must not expose hiredis"},
+    {"mockd/", {"mockd/include/mockd/lab.h"}, "disq/", {0}, "mockd must not depend on the client"},
     {"mockd/", {0}, "client/", {0}, "mockd must not depend on the client"},
     {"client/", {"client/examples/", "client/lab/"}, "mockd/", {0}, "the client must not depend on mockd"},
-    {"client/lab/", {0}, "mockd/", {"mockd/mockd.h", "mockd/serve.h"}, "lab may use only public headers"},
-    {"client/lab/", {0}, "client/", {"client/disq.h", "client/lab/"}, "lab may use only public headers"},
-    {"client/", {"client/examples/", "client/lab/"}, "client/lab/", {0}, "the client must not depend on lab"},
+    {"client/lab/",
+     {0},
+     "mockd/",
+     {"mockd/lab.h", "mockd/mockd.h", "mockd/serve.h"},
+     "lab may use only public headers"},
+    {"client/lab/", {0}, "client/", {"client/lab/"}, "lab may use only public headers"},
     {"mockd/", {0}, "scenarios/", {0}, "mockd must not depend on scenarios/"},
     {"client/", {0}, "scenarios/", {0}, "the client must not depend on scenarios/"},
     {"scenarios/",
      {0},
      "mockd/",
-     {"mockd/mockd.h", "mockd/serve.h", "mockd/base/", "mockd/server/cli.h", "mockd/server/output_file.h"},
+     {"mockd/lab.h", "mockd/mockd.h", "mockd/serve.h", "mockd/base/", "mockd/server/cli.h",
+      "mockd/server/output_file.h"},
      "header is internal to mockd; use mockd/mockd.h"},
-    {"scenarios/",
-     {0},
-     "client/",
-     {"client/disq.h", "client/lab/lab.h"},
-     "header is internal to the client; use client/disq.h"},
+    {"scenarios/", {0}, "client/", {0}, "header is internal to the client; use disq/disq.h"},
     {"", {0}, "tests/", {0}, "only tests may include test headers"},
 };
 

@@ -3,7 +3,6 @@ function(check_examples page)
     file(READ ${SOURCE}/${page} text)
     foreach(example ${ARGN})
         file(READ ${SOURCE}/${example} copy)
-        string(REPLACE "\"client/adapters/" "\"disq/" copy "${copy}") # the documentation uses the installed include path
         string(FIND "${text}" "${copy}" at)
         if(at EQUAL -1)
             message(SEND_ERROR "${page} does not contain an exact copy of ${example}")

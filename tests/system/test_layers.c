@@ -53,9 +53,9 @@ TEST_NO_FIXTURE(rejects_forbidden_includes)
 {
     assert_int_equal(count_violations("mockd/sim/clock.c", "#include <event2/event.h>\n"), 1);
     assert_int_equal(count_violations("mockd/base/resp.c", "#include <hiredis/read.h>\n"), 1);
-    assert_int_equal(count_violations("client/disq.h", "#include <hiredis/read.h>\n"), 1);
+    assert_int_equal(count_violations("client/include/disq/disq.h", "#include <hiredis/read.h>\n"), 1);
     assert_int_equal(count_violations("client/base/conn.c", "#include \"mockd/mockd.h\"\n"), 1);
-    assert_int_equal(count_violations("mockd/cluster/cluster.c", "#include \"client/disq.h\"\n"), 1);
+    assert_int_equal(count_violations("mockd/cluster/cluster.c", "#include \"disq/disq.h\"\n"), 1);
     assert_int_equal(count_violations("client/lab/lab.c", "#include \"mockd/sim/clock.h\"\n"), 1);
     assert_int_equal(count_violations("client/base/conn.c", "#include \"tests/support/x.h\"\n"), 1);
     assert_int_equal(count_violations("client/base/conn.c", "#include \"pool.h\"\n"), 1);

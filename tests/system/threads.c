@@ -4,7 +4,7 @@
  * and a shared in-process server, on which all threads freeze and thaw a node. Finally, one thread runs a
  * worker and another thread stops it.
  * Usage: threads NODES */
-#include "client/lab/lab.h"
+#include "mockd/lab.h"
 
 #include <pthread.h>
 #include <stdatomic.h>

@@ -5,7 +5,7 @@
 /* Test programs for client features that scenarios cannot reach, such as pipelines, scans and worker
  * outcomes. Each program keeps going after a failed call. */
 
-#include "client/disq.h"
+#include "disq/disq.h"
 
 struct client_program {
     const char *name;

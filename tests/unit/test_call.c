@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests asynchronous calls, events and callbacks. See also tests/client_scripts/calls.txt. */
-#include "client/lab/lab.h"
+#include "mockd/lab.h"
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 

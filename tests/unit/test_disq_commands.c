@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the client's SHOW, QSTAT, scan, INFO, AUTH and administrative commands. */
-#include "client/lab/lab.h"
 #include "client/state/call.h"
+#include "mockd/lab.h"
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests name resolution and socket I/O in the default environment. Overrides getaddrinfo, recv and poll. */
-#include "client/disq.h"
+#include "disq/disq.h"
 #include "tests/support/test.h"
 
 #include <arpa/inet.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the libevent adapter, with the client and a stub server running in the same event loop. */
-#include "client/adapters/libevent.h"
-#include "client/lab/lab.h"
+#include "disq/libevent.h"
+#include "mockd/lab.h"
 #include "tests/support/test.h"
 
 #include <poll.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests mockd_serve, which runs a cluster on a background thread or in the caller's event loop. */
-#include "client/disq.h"
+#include "disq/disq.h"
 #include "mockd/serve.h"
 #include "tests/support/test.h"
 

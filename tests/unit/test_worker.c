@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the worker against a simulated cluster and against scripted servers that inject failures. */
-#include "client/lab/lab.h"
+#include "mockd/lab.h"
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 

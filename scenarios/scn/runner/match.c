@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/match.h"
 
-#include "client/disq.h"
+#include "disq/disq.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 
 /* A target is the cluster that a scenario runs on: an in-process simulation, or real nodes over TCP. */
 
-#include "client/disq.h"
+#include "disq/disq.h"
 #include "mockd/mockd.h"
 #include "scenarios/scn/runner/text.h"
 

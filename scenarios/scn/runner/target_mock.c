@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "client/lab/lab.h"
+#include "mockd/lab.h"
 #include "scenarios/scn/runner/target.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Benchmarks an in-process cluster, without sockets. The reference values for real Disque come from a machine
  * with two virtual CPUs, where time was measured over TCP and memory as process growth. */
-#include "client/lab/lab.h"
+#include "mockd/lab.h"
 #include "tests/bench/mockd/measurements.h"
 
 #include <stdio.h>

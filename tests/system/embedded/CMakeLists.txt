@@ -6,16 +6,13 @@ add_subdirectory(../../.. testtube EXCLUDE_FROM_ALL)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(LIBEVENT REQUIRED IMPORTED_TARGET libevent_core)
 
-# Use the installed copy of the example, because its #include lines use the public header paths.
-set(shop ${CMAKE_BINARY_DIR}/testtube/installed/share/doc/disq/examples/test_shop.c)
-
 enable_testing()
 foreach(suffix "" _static)
     add_executable(job${suffix} ../outside/job.c)
     target_link_libraries(job${suffix} PRIVATE mockd::lab${suffix})
     add_test(NAME job${suffix} COMMAND job${suffix})
 
-    add_executable(shop${suffix} ${shop})
+    add_executable(shop${suffix} ../../../client/examples/test_shop.c)
     target_link_libraries(shop${suffix} PRIVATE mockd::clock${suffix} disq::disq${suffix} PkgConfig::LIBEVENT)
     add_test(NAME shop${suffix} COMMAND shop${suffix})
 endforeach()

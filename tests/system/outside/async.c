@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Runs a hiredis async client and a cluster on the same event loop. Node A accepts a job and crashes, and
  * node B delivers the job one virtual hour later. */
-#include "mockd/clock.h"
+#include <mockd/clock.h>
 
 #include <event2/event.h>
 #include <hiredis/adapters/libevent.h>

@@ -5,7 +5,7 @@
 /* Support for clients that block or that need file descriptors or real TCP ports. Unless noted otherwise, the
  * functions in mockd.h also work on the clusters described here. */
 
-#include "mockd/mockd.h"
+#include <mockd/mockd.h>
 
 #ifdef __cplusplus
 extern "C" {

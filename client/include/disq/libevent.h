@@ -15,7 +15,7 @@
  *
  * For a worker, use disq_libevent_new_worker. Use an adapter only from its event loop's thread. */
 
-#include "client/disq.h"
+#include <disq/disq.h>
 
 #include <event2/event.h>
 #include <stdlib.h>

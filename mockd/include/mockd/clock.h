@@ -36,7 +36,7 @@
  * - sleep, usleep and nanosleep do not advance virtual time. Use a libevent timer instead.
  * - Each thread can have only one such server at a time. mockd_serve refuses to create a second one. */
 
-#include "mockd/serve.h"
+#include <mockd/serve.h>
 
 #ifdef __cplusplus
 extern "C" {

@@ -12,8 +12,8 @@
  * of calls without blocking, so that a busy-polling loop cannot stall the clock. Nodes are addressed by name,
  * or by the host and port reported by HELLO. Use a lab and its clients from only one thread at a time. */
 
-#include "client/disq.h"
-#include "mockd/serve.h"
+#include <disq/disq.h>
+#include <mockd/serve.h>
 
 #ifdef __cplusplus
 extern "C" {
