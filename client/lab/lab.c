@@ -22,12 +22,12 @@ struct named_env {
 };
 
 struct lab_state {
-    struct lab lab; /* must be first, because struct lab pointers are cast to struct lab_state */
+    struct mockd_lab lab; /* must be first, because struct mockd_lab pointers are cast to struct lab_state */
     uint64_t random;
     int (*poll)(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us); /* non-blocking */
     struct mockd_conn **conns; /* in-memory connections, indexed by handle; NULL marks a free handle */
     size_t size;
-    size_t open_count;     /* open in-memory connections, which keep this struct alive after lab_free */
+    size_t open_count;     /* open in-memory connections, which keep this struct alive after mockd_lab_free */
     int64_t waited_us;     /* total time that clients have spent waiting */
     int64_t read_at_us;    /* time returned by the most recent clock read */
     int64_t busy_since_us; /* time at which clients last stopped waiting */
@@ -174,7 +174,8 @@ static ssize_t memory_recv(void *ctx, int handle, void *bytes, size_t size)
 
 static void free_state(struct lab_state *state);
 
-/* Closes a connection. After lab_free, the cluster has already closed it, so only the handle is released. */
+/* Closes a connection. After mockd_lab_free, the cluster has already closed it, so only the handle is
+ * released. */
 static void memory_close(void *ctx, int handle)
 {
     struct lab_state *state = get_state(ctx);
@@ -255,7 +256,7 @@ static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t
 
 /* ---- Environments ---- */
 
-const struct disq_env *lab_env(struct lab *lab, const char *name)
+const struct disq_env *mockd_lab_env(struct mockd_lab *lab, const char *name)
 {
     struct lab_state *state = (struct lab_state *)lab;
     struct named_env *found = state->envs;
@@ -277,7 +278,7 @@ const struct disq_env *lab_env(struct lab *lab, const char *name)
 }
 
 /* Creates a lab that uses the I/O callbacks in `env`. env.wait is used only for non-blocking polls. */
-static struct lab *create_lab(const struct mockd_options *options, struct disq_env env)
+static struct mockd_lab *create_lab(const struct mockd_options *options, struct disq_env env)
 {
     struct mockd_options cluster_options = options != NULL ? *options : (struct mockd_options){0};
     struct lab_state *state = calloc(1, sizeof(*state));
@@ -296,9 +297,9 @@ static struct lab *create_lab(const struct mockd_options *options, struct disq_e
     state->event_ctx = cluster_options.event_ctx;
     cluster_options.on_event = on_event;
     cluster_options.event_ctx = state;
-    unnamed = lab_env(&state->lab, "");
+    unnamed = mockd_lab_env(&state->lab, "");
     if (unnamed == NULL || (state->lab.cluster = mockd_new(&cluster_options)) == NULL) {
-        (void)!lab_free(&state->lab);
+        (void)!mockd_lab_free(&state->lab);
         return NULL;
     }
     state->lab.env = *unnamed;
@@ -306,7 +307,7 @@ static struct lab *create_lab(const struct mockd_options *options, struct disq_e
     return &state->lab;
 }
 
-struct lab *lab_new(const struct mockd_options *options)
+struct mockd_lab *mockd_lab_new(const struct mockd_options *options)
 {
     return create_lab(options, (struct disq_env){.connect = memory_connect,
                                                  .send = memory_send,
@@ -315,7 +316,7 @@ struct lab *lab_new(const struct mockd_options *options)
                                                  .wait = memory_poll});
 }
 
-struct lab *lab_new_libevent(const struct mockd_options *options)
+struct mockd_lab *mockd_lab_new_socketpair(const struct mockd_options *options)
 {
     struct disq_env env;
 
@@ -338,7 +339,7 @@ static void free_state(struct lab_state *state)
     free(state);
 }
 
-int lab_free(struct lab *lab)
+int mockd_lab_free(struct mockd_lab *lab)
 {
     struct lab_state *state = (struct lab_state *)lab;
     int rc;

@@ -8,7 +8,7 @@
 #include <string.h>
 
 struct backlog {
-    struct lab *lab;
+    struct mockd_lab *lab;
     struct disq_env env;
     struct disq *client;
     const struct disq_job *previous; /* most recent job left pending by the handler */
@@ -157,7 +157,7 @@ void workload_backlog(int64_t units)
 {
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         for (int64_t count = units; count <= 3 * units; count *= 3) {
-            struct backlog backlog = {.lab = lab_new(&(struct mockd_options){.nodes = 2})};
+            struct backlog backlog = {.lab = mockd_lab_new(&(struct mockd_options){.nodes = 2})};
 
             require(backlog.lab != NULL, "out of memory");
             backlog.lab->wait_budget_us = DISQ_NEVER;
@@ -168,7 +168,7 @@ void workload_backlog(int64_t units)
             require(mockd_step(backlog.lab->cluster, cases[i].step) == 0, cases[i].step);
             workload_measure(cases[i].name, cases[i].work, &backlog, count, NULL);
             disq_free(backlog.client);
-            require(lab_free(backlog.lab) == 0, "fault did not trigger");
+            require(mockd_lab_free(backlog.lab) == 0, "fault did not trigger");
         }
     }
 }

@@ -21,7 +21,7 @@ struct pace {
 static const struct pace back_to_back = {0}, spaced = {.window_ms = 200, .job_duration_us = 1000};
 
 struct bench {
-    struct lab *lab;
+    struct mockd_lab *lab;
     struct disq_env env;
     struct disq *client;
     const struct pace *pace;
@@ -35,7 +35,7 @@ static void setup(struct bench *bench, const struct pace *pace, bool count_origi
     memset(bench, 0, sizeof(*bench));
     memset(bench->body, 'x', BODY_SIZE);
     bench->pace = pace;
-    bench->lab = lab_new(&(struct mockd_options){.nodes = NODES});
+    bench->lab = mockd_lab_new(&(struct mockd_options){.nodes = NODES});
     require(bench->lab != NULL, "out of memory");
     bench->lab->wait_budget_us = DISQ_NEVER; /* disable the limit on total wait time */
     tally_env(&bench->env, &bench->lab->env);
@@ -52,7 +52,7 @@ static void setup(struct bench *bench, const struct pace *pace, bool count_origi
 static void teardown(struct bench *bench)
 {
     disq_free(bench->client);
-    lab_free(bench->lab);
+    mockd_lab_free(bench->lab);
 }
 
 static size_t held_bytes(void *ctx)

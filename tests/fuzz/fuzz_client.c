@@ -34,7 +34,7 @@ static const char *const steps[] = {
 };
 
 struct fuzz_state {
-    struct lab *lab;
+    struct mockd_lab *lab;
     struct disq *client;
     char ids[IDS][DISQ_ID_SIZE + 1];
     size_t id_count;
@@ -132,7 +132,7 @@ static void run_step(struct fuzz_state *state, unsigned opcode, unsigned operand
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct fuzz_state state = {.lab = lab_new(&(struct mockd_options){.nodes = NODES, .seed = 7})};
+    struct fuzz_state state = {.lab = mockd_lab_new(&(struct mockd_options){.nodes = NODES, .seed = 7})};
     bool is_counting = size > 0 && data[0] % 2 == 1;
     int64_t start_us;
 
@@ -154,6 +154,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     require(disq_now_us(state.client) - start_us < FINISH_TIMEOUT_US);
     disq_free(state.client);
-    lab_free(state.lab);
+    mockd_lab_free(state.lab);
     return 0;
 }

@@ -74,11 +74,11 @@ static void exercise_shared_server(const struct thread_args *args)
 static void *thread_main(void *ctx)
 {
     const struct thread_args *args = ctx;
-    struct lab *lab = lab_new(&(struct mockd_options){.nodes = 2});
+    struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 2});
 
     require(lab != NULL, "cannot create lab");
     run_client(args, "A,B", &lab->env);
-    lab_free(lab);
+    mockd_lab_free(lab);
     run_client(args, args->nodes, NULL);
     exercise_shared_server(args);
     return NULL;

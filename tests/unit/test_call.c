@@ -139,7 +139,7 @@ TEST(disq_process_reports_status_of_first_call, struct client_fixture *f)
 TEST(unresponsive_nodes_do_not_delay_call)
 {
     enum { SILENT = 300 };
-    struct lab *lab = lab_new(&(struct mockd_options){.nodes = 1 + SILENT});
+    struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 1 + SILENT});
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     char ids[SILENT][DISQ_ID_SIZE + 1], freeze[64];
     const char *jobs[SILENT];
@@ -159,7 +159,7 @@ TEST(unresponsive_nodes_do_not_delay_call)
 
     assert_in_range(mockd_now_us(lab->cluster) - started_at_us, 0, 100 * MILLISECONDS);
     disq_free(client);
-    lab_free(lab);
+    mockd_lab_free(lab);
 }
 
 TEST(event_sets_only_relevant_fields, struct client_fixture *f)

@@ -18,7 +18,7 @@
 
 TEST_NO_FIXTURE(scan_returns_every_queue_and_job)
 {
-    struct lab *lab = lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
+    struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     const struct disq_jscan_options filter = {
         .queue = "q7 and more", .queue_size = 2, .states = DISQ_STATE_QUEUED, .full_jobs = true};
@@ -76,7 +76,7 @@ TEST_NO_FIXTURE(scan_returns_every_queue_and_job)
     disq_scan_free(scan);
     assert_int_equal(count, 22);
     disq_free(client);
-    lab_free(lab);
+    mockd_lab_free(lab);
 }
 
 /* ---- Memory ---- */
@@ -84,7 +84,7 @@ TEST_NO_FIXTURE(scan_returns_every_queue_and_job)
 TEST_NO_FIXTURE(large_request_buffer_is_freed)
 {
     enum { BODY_SIZE = 1 << 20, SMALL = 1 << 17 };
-    struct lab *lab = lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
+    struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     char *body = calloc(1, BODY_SIZE);
 
@@ -96,7 +96,7 @@ TEST_NO_FIXTURE(large_request_buffer_is_freed)
          request = request->next)
         assert_in_range(request->writer.capacity, 0, SMALL);
     disq_free(client);
-    lab_free(lab);
+    mockd_lab_free(lab);
 }
 
 TEST(free_lists_stay_bounded_after_burst, struct client_fixture *f)

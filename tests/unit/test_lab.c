@@ -11,52 +11,52 @@
 
 static int setup(void **state)
 {
-    *state = lab_new(&(struct mockd_options){.nodes = 2, .seed = 7});
+    *state = mockd_lab_new(&(struct mockd_options){.nodes = 2, .seed = 7});
     return *state == NULL;
 }
 
 static int setup_libevent(void **state)
 {
-    *state = lab_new_libevent(&(struct mockd_options){.nodes = 2, .seed = 7});
+    *state = mockd_lab_new_socketpair(&(struct mockd_options){.nodes = 2, .seed = 7});
     return *state == NULL;
 }
 
 static int teardown_libevent(void **state)
 {
-    lab_free(*state);
+    mockd_lab_free(*state);
     return 0;
 }
 
 /* Closes all handles first, because the lab stays allocated until its last connection is closed. */
 static int teardown(void **state)
 {
-    struct lab *lab = *state;
+    struct mockd_lab *lab = *state;
 
     for (int handle = 0; handle < 64; handle++)
         lab->env.close(lab->env.ctx, handle);
     return teardown_libevent(state);
 }
 
-static int connect_to(struct lab *lab, const char *address)
+static int connect_to(struct mockd_lab *lab, const char *address)
 {
     return lab->env.connect(lab->env.ctx, address);
 }
 
-static int wait_for(struct lab *lab, int handle, unsigned events, int64_t duration_us)
+static int wait_for(struct mockd_lab *lab, int handle, unsigned events, int64_t duration_us)
 {
     struct disq_ready ready = {.handle = handle, .events = events};
 
     return lab->env.wait(lab->env.ctx, &ready, 1, lab->env.now_us(lab->env.ctx) + duration_us);
 }
 
-static ssize_t send_text(struct lab *lab, int handle, const char *text)
+static ssize_t send_text(struct mockd_lab *lab, int handle, const char *text)
 {
     return lab->env.send(lab->env.ctx, handle, text, strlen(text));
 }
 
 static void reply_takes_no_virtual_time(void **state)
 {
-    struct lab *lab = *state;
+    struct mockd_lab *lab = *state;
     int handle = connect_to(lab, "A");
     char reply[16];
 
@@ -72,7 +72,7 @@ static void reply_takes_no_virtual_time(void **state)
 
 static void libevent_handle_is_socket_descriptor(void **state)
 {
-    struct lab *lab = *state;
+    struct mockd_lab *lab = *state;
     int handle = connect_to(lab, "A"), type = 0;
     socklen_t size = sizeof(type);
 
@@ -84,7 +84,7 @@ static void libevent_handle_is_socket_descriptor(void **state)
 /* poll reports a closed socket even if no events were requested, but that must not end the wait. */
 static void wait_reports_only_requested_events(void **state)
 {
-    struct lab *lab = *state;
+    struct mockd_lab *lab = *state;
     int handle = connect_to(lab, "A");
 
     assert_int_equal(mockd_step(lab->cluster, "crash A"), 0);
@@ -97,7 +97,7 @@ static void wait_reports_only_requested_events(void **state)
 
 static void wait_advances_clock_to_deadline(void **state)
 {
-    struct lab *lab = *state;
+    struct mockd_lab *lab = *state;
     int handle = connect_to(lab, "127.0.0.1:7712");
 
     assert_true(handle >= 0);
@@ -117,7 +117,7 @@ static void unknown_address_is_refused(void **state)
 
 static void closed_handle_returns_reset(void **state)
 {
-    struct lab *lab = *state;
+    struct mockd_lab *lab = *state;
     int handle = connect_to(lab, "A");
     char byte;
 
@@ -132,7 +132,7 @@ static void closed_handle_returns_reset(void **state)
 
 static void recv_reports_eof_after_quit(void **state)
 {
-    struct lab *lab = *state;
+    struct mockd_lab *lab = *state;
     int handle = connect_to(lab, "A");
     char reply[16];
 
@@ -145,9 +145,9 @@ static void recv_reports_eof_after_quit(void **state)
 
 static void random_numbers_depend_on_seed(void **state)
 {
-    struct lab *lab = *state;
-    struct lab *same = lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
-    struct lab *other = lab_new(NULL), *one = lab_new(&(struct mockd_options){.seed = 1});
+    struct mockd_lab *lab = *state;
+    struct mockd_lab *same = mockd_lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
+    struct mockd_lab *other = mockd_lab_new(NULL), *one = mockd_lab_new(&(struct mockd_options){.seed = 1});
     uint64_t first = lab->env.random(lab->env.ctx), other_first = other->env.random(other->env.ctx);
 
     assert_non_null(same);
@@ -155,19 +155,19 @@ static void random_numbers_depend_on_seed(void **state)
     assert_true(first != other_first);
     assert_true(other_first == one->env.random(one->env.ctx)); /* the default seed is 1 */
     assert_true(first != lab->env.random(lab->env.ctx));
-    lab_free(same);
-    lab_free(other);
-    lab_free(one);
+    mockd_lab_free(same);
+    mockd_lab_free(other);
+    mockd_lab_free(one);
 }
 
 static void fault_can_target_named_environment(void **state)
 {
-    struct lab *lab = *state;
-    const struct disq_env *worker = lab_env(lab, "worker"), *web = lab_env(lab, "web");
+    struct mockd_lab *lab = *state;
+    const struct disq_env *worker = mockd_lab_env(lab, "worker"), *web = mockd_lab_env(lab, "web");
     int handle = worker->connect(worker->ctx, "A"), other = web->connect(web->ctx, "A");
     char byte;
 
-    assert_ptr_equal(lab_env(lab, "worker"), worker);
+    assert_ptr_equal(mockd_lab_env(lab, "worker"), worker);
     assert_ptr_not_equal(worker, web);
     assert_int_equal(mockd_step(lab->cluster, "fault A.worker on PING : close"), 0);
     assert_int_equal(send_text(lab, other, "PING\r\n") + send_text(lab, handle, "PING\r\n"), 12);
@@ -178,7 +178,7 @@ static void fault_can_target_named_environment(void **state)
 
 static void consecutive_waits_share_time_budget(void **state)
 {
-    struct lab *lab = *state;
+    struct mockd_lab *lab = *state;
     int handle = connect_to(lab, "A");
 
     assert_int_equal(lab->wait_budget_us, INT64_C(86400000000));
@@ -192,25 +192,27 @@ static void consecutive_waits_share_time_budget(void **state)
 
 static void lab_new_rejects_invalid_options(void **state)
 {
-    assert_null(lab_new(&(struct mockd_options){.nodes = -1}));
-    lab_free(NULL);
+    assert_null(mockd_lab_new(&(struct mockd_options){.nodes = -1}));
+    mockd_lab_free(NULL);
 }
 
-/* Freeing a client closes its connections through the lab, which must be safe even after lab_free. */
+/* Freeing a client closes its connections through the lab, which must be safe even after mockd_lab_free. */
 static void client_can_outlive_lab(void **state)
 {
-    struct lab *(*const constructors[])(const struct mockd_options *options) = {lab_new, lab_new_libevent};
+    struct mockd_lab *(*const constructors[])(const struct mockd_options *options) = {
+        mockd_lab_new, mockd_lab_new_socketpair};
 
     for (size_t i = 0; i < ARRAY_LEN(constructors); i++) {
-        struct lab *lab = constructors[i](&(struct mockd_options){.nodes = 2});
+        struct mockd_lab *lab = constructors[i](&(struct mockd_options){.nodes = 2});
         struct disq *one = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-        struct disq *other = disq_new(&(struct disq_options){.nodes = "B", .env = lab_env(lab, "other")});
+        struct disq *other =
+            disq_new(&(struct disq_options){.nodes = "B", .env = mockd_lab_env(lab, "other")});
 
         assert_int_equal(disq_ping(one), 0);
         assert_int_equal(disq_ping(other), 0);
         assert_int_equal(disq_getjob_start(other, "q", NULL), 0);
         disq_process(other);
-        lab_free(lab);
+        mockd_lab_free(lab);
         disq_free(one);
         disq_free(other);
     }
@@ -233,7 +235,7 @@ static void capture_stderr(void (*function)(void *ctx), void *ctx, char *text, s
 
 static void wait_for_lost_job(void *ctx)
 {
-    struct lab *lab = ctx;
+    struct mockd_lab *lab = ctx;
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     const struct disq_getjob_options short_timeout = {.timeout_ms = 1000};
     struct disq_job *job;
@@ -263,12 +265,12 @@ static void count_diagnoses(void *ctx, const char *line)
 static void blocked_client_times_out_with_diagnosis(void **state)
 {
     int count = 0;
-    struct lab *lab = lab_new(
+    struct mockd_lab *lab = mockd_lab_new(
         &(struct mockd_options){.nodes = 2, .seed = 7, .on_event = count_diagnoses, .event_ctx = &count});
     char text[1000], *diagnosis;
 
     capture_stderr(wait_for_lost_job, lab, text, sizeof(text));
-    lab_free(lab);
+    mockd_lab_free(lab);
     assert_int_equal(count, 1);
     assert_non_null(strstr(text, "100 s"));
     assert_non_null(strstr(text, "wait_budget_us"));
@@ -277,7 +279,7 @@ static void blocked_client_times_out_with_diagnosis(void **state)
     assert_string_equal(strchr(diagnosis, '\n'), "\n");
 }
 
-static void poll_for_job(struct lab *lab)
+static void poll_for_job(struct mockd_lab *lab)
 {
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     struct disq_job *job = NULL;
@@ -290,7 +292,7 @@ static void poll_for_job(struct lab *lab)
 
 static void clock_advances_while_client_polls(void **state)
 {
-    struct lab *lab = *state;
+    struct mockd_lab *lab = *state;
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
 
     assert_int_equal(disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){.delay_s = 10}, NULL), 0);
@@ -320,12 +322,12 @@ static void endless_polling_aborts_with_message(void **state)
 
 static void assert_lab_free_fails(void *lab)
 {
-    assert_int_equal(lab_free(lab), MOCKD_FAILED);
+    assert_int_equal(mockd_lab_free(lab), MOCKD_FAILED);
 }
 
 static void unused_fault_is_reported(void **state)
 {
-    struct lab *lab = lab_new(NULL);
+    struct mockd_lab *lab = mockd_lab_new(NULL);
     char text[1000];
 
     assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB queue=mial : close"), 0);
@@ -336,7 +338,7 @@ static void unused_fault_is_reported(void **state)
 
 static void run_misspelled_steps(void *ctx)
 {
-    struct lab *lab = ctx;
+    struct mockd_lab *lab = ctx;
     char error[200];
     struct mockd_server *server = mockd_serve(NULL, error, sizeof(error));
 

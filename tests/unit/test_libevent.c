@@ -210,13 +210,13 @@ TEST(per_call_callbacks_are_invoked, struct fixture *f)
 
 TEST(rejects_client_with_lab_environment, struct fixture *f)
 {
-    struct lab *lab = lab_new(NULL);
+    struct mockd_lab *lab = mockd_lab_new(NULL);
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
 
     assert_null(disq_libevent_new(f->base, client, NULL, NULL));
     assert_non_null(strstr(disq_error_text(client), "mockd_serve"));
     disq_free(client);
-    lab_free(lab);
+    mockd_lab_free(lab);
 }
 
 /* ---- Calls completed outside the event loop ---- */

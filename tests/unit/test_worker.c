@@ -17,7 +17,7 @@ struct handler {
     int last;
     int64_t duration_us;   /* processing time per job, in cluster time */
     int64_t retry_delay_s; /* if nonzero, retry delay for the first job and for jobs with the body "bad" */
-    struct lab *lab;
+    struct mockd_lab *lab;
     struct scripted *net; /* if set, each job takes one second and sends no heartbeats */
     int stop_after;       /* number of jobs to handle before stopping, or 0 for no limit */
     char bodies[512];
@@ -49,7 +49,7 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
 /* ---- Simulated cluster ---- */
 
 struct fixture {
-    struct lab *lab;
+    struct mockd_lab *lab;
     struct disq *client;
     struct disq_worker *worker;
     struct handler handler;
@@ -66,7 +66,7 @@ static int setup(void **state)
     struct fixture *f = calloc(1, sizeof(*f));
 
     *state = f;
-    f->lab = lab_new(&(struct mockd_options){
+    f->lab = mockd_lab_new(&(struct mockd_options){
         .nodes = 2, .seed = 7, .no_jitter = true, .on_event = on_event, .event_ctx = f});
     f->client = disq_new(&(struct disq_options){.nodes = "A", .env = &f->lab->env});
     f->handler.lab = f->lab;
@@ -79,7 +79,7 @@ static int teardown(void **state)
 
     disq_worker_free(f->worker);
     disq_free(f->client);
-    lab_free(f->lab);
+    mockd_lab_free(f->lab);
     free(f);
     return 0;
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef LAB_H
-#define LAB_H
+#ifndef MOCKD_LAB_H
+#define MOCKD_LAB_H
 
 /* Connects libdisq to a simulated cluster in the same process, so that tests are single-threaded, run in
  * virtual time and need no network:
  *
- *     struct lab *lab = lab_new(&(struct mockd_options){.nodes = 3, .seed = 7});
+ *     struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 3, .seed = 7});
  *     struct disq *client = disq_new(&(struct disq_options){.nodes = "A,B", .env = &lab->env});
  *
  * Time advances while a client is blocked and during mockd_advance. It also advances if clients make hundreds
@@ -21,7 +21,7 @@ extern "C" {
 
 #pragma GCC visibility push(default) /* all other library symbols are hidden */
 
-struct lab {
+struct mockd_lab {
     struct mockd *cluster;
     struct disq_env env; /* may be copied; valid until the lab is freed and all connections are closed */
 
@@ -36,20 +36,20 @@ struct lab {
 };
 
 /* Creates a cluster and a client environment that connects to it. `options` may be NULL. Returns NULL if out
- * of memory or if the options are invalid (see mockd_options_check). Free the lab with lab_free. */
-struct lab *lab_new(const struct mockd_options *options);
+ * of memory or if the options are invalid (see mockd_options_check). Free the lab with mockd_lab_free. */
+struct mockd_lab *mockd_lab_new(const struct mockd_options *options);
 
-/* Like lab_new, but each connection is a socket pair (see mockd_connect_fd) and each handle is a file
+/* Like mockd_lab_new, but each connection is a socket pair (see mockd_connect_fd) and each handle is a file
  * descriptor. A connection reset appears to the client as a normal close. */
-struct lab *lab_new_libevent(const struct mockd_options *options);
+struct mockd_lab *mockd_lab_new_socketpair(const struct mockd_options *options);
 
 /* Returns an environment whose connections are named `name`, so that faults can target them (for example, as
  * A.worker). The lab owns the environment. Returns NULL if out of memory. */
-const struct disq_env *lab_env(struct lab *lab, const char *name);
+const struct disq_env *mockd_lab_env(struct mockd_lab *lab, const char *name);
 
 /* Frees the lab and its cluster, or does nothing if `lab` is NULL. Afterward, its clients and workers may
  * only be freed. Returns 0, or MOCKD_FAILED if a step is unfinished (see mockd_free). */
-MOCKD_CHECK_RESULT int lab_free(struct lab *lab);
+MOCKD_CHECK_RESULT int mockd_lab_free(struct mockd_lab *lab);
 
 #pragma GCC visibility pop
 

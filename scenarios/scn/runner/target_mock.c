@@ -10,7 +10,7 @@
 
 static void free_target(struct target *target)
 {
-    (void)!lab_free(target->impl);
+    (void)!mockd_lab_free(target->impl);
     free(target->nodes);
     free(target);
 }
@@ -20,13 +20,13 @@ struct target *target_mock_new(const struct mockd_options *options, bool use_soc
     const char *invalid_reason = mockd_options_check(options);
     int64_t link_us = options->link_delay_us == 0 ? LINK_DELAY_US : options->link_delay_us;
     struct mockd_options cluster = *options;
-    struct lab *lab = NULL;
+    struct mockd_lab *lab = NULL;
     struct target *target;
 
     cluster.allow_unfinished =
         true; /* checked by mock_steps_check_finished, which can report a line number */
     if (invalid_reason == NULL)
-        lab = use_sockets ? lab_new_libevent(&cluster) : lab_new(&cluster);
+        lab = use_sockets ? mockd_lab_new_socketpair(&cluster) : mockd_lab_new(&cluster);
     if (lab == NULL) {
         buffer_add_text(error, invalid_reason != NULL ? invalid_reason : "out of memory");
         return NULL;
@@ -57,7 +57,7 @@ struct target *target_mock_new(const struct mockd_options *options, bool use_soc
 
 const struct disq_env *target_client_env(struct target *target, const char *client)
 {
-    return target->mock != NULL ? lab_env(target->impl, client) : &target->env;
+    return target->mock != NULL ? mockd_lab_env(target->impl, client) : &target->env;
 }
 
 void target_free(struct target *target)

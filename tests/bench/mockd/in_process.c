@@ -80,7 +80,7 @@ static double time_lifecycles(struct mockd *cluster, int count)
 
 static double time_client_lifecycles(void)
 {
-    struct lab *lab = lab_new(NULL);
+    struct mockd_lab *lab = mockd_lab_new(NULL);
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     double start;
 
@@ -98,7 +98,7 @@ static double time_client_lifecycles(void)
     }
     start = cpu_us() - start;
     disq_free(client);
-    lab_free(lab);
+    mockd_lab_free(lab);
     return start / CLIENT_LIFECYCLES;
 }
 

@@ -14,7 +14,7 @@ static int run_threaded_server(void)
 
 int main(void)
 {
-    struct lab *lab = lab_new(&(struct mockd_options){.nodes = 3, .seed = 7});
+    struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 3, .seed = 7});
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     struct disq_job *job = NULL;
     int rc = disq_addjob(client, "mail", "hello", 5, NULL, NULL);
@@ -26,5 +26,5 @@ int main(void)
     puts(rc == 0 ? job->body : disq_strerror(rc));
     disq_job_free(client, job);
     disq_free(client);
-    return lab_free(lab) != 0 || rc != 0 || run_threaded_server() != 0;
+    return mockd_lab_free(lab) != 0 || rc != 0 || run_threaded_server() != 0;
 }

@@ -11,7 +11,7 @@ int main()
     disq_options options = {};
 
     cluster.nodes = 3;
-    lab *lab = lab_new(&cluster);
+    lab *lab = mockd_lab_new(&cluster);
     options.nodes = "A";
     options.env = &lab->env;
     disq *client = disq_new(&options);
@@ -23,5 +23,5 @@ int main()
     std::puts(rc == 0 ? job->body : disq_strerror(rc));
     disq_job_free(client, job);
     disq_free(client);
-    return lab_free(lab) != 0 || rc != 0;
+    return mockd_lab_free(lab) != 0 || rc != 0;
 }
