@@ -7,7 +7,7 @@
  * The window is divided into 32 slots, and all jobs in a slot expire together. A job is therefore counted for
  * at least 31/32 of the window, but never for longer than the full window.
  *
- * Nodes are identified by the first DISQ_PREFIX_SIZE characters of their ID. A node is removed once all of
+ * Nodes are identified by the first DISQ_PREFIX_LEN characters of their ID. A node is removed once all of
  * its jobs have expired.
  *
  * Timestamps must be less than 2^57. If the caller's clock goes backward, the window does not move. */

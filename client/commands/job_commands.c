@@ -16,7 +16,7 @@ static int start_job_id_command(struct disq *client, const struct disq_command *
     for (size_t i = 0; i < count && rc == 0; i++) {
         if (ids == NULL || ids[i] == NULL)
             rc = disq_format_error(client->start_error, DISQ_INVALID, "job ID %zu is NULL", i + 1);
-        else if (!disq_is_job_id(ids[i], strnlen(ids[i], DISQ_ID_SIZE + 1)))
+        else if (!disq_is_job_id(ids[i], strnlen(ids[i], DISQ_ID_LEN + 1)))
             rc = disq_format_error(client->start_error, DISQ_BADID, "expected a job ID, got \"%.60s\"",
                                    ids[i]);
         else

@@ -15,7 +15,7 @@ static int on_addjob(struct disq_request *request, struct disq_conn *conn, const
 {
     if (reply->type != DISQ_REPLY_STATUS || !disq_is_job_id(reply->text, reply->size))
         return DISQ_PROTOCOL;
-    memcpy(request->call->id, reply->text, DISQ_ID_SIZE + 1);
+    memcpy(request->call->id, reply->text, DISQ_ID_LEN + 1);
     return 0;
 }
 

@@ -10,7 +10,7 @@ static const struct {
     size_t size;
 } result_fields[] = {
     [DISQ_RESULT_NUMBER] = {offsetof(struct disq_call, number), sizeof(int64_t)},
-    [DISQ_RESULT_ID] = {offsetof(struct disq_call, id), DISQ_ID_SIZE + 1},
+    [DISQ_RESULT_ID] = {offsetof(struct disq_call, id), DISQ_ID_LEN + 1},
     [DISQ_RESULT_JOBS] = {offsetof(struct disq_call, jobs), sizeof(struct disq_job *)},
     [DISQ_RESULT_REPLY] = {offsetof(struct disq_call, reply), sizeof(const struct disq_reply *)},
     [DISQ_RESULT_HELLO] = {offsetof(struct disq_call, hello), sizeof(struct disq_hello)},
@@ -110,7 +110,7 @@ BLOCKING_IDS(dequeue, dequeued)
 BLOCKING_IDS(deljob, deleted)
 BLOCKING(working, (struct disq *client, const char *id, int64_t *retry_s), (client, id), NUMBER, retry_s)
 BLOCKING(addjob, (struct disq *client, const char *queue, const void *body, size_t body_size,
-                  const struct disq_addjob_options *options, char *id_out),
+                  const struct disq_addjob_options *options, char id_out[DISQ_ID_LEN + 1]),
          (client, queue, body, body_size, options), ID, id_out)
 BLOCKING(getjob, (struct disq *client, const char *queue, const struct disq_getjob_options *options,
                   struct disq_job **jobs),

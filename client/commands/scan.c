@@ -115,7 +115,7 @@ struct disq_scan {
     struct disq_qscan_options queues;
     struct disq_jscan_options jobs;
     char cursor[DISQ_NUMBER_SIZE];
-    char node[DISQ_ID_SIZE + 1]; /* ID of the node that returned the cursor, or "" initially */
+    char node[DISQ_ID_LEN + 1]; /* ID of the node that returned the cursor, or "" initially */
     struct disq_arena page;
     const struct disq_reply *next; /* next item in the current page, or NULL */
     char queue[];                  /* storage for the queue name in jobs.queue */

@@ -8,7 +8,7 @@
 #include <assert.h>
 
 /* Sizes for a job ID encoded as a RESP bulk string: "$40\r\n", the ID, and "\r\n". */
-enum { ID_ARG_OFFSET = 5, ID_ARG_SIZE = ID_ARG_OFFSET + DISQ_ID_SIZE + 2 };
+enum { ID_ARG_OFFSET = 5, ID_ARG_SIZE = ID_ARG_OFFSET + DISQ_ID_LEN + 2 };
 
 /* Prevents the pool from freeing `node` until the call is finished. Does nothing if `node` is NULL. */
 static void retain_node(struct disq_node *node, const struct disq_call *call)
@@ -60,7 +60,7 @@ static struct disq_request *route_job_id(struct disq_call *call, const char *id)
     const struct disq *client = call->client;
     bool is_ack = (call->command->flags & DISQ_ACKS) != 0;
     struct disq_node *node = disq_get_delivery_node(client, id);
-    struct disq_node *creator = disq_pool_find(client, id + DISQ_ID_PREFIX_AT, DISQ_PREFIX_SIZE);
+    struct disq_node *creator = disq_pool_find(client, id + DISQ_ID_PREFIX_AT, DISQ_PREFIX_LEN);
 
     if (creator != NULL && !creator->is_listed)
         creator = NULL;
@@ -80,7 +80,7 @@ int disq_routes_add(struct disq_call *call, const char *id)
     bool is_undecided = !call->client->has_node_list;
     struct disq_request *request = call->requests;
 
-    assert(disq_is_job_id(id, DISQ_ID_SIZE));
+    assert(disq_is_job_id(id, DISQ_ID_LEN));
     if (!is_undecided)
         request = route_job_id(call, id);
     else if (request == NULL)
@@ -88,9 +88,9 @@ int disq_routes_add(struct disq_call *call, const char *id)
     if (request == NULL)
         return DISQ_NO_MEMORY;
     request->is_unrouted = is_undecided;
-    disq_writer_add(&request->writer, id, DISQ_ID_SIZE);
+    disq_writer_add(&request->writer, id, DISQ_ID_LEN);
     if (request->twin != NULL)
-        disq_writer_add(&request->twin->writer, id, DISQ_ID_SIZE);
+        disq_writer_add(&request->twin->writer, id, DISQ_ID_LEN);
     return 0;
 }
 

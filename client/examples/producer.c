@@ -11,7 +11,7 @@ enum { BATCH_SIZE = 100 };
 /* Finishes all pending calls and returns the number that failed. Never retries, to avoid duplicates. */
 static int collect_results(struct disq *client, int *added)
 {
-    char id[DISQ_ID_SIZE + 1];
+    char id[DISQ_ID_LEN + 1];
     int failures = 0;
 
     while (disq_pending(client) > 0) {

@@ -27,7 +27,7 @@ static void check_nodes(const struct disq *client)
     for (const struct disq_node *node = client->nodes; node != NULL; node = node->next) {
         assert(node->conn == NULL || node->conn->node == node);
         assert(node->host_count == 0 || node->hosts_tried <= node->host_count);
-        assert(node->id[0] == '\0' || disq_pool_find(client, node->id, DISQ_ID_SIZE) == node);
+        assert(node->id[0] == '\0' || disq_pool_find(client, node->id, DISQ_ID_LEN) == node);
     }
     assert(is_node_in_pool(client, client->home) && is_node_in_pool(client, client->reading_node));
     assert(is_node_in_pool(client, client->discovery.node) &&

@@ -18,7 +18,7 @@ static_assert(offsetof(struct block, job) == 0, "a job must be the first member 
 
 bool disq_is_job_id(const char *text, size_t size)
 {
-    return size == DISQ_ID_SIZE && text[0] == 'D' && text[DISQ_ID_PREFIX_AT - 1] == '-' &&
+    return size == DISQ_ID_LEN && text[0] == 'D' && text[DISQ_ID_PREFIX_AT - 1] == '-' &&
            text[DISQ_ID_RANDOM_AT - 1] == '-' && text[DISQ_ID_TTL_AT - 1] == '-';
 }
 
@@ -26,7 +26,7 @@ uint64_t disq_job_id_hash(const char *id)
 {
     uint64_t words[3];
 
-    assert(disq_is_job_id(id, DISQ_ID_SIZE));
+    assert(disq_is_job_id(id, DISQ_ID_LEN));
     memcpy(words, id + DISQ_ID_RANDOM_AT, sizeof(words));
     return (words[0] ^ words[1] << 1 ^ words[2] << 2) * UINT64_C(0x9e3779b97f4a7c15);
 }

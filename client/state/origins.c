@@ -77,11 +77,11 @@ __attribute__((noinline)) void disq_origins_choose(struct disq *client)
 
     if (current == NULL || client->now_us < client->origins.may_move_at_us ||
         !disq_counter_get_top_origin(counter, client->now_us, &best) ||
-        memcmp(best.prefix, current->id, DISQ_PREFIX_SIZE) == 0 ||
+        memcmp(best.prefix, current->id, DISQ_PREFIX_LEN) == 0 ||
         !should_switch_node(&client->settings.options, best.jobs,
                             disq_counter_get_job_count(counter, current->id, client->now_us)))
         return;
-    node = disq_pool_find(client, best.prefix, DISQ_PREFIX_SIZE);
+    node = disq_pool_find(client, best.prefix, DISQ_PREFIX_LEN);
     if (is_node_usable(client, node))
         client->origins.target = node;
 }

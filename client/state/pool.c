@@ -14,9 +14,9 @@ enum { NODES_MAX = 4096 }; /* guards against a server that reports an unbounded 
 
 static int parse_id(const struct disq_reply *reply, char *id)
 {
-    if (reply->type != DISQ_REPLY_STRING || reply->size != DISQ_ID_SIZE || strlen(reply->text) != reply->size)
+    if (reply->type != DISQ_REPLY_STRING || reply->size != DISQ_ID_LEN || strlen(reply->text) != reply->size)
         return DISQ_PROTOCOL;
-    memcpy(id, reply->text, DISQ_ID_SIZE + 1);
+    memcpy(id, reply->text, DISQ_ID_LEN + 1);
     return 0;
 }
 
@@ -112,7 +112,7 @@ struct disq_node *disq_pool_find(const struct disq *client, const char *id, size
  * if neither exists. Returns NULL if out of memory. */
 static struct disq_node *find_or_add_node(struct disq *client, const char *id, const char *address)
 {
-    struct disq_node *node = disq_pool_find(client, id, DISQ_ID_SIZE);
+    struct disq_node *node = disq_pool_find(client, id, DISQ_ID_LEN);
 
     if (node != NULL)
         return node;

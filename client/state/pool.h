@@ -16,7 +16,7 @@ enum {
 
 struct disq_node {
     struct disq_node *next;
-    char id[DISQ_ID_SIZE + 1];                  /* node ID, or "" until learned from HELLO */
+    char id[DISQ_ID_LEN + 1];                   /* node ID, or "" until learned from HELLO */
     char listed_address[DISQ_ADDRESS_SIZE];     /* address reported by HELLO, or "" */
     char configured_address[DISQ_ADDRESS_SIZE]; /* address from options.nodes, or "" */
     bool prefers_configured;                    /* true if the last connection used the configured address */

@@ -109,13 +109,13 @@ static char *get_finished_job_slot(const struct disq_worker *worker, const char 
 
 void disq_worker_finish_job(struct disq_worker *worker, struct held *held)
 {
-    memcpy(get_finished_job_slot(worker, held->job->id), held->job->id, DISQ_ID_SIZE);
+    memcpy(get_finished_job_slot(worker, held->job->id), held->job->id, DISQ_ID_LEN);
     disq_worker_set_job_state(worker, held, HELD_TO_ACK);
 }
 
 bool disq_worker_has_finished_job(const struct disq_worker *worker, const struct disq_job *job)
 {
-    return memcmp(get_finished_job_slot(worker, job->id), job->id, DISQ_ID_SIZE) == 0;
+    return memcmp(get_finished_job_slot(worker, job->id), job->id, DISQ_ID_LEN) == 0;
 }
 
 /* ---- Finishing calls ---- */

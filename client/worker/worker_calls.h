@@ -60,7 +60,7 @@ struct disq_worker {
     struct held **buckets;      /* hash table keyed by job pointer, with held_size buckets */
 
     /* Direct-mapped cache of the IDs of jobs that were recently completed or moved to dead_queue. */
-    char (*finished)[DISQ_ID_SIZE];
+    char (*finished)[DISQ_ID_LEN];
     bool needs_reack; /* true if a finished job was redelivered and needs another ACKJOB */
 
     size_t sent_count; /* number of jobs whose outcome is in flight */

@@ -71,7 +71,7 @@ static void cancel_getjobs(void *ctx, int64_t count)
 static void ack_to_frozen_origin(void *ctx, int64_t count)
 {
     struct disq *client = ((struct backlog *)ctx)->client;
-    char text[DISQ_ID_SIZE + 1];
+    char text[DISQ_ID_LEN + 1];
     const char *id = text;
     struct disq_hello hello;
 

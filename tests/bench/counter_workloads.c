@@ -13,7 +13,7 @@ struct fixture {
     struct disq_counter *counter;
     int64_t now_us;
     int keys;
-    char names[KEYS_MAX][DISQ_PREFIX_SIZE + 1];
+    char names[KEYS_MAX][DISQ_PREFIX_LEN + 1];
 };
 
 static size_t fixture_bytes(void *ctx)
@@ -87,7 +87,7 @@ enum { WINDOW_US = 100000, EVENTS_PER_MS = 100 };
 
 static void count_incoming(void *ctx, int64_t units)
 {
-    static const char keys[10][DISQ_PREFIX_SIZE + 1] = {
+    static const char keys[10][DISQ_PREFIX_LEN + 1] = {
         "00000001", "00000002", "00000003", "00000004", "00000005",
         "00000006", "00000007", "00000008", "00000009", "00000000",
     };

@@ -107,7 +107,7 @@ static void read_jobs(void *ctx, int64_t jobs)
     struct disq_job *job = NULL;
     /* strnlen costs about 40 more instructions near the end of a page. Acknowledging an aligned copy of the
      * ID keeps the result independent of where malloc placed the job. */
-    _Alignas(64) char id[DISQ_ID_SIZE + 1];
+    _Alignas(64) char id[DISQ_ID_LEN + 1];
 
     for (int misses = 0; jobs > 0 && misses < MISSES_MAX;) {
         require(disq_getjob(client, "work", &options, &job) == 0, "GETJOB failed");

@@ -36,7 +36,7 @@ static const char *const steps[] = {
 struct fuzz_state {
     struct mockd_lab *lab;
     struct disq *client;
-    char ids[IDS][DISQ_ID_SIZE + 1];
+    char ids[IDS][DISQ_ID_LEN + 1];
     size_t id_count;
 };
 
@@ -55,7 +55,7 @@ static void record_id(struct fuzz_state *state, const char *id)
 static void finish_calls(struct fuzz_state *state)
 {
     while (disq_pending(state->client) > 0 && disq_is_done(state->client)) {
-        char id[DISQ_ID_SIZE + 1] = "";
+        char id[DISQ_ID_LEN + 1] = "";
         struct disq_job *jobs;
 
         if (disq_finish_jobs(state->client, &jobs) == DISQ_INVALID && /* wrong result type for this call */

@@ -232,7 +232,7 @@ const char *scripted_job_id(struct scripted *net, char origin, int number)
 {
     char *id = net->job_ids[net->job_id_count++ % SCRIPTED_JOB_IDS];
 
-    snprintf(id, DISQ_ID_SIZE + 1, "D-%.8s-%024d-05a1", node_id(origin), number);
+    snprintf(id, DISQ_ID_LEN + 1, "D-%.8s-%024d-05a1", node_id(origin), number);
     return id;
 }
 

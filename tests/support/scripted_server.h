@@ -51,7 +51,7 @@ struct scripted {
     struct scripted_server *servers[SCRIPTED_SERVERS];
     size_t server_count;
     struct wire *wires[SCRIPTED_HANDLES];
-    char job_ids[SCRIPTED_JOB_IDS][DISQ_ID_SIZE + 1];
+    char job_ids[SCRIPTED_JOB_IDS][DISQ_ID_LEN + 1];
     size_t job_id_count;
 };
 

@@ -68,7 +68,7 @@ TEST(only_unsent_request_is_retried, struct client_fixture *f)
 {
     enum { LONG = 300, PART = 250, REST = 341 - PART, SHORT = 40 };
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    char body[LONG + 1], requests[2 * LONG], id[DISQ_ID_SIZE + 1];
+    char body[LONG + 1], requests[2 * LONG], id[DISQ_ID_LEN + 1];
 
     snprintf(body, sizeof(body), "%0*d", LONG, 0);
     scripted_set_send_buffer(f->net, PART);
@@ -141,7 +141,7 @@ TEST(unresponsive_nodes_do_not_delay_call)
     enum { SILENT = 300 };
     struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 1 + SILENT});
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-    char ids[SILENT][DISQ_ID_SIZE + 1], freeze[64];
+    char ids[SILENT][DISQ_ID_LEN + 1], freeze[64];
     const char *jobs[SILENT];
     int64_t started_at_us;
 

@@ -125,7 +125,7 @@ static void make_call(struct script_runner *runner, FILE *out, char **word, size
 {
     struct disq *client = runner->fixture->client;
     const struct disq_addjob_options add_options = {.allow_resend = count > 1};
-    char id[DISQ_ID_SIZE + 1] = "", copies[16][DISQ_ID_SIZE + 1];
+    char id[DISQ_ID_LEN + 1] = "", copies[16][DISQ_ID_LEN + 1];
     struct disq_job *jobs = NULL;
     const char *ids[16];
     int64_t number = 0;

@@ -118,7 +118,7 @@ TEST(backward_clock_jump_is_ignored)
 TEST(counter_keeps_active_nodes_when_others_expire)
 {
     enum { NODES = 500 };
-    char prefix[DISQ_PREFIX_SIZE + 1];
+    char prefix[DISQ_PREFIX_LEN + 1];
 
     for (int round = 0; round < 3; round++) {
         for (int i = 0; i < NODES; i++) {

@@ -72,7 +72,7 @@ TEST_NO_FIXTURE(scan_returns_every_queue_and_job)
 
     scan = disq_jscan(client, NULL);
     for (count = 0; disq_scan_next(scan, &item) == 0 && item != NULL; count++)
-        assert_int_equal(item->size, DISQ_ID_SIZE);
+        assert_int_equal(item->size, DISQ_ID_LEN);
     disq_scan_free(scan);
     assert_int_equal(count, 22);
     disq_free(client);

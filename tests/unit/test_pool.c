@@ -144,7 +144,7 @@ TEST(failed_handshake_keeps_existing_connection, struct client_fixture *f)
 static void set_hello_nodes(struct scripted_server *server, int first, int count)
 {
     static const char row[] = "*4\r\n$40\r\n%s\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\n1\r\n";
-    char id[DISQ_ID_SIZE + 1] = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
+    char id[DISQ_ID_LEN + 1] = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
     char *text = calloc((size_t)count + 2, 100);
     char *at = text + sprintf(text, "*%d\r\n:1\r\n$40\r\n%s\r\n", count + 3, id);
 

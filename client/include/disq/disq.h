@@ -9,7 +9,7 @@
  *
  *     struct disq *client = disq_new(&(struct disq_options){.nodes = "127.0.0.1:7711,127.0.0.1:7712"});
  *     struct disq_job *job = NULL;
- *     char id[DISQ_ID_SIZE + 1];
+ *     char id[DISQ_ID_LEN + 1];
  *
  *     rc = disq_addjob(client, "mail", "hello", 5, &(struct disq_addjob_options){.retry_s = 10}, id);
  *     rc = disq_getjob(client, "mail", &(struct disq_getjob_options){.timeout_ms = 1000}, &job);
@@ -55,8 +55,8 @@ extern "C" {
 /* Header version, for use in #if. Version 1.2.3 is encoded as 10203. */
 #define DISQ_VERSION 100
 
-#define DISQ_ID_SIZE      40        /* length of a job ID or node ID, excluding the NUL */
-#define DISQ_PREFIX_SIZE  8         /* length of the node ID prefix embedded in a job ID */
+#define DISQ_ID_LEN       40        /* length of a job ID or node ID, excluding the NUL */
+#define DISQ_PREFIX_LEN   8         /* length of the node ID prefix embedded in a job ID */
 #define DISQ_ADDRESS_SIZE 256       /* buffer size for an address, including the NUL */
 #define DISQ_NEVER        INT64_MAX /* a deadline that never expires */
 #define DISQ_NO_TIMEOUT   (-1)      /* disables a timeout for which 0 selects the default */
@@ -194,8 +194,8 @@ void disq_env_default(struct disq_env *env);
 /* The number of jobs from one origin within a sliding window. The window consists of 32 buckets, so a job may
  * drop out of the count up to 1/32 of the window early, but never late. */
 struct disq_origin {
-    char prefix[DISQ_PREFIX_SIZE + 1]; /* node ID prefix of the origin */
-    int64_t jobs;                      /* jobs received in the last options.origin_window_ms */
+    char prefix[DISQ_PREFIX_LEN + 1]; /* node ID prefix of the origin */
+    int64_t jobs;                     /* jobs received in the last options.origin_window_ms */
 };
 
 /* ---- Creating and configuring a client ---- */
@@ -338,7 +338,7 @@ struct disq_job {
     struct disq_job *next; /* next job from the same reply, or NULL */
     const char *queue;
     size_t queue_size;
-    const char *id; /* job ID, DISQ_ID_SIZE characters long */
+    const char *id; /* job ID, DISQ_ID_LEN characters long */
     const char *body;
     size_t body_size;
     int64_t nacks;                 /* NACK count; 0 unless .withcounters or .deliveries_max is set */
@@ -401,10 +401,10 @@ struct disq_getjob_options {
 };
 
 /* Adds a job to `queue` on the home node (ADDJOB) and stores its NUL-terminated ID in `id_out`, which must
- * hold DISQ_ID_SIZE + 1 bytes. If the reply is lost, returns DISQ_MAYBE_SENT because the job may have been
+ * hold DISQ_ID_LEN + 1 bytes. If the reply is lost, returns DISQ_MAYBE_SENT because the job may have been
  * added. The request is never resent unless .allow_resend is set. */
 int disq_addjob(struct disq *client, const char *queue, const void *body, size_t body_size,
-                const struct disq_addjob_options *options, char *id_out);
+                const struct disq_addjob_options *options, char id_out[DISQ_ID_LEN + 1]);
 
 /* Fetches jobs from the reading node (GETJOB). Sets *jobs to a list that the caller frees with
  * disq_jobs_free. If no job arrives in time, sets *jobs to NULL and returns 0. The request is never resent;
@@ -463,14 +463,14 @@ int disq_ping(struct disq *client);
 int disq_time(struct disq *client, int64_t *unix_us);
 
 struct disq_hello_node {
-    char id[DISQ_ID_SIZE + 1];
+    char id[DISQ_ID_LEN + 1];
     char address[DISQ_ADDRESS_SIZE];
     int priority; /* 1 if healthy, 10 or more if best avoided, 100 if failing or leaving */
 };
 
 struct disq_hello {
     int64_t version;
-    char id[DISQ_ID_SIZE + 1]; /* ID of the node that replied */
+    char id[DISQ_ID_LEN + 1]; /* ID of the node that replied */
     const struct disq_hello_node *nodes;
     size_t node_count;
 };
@@ -665,9 +665,9 @@ int disq_auth_start(struct disq *client, const char *password);
  * ownership rules. Returns DISQ_AGAIN if the call is not done yet, or DISQ_INVALID if no call is pending or
  * the result has a different type. disq_finish works for any call and discards the output. */
 int disq_finish(struct disq *client);
-int disq_finish_number(struct disq *client, int64_t *number);      /* for calls with an int64_t result */
-int disq_finish_id(struct disq *client, char *id_out);             /* for ADDJOB */
-int disq_finish_jobs(struct disq *client, struct disq_job **jobs); /* for GETJOB and QPEEK */
+int disq_finish_number(struct disq *client, int64_t *number);          /* for calls with an int64_t result */
+int disq_finish_id(struct disq *client, char id_out[DISQ_ID_LEN + 1]); /* for ADDJOB */
+int disq_finish_jobs(struct disq *client, struct disq_job **jobs);     /* for GETJOB and QPEEK */
 int disq_finish_hello(struct disq *client, struct disq_hello *hello);
 
 /* Finishes a disq_command_start, INFO, SHOW, QSTAT, QSCAN or JSCAN call and sets *reply to the raw reply.

@@ -153,7 +153,7 @@ static int start_generic_call(struct disq *client, struct call_args *args)
 
 static int finish_call_with_job_id(struct disq *client, struct arena *arena, struct value *result)
 {
-    char id[DISQ_ID_SIZE + 1];
+    char id[DISQ_ID_LEN + 1];
     int rc = COUNTED(disq_finish_id(client, id));
 
     if (rc == 0)
@@ -166,7 +166,7 @@ static struct value job_to_value(struct arena *arena, const struct disq_job *job
     struct value value = value_make_array(arena, 3);
 
     value.items[0] = value_make_string(arena, VALUE_BULK, (struct bytes){job->queue, job->queue_size});
-    value.items[1] = value_make_string(arena, VALUE_BULK, (struct bytes){job->id, DISQ_ID_SIZE});
+    value.items[1] = value_make_string(arena, VALUE_BULK, (struct bytes){job->id, DISQ_ID_LEN});
     value.items[2] = value_make_string(arena, VALUE_BULK, (struct bytes){job->body, job->body_size});
     return value;
 }

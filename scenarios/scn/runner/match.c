@@ -32,7 +32,7 @@ static bool match_bulk(const struct word *string, const struct vars *vars, struc
 
 const char *vars_find_job_name(const struct vars *vars, struct bytes id)
 {
-    for (size_t i = 0; i < vars->count && id.size == DISQ_ID_SIZE && bytes_has_prefix(id, "D-"); i++)
+    for (size_t i = 0; i < vars->count && id.size == DISQ_ID_LEN && bytes_has_prefix(id, "D-"); i++)
         if (bytes_equal(buffer_bytes(&vars->entries[i].value), id))
             return vars->entries[i].name.data;
     return NULL;

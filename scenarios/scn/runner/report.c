@@ -165,11 +165,11 @@ static void add_failed_step(struct buffer *out, const struct run *run)
 static void add_symbolized_text(struct buffer *out, const struct run *run, const char *text)
 {
     for (; *text != '\0'; text++) {
-        const char *name = vars_find_job_name(&run->vars, (struct bytes){text, strnlen(text, DISQ_ID_SIZE)});
+        const char *name = vars_find_job_name(&run->vars, (struct bytes){text, strnlen(text, DISQ_ID_LEN)});
 
         if (name != NULL) {
             buffer_printf(out, "$%s", name);
-            text += DISQ_ID_SIZE - 1;
+            text += DISQ_ID_LEN - 1;
         } else {
             buffer_add_char(out, *text);
         }

@@ -25,7 +25,7 @@ void bind_node_variables(struct vars *vars, const struct target_node *nodes, int
             const char *name;
             struct bytes value;
         } fields[] = {{"id", bytes_of(node->id)},
-                      {"prefix", {node->id, strnlen(node->id, DISQ_PREFIX_SIZE)}},
+                      {"prefix", {node->id, strnlen(node->id, DISQ_PREFIX_LEN)}},
                       {"host", {node->address, (size_t)(port - node->address - 1)}},
                       {"port", bytes_of(port)}};
 

@@ -98,7 +98,7 @@ static size_t track_added_jobs(struct real_cluster *real, struct bytes replies)
 
     while ((size = value_parse(bytes_skip_prefix(replies, done), &arena, &value)) > 0) {
         done += (size_t)size;
-        if (value.kind == VALUE_STATUS && value.text.size == DISQ_ID_SIZE &&
+        if (value.kind == VALUE_STATUS && value.text.size == DISQ_ID_LEN &&
             bytes_has_prefix(value.text, "D-"))
             add_cleanup(real, (struct bytes[]){bytes_of("DELJOB"), value.text}, 2);
     }
@@ -354,7 +354,7 @@ static void scan_jobs(const struct disq_env *env, const char *address, struct bu
         if (!query_node(env, address, request, VALUE_ARRAY, &arena, &reply, error))
             break;
         for (size_t i = 0; i < reply.items[1].count && error->size == 0; i++)
-            if (reply.items[1].items[i].text.size == DISQ_ID_SIZE)
+            if (reply.items[1].items[i].text.size == DISQ_ID_LEN)
                 buffer_add_bytes(ids, reply.items[1].items[i].text);
             else
                 reject_reply(address, "sent an invalid job ID in JSCAN", &reply, error);
@@ -396,17 +396,17 @@ static void check_paused_queues(const struct disq_env *env, const char *address,
 
 static int compare_ids(const void *a, const void *b)
 {
-    return memcmp(a, b, DISQ_ID_SIZE);
+    return memcmp(a, b, DISQ_ID_LEN);
 }
 
 /* Adds one DELJOB request per distinct ID in `ids`, which lists a replicated job once for each replica. */
 static void add_delete_requests(struct real_cluster *real, struct buffer *ids)
 {
     if (ids->size > 0)
-        qsort(ids->data, ids->size / DISQ_ID_SIZE, DISQ_ID_SIZE, compare_ids);
-    for (size_t at = 0; at < ids->size; at += DISQ_ID_SIZE)
-        if (at == 0 || compare_ids(ids->data + at, ids->data + at - DISQ_ID_SIZE) != 0)
-            add_cleanup(real, (struct bytes[]){bytes_of("DELJOB"), {ids->data + at, DISQ_ID_SIZE}}, 2);
+        qsort(ids->data, ids->size / DISQ_ID_LEN, DISQ_ID_LEN, compare_ids);
+    for (size_t at = 0; at < ids->size; at += DISQ_ID_LEN)
+        if (at == 0 || compare_ids(ids->data + at, ids->data + at - DISQ_ID_LEN) != 0)
+            add_cleanup(real, (struct bytes[]){bytes_of("DELJOB"), {ids->data + at, DISQ_ID_LEN}}, 2);
 }
 
 int64_t target_prepare_real_cluster(const char *addresses, bool delete_jobs, struct buffer *error)
@@ -454,7 +454,7 @@ static struct target *fetch_node_ids(struct target *target, struct buffer *error
 
         if (!query_node(&target->env, node->address, "CLUSTER MYID\r\n", VALUE_BULK, &arena, &reply, error))
             break;
-        if (reply.text.size != DISQ_ID_SIZE)
+        if (reply.text.size != DISQ_ID_LEN)
             reject_reply(node->address, "sent an invalid reply to CLUSTER MYID", &reply, error);
         snprintf(node->id, sizeof(node->id), "%.*s", BYTES_ARG(reply.text));
     }

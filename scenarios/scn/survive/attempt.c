@@ -17,7 +17,7 @@ static const struct bytes rest_queue = {"rest_queue", 10}; /* queue variable of 
 /* The state of a job as observed by clients. This can differ from the nodes' view (see delivery_check.h),
  * because a reply can be lost and a client can be killed after it receives a job. */
 struct seen_job {
-    char id[DISQ_ID_SIZE + 1];
+    char id[DISQ_ID_LEN + 1];
     bool is_added; /* a client received the reply to ADDJOB */
     bool is_acked; /* a client received the reply to ACKJOB or FASTACK */
     bool is_done;  /* a client finished processing the job; see record_processed_jobs */
@@ -113,7 +113,7 @@ static struct seen_job *track_job(struct attempt *attempt, struct bytes id)
     attempt->jobs = xrealloc(attempt->jobs, (attempt->job_count + 1) * sizeof(*attempt->jobs));
     job = &attempt->jobs[attempt->job_count++];
     *job = (struct seen_job){0};
-    memcpy(job->id, id.data, id.size < DISQ_ID_SIZE ? id.size : DISQ_ID_SIZE);
+    memcpy(job->id, id.data, id.size < DISQ_ID_LEN ? id.size : DISQ_ID_LEN);
     return job;
 }
 
@@ -122,7 +122,7 @@ static void record_added_job(struct attempt *attempt, const struct step *command
     int64_t *retry_us = &attempt->subject->baseline->retry_us;
     struct mockd_job seen;
 
-    if (value->text.size != DISQ_ID_SIZE)
+    if (value->text.size != DISQ_ID_LEN)
         return;
     track_job(attempt, value->text)->is_added = true;
     set_var(&attempt->run.vars, rest_queue, run_expand_word(&attempt->run, &command->words.list[1]));
@@ -138,7 +138,7 @@ static void record_delivered_jobs(struct attempt *attempt, const struct step *co
     for (size_t i = 0; i < value->count; i++) {
         struct seen_job *job;
 
-        if (value->items[i].count < 3 || value->items[i].items[1].text.size != DISQ_ID_SIZE)
+        if (value->items[i].count < 3 || value->items[i].items[1].text.size != DISQ_ID_LEN)
             continue;
         job = track_job(attempt, value->items[i].items[1].text);
         job->deliveries++;

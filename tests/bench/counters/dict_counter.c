@@ -132,8 +132,8 @@ bool dict_key_to_origin(const struct dict_key *key, struct disq_origin *origin)
 {
     if (key == NULL)
         return false;
-    memcpy(origin->prefix, &key->name, DISQ_PREFIX_SIZE);
-    origin->prefix[DISQ_PREFIX_SIZE] = '\0';
+    memcpy(origin->prefix, &key->name, DISQ_PREFIX_LEN);
+    origin->prefix[DISQ_PREFIX_LEN] = '\0';
     origin->jobs = (int64_t)key->count;
     return true;
 }

@@ -24,7 +24,7 @@ static const struct config {
 struct run {
     const struct config *config;
     struct disq_counter *counter;
-    char prefixes[KEYS_MAX][DISQ_PREFIX_SIZE + 1];
+    char prefixes[KEYS_MAX][DISQ_PREFIX_LEN + 1];
     uint64_t seed;
     int64_t time_us; /* current clock reading, which may go backward */
 
