@@ -243,8 +243,8 @@ static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t
     int64_t start_us = mockd_now_us(state->lab.cluster),
             remaining_us = state->lab.wait_budget_us - state->waited_us;
     bool is_limited = remaining_us < deadline_us - start_us;
-    int rc = mockd_run(state->lab.cluster, is_limited ? start_us + remaining_us : deadline_us,
-                       is_any_handle_ready, &waiting);
+    int rc = mockd_run_until(state->lab.cluster, is_limited ? start_us + remaining_us : deadline_us,
+                             is_any_handle_ready, &waiting);
 
     state->waited_us += mockd_now_us(state->lab.cluster) - start_us;
     if (rc == MOCKD_TIMEOUT && is_limited)

@@ -347,7 +347,7 @@ int64_t mockd_now_us(const struct mockd *cluster)
     return clock_now_us(cluster->clock);
 }
 
-int mockd_run(struct mockd *cluster, int64_t deadline_us, bool (*done)(void *ctx), void *ctx)
+int mockd_run_until(struct mockd *cluster, int64_t deadline_us, bool (*done)(void *ctx), void *ctx)
 {
     return cluster->log.in_callback ? MOCKD_INVALID : loop_run(cluster->loop, deadline_us, done, ctx);
 }
@@ -358,7 +358,7 @@ int mockd_advance(struct mockd *cluster, int64_t duration_us)
 
     if (duration_us < 0 || duration_us > INT64_MAX - now_us)
         return MOCKD_INVALID;
-    return mockd_run(cluster, now_us + duration_us, NULL, NULL);
+    return mockd_run_until(cluster, now_us + duration_us, NULL, NULL);
 }
 
 const char *cluster_conn_name(const char *name)

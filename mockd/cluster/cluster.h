@@ -66,7 +66,7 @@ struct cluster_options {
     uint64_t salt;                /* node ID salt; see struct node */
     const char *config_overrides; /* lines applied after each node's configuration file, or NULL */
     struct disk *disks;           /* one borrowed disk per node, or NULL to keep files in memory */
-    struct loop *loop;            /* borrowed loop that serves the cluster, or NULL to use mockd_run */
+    struct loop *loop;            /* borrowed loop that serves the cluster, or NULL to use mockd_run_until */
     /* Borrowed transport for messages to nodes in other processes, or NULL if all nodes are local. */
     const struct bus_transport *transport;
 };

@@ -32,7 +32,7 @@ struct host {
     bool is_base_borrowed;
     int idle_iterations;
     bool is_stopped;
-    struct event *work; /* event that serves the cluster; NULL if mockd_run serves it in virtual time */
+    struct event *work; /* event that serves the cluster; NULL if mockd_run_until serves it in virtual time */
 
     host_set_clock *set_clock; /* sets the program's virtual clock; NULL when running in real time */
     int64_t wakeup_at_us;      /* virtual time of the cluster's next wakeup */

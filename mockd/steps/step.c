@@ -407,7 +407,7 @@ static int run_to_completion(struct mockd *cluster, struct mockd_step *step, str
     int rc;
 
     while ((rc = mockd_step_run(cluster, step, outcome)) == MOCKD_AGAIN)
-        if ((rc = mockd_run(cluster, outcome->again_at_us, NULL, NULL)) != 0)
+        if ((rc = mockd_run_until(cluster, outcome->again_at_us, NULL, NULL)) != 0)
             return rc;
     return rc == 0 ? mockd_advance(cluster, 0) : rc;
 }

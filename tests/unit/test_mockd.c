@@ -124,9 +124,9 @@ TEST(run_stops_at_deadline)
 
     send_text(conn, "GETJOB FROM q\r\n");
 
-    assert_int_equal(mockd_run(*state, deadline_us, is_readable, conn), MOCKD_TIMEOUT);
+    assert_int_equal(mockd_run_until(*state, deadline_us, is_readable, conn), MOCKD_TIMEOUT);
     assert_int_equal(mockd_now_us(*state), deadline_us);
-    assert_int_equal(mockd_run(*state, deadline_us - 1, is_readable, conn), MOCKD_TIMEOUT);
+    assert_int_equal(mockd_run_until(*state, deadline_us - 1, is_readable, conn), MOCKD_TIMEOUT);
     assert_int_equal(mockd_now_us(*state), deadline_us);
 }
 

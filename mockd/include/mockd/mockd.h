@@ -13,8 +13,8 @@
  *     ssize_t n = mockd_recv(conn, bytes, sizeof bytes);   // "+D-...\r\n"
  *     return mockd_free(cluster) != 0;                     // fails if a step is unfinished
  *
- * Time: each cluster has its own clock, in microseconds. Nodes run only during mockd_run, mockd_advance and
- * mockd_step. The simulation is deterministic: the same seed and calls always produce identical output.
+ * Time: each cluster has its own clock, in microseconds. Nodes run only during mockd_run_until, mockd_advance
+ * and mockd_step. The simulation is deterministic: the same seed and calls always produce identical output.
  *
  * Nodes are named A, B, ..., Z, AA, AB, ... and indexed from 0.
  *
@@ -63,7 +63,7 @@ enum mockd_error {
 /* Initial value of the cluster's clock, in microseconds since the Unix epoch. */
 #define MOCKD_EPOCH_US INT64_C(1700000000000000)
 
-/* Clock mode for a cluster run by the daemon or by mockd_serve. It has no effect on mockd_run. */
+/* Clock mode for a cluster run by the daemon or by mockd_serve. It has no effect on mockd_run_until. */
 enum mockd_clock {
     MOCKD_WALL,   /* time follows the system clock */
     MOCKD_MANUAL, /* time advances only during a step, such as `advance` on the control port */
@@ -96,9 +96,9 @@ struct mockd_options {
      * newline and is valid only during the callback.
      *
      * The callback runs in the middle of a state change, so it may inspect the cluster but not modify it.
-     * Within the callback, mockd_run, mockd_advance, mockd_step and mockd_step_run fail with MOCKD_INVALID,
-     * and mockd_connect returns NULL. The callback must not use connections, end the log or free the
-     * cluster. */
+     * Within the callback, mockd_run_until, mockd_advance, mockd_step and mockd_step_run fail with
+     * MOCKD_INVALID, and mockd_connect returns NULL. The callback must not use connections, end the log or
+     * free the cluster. */
     void (*on_event)(void *ctx, const char *line);
     void *event_ctx;
 };
@@ -214,7 +214,7 @@ int64_t mockd_now_us(const struct mockd *cluster);
  *
  * Returns 0 if `done` returned true, MOCKD_TIMEOUT if the deadline was reached first, or MOCKD_LIVELOCK. If
  * `done` is NULL, reaching the deadline counts as success. */
-int mockd_run(struct mockd *cluster, int64_t deadline_us, bool (*done)(void *ctx), void *ctx);
+int mockd_run_until(struct mockd *cluster, int64_t deadline_us, bool (*done)(void *ctx), void *ctx);
 
 /* Runs the cluster for `duration_us`. A duration of 0 processes pending requests without advancing the clock.
  * Returns 0, MOCKD_LIVELOCK, or MOCKD_INVALID if the duration is negative or would overflow the clock. */
