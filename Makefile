@@ -59,7 +59,7 @@ test-all: deps-test ## run all tests, including the slow ones (ARGS='-L slow' ru
 wasm playground npm: export EMSDK_PYTHON ?= /usr/bin/python3
 wasm:
 	@scripts/deps emscripten && scripts/debian-files build/wasm/source hiredis
-	@emcmake cmake -S . -B build/wasm -G Ninja -DCMAKE_BUILD_TYPE=MinSizeRel -DTESTTUBE_TESTS=OFF \
+	@emcmake cmake -S . -B build/wasm -G Ninja -DCMAKE_BUILD_TYPE=MinSizeRel -DMOCKD_TESTS=OFF \
 		-DHIREDIS_SOURCE="$(CURDIR)/build/wasm/source" >build/wasm/log 2>&1 || { cat build/wasm/log; exit 1; }
 
 # Build build/playground/index.html, a page for writing and running scenarios in a browser.
@@ -139,7 +139,7 @@ torture: deps-build
 
 # Run each fuzz target for FUZZ_SECONDS seconds (default 20) and print the number of inputs tried.
 fuzz:
-	@scripts/deps $(BUILD_PACKAGES) clang libclang-rt-dev && cmake --preset fuzz -DTESTTUBE_FUZZ_SECONDS=$(FUZZ_SECONDS) >/dev/null
+	@scripts/deps $(BUILD_PACKAGES) clang libclang-rt-dev && cmake --preset fuzz -DMOCKD_FUZZ_SECONDS=$(FUZZ_SECONDS) >/dev/null
 	@cmake --build --preset fuzz && ctest --preset fuzz --verbose >build/fuzz/log 2>&1; status=$$?; \
 	grep -E 'Done|Passed|Failed|ERROR' build/fuzz/log; exit $$status
 

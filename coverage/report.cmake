@@ -18,7 +18,7 @@ run("lcov failed to merge the tracefiles" ${lcov} --add-tracefile ${BINARY}/line
     --add-tracefile ${BINARY}/counts.info --output-file ${BINARY}/all.info)
 run("lcov failed to extract the project's sources" ${lcov} --extract ${BINARY}/all.info ${source_patterns}
     --output-file ${BINARY}/coverage.info)
-run("genhtml failed" ${GENHTML} --config-file ${SOURCE}/coverage/lcovrc --title disque-testtube
+run("genhtml failed" ${GENHTML} --config-file ${SOURCE}/coverage/lcovrc --title disque-mockd
     --prefix ${SOURCE} --output-directory ${BINARY}/html ${BINARY}/coverage.info)
 run("lcov failed to summarize coverage" ${lcov} --summary ${BINARY}/coverage.info)
 

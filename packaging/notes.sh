@@ -6,7 +6,7 @@ set -eu
 cd "$(dirname "$0")/.."
 version=${1#v}
 
-mismatches=$(grep -noE '(testtube VERSION |"version": "|^version = "|mockd-)[0-9]+\.[0-9]+\.[0-9]+' \
+mismatches=$(grep -noE '(mockd VERSION |"version": "|^version = "|mockd-)[0-9]+\.[0-9]+\.[0-9]+' \
     CMakeLists.txt fixtures/node/package.json fixtures/pytest/pyproject.toml docs/*.md | grep -vE "[^0-9]$version\$") && {
     printf 'notes.sh: these versions do not match the tag %s:\n%s\n' "$1" "$mismatches" >&2
     exit 1

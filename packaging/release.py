@@ -32,7 +32,7 @@ LICENSE_FILES = {"musl": "musl-dev:*/usr/share/doc/musl-dev/copyright", "libeven
 
 def licenses():
     """Returns the licenses of this project and of the libraries linked into its static binaries."""
-    parts = [("disque-testtube", SOURCE / "LICENSE")] + [
+    parts = [("disque-mockd", SOURCE / "LICENSE")] + [
         (name, next((BUILD / "static/files").glob(path))) for name, path in LICENSE_FILES.items()]
     return "\n".join(f"==== {name} ====\n\n{path.read_text().strip()}\n" for name, path in parts).encode()
 
@@ -135,7 +135,7 @@ def write_npm_package():
 # Launcher script that pip installs as `scn`. The binary stays inside the package because it looks for mockd in its own directory.
 SCN_COMMAND = b"""#!python
 import importlib.util, os, sys
-program = os.path.join(os.path.dirname(importlib.util.find_spec("pytest_mockd").origin), "bin", "scn")
+program = os.path.join(os.path.dirname(importlib.util.find_spec("pytest_disque_mockd").origin), "bin", "scn")
 os.execv(program, [program, *sys.argv[1:]])
 """
 
@@ -170,15 +170,15 @@ def write_wheel(plugin, extra_files, tags):
 def write_wheels():
     with tempfile.TemporaryDirectory() as tmp_dir:
         plugin = build_plugin(Path(tmp_dir))
-    plugin.update({f"pytest_mockd/{name}": content for name, content in docs().items()})
+    plugin.update({f"pytest_disque_mockd/{name}": content for name, content in docs().items()})
     for arch in ARCHS:
-        extra_files = {f"pytest_mockd/bin/{name}": program for name, program in programs(arch).items()}
+        extra_files = {f"pytest_disque_mockd/bin/{name}": program for name, program in programs(arch).items()}
         extra_files[f"pytest_disque_mockd-{VERSION}.data/scripts/scn"] = SCN_COMMAND
         write_wheel(plugin, extra_files,
                     [f"manylinux2014_{arch}", f"manylinux_2_17_{arch}", f"musllinux_1_1_{arch}"])
     node = BUILD / "npm/mockd"
     files = [path for path in sorted(node.rglob("*")) if path.is_file() and not path.is_relative_to(node / "docs")]
-    write_wheel(plugin, {f"pytest_mockd/node/{path.relative_to(node)}": path.read_bytes() for path in files}, ["any"])
+    write_wheel(plugin, {f"pytest_disque_mockd/node/{path.relative_to(node)}": path.read_bytes() for path in files}, ["any"])
 
 
 def main():

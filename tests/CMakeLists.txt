@@ -67,27 +67,27 @@ endfunction()
 add_custom_target(fuzz-all)
 
 # Adds a fuzz test built from tests/fuzz/NAME.c. Extra arguments are libraries to link. The test replays tests/fuzz/corpus/NAME.
-# With the fuzz preset, it also runs libFuzzer on that seed corpus for TESTTUBE_FUZZ_SECONDS.
+# With the fuzz preset, it also runs libFuzzer on that seed corpus for MOCKD_FUZZ_SECONDS.
 function(add_fuzz_test name)
     set(corpus ${PROJECT_SOURCE_DIR}/tests/fuzz/corpus/${name})
     add_executable(${name} ${PROJECT_SOURCE_DIR}/tests/fuzz/${name}.c)
     target_link_libraries(${name} PRIVATE project_options ${ARGN})
     add_dependencies(fuzz-all ${name})
-    if(TESTTUBE_FUZZ)
+    if(MOCKD_FUZZ)
         set(new_corpus ${PROJECT_BINARY_DIR}/corpus/${name}) # keep newly discovered inputs out of the source tree
         file(MAKE_DIRECTORY ${new_corpus})
         target_link_options(${name} PRIVATE -fsanitize=fuzzer)
         # Override libFuzzer's crash exit code (77), which ctest would report as a skipped test.
         add_test(NAME fuzz/${name} COMMAND ${name} -error_exitcode=1 -timeout=10
-                                           -max_total_time=${TESTTUBE_FUZZ_SECONDS}
+                                           -max_total_time=${MOCKD_FUZZ_SECONDS}
                                            -artifact_prefix=${new_corpus}- ${new_corpus} ${corpus})
     else()
         target_sources(${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests/support/fuzz_replay.c)
         add_test(NAME fuzz/${name} COMMAND ${name} ${corpus})
     endif()
     label_test(fuzz/${name} fuzz)
-    if(TESTTUBE_FUZZ)
-        math(EXPR timeout "600 + ${TESTTUBE_FUZZ_SECONDS}")
+    if(MOCKD_FUZZ)
+        math(EXPR timeout "600 + ${MOCKD_FUZZ_SECONDS}")
         set_tests_properties(fuzz/${name} PROPERTIES TIMEOUT ${timeout})
     endif()
 endfunction()
@@ -112,7 +112,7 @@ add_script_test(determinism_all -DSCN=$<TARGET_FILE:scn>)
 add_script_test(scn_command_line -DSCN=$<TARGET_FILE:scn>)
 add_shell_test(deps)
 add_shell_test(coverage_recipe)
-set(instrumented $<OR:$<BOOL:${TESTTUBE_SANITIZE}>,$<BOOL:${TESTTUBE_COVERAGE}>>)
+set(instrumented $<OR:$<BOOL:${MOCKD_SANITIZE}>,$<BOOL:${MOCKD_COVERAGE}>>)
 add_script_test(scn_bench -DSCN=$<TARGET_FILE:scn> -DINSTRUMENTED=${instrumented} -DQUICK=ON)
 add_script_test(scn_bench_all -DSCN=$<TARGET_FILE:scn> -DINSTRUMENTED=${instrumented} -DCC=${CMAKE_C_COMPILER})
 set_tests_properties(system/scn_bench_all PROPERTIES SKIP_REGULAR_EXPRESSION "^skipped: ")
@@ -140,9 +140,9 @@ if(CMAKE_C_COMPILER_ID MATCHES Clang)
 else()
     find_program(CXX g++ c++)
 endif()
-if(TESTTUBE_SANITIZE)
+if(MOCKD_SANITIZE)
     set(instrumentation_flags -fsanitize=address,undefined)
-elseif(TESTTUBE_COVERAGE)
+elseif(MOCKD_COVERAGE)
     set(instrumentation_flags --coverage)
 endif()
 add_script_test(install -DNM=${CMAKE_NM} -DOBJDUMP=${CMAKE_OBJDUMP} -DCC=${CMAKE_C_COMPILER} -DCXX=${CXX}
@@ -207,7 +207,7 @@ if(CLANG_FORMAT)
 endif()
 
 find_library(HIREDIS_STATIC NAMES libhiredis.a HINTS ${HIREDIS_LIBRARY_DIRS})
-if(NOT TESTTUBE_COVERAGE) # benchmarked code must not have coverage instrumentation
+if(NOT MOCKD_COVERAGE) # benchmarked code must not have coverage instrumentation
     add_subdirectory(bench EXCLUDE_FROM_ALL)
 endif()
 add_subdirectory(torture)
@@ -215,6 +215,6 @@ add_subdirectory(explore)
 add_subdirectory(mutants)
 
 # `make coverage` skips slow tests. Remove the `slow` label from these two because they cover many lines that no other test does.
-if(TESTTUBE_COVERAGE)
+if(MOCKD_COVERAGE)
     set_tests_properties(system/survive_all system/client_sweep_all PROPERTIES LABELS system)
 endif()

@@ -38,7 +38,7 @@ add_library(scn_runner STATIC
     runner/text.c
 )
 target_link_libraries(scn_runner PUBLIC disq PRIVATE project_options lab)
-if(TESTTUBE_SANITIZE OR TESTTUBE_COVERAGE)
+if(MOCKD_SANITIZE OR MOCKD_COVERAGE)
     set_property(SOURCE runner/meter.c APPEND PROPERTY COMPILE_DEFINITIONS SCN_INSTRUMENTED)
 endif()
 

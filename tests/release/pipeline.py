@@ -32,7 +32,7 @@ def read_pipelines():
 
 
 def make_project():
-    """Creates a sample project with a C client, Python tests and scenarios, and snapshots the working tree as testtube.git."""
+    """Creates a sample project with a C client, Python tests and scenarios, and snapshots the working tree as disque-mockd.git."""
     shutil.rmtree(PROJECT, ignore_errors=True)
     shutil.copytree(SOURCE / "tests/system/outside", PROJECT)
     shutil.copytree(SOURCE / "scenarios/requeue", PROJECT / "scenarios")
@@ -44,11 +44,11 @@ def make_project():
     files = subprocess.run([*git, "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=SOURCE, check=True,
                            stdout=subprocess.PIPE, text=True).stdout.split("\0")
     for file in filter(os.path.isfile, files):
-        copy = PROJECT / "testtube.git" / file
+        copy = PROJECT / "disque-mockd.git" / file
         copy.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(file, copy, follow_symlinks=False)
     for command in (["init", "--quiet"], ["add", "--all"], ["commit", "--quiet", "--message", "test"]):
-        subprocess.run([*git, *command], cwd=PROJECT / "testtube.git", check=True)
+        subprocess.run([*git, *command], cwd=PROJECT / "disque-mockd.git", check=True)
 
 
 def run(commands):

@@ -66,7 +66,7 @@ endif()
 if(INSTRUMENTED)
     set(build ${BINARY}/scn_bench_build)
     run("cannot configure" ${CMAKE_COMMAND} -S ${SOURCE} -B ${build} -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo
-        -DTESTTUBE_TESTS=OFF -DCMAKE_C_COMPILER=${CC})
+        -DMOCKD_TESTS=OFF -DCMAKE_C_COMPILER=${CC})
     run("cannot build" ${CMAKE_COMMAND} --build ${build} --target scn)
     set(SCN ${build}/bin/scn)
 endif()

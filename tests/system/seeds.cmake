@@ -21,7 +21,7 @@ function(build_scn build path)
     list(POP_FRONT words compiler)
     list(JOIN words " " flags)
     run("configuring ${build}" ${CMAKE_COMMAND} -S ${SOURCE} -B ${dir}/${name} -G Ninja
-        -DCMAKE_C_COMPILER=${compiler} "-DCMAKE_C_FLAGS=${flags}" -DTESTTUBE_TESTS=OFF)
+        -DCMAKE_C_COMPILER=${compiler} "-DCMAKE_C_FLAGS=${flags}" -DMOCKD_TESTS=OFF)
     run("building ${build}" ${CMAKE_COMMAND} --build ${dir}/${name} --target scn)
     set(${path} ${dir}/${name}/bin/scn PARENT_SCOPE)
 endfunction()

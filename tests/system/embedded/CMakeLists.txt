@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.25)
 project(embedded LANGUAGES C)
 
-add_subdirectory(../../.. testtube EXCLUDE_FROM_ALL)
+add_subdirectory(../../.. disque-mockd EXCLUDE_FROM_ALL)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(LIBEVENT REQUIRED IMPORTED_TARGET libevent_core)
 
