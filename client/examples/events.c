@@ -30,7 +30,7 @@ static void on_job(void *ctx, struct disq *client)
     if (job != NULL) {
         app->body = strdup(job->body);
         app->rc = disq_on_done(client, disq_ackjob_start(client, &job->id, 1), on_acked, app);
-        disq_job_free(client, job);
+        disq_job_list_free(client, job);
     }
     if (app->body == NULL || app->rc != 0)
         event_base_loopbreak(app->base);

@@ -15,7 +15,7 @@ int main(int argc, char **argv)
     if (job != NULL)
         rc = disq_ackjob(client, &job->id, 1, NULL);
     puts(rc != 0 ? disq_error_text(client) : job != NULL ? job->body : "no job received");
-    disq_job_free(client, job);
+    disq_job_list_free(client, job);
     disq_free(client);
     return rc != 0;
 }

@@ -87,7 +87,7 @@ static void recycle_requests(struct disq_call *call)
 static void recycle_call(struct disq_call *call)
 {
     recycle_requests(call);
-    disq_jobs_free(call->client, call->jobs);
+    disq_job_list_free(call->client, call->jobs);
     call->next = call->client->spare_calls;
     call->client->spare_calls = call;
 }

@@ -126,7 +126,7 @@ void disq_job_free(struct disq *client, struct disq_job *job)
     client->spare_jobs = job;
 }
 
-void disq_jobs_free(struct disq *client, struct disq_job *jobs)
+void disq_job_list_free(struct disq *client, struct disq_job *jobs)
 {
     while (jobs != NULL) {
         struct disq_job *next = jobs->next;

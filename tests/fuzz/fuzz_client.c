@@ -64,7 +64,7 @@ static void finish_calls(struct fuzz_state *state)
         record_id(state, id);
         for (const struct disq_job *job = jobs; job != NULL; job = job->next)
             record_id(state, job->id);
-        disq_jobs_free(state->client, jobs);
+        disq_job_list_free(state->client, jobs);
     }
 }
 

@@ -28,14 +28,14 @@ static bool run_basic_calls(struct disq *client, const struct disq_env *env)
         disq_addjob(client, "mail", i == 0 ? "a" : "b", 1, NULL, ids[i]);
     disq_show(client, ids[0], &show);
     disq_qpeek(client, "mail", 0, 2, &jobs);
-    disq_jobs_free(client, jobs);
+    disq_job_list_free(client, jobs);
     disq_qstat(client, "mail", 0, NULL);
     disq_getjob(client, "mail", &get, &jobs);
-    disq_jobs_free(client, jobs);
+    disq_job_list_free(client, jobs);
     disq_working(client, ids[0], NULL);
     disq_nack(client, list, 2, NULL);
     disq_getjob(client, "mail", &get, &jobs);
-    disq_jobs_free(client, jobs);
+    disq_job_list_free(client, jobs);
     disq_ackjob(client, list, 1, NULL);
     disq_fastack(client, list + 1, 1, NULL);
     disq_move(client);
@@ -71,7 +71,7 @@ static bool run_pipeline(struct disq *client, const struct disq_env *env)
             continue;
         if (disq_finish_jobs(client, &jobs) == DISQ_INVALID)
             disq_finish(client);
-        disq_jobs_free(client, jobs);
+        disq_job_list_free(client, jobs);
     }
     return pending == 0;
 }

@@ -117,7 +117,7 @@ static void print_jobs(FILE *out, struct disq *client, struct disq_job *jobs)
     }
     if (jobs == NULL)
         fputs("nil", out);
-    disq_jobs_free(client, jobs);
+    disq_job_list_free(client, jobs);
 }
 
 /* Makes a call and prints its result. If `is_start` is true, starts the call without waiting for it. */

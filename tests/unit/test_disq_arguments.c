@@ -100,7 +100,7 @@ TEST(calls_fail_on_null_or_invalid_client)
         disq_wait(client);
         disq_cancel(client);
         disq_move(client);
-        disq_jobs_free(client, NULL);
+        disq_job_list_free(client, NULL);
         disq_free(client);
     }
     assert_int_equal(disq_set_timeout(NULL, 1), DISQ_INVALID);
@@ -152,7 +152,7 @@ TEST(output_pointers_may_be_null, struct client_fixture *f)
     scripted_reply_job(f->a, 'a', 1);
     assert_int_equal(disq_getjob(client, "q", NULL, NULL), 0);
     disq_job_free(client, NULL);
-    disq_jobs_free(client, NULL);
+    disq_job_list_free(client, NULL);
     assert_int_equal(disq_command(client, &(struct disq_bytes){"NONE", 4}, 1, NULL), DISQ_TIMEOUT);
 }
 

@@ -51,7 +51,7 @@ static int getjob(struct disq *client)
     int rc = disq_getjob(client, "mail", &(struct disq_getjob_options){.withcounters = true}, &job);
 
     assert_true(rc == 0 || job == NULL);
-    disq_jobs_free(client, job);
+    disq_job_list_free(client, job);
     return rc;
 }
 

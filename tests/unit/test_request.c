@@ -24,7 +24,7 @@ static int call_getjob(struct disq *client)
     struct disq_job *job;
     int rc = disq_getjob(client, "mail", NULL, &job);
 
-    disq_jobs_free(client, job);
+    disq_job_list_free(client, job);
     return rc;
 }
 

@@ -8,14 +8,14 @@
  * on the first call, and fails over to another if that node fails or leaves the cluster.
  *
  *     struct disq *client = disq_new(&(struct disq_options){.nodes = "127.0.0.1:7711,127.0.0.1:7712"});
- *     struct disq_job *job = NULL;
+ *     struct disq_job *jobs = NULL;
  *     char id[DISQ_ID_LEN + 1];
  *
  *     rc = disq_addjob(client, "mail", "hello", 5, &(struct disq_addjob_options){.retry_s = 10}, id);
- *     rc = disq_getjob(client, "mail", &(struct disq_getjob_options){.timeout_ms = 1000}, &job);
- *     if (job != NULL) // NULL if the timeout expired
+ *     rc = disq_getjob(client, "mail", &(struct disq_getjob_options){.timeout_ms = 1000}, &jobs);
+ *     for (struct disq_job *job = jobs; job != NULL; job = job->next) // none if the timeout expired
  *         rc = disq_ackjob(client, &job->id, 1, NULL);
- *     disq_job_free(client, job);
+ *     disq_job_list_free(client, jobs);
  *     disq_free(client);
  *
  * Conventions, unless a function documents otherwise:
@@ -332,8 +332,8 @@ size_t disq_origins(struct disq *client, struct disq_origin *origins, size_t siz
 
 /* ---- Jobs ---- */
 
-/* A received job. The caller owns it and must free it with disq_job_free. All strings are NUL-terminated, and
- * their sizes exclude the terminator. */
+/* A received job. The caller owns it and must free it, usually with disq_job_list_free. All strings are
+ * NUL-terminated, and their sizes exclude the terminator. */
 struct disq_job {
     struct disq_job *next; /* next job from the same reply, or NULL */
     const char *queue;
@@ -349,7 +349,7 @@ struct disq_job {
 void disq_job_free(struct disq *client, struct disq_job *job);
 
 /* Frees an entire list of jobs. Does nothing if `jobs` is NULL. */
-void disq_jobs_free(struct disq *client, struct disq_job *jobs);
+void disq_job_list_free(struct disq *client, struct disq_job *jobs);
 
 /* ---- Blocking calls ----
  *
@@ -407,8 +407,8 @@ int disq_addjob(struct disq *client, const char *queue, const void *body, size_t
                 const struct disq_addjob_options *options, char id_out[DISQ_ID_LEN + 1]);
 
 /* Fetches jobs from the reading node (GETJOB). Sets *jobs to a list that the caller frees with
- * disq_jobs_free. If no job arrives in time, sets *jobs to NULL and returns 0. The request is never resent;
- * if the reply is lost, Disque redelivers the jobs after their retry time. */
+ * disq_job_list_free. If no job arrives in time, sets *jobs to NULL and returns 0. The request is never
+ * resent; if the reply is lost, Disque redelivers the jobs after their retry time. */
 int disq_getjob(struct disq *client, const char *queue, const struct disq_getjob_options *options,
                 struct disq_job **jobs);
 
@@ -439,7 +439,7 @@ int disq_qlen(struct disq *client, const char *queue, size_t queue_size, int64_t
 
 /* Lists jobs in `queue` on the home node without delivering them (QPEEK). A positive `count` selects the
  * oldest jobs, oldest first, and a negative one selects the newest, newest first. Free *jobs with
- * disq_jobs_free. */
+ * disq_job_list_free. */
 int disq_qpeek(struct disq *client, const char *queue, size_t queue_size, int64_t count,
                struct disq_job **jobs);
 

@@ -181,7 +181,7 @@ static int finish_call_with_jobs(struct disq *client, struct arena *arena, struc
         result->items = arena_grow(arena, result->items, result->count, sizeof(*result->items));
         result->items[result->count++] = job_to_value(arena, job);
     }
-    COUNTED(disq_jobs_free(client, jobs));
+    COUNTED(disq_job_list_free(client, jobs));
     return rc;
 }
 

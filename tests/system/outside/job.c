@@ -24,7 +24,7 @@ int main(void)
     if (rc == 0)
         rc = disq_ackjob(client, &job->id, 1, NULL);
     puts(rc == 0 ? job->body : disq_strerror(rc));
-    disq_job_free(client, job);
+    disq_job_list_free(client, job);
     disq_free(client);
     return mockd_lab_free(lab) != 0 || rc != 0 || run_threaded_server() != 0;
 }

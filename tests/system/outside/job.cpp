@@ -21,7 +21,7 @@ int main()
     if (rc == 0)
         rc = disq_getjob(client, "mail", nullptr, &job);
     std::puts(rc == 0 ? job->body : disq_strerror(rc));
-    disq_job_free(client, job);
+    disq_job_list_free(client, job);
     disq_free(client);
     return mockd_lab_free(lab) != 0 || rc != 0;
 }
