@@ -4,7 +4,7 @@
 set -eu
 program=("$@")
 unconfirmed=()
-exec {control}<>"/dev/tcp/${DISQUE_CONTROL/:/\/}"
+exec {control}<>"/dev/tcp/${MOCKD_CONTROL/:/\/}"
 
 # run_worker BODY...: runs the program to add these jobs, and stops it with SIGTERM once it has printed every body.
 run_worker() {

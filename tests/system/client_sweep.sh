@@ -61,7 +61,7 @@ assert_contains output "2 of 3 runs, 2 failed, [1-9][0-9]* s left"
 # The test receives the cluster's addresses and settings. COLUMNS defaults to 160 so that test runners do not truncate errors.
 unset COLUMNS
 expect 2 "^  127.0.0.1:\([0-9]*\),127.0.0.1:\([0-9]*\) \1 \2 \(127.0.0.1:[0-9]*\) \3 2 seed=7 160$" --cluster "2 seed=7" -- \
-    sh -c 'echo "$DISQUE_NODES $* $DISQUE_CONTROL $DISQUE_CLUSTER $COLUMNS"; exit 1' sh "{port}" "{port2}" "{control}"
+    sh -c 'echo "$DISQUE_NODES $* $MOCKD_CONTROL $MOCKD_CLUSTER_OPTIONS $COLUMNS"; exit 1' sh "{port}" "{port2}" "{control}"
 expect 1 "^closed at ADDJOB 1$" --fault "fault any on ADDJOB : close" -- sh -c "$shop; [ -z \"\$SCN_FAULT\" ] || { echo \"\$SCN_FAULT\"; exit 1; }"
 (export COLUMNS=70 && expect 2 "^  70$" -- sh -c 'echo "$COLUMNS"; exit 1')
 

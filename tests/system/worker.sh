@@ -2,7 +2,7 @@
 # Checks that a worker processes three jobs. Intended to be run by `scn sweep`. usage: worker.sh WORKER
 # The worker is run as `WORKER NODES orders`, must print `ID BODY` for each job it receives, and is stopped with SIGTERM.
 set -eu
-exec {control}<>"/dev/tcp/${DISQUE_CONTROL/:/\/}"
+exec {control}<>"/dev/tcp/${MOCKD_CONTROL/:/\/}"
 printf '%s\r\n' "produce A queue=orders count=3 every=1ms retry=10" "advance 1s" >&"$control"
 read -r -u "$control" _
 read -r -u "$control" _

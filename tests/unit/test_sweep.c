@@ -524,8 +524,8 @@ TEST_NO_FIXTURE(sweep_exports_cluster_environment_variables)
     unsetenv("COLUMNS");
     run_sweep(&f, &behavior, "--cluster 5~seed=2 --only closed,ADDJOB", 0);
     assert_string_equal(getenv("DISQUE_NODES"), "127.0.0.1:1,127.0.0.1:2");
-    assert_string_equal(getenv("DISQUE_CONTROL"), "127.0.0.1:9");
-    assert_string_equal(getenv("DISQUE_CLUSTER"), "5 seed=2");
+    assert_string_equal(getenv("MOCKD_CONTROL"), "127.0.0.1:9");
+    assert_string_equal(getenv("MOCKD_CLUSTER_OPTIONS"), "5 seed=2");
     assert_string_equal(getenv("SCN_FAULT"), "closed at ADDJOB 1");
     assert_string_equal(getenv("COLUMNS"), "160"); /* pytest truncates errors to this width */
     setenv("COLUMNS", "70", true);

@@ -43,8 +43,8 @@ static bool start_test(struct sweep *sweep, struct slot *slot)
     int rc;
 
     setenv("DISQUE_NODES", slot->server.nodes.data, true);
-    setenv("DISQUE_CONTROL", slot->server.control, true);
-    setenv("DISQUE_CLUSTER", sweep->options.cluster, true);
+    setenv("MOCKD_CONTROL", slot->server.control, true);
+    setenv("MOCKD_CLUSTER_OPTIONS", sweep->options.cluster, true);
     setenv("SCN_FAULT", slot->trial->title, true);
     setenv("COLUMNS", "160", false); /* pytest truncates errors to this width (default 80) */
     setenv("NO_COLOR", "1", false);  /* in CI, Vitest colors its errors even when piped */

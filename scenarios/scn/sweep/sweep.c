@@ -334,7 +334,7 @@ static int print_help(void)
           "once for each fault at each command that the test sent. See docs/sweep.md.\n"
           "\n"
           "The test receives the node addresses (HOST:PORT,...) in DISQUE_NODES, mockd's\n"
-          "control address in DISQUE_CONTROL, and the fault name in SCN_FAULT. In its\n"
+          "control address in MOCKD_CONTROL, and the fault name in SCN_FAULT. In its\n"
           "arguments, {nodes} and {control} expand to the same addresses, and {port} and\n"
           "{port2} expand to the ports of the first and second nodes.\n"
           "\n"
