@@ -24,8 +24,8 @@ int disq_conn_open(const struct disq_env *env, const char *address, const char *
         return handle;
     }
     new_conn->handle = handle;
-    new_conn->reader.reply_max = (uint64_t)options->reply_max_bytes;
-    new_conn->reader.elements_max = (uint64_t)options->elements_max;
+    new_conn->reader.max_reply_bytes = (uint64_t)options->max_reply_bytes;
+    new_conn->reader.max_reply_elements = (uint64_t)options->max_reply_elements;
     strcpy(new_conn->address, address);
     *conn = new_conn;
     return 0;

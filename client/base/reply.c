@@ -176,7 +176,7 @@ static void *create_array(const redisReadTask *task, element_count count)
     struct disq_reader *reader = task->privdata;
 
     reader->elements += (size_t)count;
-    if (reader->elements > reader->elements_max)
+    if (reader->elements > reader->max_reply_elements)
         return reject_reply(task);
     return add_reply(task, DISQ_REPLY_ARRAY, 0);
 }
@@ -254,7 +254,7 @@ static int finish_reply(struct disq_reader *reader)
     size_t rest = parser->len - parser->pos;
 
     assert(parser->pos <= parser->len && rest <= reader->reply_size);
-    if (reader->reply_size - rest > reader->reply_max)
+    if (reader->reply_size - rest > reader->max_reply_bytes)
         return DISQ_PROTOCOL;
     reader->elements = 0;
     if (reader->reply_size >= LARGE_REPLY_SIZE && rest == 0) {
@@ -271,7 +271,7 @@ static bool is_reply_too_long(const struct disq_reader *reader)
 {
     const redisReader *parser = reader->reader;
 
-    return reader->reply_size > reader->reply_max ||
+    return reader->reply_size > reader->max_reply_bytes ||
            (parser->len - parser->pos > LINE_MAX_SIZE &&
             memchr(parser->buf + parser->pos, '\n', LINE_MAX_SIZE) == NULL);
 }

@@ -45,15 +45,16 @@ static inline void disq_arena_reset(struct disq_arena *arena)
 
 struct redisReader;
 
-/* Parser state. Before first use, zero-initialize the struct and set `reply_max` and `elements_max`. */
+/* Parser state. Before first use, zero-initialize the struct and set `max_reply_bytes` and
+ * `max_reply_elements`. */
 struct disq_reader {
     struct redisReader *reader; /* hiredis parser, created lazily and freed after a large reply */
     struct disq_arena arena;
     struct disq_reply *root; /* reply currently being parsed, or NULL between replies */
     size_t reply_size;       /* bytes received since the end of the last complete reply */
-    uint64_t reply_max;
+    uint64_t max_reply_bytes;
     size_t elements; /* total number of array elements declared in the current reply */
-    uint64_t elements_max;
+    uint64_t max_reply_elements;
     bool has_rejected; /* true if a callback rejected the reply, as opposed to running out of memory */
 };
 

@@ -17,10 +17,10 @@ enum { IN_FLIGHT_MAX = 1 << 20 };
 #define FIELD(field) #field, offsetof(struct disq_worker_options, field)
 
 static const struct disq_number numeric_options[] = {
-    {FIELD(batch), 0, IN_FLIGHT_MAX, 16},
-    {FIELD(in_flight), 0, IN_FLIGHT_MAX, 0}, /* defaults to `batch` */
+    {FIELD(max_batch), 0, IN_FLIGHT_MAX, 16},
+    {FIELD(max_in_flight), 0, IN_FLIGHT_MAX, 0}, /* defaults to `max_batch` */
     {FIELD(poll_ms), 0, DISQ_TIMEOUT_MAX_MS, 1000},
-    {FIELD(deliveries_max), 0, INT64_MAX, 0},
+    {FIELD(max_deliveries), 0, INT64_MAX, 0},
 };
 
 /* Validates the options and applies defaults. On failure, writes a message to `error` and returns false. */
@@ -34,12 +34,12 @@ static bool normalize_options(struct disq_worker_options *options, char *error)
     for (size_t i = 0; i < DISQ_ARRAY_LEN(numeric_options); i++)
         if (!disq_normalize_number_option(&numeric_options[i], options, error))
             return false;
-    if (options->in_flight == 0)
-        options->in_flight = options->batch;
-    if (options->handle == NULL || (options->deliveries_max > 0 && options->dead_queue == NULL))
+    if (options->max_in_flight == 0)
+        options->max_in_flight = options->max_batch;
+    if (options->handle == NULL || (options->max_deliveries > 0 && options->dead_queue == NULL))
         return disq_format_error(error, DISQ_INVALID,
                                  options->handle == NULL ? "the handle callback is required"
-                                                         : "deliveries_max requires dead_queue") == 0;
+                                                         : "max_deliveries requires dead_queue") == 0;
     return disq_getjob_is_valid(options->queue, &getjob, error) && disq_addjob_is_valid(&options->add, error);
 }
 
@@ -101,7 +101,7 @@ struct disq_worker *disq_worker_new(struct disq *client, const struct disq_worke
     if (client->is_invalid)
         disq_report_invalid_options(client);
     else if (normalize_options(&worker->options, client->start_error)) {
-        worker->held_size = 2 * (size_t)worker->options.in_flight;
+        worker->held_size = 2 * (size_t)worker->options.max_in_flight;
         worker->held = calloc(worker->held_size, sizeof(*worker->held));
         worker->buckets = calloc(worker->held_size, sizeof(*worker->buckets));
         worker->ids = disq_arena_alloc(&worker->memory, worker->held_size * sizeof(*worker->ids));

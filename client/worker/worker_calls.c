@@ -95,7 +95,7 @@ struct held **disq_worker_find_job(struct disq_worker *worker, const struct disq
 
 bool disq_worker_should_dead_letter(const struct disq_worker *worker, const struct disq_job *job)
 {
-    int64_t limit = worker->options.deliveries_max;
+    int64_t limit = worker->options.max_deliveries;
 
     /* Disque's two counters do not include the first delivery. */
     return limit > 0 && 1 + job->nacks + job->additional_deliveries > limit;
@@ -497,7 +497,8 @@ static void drop_unsent_results(struct disq_worker *worker)
     }
 }
 
-/* Returns the number of jobs that count toward in_flight. A job stops counting once its outcome is sent. */
+/* Returns the number of jobs that count toward max_in_flight. A job stops counting once its outcome is sent.
+ */
 static int64_t count_in_flight(const struct disq_worker *worker)
 {
     return (int64_t)(worker->held_count - worker->sent_count);
@@ -507,9 +508,9 @@ static int64_t count_in_flight(const struct disq_worker *worker)
 static int64_t get_getjob_batch_size(const struct disq_worker *worker)
 {
     int64_t free_slots = (int64_t)(worker->held_size - worker->held_count);
-    int64_t allowed = worker->options.in_flight - count_in_flight(worker);
+    int64_t allowed = worker->options.max_in_flight - count_in_flight(worker);
 
-    return disq_min(worker->options.batch, disq_min(allowed, free_slots));
+    return disq_min(worker->options.max_batch, disq_min(allowed, free_slots));
 }
 
 bool disq_worker_can_fetch(const struct disq_worker *worker)
@@ -545,7 +546,7 @@ static int64_t get_getjob_timeout_ms(const struct disq_worker *worker)
 static void evict_delayed_job(struct disq_worker *worker)
 {
     struct held *longest_delayed = peek_held_job(worker->retrying);
-    bool has_room = count_in_flight(worker) < worker->options.in_flight;
+    bool has_room = count_in_flight(worker) < worker->options.max_in_flight;
 
     if (longest_delayed == NULL || has_room || worker->is_stopping)
         return;
@@ -567,7 +568,7 @@ static void start_fetch(struct disq_worker *worker)
         .queue_count = worker->queue_count,
         .count = get_getjob_batch_size(worker),
         .timeout_ms = get_getjob_timeout_ms(worker),
-        .withcounters = worker->options.deliveries_max > 0,
+        .withcounters = worker->options.max_deliveries > 0,
     };
     int rc = disq_getjob_start(client, NULL, &getjob);
 

@@ -46,7 +46,7 @@ struct disq_worker {
     struct disq_bytes *dead_queue;
 
     struct held *held;
-    size_t held_size;  /* number of slots (2 * in_flight, so that fetches can overlap with ACKJOB) */
+    size_t held_size;  /* number of slots (2 * max_in_flight, so that fetches can overlap with ACKJOB) */
     size_t held_count; /* number of slots in use */
     size_t held_end;   /* index of the first slot that has never been used */
 
@@ -90,7 +90,7 @@ struct held *disq_worker_next_job(struct disq_worker *worker);
 void disq_worker_finish_job(struct disq_worker *worker, struct held *held);
 bool disq_worker_has_finished_job(const struct disq_worker *worker, const struct disq_job *job);
 
-/* Returns true if the job has exceeded deliveries_max and must be moved to dead_queue. */
+/* Returns true if the job has exceeded max_deliveries and must be moved to dead_queue. */
 bool disq_worker_should_dead_letter(const struct disq_worker *worker, const struct disq_job *job);
 
 /* Sets the slot's state and updates the worker's heaps. Call this after modifying any field of `held`. */

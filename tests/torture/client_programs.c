@@ -156,8 +156,8 @@ static bool run_worker(struct disq *client, const struct disq_env *env)
     const struct disq_worker_options options = {.queue = "mail",
                                                 .handle = handle_job,
                                                 .ctx = &handled,
-                                                .batch = 4,
-                                                .deliveries_max = 3,
+                                                .max_batch = 4,
+                                                .max_deliveries = 3,
                                                 .dead_queue = "dead",
                                                 .add = {.retry_s = 5}};
     struct disq_worker *worker;

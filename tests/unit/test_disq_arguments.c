@@ -222,9 +222,9 @@ TEST(error_text_identifies_invalid_argument, struct client_fixture *f)
     REJECTS(JSCAN(.count = -1), "count must be from 0 to 9223372036854775807, got -1");
     REJECTS(JSCAN(.states = 16), "states must be from 0 to 15, got 16");
     REJECTS(disq_finish(client), "pending");
-    REJECTS(WORKER(.queue = "q", .batch = -7), "batch must be from 0 to 1048576, got -7");
+    REJECTS(WORKER(.queue = "q", .max_batch = -7), "max_batch must be from 0 to 1048576, got -7");
     REJECTS(WORKER(.queue = "q"), "handle");
-    REJECTS(WORKER(.queue = "q", .handle = handle, .deliveries_max = 1, .dead_queue = "q"), "got \"q\"");
+    REJECTS(WORKER(.queue = "q", .handle = handle, .max_deliveries = 1, .dead_queue = "q"), "got \"q\"");
     assert_client_usable(f);
     assert_string_equal(disq_error_text(client), "");
     assert_int_equal(disq_ping_start(client), 0);
@@ -310,12 +310,22 @@ TEST(only_transient_errors_are_retriable)
 TEST(options_are_set_by_name)
 {
     static const char *const valid[][2] = {
-        {"nodes", "A:1"},           {"password", "x"},          {"call_timeout", "2s"},
-        {"connect_timeout", "100"}, {"backoff_initial", "5ms"}, {"backoff_max", "1m"},
-        {"connect_attempts", "3"},  {"hello_interval", "1h"},   {"reply_max", "1000"},
-        {"count_origins", "yes"},   {"origin_window", "1d"},    {"move_margin", "10"},
-        {"move_min_jobs", "2"},     {"move_dwell", "7"},        {"ack_origin", "no"},
-        {"elements_max", "100"},
+        {"nodes", "A:1"},
+        {"password", "x"},
+        {"call_timeout", "2s"},
+        {"connect_timeout", "100"},
+        {"backoff_initial", "5ms"},
+        {"backoff_max", "1m"},
+        {"connect_attempts", "3"},
+        {"hello_interval", "1h"},
+        {"max_reply_bytes", "1000"},
+        {"count_origins", "yes"},
+        {"origin_window", "1d"},
+        {"move_margin_percent", "10"},
+        {"move_min_jobs", "2"},
+        {"move_dwell", "7"},
+        {"ack_origin", "no"},
+        {"max_reply_elements", "100"},
     };
     struct disq_options options = {0};
 
@@ -331,8 +341,8 @@ TEST(options_are_set_by_name)
     assert_int_equal(options.backoff_max_ms, 60000);
     assert_int_equal(options.connect_attempts, 3);
     assert_int_equal(options.hello_interval_ms, 3600000);
-    assert_int_equal(options.reply_max_bytes, 1000);
-    assert_int_equal(options.elements_max, 100);
+    assert_int_equal(options.max_reply_bytes, 1000);
+    assert_int_equal(options.max_reply_elements, 100);
     assert_true(options.count_origins);
     assert_int_equal(options.origin_window_ms, 86400000);
     assert_int_equal(options.move_margin_percent, 10);
@@ -555,10 +565,10 @@ TEST(numeric_options_enforce_maximum)
         {"backoff_max", "1000000000000", "1000000000001"},
         {"connect_attempts", "2147483647", "2147483648"},
         {"hello_interval", "1000000000000", "1000000000001"},
-        {"reply_max", "9223372036854775807", "9223372036854775808"},
-        {"elements_max", "9223372036854775807", "9223372036854775810"},
+        {"max_reply_bytes", "9223372036854775807", "9223372036854775808"},
+        {"max_reply_elements", "9223372036854775807", "9223372036854775810"},
         {"origin_window", "2147483647", "2147483648"},
-        {"move_margin", "32767", "32768"},
+        {"move_margin_percent", "32767", "32768"},
         {"move_min_jobs", "2147483647", "2147483648"},
         {"move_dwell", "1000000000000", "1000000000001"},
     };

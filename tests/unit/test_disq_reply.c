@@ -282,7 +282,7 @@ TEST(rejects_reply_with_too_many_elements, struct client_fixture *f)
     };
 
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        struct disq *client = fixture_connected_client(f, (struct disq_options){.elements_max = 19});
+        struct disq *client = fixture_connected_client(f, (struct disq_options){.max_reply_elements = 19});
 
         scripted_reply(f->a, cases[i].reply);
         assert_int_equal(command(client), cases[i].rc);
@@ -292,7 +292,7 @@ TEST(rejects_reply_with_too_many_elements, struct client_fixture *f)
 
 TEST(rejects_oversized_reply, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){.reply_max_bytes = 1000});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){.max_reply_bytes = 1000});
     char *reply = calloc(1, 3000);
 
     memset(reply, 'x', 2000);
@@ -312,7 +312,7 @@ TEST(rejects_oversized_reply, struct client_fixture *f)
  * that the last is `extra` bytes longer. */
 static struct disq *start_calls(struct client_fixture *f, int count, int size, int extra)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){.reply_max_bytes = 1000});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){.max_reply_bytes = 1000});
     char *text = calloc((size_t)count, (size_t)(size + extra) + 1);
     char *at = text;
 

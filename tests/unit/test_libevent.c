@@ -299,8 +299,9 @@ static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const
 
 TEST(worker_runs_in_event_loop, struct fixture *f)
 {
-    f->worker = disq_worker_new(f->clients[0], &(struct disq_worker_options){
-                                                   .queue = "q", .handle = handle_job, .ctx = f, .batch = 1});
+    f->worker = disq_worker_new(
+        f->clients[0],
+        &(struct disq_worker_options){.queue = "q", .handle = handle_job, .ctx = f, .max_batch = 1});
     f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, free_all, f);
     event_base_dispatch(f->base);
 
@@ -310,8 +311,9 @@ TEST(worker_runs_in_event_loop, struct fixture *f)
 
 TEST(worker_done_callback_is_optional, struct fixture *f)
 {
-    f->worker = disq_worker_new(f->clients[0], &(struct disq_worker_options){
-                                                   .queue = "q", .handle = handle_job, .ctx = f, .batch = 1});
+    f->worker = disq_worker_new(
+        f->clients[0],
+        &(struct disq_worker_options){.queue = "q", .handle = handle_job, .ctx = f, .max_batch = 1});
     f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, NULL, NULL);
     while (f->done < 2 || disq_worker_counts(f->worker).held > 0)
         event_base_loop(f->base, EVLOOP_ONCE);
@@ -345,8 +347,9 @@ TEST(timer_callback_can_complete_pending_job, struct fixture *f)
     event_add(tick, &(struct timeval){.tv_usec = 1000});
     event_base_loopexit(f->base, &loop_timeout);
     f->worker = disq_worker_new(
-        f->clients[0], &(struct disq_worker_options){
-                           .queue = "q", .handle = defer_job, .ctx = f, .batch = 1, .no_heartbeat = true});
+        f->clients[0],
+        &(struct disq_worker_options){
+            .queue = "q", .handle = defer_job, .ctx = f, .max_batch = 1, .no_heartbeat = true});
     f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, free_all, f);
     event_base_dispatch(f->base);
 

@@ -153,7 +153,7 @@ TEST_WITH(failed_job_is_retried_after_delay, setup, teardown, struct fixture *f)
     f->handler = (struct handler){.retry_delay_s = 60, .stop_after = 3};
 
     assert_int_equal(disq_worker_run(new_worker(
-                         f, (struct disq_worker_options){.deliveries_max = 2, .dead_queue = "dead"})),
+                         f, (struct disq_worker_options){.max_deliveries = 2, .dead_queue = "dead"})),
                      0);
     assert_string_equal(f->handler.bodies, "x|y|x|");
     assert_in_range(mockd_now_us(f->lab->cluster), MOCKD_EPOCH_US + 60 * SECONDS,
@@ -170,7 +170,7 @@ TEST_WITH(retried_jobs_do_not_starve_others, setup, teardown, struct fixture *f)
     add_job(f, "good", (struct disq_addjob_options){0});
     f->handler = (struct handler){.retry_delay_s = 60, .stop_after = 3};
 
-    assert_int_equal(disq_worker_run(new_worker(f, (struct disq_worker_options){.in_flight = 2})), 0);
+    assert_int_equal(disq_worker_run(new_worker(f, (struct disq_worker_options){.max_in_flight = 2})), 0);
     assert_string_equal(f->handler.bodies, "bad|bad|good|");
     assert_in_range(mockd_now_us(f->lab->cluster), MOCKD_EPOCH_US, MOCKD_EPOCH_US + 2 * SECONDS);
 }
@@ -182,7 +182,7 @@ TEST_WITH(stop_requeues_jobs_awaiting_retry, setup, teardown, struct fixture *f)
     add_job(f, "x", (struct disq_addjob_options){.retry_s = 600});
     f->handler = (struct handler){.retry_delay_s = 3600, .stop_after = 1};
 
-    assert_int_equal(disq_worker_run(new_worker(f, (struct disq_worker_options){.in_flight = 1})), 0);
+    assert_int_equal(disq_worker_run(new_worker(f, (struct disq_worker_options){.max_in_flight = 1})), 0);
     assert_in_range(mockd_now_us(f->lab->cluster), MOCKD_EPOCH_US, MOCKD_EPOCH_US + 2 * SECONDS);
     assert_int_equal(disq_qlen(f->client, "mail", 0, &length), 0);
     assert_int_equal(length, 1);
@@ -196,7 +196,7 @@ TEST_WITH(delivery_limit_moves_job_to_dead_queue, setup, teardown, struct fixtur
     add_job(f, "poison", (struct disq_addjob_options){0});
     f->handler = (struct handler){.outcomes = {DISQ_JOB_FAILED}};
     new_worker(f, (struct disq_worker_options){
-                      .deliveries_max = 3, .dead_queue = name, .dead_queue_size = 4, .batch = 1});
+                      .max_deliveries = 3, .dead_queue = name, .dead_queue_size = 4, .max_batch = 1});
     name[0] = 'x'; /* the worker must have copied the name */
     while (disq_worker_counts(f->worker).dead == 0 || disq_worker_counts(f->worker).held > 0) {
         assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
@@ -224,7 +224,7 @@ TEST_WITH(redelivered_finished_job_is_only_acknowledged, setup, teardown, struct
     assert_int_equal(disq_getjob(other, "mail", NULL, &job), 0);
     disq_job_free(other, job);
     disq_free(other);
-    new_worker(f, (struct disq_worker_options){.deliveries_max = 3, .dead_queue = "dead"});
+    new_worker(f, (struct disq_worker_options){.max_deliveries = 3, .dead_queue = "dead"});
     for (int i = 0; i < 3000; i++) {
         assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
         mockd_advance(f->lab->cluster, 100 * MILLISECONDS);
@@ -246,7 +246,7 @@ TEST_WITH(poison_job_moves_to_dead_queue, setup, teardown, struct fixture *f)
         assert_int_equal(disq_getjob(f->client, "mail", NULL, &job), 0);
         disq_job_free(f->client, job);
     }
-    new_worker(f, (struct disq_worker_options){.deliveries_max = 2, .dead_queue = "dead"});
+    new_worker(f, (struct disq_worker_options){.max_deliveries = 2, .dead_queue = "dead"});
     while (disq_worker_counts(f->worker).dead == 0 && f->handler.count == 0) {
         assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
         mockd_advance(f->lab->cluster, 100 * MILLISECONDS);
@@ -346,7 +346,7 @@ TEST_WITH(multiple_jobs_can_be_pending, setup, teardown, struct fixture *f)
     add_job(f, "one", (struct disq_addjob_options){.retry_s = 1, .ttl_s = 3600});
     add_job(f, "two", (struct disq_addjob_options){0});
     f->handler = (struct handler){.outcomes = {DISQ_JOB_PENDING}};
-    new_worker(f, (struct disq_worker_options){.in_flight = 2, .batch = 1});
+    new_worker(f, (struct disq_worker_options){.max_in_flight = 2, .max_batch = 1});
     for (int i = 0; i < 50; i++) {
         assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
         mockd_advance(f->lab->cluster, 100 * MILLISECONDS);
@@ -386,7 +386,7 @@ TEST_WITH(releasing_last_job_triggers_immediate_fetch, setup, teardown, struct f
 {
     add_job(f, "one", (struct disq_addjob_options){0});
     f->handler = (struct handler){.outcomes = {DISQ_JOB_PENDING}};
-    new_worker(f, (struct disq_worker_options){.in_flight = 1});
+    new_worker(f, (struct disq_worker_options){.max_in_flight = 1});
     while (f->handler.count == 0) {
         assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
         mockd_advance(f->lab->cluster, 100 * MILLISECONDS);
@@ -434,7 +434,7 @@ TEST(acks_are_pipelined_with_next_getjob, struct client_fixture *f)
 {
     struct handler handler = {.stop_after = 2};
     struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
-                                              &handler, (struct disq_worker_options){.batch = 1});
+                                              &handler, (struct disq_worker_options){.max_batch = 1});
     int sends = scripted_send_count(f->net);
 
     scripted_reply_job(f->a, 'a', 1);
@@ -462,7 +462,7 @@ static void assert_counts(const struct disq_worker *worker, struct disq_worker_c
     assert_int_equal(counts.held, expected.held);
 }
 
-/* Only the fourth job exceeds deliveries_max. The other three are exactly at the limit. */
+/* Only the fourth job exceeds max_deliveries. The other three are exactly at the limit. */
 TEST(each_outcome_sends_matching_command, struct client_fixture *f)
 {
     static const struct {
@@ -475,7 +475,7 @@ TEST(each_outcome_sends_matching_command, struct client_fixture *f)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct handler handler = {
             .outcomes = {DISQ_JOB_DONE, DISQ_JOB_FAILED, DISQ_JOB_UNACKED}, .last = 2, .stop_after = 3};
-        const struct disq_worker_options options = {.deliveries_max = 3,
+        const struct disq_worker_options options = {.max_deliveries = 3,
                                                     .dead_queue = "dead",
                                                     .fast_ack = rows[i].fast_ack,
                                                     .add = {.queue_size = 1,
@@ -516,7 +516,7 @@ TEST(worker_survives_node_failure, struct client_fixture *f)
 {
     struct handler handler = {.stop_after = 2};
     struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
-                                              &handler, (struct disq_worker_options){.batch = 1});
+                                              &handler, (struct disq_worker_options){.max_batch = 1});
 
     scripted_reply_job(f->a, 'a', 1);
     scripted_reset(f->a); /* drops the pipelined ACKJOB and GETJOB */
@@ -846,7 +846,7 @@ TEST(getjob_times_out_by_next_heartbeat, struct client_fixture *f)
         struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
         struct disq_worker *worker = setup_worker(
             f, fixture_connected_client(f, (struct disq_options){0}), &handler,
-            (struct disq_worker_options){.batch = 1, .in_flight = 3, .poll_ms = rows[i].poll_ms});
+            (struct disq_worker_options){.max_batch = 1, .max_in_flight = 3, .poll_ms = rows[i].poll_ms});
 
         scripted_reply_job(f->a, 'a', 1);
         for (int step = 0; step < 4; step++)
@@ -863,7 +863,7 @@ TEST(job_stays_unacked_if_nack_or_dead_lettering_fails, struct client_fixture *f
     struct handler handler = {.outcomes = {DISQ_JOB_FAILED}, .stop_after = 1};
     struct disq_worker *worker =
         setup_worker(f, fixture_connected_client(f, (struct disq_options){0}), &handler,
-                     (struct disq_worker_options){.batch = 1, .deliveries_max = 3, .dead_queue = "dead"});
+                     (struct disq_worker_options){.max_batch = 1, .max_deliveries = 3, .dead_queue = "dead"});
 
     scripted_reply(f->a, "*1\r\n*5\r\n$1\r\nq\r\n$40\r\n" ID(1) "\r\n$1\r\nx\r\n$5\r\nnacks\r\n:3\r\n");
     scripted_reply(f->a, "-PAUSED Queue paused in input, try later\r\n");
@@ -895,7 +895,7 @@ TEST(heartbeat_interval_is_half_of_retry, struct client_fixture *f)
         struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
 
         setup_worker(f, fixture_connected_client(f, (struct disq_options){0}), &handler,
-                     (struct disq_worker_options){.in_flight = 1});
+                     (struct disq_worker_options){.max_in_flight = 1});
         scripted_reply_job(f->a, 'a', 1);
         scripted_reply(f->a, ":6\r\n");
         scripted_reply(f->a, last[i]);
@@ -940,7 +940,7 @@ TEST(heartbeat_is_not_resent_after_nack, struct client_fixture *f)
 {
     struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
     struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
-                                              &handler, (struct disq_worker_options){.in_flight = 1});
+                                              &handler, (struct disq_worker_options){.max_in_flight = 1});
     const char *nack;
 
     scripted_reply_job(f->a, 'a', 1);
@@ -966,7 +966,7 @@ TEST(rejected_heartbeat_is_not_retried, struct client_fixture *f)
 {
     struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
     struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
-                                              &handler, (struct disq_worker_options){.in_flight = 1});
+                                              &handler, (struct disq_worker_options){.max_in_flight = 1});
 
     scripted_reply_job(f->a, 'a', 1);
     scripted_reply(f->a, ":6\r\n");
@@ -988,7 +988,7 @@ TEST(rejected_heartbeat_does_not_delay_getjob, struct client_fixture *f)
     struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
     struct disq_worker *worker =
         setup_worker(f, fixture_connected_client(f, (struct disq_options){0}), &handler,
-                     (struct disq_worker_options){.in_flight = 2, .batch = 1});
+                     (struct disq_worker_options){.max_in_flight = 2, .max_batch = 1});
 
     scripted_reply_job(f->a, 'a', 1);
     scripted_reply_after(f->a, 600 * MILLISECONDS, "*-1\r\n-TOOLATE Half of job TTL already elapsed\r\n");
@@ -1010,7 +1010,7 @@ TEST(heartbeat_is_retried_after_connection_resets, struct client_fixture *f)
     struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
 
     setup_worker(f, fixture_connected_client(f, (struct disq_options){0}), &handler,
-                 (struct disq_worker_options){.in_flight = 1});
+                 (struct disq_worker_options){.max_in_flight = 1});
     scripted_reply_job(f->a, 'a', 1);
     for (int i = 0; i < 4; i++)
         scripted_reset(f->a);
@@ -1029,7 +1029,7 @@ TEST(late_working_reply_does_not_affect_other_jobs, struct client_fixture *f)
     struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
     struct disq_worker *worker =
         setup_worker(f, fixture_connected_client(f, (struct disq_options){0}), &handler,
-                     (struct disq_worker_options){.in_flight = 2, .batch = 1});
+                     (struct disq_worker_options){.max_in_flight = 2, .max_batch = 1});
 
     scripted_reply_job(f->a, 'a', 1);
     scripted_reply_after(f->a, 600 * MILLISECONDS, "*1\r\n*3\r\n$1\r\nq\r\n$40\r\n" ID(2) "\r\n$1\r\nx\r\n");
@@ -1054,7 +1054,7 @@ TEST(surplus_jobs_are_not_handled, struct client_fixture *f)
 #define JOB(number) "*3\r\n$1\r\nq\r\n$40\r\n" ID(number) "\r\n$1\r\nx\r\n"
     struct handler handler = {.stop_after = 2};
     struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
-                                              &handler, (struct disq_worker_options){.batch = 1});
+                                              &handler, (struct disq_worker_options){.max_batch = 1});
 
     scripted_reply(f->a, "*3\r\n" JOB(1) JOB(2) JOB(3));
     scripted_reply(f->a, ":1\r\n");
@@ -1069,18 +1069,18 @@ TEST(rejects_invalid_options, struct client_fixture *f)
     const struct disq_worker_options invalid[] = {
         {.handle = handle},
         {.queue = "q"},
-        {.queue = "q", .handle = handle, .batch = -1},
-        {.queue = "q", .handle = handle, .batch = INT32_MAX},
-        {.queue = "q", .handle = handle, .in_flight = -1},
-        {.queue = "q", .handle = handle, .in_flight = INT64_MAX},
+        {.queue = "q", .handle = handle, .max_batch = -1},
+        {.queue = "q", .handle = handle, .max_batch = INT32_MAX},
+        {.queue = "q", .handle = handle, .max_in_flight = -1},
+        {.queue = "q", .handle = handle, .max_in_flight = INT64_MAX},
         {.queue = "q", .handle = handle, .poll_ms = -1},
         {.queue = "q", .handle = handle, .add = {.replicate = -1}},
         {.queue = "q", .handle = handle, .add = {.at_most_once = true, .retry_s = 1}},
-        {.queue = "q", .handle = handle, .deliveries_max = 1},
-        {.queue = "q", .handle = handle, .deliveries_max = -1, .dead_queue = "d"},
+        {.queue = "q", .handle = handle, .max_deliveries = 1},
+        {.queue = "q", .handle = handle, .max_deliveries = -1, .dead_queue = "d"},
         {.queue = "p",
          .handle = handle,
-         .deliveries_max = 1,
+         .max_deliveries = 1,
          .dead_queue = "q",
          .queues = &one,
          .queue_count = 1},

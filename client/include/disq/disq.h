@@ -237,8 +237,8 @@ struct disq_options {
     int64_t hello_interval_ms;  /* interval for refreshing the node list with HELLO. Default: 30000 */
 
     /* Reply size limits. A reply that exceeds either limit fails with DISQ_PROTOCOL. */
-    int64_t reply_max_bytes; /* Default: 1 GiB */
-    int64_t elements_max;    /* total array elements, which use 64 bytes each. Default: 4194304 */
+    int64_t max_reply_bytes;    /* Default: 1 GiB */
+    int64_t max_reply_elements; /* total array elements, which use 64 bytes each. Default: 4194304 */
 
     bool count_origins;          /* fetch from the node that creates the most jobs; see "Origins" */
     int64_t origin_window_ms;    /* length of the sliding window for counting jobs. Default: 5000 */
@@ -268,7 +268,7 @@ struct disq_options {
     /* Maximum number of pending calls. At this limit, any new call fails immediately with DISQ_BACKLOG_FULL
      * until you finish an earlier one. Each pending call uses about 1 KiB plus up to four times the size of
      * its command. To bound latency, set the limit to the cluster's throughput in calls per second times the
-     * acceptable delay in seconds. A worker's own calls do not count toward the limit, because in_flight
+     * acceptable delay in seconds. A worker's own calls do not count toward the limit, because max_in_flight
      * bounds them. The client keeps the memory of up to 4096 finished calls for reuse. Default: 100000 */
     int64_t max_pending;
 
@@ -281,7 +281,8 @@ struct disq_options {
  * - Strings: nodes, password and name.
  * - Durations: call_timeout, connect_timeout, backoff_initial, backoff_max, hello_interval, origin_window and
  *   move_dwell. Examples are 500ms, 10s, 5m, 1h and 1d. A number without a unit is in milliseconds.
- * - Integers: connect_attempts, reply_max, elements_max, max_pending, move_margin and move_min_jobs.
+ * - Integers: connect_attempts, max_reply_bytes, max_reply_elements, max_pending, move_margin_percent and
+ * move_min_jobs.
  * - Booleans (yes, no, 1 or 0): count_origins and ack_origin, which is the inverse of .no_ack_origin. */
 int disq_options_set(struct disq_options *options, const char *name, const char *value);
 
@@ -341,7 +342,7 @@ struct disq_job {
     const char *id; /* job ID, DISQ_ID_LEN characters long */
     const char *body;
     size_t body_size;
-    int64_t nacks;                 /* NACK count; 0 unless .withcounters or .deliveries_max is set */
+    int64_t nacks;                 /* NACK count; 0 unless .withcounters or .max_deliveries is set */
     int64_t additional_deliveries; /* redeliveries not caused by NACK; requires the same options */
 };
 
@@ -772,7 +773,7 @@ void disq_cancel(struct disq *client);
  *     }
  *
  *     const struct disq_worker_options options = {
- *         .queue = "mail", .handle = handle, .dead_queue = "mail-dead", .in_flight = 1000};
+ *         .queue = "mail", .handle = handle, .dead_queue = "mail-dead", .max_in_flight = 1000};
  *
  *     worker = disq_worker_new(client, &options);
  *     rc = disq_worker_run(worker); // runs until disq_worker_stop
@@ -809,12 +810,12 @@ struct disq_worker_options {
     enum disq_outcome (*handle)(void *ctx, struct disq_worker *worker, const struct disq_job *job);
     void *ctx;
 
-    int64_t batch;     /* maximum number of jobs per GETJOB. Default: 16 */
-    int64_t in_flight; /* maximum number of jobs in progress at once. Values above `batch` are useful only
-                        * with DISQ_JOB_PENDING. Default: `batch` */
-    int64_t poll_ms;   /* GETJOB timeout, shortened if a heartbeat is due. Stopping an idle worker or
-                        * sending a pending job's outcome can take this long. Default: 1000 */
-    bool fast_ack;     /* acknowledge with FASTACK instead of ACKJOB */
+    int64_t max_batch;     /* maximum number of jobs per GETJOB. Default: 16 */
+    int64_t max_in_flight; /* maximum number of jobs in progress at once. Values above `max_batch` are useful
+                            * only with DISQ_JOB_PENDING. Default: `max_batch` */
+    int64_t poll_ms;       /* GETJOB timeout, shortened if a heartbeat is due. Stopping an idle worker or
+                            * sending a pending job's outcome can take this long. Default: 1000 */
+    bool fast_ack;         /* acknowledge with FASTACK instead of ACKJOB */
 
     /* If true, disables heartbeats. By default, the worker sends WORKING for each job that it holds, first
      * after 500 ms and then at intervals of half the job's retry time. That includes handled jobs, because
@@ -828,7 +829,7 @@ struct disq_worker_options {
     /* Maximum deliveries per job, or 0 for no limit. Requires dead_queue. A job that exceeds the limit is
      * moved there without being handled. Disque does not count every delivery of a job that is transferred
      * between nodes, so such a job may be handled more often than the limit allows. */
-    int64_t deliveries_max;
+    int64_t max_deliveries;
 
     /* ADDJOB options for dead_queue; queue_size and delay_s are ignored. `replicate` defaults to 2, or to 1
      * in a single-node cluster. Consider setting ttl_s, because dead jobs otherwise expire after one day. */
@@ -871,13 +872,13 @@ int disq_worker_done(struct disq_worker *worker, const struct disq_job *job, enu
  * which a handler should return in turn. Can also be used instead of disq_worker_done for a pending job.
  *
  * The worker holds the job until the delay elapses or the worker stops, and then requeues it with NACK. Each
- * retry counts toward deliveries_max. Because Disque delivers the oldest job first, a job retried with no
+ * retry counts toward max_deliveries. Because Disque delivers the oldest job first, a job retried with no
  * delay usually comes straight back, ahead of newer jobs.
  *
- * A delayed job occupies an in_flight slot. If delayed jobs fill every slot, the worker releases one of them,
- * and Disque redelivers it after its retry time. To avoid this, set in_flight higher than the expected number
- * of delayed jobs. With no_heartbeat, no job is released, and the delay must not exceed the retry time.
- * Like any other job, a delayed job is lost if all nodes that hold it crash. */
+ * A delayed job occupies an max_in_flight slot. If delayed jobs fill every slot, the worker releases one of
+ * them, and Disque redelivers it after its retry time. To avoid this, set max_in_flight higher than the
+ * expected number of delayed jobs. With no_heartbeat, no job is released, and the delay must not exceed the
+ * retry time. Like any other job, a delayed job is lost if all nodes that hold it crash. */
 enum disq_outcome disq_worker_retry(struct disq_worker *worker, const struct disq_job *job, int64_t pause_s);
 
 /* Sends any heartbeats (WORKING) that are due. A handler that runs for more than 500 ms should call this as
