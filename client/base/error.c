@@ -2,7 +2,6 @@
 /* The name, description and Disque reply code for each enum disq_error value. */
 #include "client/base/error.h"
 
-#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -23,7 +22,7 @@ static const struct disq_error_row rows[] = {
     ROW(DISQ_RESET)          = {"reset", NULL, "the connection was reset", false},
     ROW(DISQ_REFUSED)        = {"refused", NULL, "connection refused or address unreachable", true},
     ROW(DISQ_INVALID)        = {"invalid", NULL, "invalid argument", false},
-    ROW(DISQ_UNKNOWN)        = {"unknown", NULL, "unknown option name", false},
+    ROW(DISQ_UNKNOWN_OPTION) = {"unknown-option", NULL, "unknown option name", false},
     ROW(DISQ_NO_MEMORY)      = {"no-memory", NULL, "out of memory", true},
     ROW(DISQ_CANNOT_CONNECT) = {"cannot-connect", NULL, "cannot connect to any node", true},
     ROW(DISQ_TIMEOUT)        = {"timeout", NULL, "no reply before the deadline", false},
@@ -31,14 +30,14 @@ static const struct disq_error_row rows[] = {
     ROW(DISQ_PROTOCOL)       = {"protocol", NULL, "malformed reply", false},
     ROW(DISQ_MAYBE_SENT)     = {"maybe-sent", NULL, "no reply received; the job may or may not have been added", false},
     ROW(DISQ_CANCELLED)      = {"cancelled", NULL, "the call was canceled", false},
-    ROW(DISQ_ERR)            = {"err", "ERR", "the node replied with an error", false},
+    ROW(DISQ_SERVER_ERROR)   = {"server-error", "ERR", "the node replied with an error", false},
     ROW(DISQ_NOREPL)         = {"norepl", "NOREPL", "the job could not be replicated to enough nodes", false},
     ROW(DISQ_PAUSED)         = {"paused", "PAUSED", "the queue is paused", true},
     ROW(DISQ_MAXLEN)         = {"maxlen", "MAXLEN", "the queue has reached MAXLEN", true},
     ROW(DISQ_LEAVING)        = {"leaving", "LEAVING", "the node is leaving the cluster and no other node is available", true},
     ROW(DISQ_NOJOB)          = {"nojob", "NOJOB", "the node has no record of the job", false},
     ROW(DISQ_BADID)          = {"badid", "BADID", "invalid job ID", false},
-    ROW(DISQ_OOM)            = {"oom", "OOM", "the node is out of memory", true},
+    ROW(DISQ_SERVER_OOM)     = {"server-oom", "OOM", "the node is out of memory", true},
     ROW(DISQ_NOAUTH)         = {"noauth", "NOAUTH", "the password is missing or was rejected", false},
     ROW(DISQ_TOOLATE)        = {"toolate", "TOOLATE", "half of the job's TTL has already elapsed", false},
     ROW(DISQ_LOADING)        = {"loading", "LOADING", "the node is still loading its append-only file", true},
@@ -50,13 +49,11 @@ static const struct disq_error_row rows[] = {
 
 #define ROW_COUNT ((int)(sizeof(rows) / sizeof(rows[0])))
 
-static_assert(ROW_COUNT == -DISQ_ERROR_END, "the table must have one row per error code");
-
 static const struct disq_error_row *find_error_row(int error)
 {
     static const struct disq_error_row unknown = {"unknown", NULL, "unknown error", false};
 
-    return error <= 0 && error > DISQ_ERROR_END ? &rows[-error] : &unknown;
+    return error <= 0 && error > -ROW_COUNT ? &rows[-error] : &unknown;
 }
 
 const char *disq_strerror(int error)
@@ -101,5 +98,5 @@ int disq_error_from_reply(const char *line, size_t size)
         if (code != NULL && strlen(code) == code_size && memcmp(code, line, code_size) == 0)
             return -i;
     }
-    return DISQ_ERR;
+    return DISQ_SERVER_ERROR;
 }

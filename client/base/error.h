@@ -12,7 +12,8 @@ enum { DISQ_ERROR_TEXT_SIZE = 256 };
  * `error` so that the caller can set the message and return in one statement. */
 int disq_format_error(char *text, int error, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
-/* Returns the error code for a reply such as "NOJOB unknown job", or DISQ_ERR if it is not recognized. */
+/* Returns the error code for a reply such as "NOJOB unknown job", or DISQ_SERVER_ERROR if it is not
+ * recognized. */
 int disq_error_from_reply(const char *line, size_t size);
 
 /* Returns true if `error` represents an error reply from Disque rather than a client-side error. */

@@ -113,7 +113,7 @@ int disq_options_set(struct disq_options *options, const char *name, const char 
     for (size_t i = 0; i < OPTION_COUNT; i++)
         if (strcmp(table[i].name, name) == 0)
             return value != NULL ? set_field(options, &table[i], value) : DISQ_INVALID;
-    return DISQ_UNKNOWN;
+    return DISQ_UNKNOWN_OPTION;
 }
 
 /* Applies the defaults to all numeric options. Returns false if any value is out of range. */

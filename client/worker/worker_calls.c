@@ -139,7 +139,7 @@ void disq_worker_release_job(struct disq_worker *worker, struct held *held)
 /* Returns true for an error that retrying cannot fix. */
 static bool is_permanent_error(int rc)
 {
-    return rc == DISQ_NOAUTH || rc == DISQ_INVALID || rc == DISQ_ERR || rc == DISQ_BADID;
+    return rc == DISQ_NOAUTH || rc == DISQ_INVALID || rc == DISQ_SERVER_ERROR || rc == DISQ_BADID;
 }
 
 /* Returns true if a call failed without getting an answer from the node. */

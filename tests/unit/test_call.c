@@ -224,7 +224,7 @@ TEST(error_text_tracks_latest_call, struct client_fixture *f)
     scripted_no_reply(f->a);
     scripted_reply(f->b, "+PONG\r\n");
 
-    assert_int_equal(disq_ping(client), DISQ_ERR);
+    assert_int_equal(disq_ping(client), DISQ_SERVER_ERROR);
     assert_string_equal(disq_error_text(client), "ERR first");
     assert_int_equal(disq_ping(client), 0);
     assert_string_equal(disq_error_text(client), "");
@@ -420,7 +420,7 @@ TEST(flush_timeout_leaves_calls_pending, struct client_fixture *f)
     assert_int_equal(disq_flush(client, 5000), 0);
     assert_int_equal(fixture_elapsed_ms(f), 1000);
     assert_int_equal(disq_finish(client), 0);
-    assert_int_equal(disq_finish(client), DISQ_ERR);
+    assert_int_equal(disq_finish(client), DISQ_SERVER_ERROR);
 }
 
 TEST(flush_stops_when_callback_frees_client, struct client_fixture *f)

@@ -275,11 +275,13 @@ TEST(public_struct_layout_is_stable)
 
 /* ---- Errors ---- */
 
+enum { LAST_ERROR = DISQ_BACKLOG_FULL };
+
 TEST(error_names_are_unique)
 {
-    static const int unknown[] = {DISQ_ERROR_END, 1, -1000, INT_MIN, INT_MAX};
+    static const int unknown[] = {LAST_ERROR - 1, 1, -1000, INT_MIN, INT_MAX};
 
-    for (int error = 0; error > DISQ_ERROR_END; error--) {
+    for (int error = 0; error >= LAST_ERROR; error--) {
         assert_true(strlen(disq_strerror(error)) > 3);
         for (int other = 0; other > error; other--)
             assert_string_not_equal(disq_error_name(error), disq_error_name(other));
@@ -294,7 +296,7 @@ TEST(error_names_are_unique)
 TEST(only_transient_errors_are_retriable)
 {
     static const int retriable[] = {DISQ_AGAIN,   DISQ_REFUSED,     DISQ_NO_MEMORY, DISQ_CANNOT_CONNECT,
-                                    DISQ_PAUSED,  DISQ_MAXLEN,      DISQ_LEAVING,   DISQ_OOM,
+                                    DISQ_PAUSED,  DISQ_MAXLEN,      DISQ_LEAVING,   DISQ_SERVER_OOM,
                                     DISQ_LOADING, DISQ_BACKLOG_FULL};
     int count = 0;
 
@@ -331,7 +333,7 @@ TEST(options_are_set_by_name)
 
     for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++)
         assert_int_equal(disq_options_set(&options, valid[i][0], valid[i][1]), 0);
-    assert_int_equal(disq_options_set(&options, "colour", "red"), DISQ_UNKNOWN);
+    assert_int_equal(disq_options_set(&options, "colour", "red"), DISQ_UNKNOWN_OPTION);
     assert_int_equal(disq_options_set(&options, "nodes", NULL), DISQ_INVALID); /* getenv may return NULL */
     assert_string_equal(options.nodes, "A:1");
     assert_string_equal(options.password, "x");

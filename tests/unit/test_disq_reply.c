@@ -426,20 +426,13 @@ TEST(error_replies_map_to_error_codes, struct client_fixture *f)
         const char *reply;
         int rc;
     } cases[] = {
-        {"-ERR no\r\n", DISQ_ERR},
-        {"-NOREPL Not enough\r\n", DISQ_NOREPL},
-        {"-PAUSED q\r\n", DISQ_PAUSED},
-        {"-MAXLEN q\r\n", DISQ_MAXLEN},
-        {"-NOJOB x\r\n", DISQ_NOJOB},
-        {"-BADID x\r\n", DISQ_BADID},
-        {"-OOM x\r\n", DISQ_OOM},
-        {"-NOAUTH x\r\n", DISQ_NOAUTH},
-        {"-TOOLATE x\r\n", DISQ_TOOLATE},
-        {"-LOADING x\r\n", DISQ_LOADING},
-        {"-MISCONF x\r\n", DISQ_MISCONF},
-        {"-WHATEVER x\r\n", DISQ_ERR},
-        {"-\r\n", DISQ_ERR},
-        {"-NO x\r\n", DISQ_ERR},
+        {"-ERR no\r\n", DISQ_SERVER_ERROR}, {"-NOREPL Not enough\r\n", DISQ_NOREPL},
+        {"-PAUSED q\r\n", DISQ_PAUSED},     {"-MAXLEN q\r\n", DISQ_MAXLEN},
+        {"-NOJOB x\r\n", DISQ_NOJOB},       {"-BADID x\r\n", DISQ_BADID},
+        {"-OOM x\r\n", DISQ_SERVER_OOM},    {"-NOAUTH x\r\n", DISQ_NOAUTH},
+        {"-TOOLATE x\r\n", DISQ_TOOLATE},   {"-LOADING x\r\n", DISQ_LOADING},
+        {"-MISCONF x\r\n", DISQ_MISCONF},   {"-WHATEVER x\r\n", DISQ_SERVER_ERROR},
+        {"-\r\n", DISQ_SERVER_ERROR},       {"-NO x\r\n", DISQ_SERVER_ERROR},
         {"-NOREPL\r\n", DISQ_NOREPL},
     };
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
@@ -462,7 +455,7 @@ TEST(long_error_text_is_truncated, struct client_fixture *f)
     strcpy(reply + sizeof(reply) - 3, "\r\n");
     scripted_reply(f->a, reply);
 
-    assert_int_equal(addjob(client), DISQ_ERR);
+    assert_int_equal(addjob(client), DISQ_SERVER_ERROR);
     assert_int_equal(strlen(disq_error_text(client)), 255);
 }
 

@@ -235,7 +235,7 @@ TEST(error_reply_is_never_retried)
         scripted_reply(f->a, "-ERR not now\r\n");
         scripted_reply(f->a, calls[i].reply);
 
-        assert_int_equal(calls[i].invoke(f->client), accepts_error_reply ? 0 : DISQ_ERR);
+        assert_int_equal(calls[i].invoke(f->client), accepts_error_reply ? 0 : DISQ_SERVER_ERROR);
         assert_string_equal(scripted_requests(f->a), calls[i].request);
     }
 }

@@ -568,7 +568,7 @@ TEST(only_permanent_errors_stop_worker, struct client_fixture *f)
         int rc; /* expected error, or 0 if the worker continues */
     } rows[] = {
         {"-NOAUTH Authentication required.\r\n", DISQ_NOAUTH},
-        {"-ERR syntax error\r\n", DISQ_ERR},
+        {"-ERR syntax error\r\n", DISQ_SERVER_ERROR},
         {"-BADID Invalid Job ID format.\r\n", DISQ_BADID},
         {"-OOM command not allowed\r\n", 0},
         {"-LOADING Disque is loading the dataset in memory\r\n", 0},

@@ -73,7 +73,7 @@ enum disq_error {
 
     /* Errors detected by the library. */
     DISQ_INVALID = -4,        /* invalid argument; nothing was sent */
-    DISQ_UNKNOWN = -5,        /* unknown option name */
+    DISQ_UNKNOWN_OPTION = -5, /* unknown option name */
     DISQ_NO_MEMORY = -6,      /* out of memory; the client remains usable */
     DISQ_CANNOT_CONNECT = -7, /* no node accepted a connection before the deadline */
     DISQ_TIMEOUT = -8,        /* timed out waiting for the reply; the connection was closed */
@@ -83,22 +83,21 @@ enum disq_error {
     DISQ_CANCELLED = -12,     /* the call was canceled by disq_cancel or disq_free */
 
     /* Error replies from Disque. disq_error_text returns the full error line. */
-    DISQ_ERR = -13,     /* -ERR, or any error code not listed here */
-    DISQ_NOREPL = -14,  /* replication failed because too many nodes are down or out of memory */
-    DISQ_PAUSED = -15,  /* the queue is paused */
-    DISQ_MAXLEN = -16,  /* the queue has reached MAXLEN */
-    DISQ_LEAVING = -17, /* the node is leaving the cluster and no other node is available */
-    DISQ_NOJOB = -18,   /* the node has no record of the job */
-    DISQ_BADID = -19,   /* malformed job ID */
-    DISQ_OOM = -20,     /* the node is out of memory */
-    DISQ_NOAUTH = -21,  /* the password is missing or was rejected */
-    DISQ_TOOLATE = -22, /* WORKING was rejected because half of the job's TTL has elapsed */
-    DISQ_LOADING = -23, /* the node is still loading its append-only file */
-    DISQ_MISCONF = -24, /* the node cannot write its append-only file */
+    DISQ_SERVER_ERROR = -13, /* -ERR, or any error code not listed here */
+    DISQ_NOREPL = -14,       /* replication failed because too many nodes are down or out of memory */
+    DISQ_PAUSED = -15,       /* the queue is paused */
+    DISQ_MAXLEN = -16,       /* the queue has reached MAXLEN */
+    DISQ_LEAVING = -17,      /* the node is leaving the cluster and no other node is available */
+    DISQ_NOJOB = -18,        /* the node has no record of the job */
+    DISQ_BADID = -19,        /* malformed job ID */
+    DISQ_SERVER_OOM = -20,   /* the node is out of memory */
+    DISQ_NOAUTH = -21,       /* the password is missing or was rejected */
+    DISQ_TOOLATE = -22,      /* WORKING was rejected because half of the job's TTL has elapsed */
+    DISQ_LOADING = -23,      /* the node is still loading its append-only file */
+    DISQ_MISCONF = -24,      /* the node cannot write its append-only file */
 
     DISQ_NODE_FAILED = -25,  /* a peer reported the node as failed or leaving (events only) */
     DISQ_BACKLOG_FULL = -26, /* options.max_pending was reached; nothing was sent */
-    DISQ_ERROR_END = -27     /* sentinel: one less than the last error code */
 };
 
 /* Returns a static, human-readable description of an error code. Accepts any value. Thread-safe. */
@@ -276,7 +275,7 @@ struct disq_options {
 };
 
 /* Sets the option `name` from a string. String values are not copied, so they must outlive `options`. Returns
- * 0, DISQ_UNKNOWN if `name` is not recognized, or DISQ_INVALID if `value` is invalid. The options are:
+ * 0, DISQ_UNKNOWN_OPTION if `name` is not recognized, or DISQ_INVALID if `value` is invalid. The options are:
  *
  * - Strings: nodes, password and name.
  * - Durations: call_timeout, connect_timeout, backoff_initial, backoff_max, hello_interval, origin_window and
@@ -610,7 +609,7 @@ int disq_info(struct disq *client, const char *section, const struct disq_reply 
 struct disq_bytes disq_info_field(const struct disq_reply *text, const char *name);
 
 /* Sets the password for the current connection and all future ones (AUTH). If the password is wrong, returns
- * DISQ_ERR, or DISQ_NOAUTH if the client had to connect and every node rejected the password. */
+ * DISQ_SERVER_ERROR, or DISQ_NOAUTH if the client had to connect and every node rejected the password. */
 int disq_auth(struct disq *client, const char *password);
 
 /* ---- Non-blocking calls ----

@@ -71,8 +71,8 @@ bool run_client_step(struct run *run, const struct step *step)
             text = resolve_node_names(run, text);
         if ((rc = disq_options_set(&options, arena_copy(&run->arena, word->key).data, text.data)) != 0)
             return run_set_error(run, step, "%s client option: %.*s=%s (docs/scenarios.md lists the options)",
-                                 rc == DISQ_UNKNOWN ? "unknown" : "invalid value for", BYTES_ARG(word->key),
-                                 text.data);
+                                 rc == DISQ_UNKNOWN_OPTION ? "unknown" : "invalid value for",
+                                 BYTES_ARG(word->key), text.data);
     }
     if (run->client_option != NULL) {
         run_set_client_option(&options, run->client_option);
