@@ -93,14 +93,14 @@ const char *disq_error_text(const struct disq *client)
     return client->finished != NULL ? client->finished->error_text : "";
 }
 
-const char *disq_node(const struct disq *client)
+const char *disq_reading_node_id(const struct disq *client)
 {
     const struct disq_node *node = client != NULL ? disq_get_read_node(client) : NULL;
 
     return node != NULL ? node->id : "";
 }
 
-const char *disq_home(const struct disq *client)
+const char *disq_home_node_id(const struct disq *client)
 {
     return client != NULL && client->home != NULL ? client->home->id : "";
 }

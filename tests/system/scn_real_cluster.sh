@@ -49,7 +49,7 @@ repeat 2 as i
 client w nodes=B
 w: addjob other ${i} replicate=1 retry=0s
   $job
-w? node
+w? reading
   "B"
 wait 1ms
 B> GETJOB FROM other

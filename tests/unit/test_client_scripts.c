@@ -82,8 +82,8 @@ static void print_changes(struct script_runner *runner, FILE *out, int64_t since
         fputs("; ", out);
     print_abbreviated(out, f->events);
     fixture_clear_events(f);
-    print_node_change(out, "home", runner->home, disq_home(f->client));
-    print_node_change(out, "reads from", runner->node, disq_node(f->client));
+    print_node_change(out, "home", runner->home, disq_home_node_id(f->client));
+    print_node_change(out, "reads from", runner->node, disq_reading_node_id(f->client));
     if (fixture_elapsed_ms(f) != since_ms)
         fprintf(out, "; %d ms", (int)(fixture_elapsed_ms(f) - since_ms));
 }
@@ -312,8 +312,8 @@ static void create_client(struct script_runner *runner, char **word, size_t coun
         assert_int_equal(disq_options_set(&options, word[i], value + 1), 0);
     }
     (is_new ? fixture_client : fixture_connected_client)(runner->fixture, options);
-    runner->home[0] = disq_home(runner->fixture->client)[0];
-    runner->node[0] = disq_node(runner->fixture->client)[0];
+    runner->home[0] = disq_home_node_id(runner->fixture->client)[0];
+    runner->node[0] = disq_reading_node_id(runner->fixture->client)[0];
 }
 
 /* Starts each call in a comma-separated list such as "ackjob a7, nack a7". */

@@ -95,8 +95,8 @@ TEST(calls_fail_on_null_or_invalid_client)
         assert_true(disq_next_deadline(client) == DISQ_NEVER && disq_now_us(client) >= 0);
         assert_int_equal(
             disq_pending(client) + disq_poll_handles(client, NULL, 0) + disq_origins(client, NULL, 0), 0);
-        assert_string_equal(disq_node(client), "");
-        assert_string_equal(disq_home(client), "");
+        assert_string_equal(disq_reading_node_id(client), "");
+        assert_string_equal(disq_home_node_id(client), "");
         disq_wait(client);
         disq_cancel(client);
         disq_move(client);

@@ -428,7 +428,7 @@ TEST(scan_detects_node_change_after_eof, struct client_fixture *f)
     scripted_reply_and_close(f->a, page);
     scripted_reply(f->b, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\ny\r\n");
     assert_int_equal(disq_scan_next(queues, &item), 0);
-    assert_string_equal(disq_home(client), "");
+    assert_string_equal(disq_home_node_id(client), "");
     scripted_refuse(f->a, false);
 
     assert_int_equal(disq_scan_next(queues, &item), DISQ_CLOSED);
@@ -509,7 +509,7 @@ TEST(address_mapping_callback_rewrites_node_addresses, struct client_fixture *f)
     scripted_advance(f->net, 2 * SECONDS);
 
     assert_int_equal(disq_ping(client), 0);
-    assert_string_equal(disq_home(client), "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb");
+    assert_string_equal(disq_home_node_id(client), "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb");
 }
 
 TEST(handshake_does_not_overwrite_hello_result, struct client_fixture *f)

@@ -114,7 +114,7 @@ TEST(new_id_at_known_address_replaces_node, struct client_fixture *f)
     scripted_advance(f->net, 2 * SECONDS);
 
     assert_int_equal(disq_ping(client), 0);
-    assert_string_equal(disq_home(client), "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb");
+    assert_string_equal(disq_home_node_id(client), "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb");
 }
 
 /* Node b's address now reaches node a, which replies with an oversized node list. */
@@ -128,7 +128,7 @@ TEST(failed_handshake_keeps_existing_connection, struct client_fixture *f)
 
     scripted_set_host(f->net, "n:1", "a:1,a:1");
     client = fixture_connected_client(f, (struct disq_options){.nodes = "n:1"});
-    used = (size_t)sprintf(table, "*%d\r\n:1\r\n$40\r\n%s\r\n", ROWS + 2, disq_home(client));
+    used = (size_t)sprintf(table, "*%d\r\n:1\r\n$40\r\n%s\r\n", ROWS + 2, disq_home_node_id(client));
     for (int i = 0; i < ROWS; i++)
         used += (size_t)sprintf(table + used, "*4\r\n$40\r\n%040d\r\n$1\r\nx\r\n$1\r\n1\r\n$1\r\n1\r\n", i);
     scripted_set_hello(f->b, table);

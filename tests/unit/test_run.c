@@ -266,7 +266,7 @@ TEST(step_trace_shows_comments_times_and_replies, struct fixture *f)
     static const char text[] =
         "# T\ncluster 1\n\n# No.\n\n# One.\n# Two.\nA> PING\nA> GETJOB FROM q\n  blocked\n"
         "wait 1s\nA close\nrepeat 2 as i\n# In.\nA> PING \"${i}\"\n  $x\nend\n"
-        "fault A on PING : close\nA> PING\n  closed\nclient w nodes=A\nw? node\n  _\n";
+        "fault A on PING : close\nA> PING\n  closed\nclient w nodes=A\nw? reading\n  _\n";
     struct buffer error = {0};
     char *steps = NULL;
     size_t size;
@@ -287,7 +287,7 @@ TEST(step_trace_shows_comments_times_and_replies, struct fixture *f)
                                "     1.002 s  fault A on PING : close\n"
                                "     1.002 s  A> PING\n                closed\n"
                                "     1.002 s  client w nodes=A\n"
-                               "     1.002 s  w? node\n                nil\n");
+                               "     1.002 s  w? reading\n                nil\n");
     free(steps);
 }
 

@@ -232,10 +232,10 @@ TEST_NO_FIXTURE(rejects_invalid_client_steps)
     ASSERT_ERRORS({"cluster 1\nclient\n", "2:7", "name"}, {"cluster 1\nclient W\n", "2:8", "name"},
                   {"cluster 1\nclient 1w\n", "2:8", "name"}, {"cluster 1\nclient wait\n", "2:8", "step"},
                   {CLIENT "client w nodes=A\n", "3:8", "client w"},
-                  {"cluster 1\nw: ping\n", "2:1", "client w"}, {CLIENT "v? node\n  _\n", "3:1", "client v"},
-                  {CLIENT "w:\n", "3:3", "call"}, {CLIENT "w?\n  _\n", "3:3", "origins"},
-                  {CLIENT "w? node home\n  _\n", "3:4", "origins"},
-                  {CLIENT "w? mood\n  _\n", "3:4", "origins"}, {CLIENT "w? node\n", "3:1", "value"},
+                  {"cluster 1\nw: ping\n", "2:1", "client w"},
+                  {CLIENT "v? reading\n  _\n", "3:1", "client v"}, {CLIENT "w:\n", "3:3", "call"},
+                  {CLIENT "w?\n  _\n", "3:3", "origins"}, {CLIENT "w? reading home\n  _\n", "3:4", "origins"},
+                  {CLIENT "w? mood\n  _\n", "3:4", "origins"}, {CLIENT "w? reading\n", "3:1", "value"},
                   {CLIENT "w<\n", "3:1", "value"}, {CLIENT "w< x\n", "3:4", "x"},
                   {CLIENT "w: ping\n  closed\n", "4:3", "closed"});
 }
@@ -244,7 +244,7 @@ TEST_NO_FIXTURE(accepts_trailing_comments)
 {
     scenario_free(
         parse("cluster 2 seed=7 # a\nclient w nodes=A # b\nrepeat 2 as i # c\nwait 1s # d\nend # e\n"
-              "crash A # f\nA>> \"PING\" # g\nA< # h\n  +PONG\nw? node # i\n  nil\nA close # j\n"));
+              "crash A # f\nA>> \"PING\" # g\nA< # h\n  +PONG\nw? reading # i\n  nil\nA close # j\n"));
     /* In a command or an expected reply, # does not start a comment. */
     ASSERT_ERRORS({"cluster 1\nA> PING # \"a\n", "2:11", "quote"},
                   {"cluster 1\nA> PING\n  1 # a\n", "3:5", "value"});

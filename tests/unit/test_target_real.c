@@ -179,12 +179,12 @@ TEST(library_clients_resolve_node_names, struct fixture *f)
 
     run_script(open_target(f), "client w nodes=A password=B\nw: ping\n  _\n");
     assert_requests(f, "A AUTH B|A HELLO|A PING|");
-    buffer_printf(
-        &steps,
-        "client v nodes=A\nv: ping\nv? node\n  \"A\"\nclient w nodes=B,A\nw: ping\nw? node\n  /^[AB]$/\n"
-        "client x nodes=%s\nx: ping\nx? node\n  \"B\"\n"
-        "client y nodes=127.0.0.1:1,B\ny: ping\ny? node\n  \"B\"\n",
-        f->addr_b);
+    buffer_printf(&steps,
+                  "client v nodes=A\nv: ping\nv? reading\n  \"A\"\nclient w nodes=B,A\nw: ping\nw? reading\n "
+                  " /^[AB]$/\n"
+                  "client x nodes=%s\nx: ping\nx? reading\n  \"B\"\n"
+                  "client y nodes=127.0.0.1:1,B\ny: ping\ny? reading\n  \"B\"\n",
+                  f->addr_b);
     run_script(open_target(f), steps.data);
     buffer_fini(&steps);
 }

@@ -311,10 +311,10 @@ const char *disq_error_text(const struct disq *client);
 
 /* Returns the ID of the reading node (the target of the next GETJOB), or "" if it is not known yet. The
  * client owns the string. */
-const char *disq_node(const struct disq *client);
+const char *disq_reading_node_id(const struct disq *client);
 
 /* Returns the ID of the home node, or "" if the client is not connected. The client owns the string. */
-const char *disq_home(const struct disq *client);
+const char *disq_home_node_id(const struct disq *client);
 
 /* Switches away from the current home node and reading node, provided that another node is reachable. Calls
  * that are already in flight are not affected.

@@ -159,7 +159,7 @@ static struct value origins_to_value(struct run *run, struct disq *handle)
 
 bool parse_client_query_step(struct parser *parser)
 {
-    static const char *const queries[] = {"node", "home", "error", "origins"};
+    static const char *const queries[] = {"reading", "home", "error", "origins"};
     struct words *words = &parser->step->words;
     const char *at;
 
@@ -170,7 +170,7 @@ bool parse_client_query_step(struct parser *parser)
     for (size_t i = 0; i < ARRAY_LEN(queries); i++)
         if (words->count == 1 && word_equals(&words->list[0], queries[i]))
             return true;
-    return cursor_fail(&parser->cursor, at, "expected node, home, error or origins");
+    return cursor_fail(&parser->cursor, at, "expected reading, home, error or origins");
 }
 
 bool run_client_query_step(struct run *run, const struct step *step)
@@ -186,6 +186,7 @@ bool run_client_query_step(struct run *run, const struct step *step)
     else if (word_equals(query, "error"))
         value = value_make_string(&run->arena, VALUE_BULK, bytes_of(disq_error_text(handle)));
     else
-        value = node_to_value(run, word_equals(query, "home") ? disq_home(handle) : disq_node(handle));
+        value = node_to_value(run, word_equals(query, "home") ? disq_home_node_id(handle)
+                                                              : disq_reading_node_id(handle));
     return run_check_expectation(run, step, &value);
 }

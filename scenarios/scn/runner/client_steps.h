@@ -2,7 +2,7 @@
 #ifndef SCN_RUNNER_CLIENT_STEPS_H
 #define SCN_RUNNER_CLIENT_STEPS_H
 
-/* Steps that drive the C client library: `client w nodes=A`, `w: getjob mail`, `w? node` and `w<`. */
+/* Steps that drive the C client library: `client w nodes=A`, `w: getjob mail`, `w? reading` and `w<`. */
 
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/steps.h"

@@ -264,7 +264,7 @@ static const struct line_kind kinds[] = {
     {STEP_CLIENT, ":",       STEP_CAN_FAIL,   CALL,    parse_call_step, run_call_step,
      "NAME: CALL ARG ... [OPTION=VALUE ...]"},
     {STEP_CLIENT, "?",       0,               RESULT,  parse_client_query_step, run_client_query_step,
-     "NAME? node|home|error|origins"},
+     "NAME? reading|home|error|origins"},
     {STEP_CLIENT, "<",       STEP_CAN_FAIL | STEP_COLLECTS, RESULT | EXPECTS(NOTHING), parse_end_of_line, run_collect_step,
      "NAME<"},
     {STEP_CLIENT, "close",   0,               0,       parse_end_of_line, run_close_step,
