@@ -134,8 +134,9 @@ int disq_use_event_loop(struct disq *client)
     env = disq_get_env(client);
     disq_env_default(&default_env);
     client->resolves_async = env->resolve == default_env.resolve;
-    return env->no_loop != NULL ? disq_format_error(client->start_error, DISQ_INVALID, "%s", env->no_loop)
-                                : 0;
+    return env->event_loop_error != NULL
+               ? disq_format_error(client->start_error, DISQ_INVALID, "%s", env->event_loop_error)
+               : 0;
 }
 
 int64_t disq_next_deadline(const struct disq *client)

@@ -43,7 +43,7 @@ int main(int argc, char **argv)
         .nodes = argc > 1 ? argv[1] : NULL, .count_origins = true, .on_event = on_event};
     struct disq *client = disq_new(&options);
     struct disq_worker_options worker_options = {
-        .queue = argc > 2 ? argv[2] : "mail", .handle = handle, .max_deliveries = 3, .dead_queue = "dead"};
+        .queue = argc > 2 ? argv[2] : "mail", .handler = handle, .max_deliveries = 3, .dead_queue = "dead"};
     int rc;
 
     worker = disq_worker_new(client, &worker_options);

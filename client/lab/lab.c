@@ -290,7 +290,8 @@ static struct mockd_lab *create_lab(const struct mockd_options *options, struct 
     env.wait = wait_ready;
     env.now_us = now_us;
     env.random = next_random;
-    env.no_loop = "a lab runs in virtual time and cannot be used with an event loop; use mockd_serve instead";
+    env.event_loop_error =
+        "a lab runs in virtual time and cannot be used with an event loop; use mockd_serve instead";
     state->lab.env = env;
     state->lab.wait_budget_us = DEFAULT_WAIT_BUDGET_US;
     state->on_event = cluster_options.on_event;

@@ -36,11 +36,12 @@ static bool normalize_options(struct disq_worker_options *options, char *error)
             return false;
     if (options->max_in_flight == 0)
         options->max_in_flight = options->max_batch;
-    if (options->handle == NULL || (options->max_deliveries > 0 && options->dead_queue == NULL))
+    if (options->handler == NULL || (options->max_deliveries > 0 && options->dead_queue == NULL))
         return disq_format_error(error, DISQ_INVALID,
-                                 options->handle == NULL ? "the handle callback is required"
-                                                         : "max_deliveries requires dead_queue") == 0;
-    return disq_getjob_is_valid(options->queue, &getjob, error) && disq_addjob_is_valid(&options->add, error);
+                                 options->handler == NULL ? "the handler callback is required"
+                                                          : "max_deliveries requires dead_queue") == 0;
+    return disq_getjob_is_valid(options->queue, &getjob, error) &&
+           disq_addjob_is_valid(&options->dead_options, error);
 }
 
 /* Copies the input queue names and dead_queue into worker->queues. Returns false if out of memory. */
@@ -157,14 +158,14 @@ static int set_outcome(struct disq_worker *worker, struct held *held, enum disq_
     return 0;
 }
 
-enum disq_outcome disq_worker_retry(struct disq_worker *worker, const struct disq_job *job, int64_t pause_s)
+enum disq_outcome disq_worker_retry(struct disq_worker *worker, const struct disq_job *job, int64_t delay_s)
 {
     struct held *held = worker != NULL ? *disq_worker_find_job(worker, job) : NULL;
 
     if (held != NULL && held->state == HELD_PENDING) {
         disq_read_clock(worker->client);
         held->nack_at_us =
-            worker->client->now_us + (pause_s > 0 ? disq_min(pause_s, UINT32_MAX) * 1000000 : 0);
+            worker->client->now_us + (delay_s > 0 ? disq_min(delay_s, UINT32_MAX) * 1000000 : 0);
         disq_worker_set_job_state(worker, held, HELD_PENDING);
     }
     return DISQ_JOB_PENDING;
@@ -202,7 +203,7 @@ static void handle_next_job(struct disq_worker *worker)
     assert(worker->fetch == 0); /* ensures that the slot is not reused while the handler runs */
     disq_worker_set_job_state(worker, held, HELD_PENDING);
     /* set_outcome does nothing if the handler returns DISQ_JOB_PENDING or has called disq_worker_done. */
-    set_outcome(worker, held, options->handle(options->ctx, worker, held->job));
+    set_outcome(worker, held, options->handler(options->ctx, worker, held->job));
 }
 
 /* ---- Running ---- */

@@ -439,7 +439,7 @@ static void start_acks(struct disq_worker *worker)
 
     if (worker->needs_reack)
         start = disq_ackjob_again_start;
-    else if (worker->options.fast_ack)
+    else if (worker->options.fastack)
         start = disq_fastack_start;
 
     start_batch(worker, HELD_TO_ACK, start);
@@ -453,7 +453,7 @@ static int64_t get_dead_letter_replicas(const struct disq_worker *worker)
     enum { REPLICAS_MAX = 2 };
     int64_t cluster_size = 0;
 
-    if (worker->options.add.at_most_once)
+    if (worker->options.dead_options.at_most_once)
         return 1;
 
     for (const struct disq_node *node = worker->client->nodes; node != NULL; node = node->next) {
@@ -466,7 +466,7 @@ static int64_t get_dead_letter_replicas(const struct disq_worker *worker)
 /* Starts one ADDJOB to dead_queue for each dead job. After a failure, the remaining jobs are tried later. */
 static void send_dead_letters(struct disq_worker *worker)
 {
-    struct disq_addjob_options options = worker->options.add;
+    struct disq_addjob_options options = worker->options.dead_options;
 
     options.queue_size = worker->dead_queue->size;
     options.delay_s = 0;

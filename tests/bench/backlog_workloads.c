@@ -128,7 +128,7 @@ static void hold_jobs(void *ctx, int64_t count)
 {
     struct backlog *backlog = ctx;
     const struct disq_worker_options options = {
-        .queue = "work", .handle = handle, .ctx = backlog, .max_batch = count / 2};
+        .queue = "work", .handler = handle, .ctx = backlog, .max_batch = count / 2};
     struct disq_worker *worker = disq_worker_new(backlog->client, &options);
 
     backlog->unhandled = count;

@@ -162,7 +162,7 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
 static void run_worker(struct peer *peer, int64_t units, int64_t batch)
 {
     const struct disq_worker_options options = {
-        .queue = QUEUE, .handle = handle, .ctx = peer, .max_batch = batch};
+        .queue = QUEUE, .handler = handle, .ctx = peer, .max_batch = batch};
     struct disq_worker *worker = disq_worker_new(peer->client, &options);
 
     peer->remaining = units;

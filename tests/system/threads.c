@@ -105,7 +105,7 @@ static void exercise_worker(const char *nodes)
     atomic_int handled = 0;
     struct disq_worker *worker = disq_worker_new(
         client,
-        &(struct disq_worker_options){.queue = "worker", .handle = handle, .ctx = &handled, .poll_ms = 50});
+        &(struct disq_worker_options){.queue = "worker", .handler = handle, .ctx = &handled, .poll_ms = 50});
     pthread_t thread;
 
     require(worker != NULL && pthread_create(&thread, NULL, run_worker, worker) == 0, "cannot start worker");

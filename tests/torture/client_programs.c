@@ -154,12 +154,12 @@ static bool run_worker(struct disq *client, const struct disq_env *env)
 {
     int handled = 0;
     const struct disq_worker_options options = {.queue = "mail",
-                                                .handle = handle_job,
+                                                .handler = handle_job,
                                                 .ctx = &handled,
                                                 .max_batch = 4,
                                                 .max_deliveries = 3,
                                                 .dead_queue = "dead",
-                                                .add = {.retry_s = 5}};
+                                                .dead_options = {.retry_s = 5}};
     struct disq_worker *worker;
     bool stopped;
 

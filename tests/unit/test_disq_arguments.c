@@ -57,7 +57,7 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
 TEST(calls_fail_on_null_or_invalid_client)
 {
     struct disq *const clients[] = {NULL, disq_new(&(struct disq_options){.nodes = "a:x"})};
-    const struct disq_worker_options options = {.queue = "q", .handle = handle};
+    const struct disq_worker_options options = {.queue = "q", .handler = handle};
     struct disq_job *job;
     const char *id = ID;
 
@@ -223,8 +223,8 @@ TEST(error_text_identifies_invalid_argument, struct client_fixture *f)
     REJECTS(JSCAN(.states = 16), "states must be from 0 to 15, got 16");
     REJECTS(disq_finish(client), "pending");
     REJECTS(WORKER(.queue = "q", .max_batch = -7), "max_batch must be from 0 to 1048576, got -7");
-    REJECTS(WORKER(.queue = "q"), "handle");
-    REJECTS(WORKER(.queue = "q", .handle = handle, .max_deliveries = 1, .dead_queue = "q"), "got \"q\"");
+    REJECTS(WORKER(.queue = "q"), "handler");
+    REJECTS(WORKER(.queue = "q", .handler = handle, .max_deliveries = 1, .dead_queue = "q"), "got \"q\"");
     assert_client_usable(f);
     assert_string_equal(disq_error_text(client), "");
     assert_int_equal(disq_ping_start(client), 0);
@@ -248,7 +248,7 @@ TEST(public_struct_layout_is_stable)
         size_t size, expected;
         size_t last, expected_last; /* offset of the field before `reserved`, or 0 if none */
     } rows[] = {
-        {sizeof(struct disq_env), 120, offsetof(struct disq_env, no_loop), 80},
+        {sizeof(struct disq_env), 120, offsetof(struct disq_env, event_loop_error), 80},
         {sizeof(struct disq_options), 232, offsetof(struct disq_options, max_pending), 176},
         {sizeof(struct disq_addjob_options), 104, offsetof(struct disq_addjob_options, allow_resend), 65},
         {sizeof(struct disq_getjob_options), 80, offsetof(struct disq_getjob_options, withcounters), 41},

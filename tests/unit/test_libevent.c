@@ -301,7 +301,7 @@ TEST(worker_runs_in_event_loop, struct fixture *f)
 {
     f->worker = disq_worker_new(
         f->clients[0],
-        &(struct disq_worker_options){.queue = "q", .handle = handle_job, .ctx = f, .max_batch = 1});
+        &(struct disq_worker_options){.queue = "q", .handler = handle_job, .ctx = f, .max_batch = 1});
     f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, free_all, f);
     event_base_dispatch(f->base);
 
@@ -313,7 +313,7 @@ TEST(worker_done_callback_is_optional, struct fixture *f)
 {
     f->worker = disq_worker_new(
         f->clients[0],
-        &(struct disq_worker_options){.queue = "q", .handle = handle_job, .ctx = f, .max_batch = 1});
+        &(struct disq_worker_options){.queue = "q", .handler = handle_job, .ctx = f, .max_batch = 1});
     f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, NULL, NULL);
     while (f->done < 2 || disq_worker_counts(f->worker).held > 0)
         event_base_loop(f->base, EVLOOP_ONCE);
@@ -349,7 +349,7 @@ TEST(timer_callback_can_complete_pending_job, struct fixture *f)
     f->worker = disq_worker_new(
         f->clients[0],
         &(struct disq_worker_options){
-            .queue = "q", .handle = defer_job, .ctx = f, .max_batch = 1, .no_heartbeat = true});
+            .queue = "q", .handler = defer_job, .ctx = f, .max_batch = 1, .no_heartbeat = true});
     f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, free_all, f);
     event_base_dispatch(f->base);
 

@@ -94,7 +94,7 @@ static struct disq_worker *new_worker(struct fixture *f, struct disq_worker_opti
 {
     options.queue = "mail from Ada";
     options.queue_size = strlen("mail");
-    options.handle = handle;
+    options.handler = handle;
     options.ctx = &f->handler;
     f->worker = disq_worker_new(f->client, &options);
     assert_non_null(f->worker);
@@ -255,14 +255,14 @@ TEST_WITH(poison_job_moves_to_dead_queue, setup, teardown, struct fixture *f)
     assert_int_equal(f->handler.count, 0);
 }
 
-/* The delay in options.add must not apply to jobs that are moved to the dead-letter queue. */
+/* The delay in options.dead_options must not apply to jobs that are moved to the dead-letter queue. */
 TEST_WITH(dead_letter_queue_ignores_delay_option, setup, teardown, struct fixture *f)
 {
     int64_t length;
 
     add_job(f, "poison", (struct disq_addjob_options){0});
     f->handler = (struct handler){.outcomes = {DISQ_JOB_DEAD}, .stop_after = 1};
-    new_worker(f, (struct disq_worker_options){.dead_queue = "dead", .add = {.delay_s = 3600}});
+    new_worker(f, (struct disq_worker_options){.dead_queue = "dead", .dead_options = {.delay_s = 3600}});
 
     assert_int_equal(disq_worker_run(f->worker), 0);
     assert_int_equal(disq_worker_counts(f->worker).dead, 1);
@@ -402,7 +402,7 @@ TEST_WITH(worker_fetches_from_multiple_queues, setup, teardown, struct fixture *
     struct disq_bytes more[] = {{"a\0b", 3}, {"", 0}};
     char first[] = "mail";
     const struct disq_worker_options options = {
-        .queue = first, .queues = more, .queue_count = 2, .handle = handle, .ctx = &f->handler};
+        .queue = first, .queues = more, .queue_count = 2, .handler = handle, .ctx = &f->handler};
 
     add_job(f, "x", (struct disq_addjob_options){0});
     assert_int_equal(
@@ -423,7 +423,7 @@ static struct disq_worker *setup_worker(struct client_fixture *f, struct disq *c
                                         struct handler *handler, struct disq_worker_options options)
 {
     options.queue = "mail";
-    options.handle = handle;
+    options.handler = handle;
     options.ctx = handler;
     disq_worker_free(f->worker);
     f->worker = disq_worker_new(client, &options);
@@ -467,7 +467,7 @@ TEST(each_outcome_sends_matching_command, struct client_fixture *f)
 {
     static const struct {
         int nacks, additional_deliveries;
-        bool fast_ack;
+        bool fastack;
         const char *ack;
         int replicate, replicas;
     } rows[] = {{2, 1, false, "ACKJOB", 0, 2}, {3, 0, true, "FASTACK", 1, 1}, {0, 3, true, "FASTACK", 3, 3}};
@@ -477,12 +477,12 @@ TEST(each_outcome_sends_matching_command, struct client_fixture *f)
             .outcomes = {DISQ_JOB_DONE, DISQ_JOB_FAILED, DISQ_JOB_UNACKED}, .last = 2, .stop_after = 3};
         const struct disq_worker_options options = {.max_deliveries = 3,
                                                     .dead_queue = "dead",
-                                                    .fast_ack = rows[i].fast_ack,
-                                                    .add = {.queue_size = 1,
-                                                            .replicate = rows[i].replicate,
-                                                            .retry_s = 7,
-                                                            .delay_s = 9,
-                                                            .timeout_ms = 30}};
+                                                    .fastack = rows[i].fastack,
+                                                    .dead_options = {.queue_size = 1,
+                                                                     .replicate = rows[i].replicate,
+                                                                     .retry_s = 7,
+                                                                     .delay_s = 9,
+                                                                     .timeout_ms = 30}};
         struct disq_worker *worker =
             setup_worker(f, fixture_connected_client(f, (struct disq_options){0}), &handler, options);
         char text[1024], *end = text + sprintf(text, "*4\r\n");
@@ -1067,37 +1067,37 @@ TEST(rejects_invalid_options, struct client_fixture *f)
 {
     const struct disq_bytes none = {NULL, 1}, one = {"q", 1};
     const struct disq_worker_options invalid[] = {
-        {.handle = handle},
+        {.handler = handle},
         {.queue = "q"},
-        {.queue = "q", .handle = handle, .max_batch = -1},
-        {.queue = "q", .handle = handle, .max_batch = INT32_MAX},
-        {.queue = "q", .handle = handle, .max_in_flight = -1},
-        {.queue = "q", .handle = handle, .max_in_flight = INT64_MAX},
-        {.queue = "q", .handle = handle, .poll_ms = -1},
-        {.queue = "q", .handle = handle, .add = {.replicate = -1}},
-        {.queue = "q", .handle = handle, .add = {.at_most_once = true, .retry_s = 1}},
-        {.queue = "q", .handle = handle, .max_deliveries = 1},
-        {.queue = "q", .handle = handle, .max_deliveries = -1, .dead_queue = "d"},
+        {.queue = "q", .handler = handle, .max_batch = -1},
+        {.queue = "q", .handler = handle, .max_batch = INT32_MAX},
+        {.queue = "q", .handler = handle, .max_in_flight = -1},
+        {.queue = "q", .handler = handle, .max_in_flight = INT64_MAX},
+        {.queue = "q", .handler = handle, .poll_ms = -1},
+        {.queue = "q", .handler = handle, .dead_options = {.replicate = -1}},
+        {.queue = "q", .handler = handle, .dead_options = {.at_most_once = true, .retry_s = 1}},
+        {.queue = "q", .handler = handle, .max_deliveries = 1},
+        {.queue = "q", .handler = handle, .max_deliveries = -1, .dead_queue = "d"},
         {.queue = "p",
-         .handle = handle,
+         .handler = handle,
          .max_deliveries = 1,
          .dead_queue = "q",
          .queues = &one,
          .queue_count = 1},
-        {.handle = handle, .queues = &none, .queue_count = 1},
-        {.handle = handle, .queue_count = 1},
-        {.queue = "q", .handle = handle, .queues = &none, .queue_count = 1},
+        {.handler = handle, .queues = &none, .queue_count = 1},
+        {.handler = handle, .queue_count = 1},
+        {.queue = "q", .handler = handle, .queues = &none, .queue_count = 1},
     };
     struct disq *client = fixture_client(f, (struct disq_options){0});
 
     for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
         assert_null(disq_worker_new(client, &invalid[i]));
     f->worker = disq_worker_new(
-        client, &(struct disq_worker_options){.handle = handle, .queues = &one, .queue_count = 1});
+        client, &(struct disq_worker_options){.handler = handle, .queues = &one, .queue_count = 1});
     assert_non_null(f->worker); /* `queue` is optional if `queues` is set */
     assert_null(disq_worker_new(client, NULL));
     assert_non_null(strstr(disq_error_text(client), "handle"));
-    assert_null(disq_worker_new(NULL, &(struct disq_worker_options){.queue = "q", .handle = handle}));
+    assert_null(disq_worker_new(NULL, &(struct disq_worker_options){.queue = "q", .handler = handle}));
     disq_worker_free(NULL);
 }
 

@@ -167,7 +167,7 @@ struct disq_env {
 
     /* Set to NULL if the environment supports event loops, meaning that its handles are file descriptors and
      * its clock advances on its own. Otherwise, set to the error message that disq_use_event_loop reports. */
-    const char *no_loop;
+    const char *event_loop_error;
 
     void *reserved[4]; /* must be NULL */
 };
@@ -772,7 +772,7 @@ void disq_cancel(struct disq *client);
  *     }
  *
  *     const struct disq_worker_options options = {
- *         .queue = "mail", .handle = handle, .dead_queue = "mail-dead", .max_in_flight = 1000};
+ *         .queue = "mail", .handler = handle, .dead_queue = "mail-dead", .max_in_flight = 1000};
  *
  *     worker = disq_worker_new(client, &options);
  *     rc = disq_worker_run(worker); // runs until disq_worker_stop
@@ -806,7 +806,7 @@ struct disq_worker_options {
 
     /* Job handler (required). `job` remains valid until its outcome is reported. The handler may make
      * blocking calls on the client, but must not start non-blocking calls or free the worker. */
-    enum disq_outcome (*handle)(void *ctx, struct disq_worker *worker, const struct disq_job *job);
+    enum disq_outcome (*handler)(void *ctx, struct disq_worker *worker, const struct disq_job *job);
     void *ctx;
 
     int64_t max_batch;     /* maximum number of jobs per GETJOB. Default: 16 */
@@ -814,7 +814,7 @@ struct disq_worker_options {
                             * only with DISQ_JOB_PENDING. Default: `max_batch` */
     int64_t poll_ms;       /* GETJOB timeout, shortened if a heartbeat is due. Stopping an idle worker or
                             * sending a pending job's outcome can take this long. Default: 1000 */
-    bool fast_ack;         /* acknowledge with FASTACK instead of ACKJOB */
+    bool fastack;          /* acknowledge with FASTACK instead of ACKJOB */
 
     /* If true, disables heartbeats. By default, the worker sends WORKING for each job that it holds, first
      * after 500 ms and then at intervals of half the job's retry time. That includes handled jobs, because
@@ -832,7 +832,7 @@ struct disq_worker_options {
 
     /* ADDJOB options for dead_queue; queue_size and delay_s are ignored. `replicate` defaults to 2, or to 1
      * in a single-node cluster. Consider setting ttl_s, because dead jobs otherwise expire after one day. */
-    struct disq_addjob_options add;
+    struct disq_addjob_options dead_options;
     int64_t reserved[8]; /* must be zero */
 };
 
@@ -867,7 +867,7 @@ void disq_worker_stop(struct disq_worker *worker);
  * DISQ_JOB_PENDING. */
 int disq_worker_done(struct disq_worker *worker, const struct disq_job *job, enum disq_outcome outcome);
 
-/* Schedules a job to be retried after `pause_s` seconds, without blocking. Always returns DISQ_JOB_PENDING,
+/* Schedules a job to be retried after `delay_s` seconds, without blocking. Always returns DISQ_JOB_PENDING,
  * which a handler should return in turn. Can also be used instead of disq_worker_done for a pending job.
  *
  * The worker holds the job until the delay elapses or the worker stops, and then requeues it with NACK. Each
@@ -878,7 +878,7 @@ int disq_worker_done(struct disq_worker *worker, const struct disq_job *job, enu
  * them, and Disque redelivers it after its retry time. To avoid this, set max_in_flight higher than the
  * expected number of delayed jobs. With no_heartbeat, no job is released, and the delay must not exceed the
  * retry time. Like any other job, a delayed job is lost if all nodes that hold it crash. */
-enum disq_outcome disq_worker_retry(struct disq_worker *worker, const struct disq_job *job, int64_t pause_s);
+enum disq_outcome disq_worker_retry(struct disq_worker *worker, const struct disq_job *job, int64_t delay_s);
 
 /* Sends any heartbeats (WORKING) that are due. A handler that runs for more than 500 ms should call this as
  * often as possible, because the job's retry timer started when the job was queued. */

@@ -378,7 +378,7 @@ static struct work *work_session_new(struct run *run, struct disq *client, struc
 {
     struct work *work = xcalloc(1, sizeof(*work));
     struct disq_worker_options options = {
-        .queue = queue.data, .queue_size = queue.size, .max_batch = 1, .handle = handle_job, .ctx = work};
+        .queue = queue.data, .queue_size = queue.size, .max_batch = 1, .handler = handle_job, .ctx = work};
 
     *work = (struct work){.run = run, .duration_us = duration_us, .done_at_us = DISQ_NEVER, .rc = DISQ_AGAIN};
     work->worker = COUNTED(disq_worker_new(client, &options));

@@ -100,5 +100,5 @@ struct disq_env meter_wrap_env(const struct disq_env *inner)
                              .recv = env_recv,
                              .close = env_close,
                              .wait = env_wait,
-                             .no_loop = inner->no_loop};
+                             .event_loop_error = inner->event_loop_error};
 }

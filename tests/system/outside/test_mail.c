@@ -22,7 +22,7 @@ static void job_survives_node_crash(void **state)
 
     snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(server, 0));
     struct disq *client = disq_new(&(struct disq_options){.nodes = address});
-    struct disq_worker_options work = {.queue = "mail", .handle = send_mail, .ctx = &sent};
+    struct disq_worker_options work = {.queue = "mail", .handler = send_mail, .ctx = &sent};
     struct disq_worker *worker = disq_worker_new(client, &work);
     struct disq_libevent *adapter = disq_libevent_new_worker(options.base, client, worker, NULL, NULL);
 
