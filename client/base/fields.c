@@ -28,7 +28,7 @@ struct disq_bytes disq_info_field(const struct disq_reply *text, const char *nam
 
 /* ---- SHOW and QSTAT ---- */
 
-/* The C type of a member of struct disq_show or struct disq_qstat. */
+/* The C type of a member of struct disq_show_result or struct disq_qstat_result. */
 enum field_type {
     NUMBER, /* stored as int64_t */
     BYTES,  /* stored as struct disq_bytes */
@@ -42,8 +42,8 @@ struct field {
     size_t offset;
 };
 
-#define SHOW(field)  offsetof(struct disq_show, field)
-#define QSTAT(field) offsetof(struct disq_qstat, field)
+#define SHOW(field)  offsetof(struct disq_show_result, field)
+#define QSTAT(field) offsetof(struct disq_qstat_result, field)
 
 /* clang-format off */
 static const struct field show_fields[] = {
@@ -113,11 +113,11 @@ static int parse_fields(const struct field *fields, size_t count, const struct d
     return rc;
 }
 
-int disq_show_parse(const struct disq_reply *reply, struct disq_show *show)
+int disq_show_parse(const struct disq_reply *reply, struct disq_show_result *show)
 {
     int rc;
 
-    *show = (struct disq_show){.next_requeue_ms = -1};
+    *show = (struct disq_show_result){.next_requeue_ms = -1};
     if (reply == NULL)
         return DISQ_INVALID;
     if (reply->type == DISQ_REPLY_NIL)
@@ -126,9 +126,9 @@ int disq_show_parse(const struct disq_reply *reply, struct disq_show *show)
     return rc == 0 && (show->id == NULL || show->state == NULL) ? DISQ_PROTOCOL : rc;
 }
 
-int disq_qstat_parse(const struct disq_reply *reply, struct disq_qstat *qstat)
+int disq_qstat_parse(const struct disq_reply *reply, struct disq_qstat_result *qstat)
 {
-    *qstat = (struct disq_qstat){0};
+    *qstat = (struct disq_qstat_result){0};
     if (reply == NULL)
         return DISQ_INVALID;
     if (reply->type == DISQ_REPLY_NIL_ARRAY)

@@ -67,7 +67,7 @@ int disq_working_start(struct disq *client, const char *id)
 
 static int on_show_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
-    return disq_show_parse(reply, &(struct disq_show){0}) != DISQ_PROTOCOL
+    return disq_show_parse(reply, &(struct disq_show_result){0}) != DISQ_PROTOCOL
                ? disq_on_raw_reply(request, conn, reply)
                : DISQ_PROTOCOL;
 }

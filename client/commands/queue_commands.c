@@ -159,8 +159,9 @@ static int on_qpeek(struct disq_request *request, struct disq_conn *conn, const 
 
 static int on_qstat(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
-    return disq_qstat_parse(reply, &(struct disq_qstat){0}) == 0 ? disq_on_raw_reply(request, conn, reply)
-                                                                 : DISQ_PROTOCOL;
+    return disq_qstat_parse(reply, &(struct disq_qstat_result){0}) == 0
+               ? disq_on_raw_reply(request, conn, reply)
+               : DISQ_PROTOCOL;
 }
 
 static const struct disq_command qpeek = {"QPEEK", DISQ_IDEMPOTENT, DISQ_RESULT_JOBS, on_qpeek};

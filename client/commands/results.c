@@ -13,7 +13,7 @@ static const struct {
     [DISQ_RESULT_ID] = {offsetof(struct disq_call, id), DISQ_ID_LEN + 1},
     [DISQ_RESULT_JOBS] = {offsetof(struct disq_call, jobs), sizeof(struct disq_job *)},
     [DISQ_RESULT_REPLY] = {offsetof(struct disq_call, reply), sizeof(const struct disq_reply *)},
-    [DISQ_RESULT_HELLO] = {offsetof(struct disq_call, hello), sizeof(struct disq_hello)},
+    [DISQ_RESULT_HELLO] = {offsetof(struct disq_call, hello), sizeof(struct disq_hello_result)},
 };
 
 static int finish_call(struct disq *client, struct disq_call *call, enum disq_result result, void *out)
@@ -65,7 +65,7 @@ int disq_finish_jobs(struct disq *client, struct disq_job **jobs)
 FINISH(number, int64_t *, NUMBER)
 FINISH(id, char *, ID)
 FINISH(reply, const struct disq_reply **, REPLY)
-FINISH(hello, struct disq_hello *, HELLO)
+FINISH(hello, struct disq_hello_result *, HELLO)
 /* clang-format on */
 
 int disq_set_last_error(struct disq *client, int rc)
@@ -125,7 +125,7 @@ BLOCKING(pause, (struct disq *client, const char *queue, size_t queue_size, unsi
          (client, queue, queue_size, state, broadcast), NUMBER, new_state)
 BLOCKING(ping, (struct disq *client), (client), NONE, NULL)
 BLOCKING(time, (struct disq *client, int64_t *unix_us), (client), NUMBER, unix_us)
-BLOCKING(hello, (struct disq *client, struct disq_hello *hello), (client), HELLO, hello)
+BLOCKING(hello, (struct disq *client, struct disq_hello_result *hello), (client), HELLO, hello)
 BLOCKING(command, (struct disq *client, const struct disq_bytes *args, size_t count,
                    const struct disq_reply **reply),
          (client, args, count), REPLY, reply)
@@ -136,20 +136,21 @@ BLOCKING(auth, (struct disq *client, const char *password), (client, password), 
 
 /* SHOW and QSTAT cannot use the BLOCKING macro, because their replies must be parsed into structs. */
 
-int disq_show(struct disq *client, const char *id, struct disq_show *show)
+int disq_show(struct disq *client, const char *id, struct disq_show_result *show)
 {
     const struct disq_reply *reply = NULL;
     int rc = disq_call_wait(client, disq_show_start(client, id), DISQ_RESULT_REPLY, &reply);
 
     if (rc != 0)
         return rc;
-    return disq_set_last_error(client, disq_show_parse(reply, show != NULL ? show : &(struct disq_show){0}));
+    return disq_set_last_error(client,
+                               disq_show_parse(reply, show != NULL ? show : &(struct disq_show_result){0}));
 }
 
-int disq_qstat(struct disq *client, const char *queue, size_t queue_size, struct disq_qstat *qstat)
+int disq_qstat(struct disq *client, const char *queue, size_t queue_size, struct disq_qstat_result *qstat)
 {
     const struct disq_reply *reply = NULL;
     int rc = disq_call_wait(client, disq_qstat_start(client, queue, queue_size), DISQ_RESULT_REPLY, &reply);
 
-    return rc == 0 ? disq_qstat_parse(reply, qstat != NULL ? qstat : &(struct disq_qstat){0}) : rc;
+    return rc == 0 ? disq_qstat_parse(reply, qstat != NULL ? qstat : &(struct disq_qstat_result){0}) : rc;
 }

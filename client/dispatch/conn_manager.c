@@ -372,7 +372,7 @@ static bool has_unsolicited_data(const struct disq_conn *conn)
 /* Updates the node list and completes the handshake. Returns 0, or the reason to close the connection. */
 static int apply_hello_reply(struct disq *client, struct disq_conn *conn, const struct disq_reply *reply)
 {
-    struct disq_hello hello;
+    struct disq_hello_result hello;
     struct disq_node *node;
     int rc;
 

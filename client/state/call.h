@@ -92,9 +92,9 @@ struct disq_call {
     const struct disq_reply *reply; /* raw reply, allocated in `arena` */
     struct disq_job *jobs;
 
-    struct disq_arena arena;  /* this and all later fields are not zeroed when the call is reused */
-    struct disq_hello hello;  /* HELLO result, with its node list allocated in `arena` */
-    char id[DISQ_ID_LEN + 1]; /* job ID for ADDJOB, or the replying node's ID for QSCAN and JSCAN */
+    struct disq_arena arena;        /* this and all later fields are not zeroed when the call is reused */
+    struct disq_hello_result hello; /* HELLO result, with its node list allocated in `arena` */
+    char id[DISQ_ID_LEN + 1];       /* job ID for ADDJOB, or the replying node's ID for QSCAN and JSCAN */
     char error_text[DISQ_ERROR_TEXT_SIZE]; /* message for disq_error_text, or "" if unset */
 };
 

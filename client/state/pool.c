@@ -52,7 +52,8 @@ static int parse_node(const struct disq_reply *row, const char *own_id, const ch
 }
 
 int disq_hello_parse(const struct disq_reply *reply, const char *conn_address,
-                     const struct disq_options *options, struct disq_arena *arena, struct disq_hello *hello)
+                     const struct disq_options *options, struct disq_arena *arena,
+                     struct disq_hello_result *hello)
 {
     struct disq_hello_node *node;
     int rc = 0;
@@ -192,7 +193,7 @@ static void resolve_suspected_failure(struct disq *client)
         disq_pool_deselect_node(client, node, DISQ_NODE_FAILED);
 }
 
-int disq_pool_update(struct disq *client, const struct disq_hello *hello)
+int disq_pool_update(struct disq *client, const struct disq_hello_result *hello)
 {
     const struct disq_node *suspect = client->suspicion.node;
     int rc = 0;

@@ -44,7 +44,8 @@ struct disq_node {
  * options->map_address. If the replying node does not report its own address, `conn_address` is used. Returns
  * 0, DISQ_PROTOCOL or DISQ_NO_MEMORY. */
 int disq_hello_parse(const struct disq_reply *reply, const char *conn_address,
-                     const struct disq_options *options, struct disq_arena *arena, struct disq_hello *hello);
+                     const struct disq_options *options, struct disq_arena *arena,
+                     struct disq_hello_result *hello);
 
 /* Adds a configured node, which is never pruned. Ignores duplicates. Returns 0 or DISQ_NO_MEMORY. */
 int disq_pool_add(struct disq *client, const char *address);
@@ -59,7 +60,7 @@ struct disq_node *disq_pool_identify_node(struct disq *client, struct disq_node 
 
 /* Updates the pool from a HELLO reply and removes unused nodes. Switches away from the suspected node if the
  * reply reports it as failed. Returns 0, or DISQ_NO_MEMORY if some new nodes could not be added. */
-int disq_pool_update(struct disq *client, const struct disq_hello *hello);
+int disq_pool_update(struct disq *client, const struct disq_hello_result *hello);
 
 /* Marks a node as possibly partitioned from the cluster. The next request to this node is delayed until a
  * peer has been queried about the node's health; see isolation.h. */

@@ -307,7 +307,7 @@ void disq_worker_heartbeat(struct disq_worker *worker)
     disq_scheduler_step(worker->client);
 }
 
-struct disq_worker_counts disq_worker_counts(const struct disq_worker *worker)
+struct disq_worker_counts disq_worker_get_counts(const struct disq_worker *worker)
 {
     struct disq_worker_counts counts = {0};
 

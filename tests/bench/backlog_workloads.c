@@ -73,7 +73,7 @@ static void ack_to_frozen_origin(void *ctx, int64_t count)
     struct disq *client = ((struct backlog *)ctx)->client;
     char text[DISQ_ID_LEN + 1];
     const char *id = text;
-    struct disq_hello hello;
+    struct disq_hello_result hello;
 
     require(disq_hello(client, &hello) == 0, "HELLO failed");
     for (size_t i = 0; i < hello.node_count; i++)

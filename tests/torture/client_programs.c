@@ -22,7 +22,7 @@ static bool run_basic_calls(struct disq *client, const struct disq_env *env)
     char ids[2][DISQ_ID_LEN + 1] = {"", ""};
     const char *list[] = {ids[0], ids[1]};
     struct disq_job *jobs;
-    struct disq_show show;
+    struct disq_show_result show;
 
     for (int i = 0; i < 2; i++)
         disq_addjob(client, "mail", i == 0 ? "a" : "b", 1, NULL, ids[i]);
@@ -89,7 +89,7 @@ static bool run_scans(struct disq *client, const struct disq_env *env)
     disq_scan_free(scan);
     scan = disq_jscan(client, &(struct disq_jscan_options){.count = 1, .queue = "x", .full_jobs = true});
     while (disq_scan_next(scan, &item) == 0 && item != NULL)
-        disq_show_parse(item, &(struct disq_show){.ttl_s = 0});
+        disq_show_parse(item, &(struct disq_show_result){.ttl_s = 0});
     disq_scan_free(scan);
     return true;
 }

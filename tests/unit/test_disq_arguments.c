@@ -72,7 +72,7 @@ TEST(calls_fail_on_null_or_invalid_client)
         assert_int_equal(disq_worker_done(worker, NULL, DISQ_JOB_DONE), DISQ_INVALID);
         assert_int_equal(disq_worker_retry(worker, NULL, 1), DISQ_JOB_PENDING);
         assert_true(disq_worker_next_deadline(worker) == DISQ_NEVER);
-        assert_int_equal(disq_worker_counts(worker).done, 0);
+        assert_int_equal(disq_worker_get_counts(worker).done, 0);
         disq_worker_heartbeat(worker);
         disq_worker_stop(worker);
         disq_worker_free(worker);
@@ -256,9 +256,9 @@ TEST(public_struct_layout_is_stable)
         {sizeof(struct disq_jscan_options), 64, offsetof(struct disq_jscan_options, busyloop), 29},
         {sizeof(struct disq_worker_options), 272, offsetof(struct disq_worker_options, add), 104},
         {sizeof(struct disq_worker_counts), 80, offsetof(struct disq_worker_counts, held), 40},
-        {sizeof(struct disq_show), 168, offsetof(struct disq_show, body), 120},
-        {sizeof(struct disq_qstat), 120, offsetof(struct disq_qstat, pause), 80},
-        {sizeof(struct disq_hello), 72, 0, 0},
+        {sizeof(struct disq_show_result), 168, offsetof(struct disq_show_result, body), 120},
+        {sizeof(struct disq_qstat_result), 120, offsetof(struct disq_qstat_result, pause), 80},
+        {sizeof(struct disq_hello_result), 72, 0, 0},
         {sizeof(struct disq_hello_node), 304, 0, 0},
         {sizeof(struct disq_origin), 24, 0, 0},
         {sizeof(struct disq_ready), 12, 0, 0},

@@ -25,7 +25,7 @@ TEST_NO_FIXTURE(scan_returns_every_queue_and_job)
     const struct disq_addjob_options with_size = {.queue_size = 3};
     const struct disq_reply *item;
     struct disq_scan *scan;
-    struct disq_show show;
+    struct disq_show_result show;
     char name[8], nul_name[] = "t\0o";
     int64_t length;
     int count = 0;
@@ -124,7 +124,7 @@ TEST(free_lists_stay_bounded_after_burst, struct client_fixture *f)
 
 static int show(struct disq *client)
 {
-    struct disq_show unused;
+    struct disq_show_result unused;
 
     return disq_show(client, ID, &unused);
 }
@@ -237,7 +237,7 @@ TEST(invalid_arguments_send_nothing, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const struct disq_reply *item;
-    struct disq_show unused;
+    struct disq_show_result unused;
 
     assert_int_equal(disq_show(client, "x", &unused), DISQ_BADID);
     assert_int_equal(disq_show(client, NULL, &unused), DISQ_INVALID);
@@ -259,7 +259,7 @@ TEST(invalid_arguments_send_nothing, struct client_fixture *f)
     assert_null(disq_jscan(NULL, NULL));
     disq_scan_free(NULL);
     assert_int_equal(disq_show_parse(NULL, &unused), DISQ_INVALID);
-    assert_int_equal(disq_qstat_parse(NULL, &(struct disq_qstat){.length = 1}), DISQ_INVALID);
+    assert_int_equal(disq_qstat_parse(NULL, &(struct disq_qstat_result){.length = 1}), DISQ_INVALID);
     assert_null(disq_reply_field(NULL, "x"));
     assert_null(disq_info_field(NULL, "x").data);
     assert_string_equal(scripted_requests(f->a), "");
@@ -291,8 +291,8 @@ TEST(calls_send_expected_commands, struct client_fixture *f)
 TEST(show_and_qstat_parse_all_fields, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    struct disq_show show;
-    struct disq_qstat qstat;
+    struct disq_show_result show;
+    struct disq_qstat_result qstat;
 
     scripted_reply(
         f->a,
@@ -339,8 +339,8 @@ TEST(show_and_qstat_parse_all_fields, struct client_fixture *f)
 TEST(missing_fields_get_default_values, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    struct disq_show show;
-    struct disq_qstat qstat;
+    struct disq_show_result show;
+    struct disq_qstat_result qstat;
 
     scripted_reply(f->a, "*12\r\n+id\r\n$1\r\ni\r\n+queue\r\n$-1\r\n+state\r\n$5\r\nacked\r\n"
                          "+ttl\r\n$-1\r\n+next-requeue-within\r\n$-1\r\n+body\r\n$-1\r\n");
@@ -356,14 +356,14 @@ TEST(missing_fields_get_default_values, struct client_fixture *f)
     scripted_reply(f->a, "*-1\r\n");
     memset(&qstat, 1, sizeof(qstat));
     assert_int_equal(disq_qstat(client, "q", 0, &qstat), 0);
-    assert_memory_equal(&qstat, &(struct disq_qstat){0}, sizeof(qstat));
+    assert_memory_equal(&qstat, &(struct disq_qstat_result){0}, sizeof(qstat));
 }
 
 TEST(values_are_not_mistaken_for_field_names, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    struct disq_show show;
-    struct disq_qstat qstat;
+    struct disq_show_result show;
+    struct disq_qstat_result qstat;
 
     scripted_reply(f->a, "*6\r\n+queue\r\n$5\r\nstate\r\n+id\r\n$4\r\nbody\r\n+state\r\n$2\r\nid\r\n");
     assert_int_equal(disq_show(client, ID, &show), 0);
@@ -497,7 +497,7 @@ static bool map_private_address(void *ctx, const char *address, char *mapped)
 TEST(address_mapping_callback_rewrites_node_addresses, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){.map_address = map_private_address});
-    struct disq_hello hello;
+    struct disq_hello_result hello;
 
     scripted_set_node_list(f->a, "a - 1 1,b 10.0.0.b 7711 1,c c 1 5");
     assert_int_equal(disq_hello(client, &hello), 0);
@@ -516,7 +516,7 @@ TEST(handshake_does_not_overwrite_hello_result, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const char *id = scripted_job_id(f->net, 'b', 7);
-    struct disq_hello hello;
+    struct disq_hello_result hello;
 
     scripted_set_node_list(f->b, "b b 1 1");
     scripted_reply(f->a, ":1\r\n");

@@ -398,7 +398,7 @@ TEST(hello_handles_large_node_list, struct client_fixture *f)
     enum { ROWS = 5000, ROW_SIZE = 100 };
     struct disq *client = fixture_client(f, (struct disq_options){0});
     char *table = malloc((ROWS + 1) * ROW_SIZE), *end = table;
-    struct disq_hello hello;
+    struct disq_hello_result hello;
 
     end += sprintf(end, "*%d\r\n:1\r\n$40\r\n%040d\r\n", ROWS + 2, 0);
     for (int i = 0; i < ROWS; i++)

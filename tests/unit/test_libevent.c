@@ -315,7 +315,7 @@ TEST(worker_done_callback_is_optional, struct fixture *f)
         f->clients[0],
         &(struct disq_worker_options){.queue = "q", .handler = handle_job, .ctx = f, .max_batch = 1});
     f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, NULL, NULL);
-    while (f->done < 2 || disq_worker_counts(f->worker).held > 0)
+    while (f->done < 2 || disq_worker_get_counts(f->worker).held > 0)
         event_base_loop(f->base, EVLOOP_ONCE);
 }
 

@@ -13,7 +13,7 @@
 TEST(empty_hello_address_defaults_to_connected_address, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){0});
-    struct disq_hello hello;
+    struct disq_hello_result hello;
 
     scripted_set_node_list(f->a, "a - 1 1,b b 1 1,c - 1 1");
 
@@ -75,7 +75,7 @@ TEST(rejects_overlong_address, struct client_fixture *f)
 TEST(ipv6_address_is_bracketed, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){0});
-    struct disq_hello hello;
+    struct disq_hello_result hello;
 
     scripted_set_node_list(f->a, "a ::1 65535 32767");
 
@@ -88,7 +88,7 @@ TEST(ipv6_address_is_bracketed, struct client_fixture *f)
 TEST(ignores_unknown_hello_fields, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){0});
-    struct disq_hello hello;
+    struct disq_hello_result hello;
 
     scripted_set_hello(f->a,
                        "*3\r\n:2\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*5\r\n"

@@ -125,8 +125,8 @@ TEST_WITH(jobs_are_handled_in_order_and_acknowledged, setup, teardown, struct fi
     assert_int_equal(disq_worker_run(new_worker(f, (struct disq_worker_options){0})), 0);
     assert_int_equal(f->handler.count, 40);
     assert_memory_equal(f->handler.bodies, "0|1|2|3|4|5|6|7|8|9|10|11|", 26);
-    assert_int_equal(disq_worker_counts(f->worker).done, 40);
-    assert_int_equal(disq_worker_counts(f->worker).held, 0);
+    assert_int_equal(disq_worker_get_counts(f->worker).done, 40);
+    assert_int_equal(disq_worker_get_counts(f->worker).held, 0);
     mockd_advance(f->lab->cluster, 2 * SECONDS);
     assert_int_equal(registered_jobs(f), 0);
 }
@@ -140,7 +140,7 @@ TEST_WITH(unacked_job_is_redelivered_after_retry, setup, teardown, struct fixtur
     /* Without a dead_queue, DISQ_JOB_DEAD leaves the job unacknowledged. */
     assert_int_equal(disq_worker_run(new_worker(f, (struct disq_worker_options){0})), 0);
     assert_int_equal(f->handler.count, 3);
-    assert_int_equal(disq_worker_counts(f->worker).unacked, 2);
+    assert_int_equal(disq_worker_get_counts(f->worker).unacked, 2);
     assert_in_range(mockd_now_us(f->lab->cluster), MOCKD_EPOCH_US + 10 * SECONDS,
                     MOCKD_EPOCH_US + 11 * SECONDS);
 }
@@ -158,8 +158,8 @@ TEST_WITH(failed_job_is_retried_after_delay, setup, teardown, struct fixture *f)
     assert_string_equal(f->handler.bodies, "x|y|x|");
     assert_in_range(mockd_now_us(f->lab->cluster), MOCKD_EPOCH_US + 60 * SECONDS,
                     MOCKD_EPOCH_US + 60 * SECONDS + 100 * MILLISECONDS);
-    assert_int_equal(disq_worker_counts(f->worker).failed, 1);
-    assert_int_equal(disq_worker_counts(f->worker).done, 2);
+    assert_int_equal(disq_worker_get_counts(f->worker).failed, 1);
+    assert_int_equal(disq_worker_get_counts(f->worker).done, 2);
 }
 
 /* Disque delivers the oldest job first, so requeueing failed jobs immediately would starve newer ones. */
@@ -198,7 +198,7 @@ TEST_WITH(delivery_limit_moves_job_to_dead_queue, setup, teardown, struct fixtur
     new_worker(f, (struct disq_worker_options){
                       .max_deliveries = 3, .dead_queue = name, .dead_queue_size = 4, .max_batch = 1});
     name[0] = 'x'; /* the worker must have copied the name */
-    while (disq_worker_counts(f->worker).dead == 0 || disq_worker_counts(f->worker).held > 0) {
+    while (disq_worker_get_counts(f->worker).dead == 0 || disq_worker_get_counts(f->worker).held > 0) {
         assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
         mockd_advance(f->lab->cluster, 100 * MILLISECONDS);
     }
@@ -231,8 +231,8 @@ TEST_WITH(redelivered_finished_job_is_only_acknowledged, setup, teardown, struct
     }
 
     assert_int_equal(f->handler.count, 1);
-    assert_int_equal(disq_worker_counts(f->worker).done, 1);
-    assert_int_equal(disq_worker_counts(f->worker).dead, 0);
+    assert_int_equal(disq_worker_get_counts(f->worker).done, 1);
+    assert_int_equal(disq_worker_get_counts(f->worker).dead, 0);
     assert_int_equal(registered_jobs(f), 0);
 }
 
@@ -247,7 +247,7 @@ TEST_WITH(poison_job_moves_to_dead_queue, setup, teardown, struct fixture *f)
         disq_job_free(f->client, job);
     }
     new_worker(f, (struct disq_worker_options){.max_deliveries = 2, .dead_queue = "dead"});
-    while (disq_worker_counts(f->worker).dead == 0 && f->handler.count == 0) {
+    while (disq_worker_get_counts(f->worker).dead == 0 && f->handler.count == 0) {
         assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
         mockd_advance(f->lab->cluster, 100 * MILLISECONDS);
     }
@@ -265,7 +265,7 @@ TEST_WITH(dead_letter_queue_ignores_delay_option, setup, teardown, struct fixtur
     new_worker(f, (struct disq_worker_options){.dead_queue = "dead", .dead_options = {.delay_s = 3600}});
 
     assert_int_equal(disq_worker_run(f->worker), 0);
-    assert_int_equal(disq_worker_counts(f->worker).dead, 1);
+    assert_int_equal(disq_worker_get_counts(f->worker).dead, 1);
     assert_int_equal(registered_jobs(f), 1);
     assert_int_equal(disq_qlen(f->client, "dead", 0, &length), 0);
     assert_int_equal(length, 1);
@@ -280,7 +280,7 @@ TEST_WITH(heartbeats_prevent_redelivery_of_long_job, setup, teardown, struct fix
     assert_int_equal(disq_worker_run(new_worker(f, (struct disq_worker_options){0})), 0);
     assert_int_equal(f->handler.count, 1);
     /* The worker sends one heartbeat per second, which is half of RETRY. */
-    assert_in_range(disq_worker_counts(f->worker).heartbeats, 50, 61);
+    assert_in_range(disq_worker_get_counts(f->worker).heartbeats, 50, 61);
     mockd_advance(f->lab->cluster, 10 * SECONDS);
     assert_int_equal(registered_jobs(f), 0);
 }
@@ -313,7 +313,7 @@ TEST_WITH(reporting_outcome_cancels_scheduled_retry, setup, teardown, struct fix
     assert_int_equal(disq_worker_done(f->worker, f->handler.job, DISQ_JOB_DONE), 0);
     mockd_advance(f->lab->cluster, 2 * SECONDS);
     disq_worker_heartbeat(f->worker);
-    assert_int_equal(disq_worker_counts(f->worker).failed, 0);
+    assert_int_equal(disq_worker_get_counts(f->worker).failed, 0);
 }
 
 /* The retry timer starts when the job is queued, not when it is delivered. */
@@ -353,8 +353,8 @@ TEST_WITH(multiple_jobs_can_be_pending, setup, teardown, struct fixture *f)
         first = i == 0 || f->handler.count == 1 ? f->handler.job : first;
     }
     assert_string_equal(f->handler.bodies, "one|two|");
-    assert_int_equal(disq_worker_counts(f->worker).held, 2);
-    assert_true(disq_worker_counts(f->worker).heartbeats >= 7);
+    assert_int_equal(disq_worker_get_counts(f->worker).held, 2);
+    assert_true(disq_worker_get_counts(f->worker).heartbeats >= 7);
 
     assert_int_equal(disq_worker_done(f->worker, f->handler.job, DISQ_JOB_PENDING), DISQ_INVALID);
     assert_int_equal(disq_worker_done(f->worker, NULL, DISQ_JOB_DONE), DISQ_INVALID);
@@ -363,8 +363,8 @@ TEST_WITH(multiple_jobs_can_be_pending, setup, teardown, struct fixture *f)
     assert_int_equal(disq_worker_done(f->worker, first, DISQ_JOB_DONE), DISQ_INVALID);
     disq_worker_stop(f->worker);
     assert_int_equal(disq_worker_run(f->worker), 0);
-    assert_int_equal(disq_worker_counts(f->worker).done, 1);
-    assert_int_equal(disq_worker_counts(f->worker).failed, 1);
+    assert_int_equal(disq_worker_get_counts(f->worker).done, 1);
+    assert_int_equal(disq_worker_get_counts(f->worker).failed, 1);
 }
 
 TEST_WITH(pending_job_can_be_requeued_immediately, setup, teardown, struct fixture *f)
@@ -452,7 +452,7 @@ TEST(acks_are_pipelined_with_next_getjob, struct client_fixture *f)
 
 static void assert_counts(const struct disq_worker *worker, struct disq_worker_counts expected)
 {
-    struct disq_worker_counts counts = disq_worker_counts(worker);
+    struct disq_worker_counts counts = disq_worker_get_counts(worker);
 
     assert_int_equal(counts.done, expected.done);
     assert_int_equal(counts.failed, expected.failed);
@@ -688,8 +688,8 @@ TEST(stopping_worker_abandons_failing_acks, struct client_fixture *f)
 
     assert_int_equal(disq_worker_run(worker), 0);
     assert_int_equal(fixture_elapsed_ms(f), 100 + 200 + 400);
-    assert_int_equal(disq_worker_counts(worker).done, 1);
-    assert_int_equal(disq_worker_counts(worker).unacked, 0);
+    assert_int_equal(disq_worker_get_counts(worker).done, 1);
+    assert_int_equal(disq_worker_get_counts(worker).unacked, 0);
 }
 
 /* The first ACKJOB gets no reply, and all nodes are unreachable from then on. */
@@ -871,7 +871,7 @@ TEST(job_stays_unacked_if_nack_or_dead_lettering_fails, struct client_fixture *f
     scripted_reply(f->a, "-OOM command not allowed\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
-    assert_int_equal(disq_worker_counts(worker).unacked, 2);
+    assert_int_equal(disq_worker_get_counts(worker).unacked, 2);
     assert_null(strstr(scripted_requests(f->a), "ACKJOB"));
 }
 
@@ -1034,7 +1034,7 @@ TEST(late_working_reply_does_not_affect_other_jobs, struct client_fixture *f)
     scripted_reply_job(f->a, 'a', 1);
     scripted_reply_after(f->a, 600 * MILLISECONDS, "*1\r\n*3\r\n$1\r\nq\r\n$40\r\n" ID(2) "\r\n$1\r\nx\r\n");
     scripted_reply_after(f->a, 200 * MILLISECONDS, ":600\r\n"); /* the reply to WORKING for the first job */
-    while (disq_worker_counts(worker).heartbeats == 0) {
+    while (disq_worker_get_counts(worker).heartbeats == 0) {
         assert_int_equal(disq_worker_step(worker), DISQ_AGAIN);
         scripted_advance(f->net, 50 * MILLISECONDS);
     }
@@ -1046,7 +1046,7 @@ TEST(late_working_reply_does_not_affect_other_jobs, struct client_fixture *f)
 
     assert_int_equal(handler.count, 2);
     assert_non_null(strstr(scripted_requests(f->a), "WORKING " ID(2) "|"));
-    assert_int_equal(disq_worker_counts(worker).held, 1);
+    assert_int_equal(disq_worker_get_counts(worker).held, 1);
 }
 
 TEST(surplus_jobs_are_not_handled, struct client_fixture *f)
@@ -1111,7 +1111,7 @@ TEST_WITH(max_pending_does_not_delay_heartbeats, setup, teardown, struct fixture
     f->handler.stop_after = 3;
 
     assert_int_equal(disq_worker_run(new_worker(f, (struct disq_worker_options){0})), 0);
-    assert_int_equal(disq_worker_counts(f->worker).heartbeats, 3); /* all sent at 500 ms */
+    assert_int_equal(disq_worker_get_counts(f->worker).heartbeats, 3); /* all sent at 500 ms */
     assert_int_equal(registered_jobs(f), 0);
 }
 

@@ -49,8 +49,6 @@ extern "C" {
 #endif
 
 #pragma GCC visibility push(default) /* all other library symbols are hidden */
-#pragma GCC diagnostic push
-#pragma GCC diagnostic ignored "-Wshadow" /* C++ warns if a function and a struct share a name */
 
 /* Header version, for use in #if. Version 1.2.3 is encoded as 10203. */
 #define DISQ_VERSION 100
@@ -468,7 +466,7 @@ struct disq_hello_node {
     int priority; /* 1 if healthy, 10 or more if best avoided, 100 if failing or leaving */
 };
 
-struct disq_hello {
+struct disq_hello_result {
     int64_t version;
     char id[DISQ_ID_LEN + 1]; /* ID of the node that replied */
     const struct disq_hello_node *nodes;
@@ -477,7 +475,7 @@ struct disq_hello {
 
 /* Retrieves the home node's view of the cluster (HELLO). The client owns hello->nodes, which is valid until
  * the next call finishes. */
-int disq_hello(struct disq *client, struct disq_hello *hello);
+int disq_hello(struct disq *client, struct disq_hello_result *hello);
 
 enum disq_reply_type {
     DISQ_REPLY_NIL,       /* null bulk string ($-1) */
@@ -512,7 +510,7 @@ int disq_command(struct disq *client, const struct disq_bytes *args, size_t coun
  *
  * The client owns the strings and arrays in these results, which are valid until the next call finishes. */
 
-struct disq_show {
+struct disq_show_result {
     const char *id;
     struct disq_bytes queue; /* .data is NULL if the node holds only an acknowledgment for the job */
     const char *state;       /* "wait-repl", "active", "queued" or "acked" */
@@ -533,9 +531,9 @@ struct disq_show {
 
 /* Retrieves the details of a job (SHOW). The request is routed in the same way as for disq_nack. Returns
  * DISQ_NOJOB if the node has no record of the job. */
-int disq_show(struct disq *client, const char *id, struct disq_show *show);
+int disq_show(struct disq *client, const char *id, struct disq_show_result *show);
 
-struct disq_qstat {
+struct disq_qstat_result {
     struct disq_bytes name; /* if the queue does not exist, .data is NULL and all other fields are zero */
     int64_t length;         /* number of queued jobs */
     int64_t age_s;
@@ -550,7 +548,7 @@ struct disq_qstat {
 };
 
 /* Retrieves statistics for `queue` on the home node (QSTAT). A nonexistent queue is not an error. */
-int disq_qstat(struct disq *client, const char *queue, size_t queue_size, struct disq_qstat *qstat);
+int disq_qstat(struct disq *client, const char *queue, size_t queue_size, struct disq_qstat_result *qstat);
 
 struct disq_qscan_options {
     int64_t count;       /* approximate number of queues per request. Default: 100 */
@@ -668,7 +666,7 @@ int disq_finish(struct disq *client);
 int disq_finish_number(struct disq *client, int64_t *number);          /* for calls with an int64_t result */
 int disq_finish_id(struct disq *client, char id_out[DISQ_ID_LEN + 1]); /* for ADDJOB */
 int disq_finish_jobs(struct disq *client, struct disq_job **jobs);     /* for GETJOB and QPEEK */
-int disq_finish_hello(struct disq *client, struct disq_hello *hello);
+int disq_finish_hello(struct disq *client, struct disq_hello_result *hello);
 
 /* Finishes a disq_command_start, INFO, SHOW, QSTAT, QSCAN or JSCAN call and sets *reply to the raw reply.
  * Scan replies have the form [cursor, [item, ...]]. Start with cursor "0" and stop when "0" is returned. */
@@ -676,8 +674,8 @@ int disq_finish_reply(struct disq *client, const struct disq_reply **reply);
 
 /* Parses a SHOW or QSTAT reply into a struct that points into `reply`. Returns 0, DISQ_INVALID if `reply` is
  * NULL, DISQ_PROTOCOL if it is malformed, or DISQ_NOJOB if SHOW returned nil. */
-int disq_show_parse(const struct disq_reply *reply, struct disq_show *show);
-int disq_qstat_parse(const struct disq_reply *reply, struct disq_qstat *qstat);
+int disq_show_parse(const struct disq_reply *reply, struct disq_show_result *show);
+int disq_qstat_parse(const struct disq_reply *reply, struct disq_qstat_result *qstat);
 
 /* ---- Completion callbacks ----
  *
@@ -895,9 +893,8 @@ struct disq_worker_counts {
 };
 
 /* Returns a snapshot of the worker's counters, or all zeros if `worker` is NULL. */
-struct disq_worker_counts disq_worker_counts(const struct disq_worker *worker);
+struct disq_worker_counts disq_worker_get_counts(const struct disq_worker *worker);
 
-#pragma GCC diagnostic pop
 #pragma GCC visibility pop
 
 #ifdef __cplusplus

@@ -206,7 +206,7 @@ static int finish_ping_call(struct disq *client, struct arena *arena, struct val
 /* Converts a HELLO result to [version, "id", ["id", "address", priority], ...]. */
 static int finish_hello_call(struct disq *client, struct arena *arena, struct value *result)
 {
-    struct disq_hello hello = {0};
+    struct disq_hello_result hello = {0};
     int rc = COUNTED(disq_finish_hello(client, &hello));
 
     if (rc != 0)
