@@ -7,7 +7,7 @@ command -v valgrind >/dev/null || exit 77
 count() {
     dir=$(mktemp -d /tmp/count.XXXXXX) && cp "$1" "$dir/test"
     env -i -C "$dir" LD_BIND_NOW=1 GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2,-ERMS,-AVX_Fast_Unaligned_Load \
-        "$(command -v valgrind)" --tool=callgrind --callgrind-out-file=out --toggle-collect=disq_libevent_on_event \
+        "$(command -v valgrind)" --tool=callgrind --callgrind-out-file=out --toggle-collect=disq_libevent_internal_on_event \
         ./test "$2" 2>&1 | sed -n 's/.*Collected : //p'
     rm -r "$dir"
 }

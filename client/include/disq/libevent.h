@@ -30,6 +30,8 @@ extern "C" {
  * also free the adapter, followed by the worker and the client. */
 typedef void disq_libevent_done(void *ctx, int rc);
 
+/* An adapter. Its fields and the disq_libevent_internal_* functions are private; they are visible only
+ * because the adapter is header-only. */
 struct disq_libevent {
     struct event_base *base;
     struct disq *client;
@@ -46,7 +48,7 @@ struct disq_libevent {
 static inline void disq_libevent_update(struct disq_libevent *adapter);
 
 /* Removes all events from the loop, so that the client can safely close their descriptors. */
-static inline void disq_libevent_disarm(struct disq_libevent *adapter)
+static inline void disq_libevent_internal_disarm(struct disq_libevent *adapter)
 {
     for (; adapter->count > 0; adapter->count--)
         event_free(adapter->events[adapter->count - 1]);
@@ -56,7 +58,7 @@ static inline void disq_libevent_disarm(struct disq_libevent *adapter)
 }
 
 /* Steps the client or worker and invokes its callbacks. Returns false if the worker has stopped. */
-static inline bool disq_libevent_step(struct disq_libevent *adapter)
+static inline bool disq_libevent_internal_step(struct disq_libevent *adapter)
 {
     if (adapter->worker != NULL) {
         int rc = disq_worker_step(adapter->worker);
@@ -78,16 +80,16 @@ static inline bool disq_libevent_step(struct disq_libevent *adapter)
     return true;
 }
 
-static inline void disq_libevent_on_event(evutil_socket_t fd, short what, void *arg)
+static inline void disq_libevent_internal_on_event(evutil_socket_t fd, short what, void *arg)
 {
     struct disq_libevent *adapter = (struct disq_libevent *)arg;
     bool is_running;
 
     (void)fd;
     (void)what;
-    disq_libevent_disarm(adapter);
+    disq_libevent_internal_disarm(adapter);
     adapter->is_stepping = true;
-    is_running = disq_libevent_step(adapter);
+    is_running = disq_libevent_internal_step(adapter);
     adapter->is_stepping = false;
     if (adapter->is_freed)
         free(adapter);
@@ -95,7 +97,7 @@ static inline void disq_libevent_on_event(evutil_socket_t fd, short what, void *
         disq_libevent_update(adapter);
 }
 
-static inline bool disq_libevent_watch(struct disq_libevent *adapter)
+static inline bool disq_libevent_internal_watch(struct disq_libevent *adapter)
 {
     size_t count = disq_poll_handles(adapter->client, NULL, 0);
     struct disq_ready *ready = (struct disq_ready *)calloc(count + 1, sizeof(*ready));
@@ -109,7 +111,7 @@ static inline bool disq_libevent_watch(struct disq_libevent *adapter)
         short what = (short)((ready[i].events & DISQ_READABLE ? EV_READ : 0) |
                              (ready[i].events & DISQ_WRITABLE ? EV_WRITE : 0));
         struct event *event =
-            event_new(adapter->base, ready[i].handle, what, disq_libevent_on_event, adapter);
+            event_new(adapter->base, ready[i].handle, what, disq_libevent_internal_on_event, adapter);
 
         if (event != NULL)
             adapter->events[adapter->count++] = event;
@@ -120,7 +122,7 @@ static inline bool disq_libevent_watch(struct disq_libevent *adapter)
 }
 
 /* Returns the adapter's next deadline, which is now if a completed call is waiting to be dispatched. */
-static inline int64_t disq_libevent_deadline(const struct disq_libevent *adapter)
+static inline int64_t disq_libevent_internal_deadline(const struct disq_libevent *adapter)
 {
     if (adapter->worker != NULL)
         return disq_worker_next_deadline(adapter->worker);
@@ -139,10 +141,10 @@ static inline void disq_libevent_update(struct disq_libevent *adapter)
 
     if (adapter == NULL)
         return;
-    deadline_us = disq_libevent_deadline(adapter);
+    deadline_us = disq_libevent_internal_deadline(adapter);
     timeout_us = deadline_us != DISQ_NEVER ? deadline_us - disq_now_us(adapter->client) : DISQ_NEVER;
-    disq_libevent_disarm(adapter);
-    if (!disq_libevent_watch(adapter) && timeout_us > RETRY_DELAY_US)
+    disq_libevent_internal_disarm(adapter);
+    if (!disq_libevent_internal_watch(adapter) && timeout_us > RETRY_DELAY_US)
         timeout_us = RETRY_DELAY_US;
     if (timeout_us == DISQ_NEVER)
         return;
@@ -158,7 +160,7 @@ static inline void disq_libevent_free(struct disq_libevent *adapter)
     if (adapter == NULL)
         return;
     if (adapter->timer != NULL) {
-        disq_libevent_disarm(adapter);
+        disq_libevent_internal_disarm(adapter);
         event_free(adapter->timer);
     }
     adapter->is_freed = true;
@@ -181,7 +183,7 @@ static inline struct disq_libevent *disq_libevent_new(struct event_base *base, s
     adapter->client = client;
     adapter->on_done = on_done;
     adapter->ctx = ctx;
-    adapter->timer = event_new(base, -1, 0, disq_libevent_on_event, adapter);
+    adapter->timer = event_new(base, -1, 0, disq_libevent_internal_on_event, adapter);
     if (adapter->timer != NULL)
         return adapter;
     disq_libevent_free(adapter);
