@@ -36,9 +36,9 @@ static struct mockd_options apply_default_options(const struct mockd_options *pa
         options.seed = 1;
     /* A served cluster whose clock can pause has no link delay, so that jobs replicate while it is paused. */
     if (options.link_delay_us == 0)
-        options.link_delay_us = !is_served                    ? LINK_DELAY_US
-                                : options.clock == MOCKD_WALL ? SERVED_LINK_DELAY_US
-                                                              : 0;
+        options.link_delay_us = !is_served                          ? LINK_DELAY_US
+                                : options.clock == MOCKD_CLOCK_WALL ? SERVED_LINK_DELAY_US
+                                                                    : 0;
     if (options.link_delay_us < 0)
         options.link_delay_us = 0;
     if (options.idle_timeout_us == 0)
@@ -222,7 +222,7 @@ void cluster_init(struct mockd *cluster, const struct cluster_options *params)
     if (options->record)
         cluster->recording = recording_new(cluster, params->options.config);
     cluster->loop->observer = cluster->recording != NULL ? &cluster->recording->observer : NULL;
-    if (params->loop != NULL && options->clock == MOCKD_AUTO)
+    if (params->loop != NULL && options->clock == MOCKD_CLOCK_AUTO)
         cluster->auto_clock = auto_clock_new(cluster);
 }
 

@@ -41,7 +41,7 @@ struct mockd {
     struct list_node background_clients;   /* clients started by steps/background.c, oldest first */
     int64_t drained_at_real_us;            /* real time of the last `drain` check, or 0 if none */
     int64_t drain_next_us;                 /* next enqueue of a job that blocks `drain`, or CLOCK_NEVER */
-    struct auto_clock *auto_clock;         /* NULL unless the cluster is served with MOCKD_AUTO */
+    struct auto_clock *auto_clock;         /* NULL unless the cluster is served with MOCKD_CLOCK_AUTO */
     struct delivery_check *delivery_check; /* NULL unless options.track_jobs is set */
     struct recording *recording;           /* NULL unless options.record is set */
     struct mockd_outcome outcome;    /* result of the last mockd_step, mockd_save or mockd_unfinished call */

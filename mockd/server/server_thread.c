@@ -239,13 +239,13 @@ static const char *apply_options(struct mockd_server *server, const struct mockd
     if (cluster->nodes == 0)
         cluster->nodes = 1;
     server->listen_options = (struct listen_options){.hosts = "127.0.0.1,-::1"};
-    if (server->options.speed != 0 && cluster->clock != MOCKD_WALL)
-        return "speed requires MOCKD_WALL";
+    if (server->options.speed != 0 && cluster->clock != MOCKD_CLOCK_WALL)
+        return "speed requires MOCKD_CLOCK_WALL";
     if (server->options.set_clock != NULL) {
         if (server->options.base == NULL)
             return "set_clock requires base, because a separate server thread cannot share the virtual clock";
-        if (cluster->clock != MOCKD_WALL || server->options.speed != 0)
-            return "set_clock requires MOCKD_WALL and cannot be used with speed";
+        if (cluster->clock != MOCKD_CLOCK_WALL || server->options.speed != 0)
+            return "set_clock requires MOCKD_CLOCK_WALL and cannot be used with speed";
         cluster->record = true;
         if (cluster->on_event == NULL)
             cluster->on_event = ignore_event;
@@ -297,7 +297,7 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
     server->ports = node_ports_new(&server->listen_options, &server->options.cluster, server->loop);
     if (!node_ports_reserve(server->ports, config.options.nodes, error))
         return false;
-    if (config.options.clock == MOCKD_WALL)
+    if (config.options.clock == MOCKD_CLOCK_WALL)
         config.time = host_sample_real_time(server->options.speed);
     config.time.is_exact = server->options.set_clock != NULL;
     node_ports_configure_cluster(server->ports, &config);

@@ -136,7 +136,7 @@ static void init_cluster(struct service *service, const struct mockd_options *op
     const struct settings *settings = service->settings;
     struct cluster_options cluster_options = {.options = *options};
 
-    if (options->clock == MOCKD_WALL) {
+    if (options->clock == MOCKD_CLOCK_WALL) {
         cluster_options.time = host_sample_real_time(settings->speed != 0 ? settings->speed : 1);
         /* Report the real PID in INFO so that scripts can kill the process. This is skipped with a virtual
          * clock, where runs must be reproducible. */
@@ -260,7 +260,7 @@ static const char *check_replace_allowed(const struct service *service, const st
 {
     const struct disque_server *server = service->settings->server;
 
-    if (options->clock != MOCKD_WALL && service->settings->listening.has_bus)
+    if (options->clock != MOCKD_CLOCK_WALL && service->settings->listening.has_bus)
         return "the cluster bus requires the wall clock; start mockd with --bus no";
     if (service->disks != NULL && (server == NULL || config_get_text(&server->config, CONFIG_DIR).size > 0))
         return "`new` would delete the files in --dir";

@@ -196,7 +196,7 @@ bool settings_finalize(struct settings *settings)
     cluster->track_jobs = settings->control_enabled;
     cluster->record = settings->control_enabled || settings->record_path != NULL;
     settings->listening.has_bus =
-        settings->bus != NULL ? strcmp(settings->bus, "yes") == 0 : cluster->clock == MOCKD_WALL;
+        settings->bus != NULL ? strcmp(settings->bus, "yes") == 0 : cluster->clock == MOCKD_CLOCK_WALL;
     settings->has_explicit_seed = cluster->seed != 0;
     /* disque-server uses its port as the default seed, so that servers on one host get different node IDs. */
     if (!settings->has_explicit_seed)
@@ -206,11 +206,11 @@ bool settings_finalize(struct settings *settings)
         error = "ports above 55535 require --bus no, because the cluster bus listens on port + 10000";
     if (error != NULL)
         return print_error("--nodes %d --port %d: %s", cluster->nodes, cluster->base_port, error);
-    if (settings->speed != 0 && cluster->clock != MOCKD_WALL)
+    if (settings->speed != 0 && cluster->clock != MOCKD_CLOCK_WALL)
         return print_error("--speed requires --clock wall");
-    if (cluster->clock == MOCKD_MANUAL && !settings->control_enabled)
+    if (cluster->clock == MOCKD_CLOCK_MANUAL && !settings->control_enabled)
         return print_error("--clock manual requires --control or --web to advance the clock");
-    if (settings->listening.has_bus && cluster->clock != MOCKD_WALL)
+    if (settings->listening.has_bus && cluster->clock != MOCKD_CLOCK_WALL)
         return print_error("--bus yes requires --clock wall, because remote nodes run in real time");
     return true;
 }

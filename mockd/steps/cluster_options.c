@@ -33,9 +33,9 @@ static bool parse_duration_option(struct args *args, int64_t *duration_us)
 static bool parse_clock(struct args *args, enum mockd_clock *clock)
 {
     static const char *const clocks[] = {
-        [MOCKD_WALL] = "wall", [MOCKD_MANUAL] = "manual", [MOCKD_AUTO] = "auto"};
+        [MOCKD_CLOCK_WALL] = "wall", [MOCKD_CLOCK_MANUAL] = "manual", [MOCKD_CLOCK_AUTO] = "auto"};
 
-    for (*clock = MOCKD_WALL; *clock <= MOCKD_AUTO; ++*clock)
+    for (*clock = MOCKD_CLOCK_WALL; *clock <= MOCKD_CLOCK_AUTO; ++*clock)
         if (args_consume_keyword(args, clocks[*clock]))
             return true;
     return args_fail(args, "expected wall, manual or auto, got \"%s\"", args_peek(args));

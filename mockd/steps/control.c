@@ -202,7 +202,7 @@ static bool cmd_advance(struct control *control, struct client *client, struct a
     const char *const words[] = {"wait", args_peek(args)};
     struct mockd_step *step;
 
-    if (control->options.clock == MOCKD_WALL)
+    if (control->options.clock == MOCKD_CLOCK_WALL)
         return args_fail(args, "cannot advance the wall clock; use --clock manual or --clock auto");
     if (words[1] == NULL)
         return args_fail_expected(args, "a duration");

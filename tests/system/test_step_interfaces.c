@@ -112,7 +112,7 @@ static int run_server_on_thread(const struct mockd_options *options, const char 
 {
     struct mockd_serve_options serve = {.cluster = *options};
 
-    serve.cluster.clock = MOCKD_MANUAL;
+    serve.cluster.clock = MOCKD_CLOCK_MANUAL;
     return run_server(&serve, script);
 }
 
@@ -144,7 +144,7 @@ static int run_control_port(const struct mockd_options *options, const char *scr
     struct mockd_conn *conn;
     int verdict = PASSES;
 
-    served.options.clock = MOCKD_MANUAL;
+    served.options.clock = MOCKD_CLOCK_MANUAL;
     cluster = cluster_new(&served);
     control = control_new(cluster, &served.options, &host);
     conn = control_connect(control);

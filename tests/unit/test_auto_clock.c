@@ -60,7 +60,8 @@ static int setup(void **state)
 
     f->loop = loop_new();
     f->cluster = cluster_new(&(struct cluster_options){
-        .options = {.nodes = 2, .clock = MOCKD_AUTO, .on_event = on_event, .event_ctx = f}, .loop = f->loop});
+        .options = {.nodes = 2, .clock = MOCKD_CLOCK_AUTO, .on_event = on_event, .event_ctx = f},
+        .loop = f->loop});
     f->worker = mockd_connect(f->cluster, "A.worker");
     f->other = mockd_connect(f->cluster, "B.other");
     send_text(f->worker, "ADDJOB q body 0 RETRY 300 REPLICATE 2\r\nGETJOB FROM q\r\n");

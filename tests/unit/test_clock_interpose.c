@@ -474,7 +474,7 @@ TEST(rejects_unsupported_configurations, struct fixture *f)
 
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock}, "requires base");
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base, .speed = 2},
-                 "requires MOCKD_WALL");
+                 "requires MOCKD_CLOCK_WALL");
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = f->base},
                  "another cluster");
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "another cluster");

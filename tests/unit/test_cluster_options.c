@@ -147,7 +147,7 @@ TEST_NO_FIXTURE(each_argument_sets_its_option)
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct mockd_options o = {.seed = 9,
-                                  .clock = MOCKD_AUTO,
+                                  .clock = MOCKD_CLOCK_AUTO,
                                   .link_delay_us = -7,
                                   .idle_timeout_us = 8,
                                   .no_jitter = true,

@@ -70,12 +70,12 @@ static int set_up_clock(void **state, enum mockd_clock clock)
 
 static int set_up(void **state)
 {
-    return set_up_clock(state, MOCKD_MANUAL);
+    return set_up_clock(state, MOCKD_CLOCK_MANUAL);
 }
 
 static int set_up_auto(void **state)
 {
-    return set_up_clock(state, MOCKD_AUTO);
+    return set_up_clock(state, MOCKD_CLOCK_AUTO);
 }
 
 static int tear_down(void **state)

@@ -36,7 +36,8 @@ static int set_up(void **state)
 
 static int set_up_auto_clock(void **state)
 {
-    *state = serve(&(struct mockd_serve_options){.cluster = {.nodes = 3, .seed = 7, .clock = MOCKD_AUTO}});
+    *state =
+        serve(&(struct mockd_serve_options){.cluster = {.nodes = 3, .seed = 7, .clock = MOCKD_CLOCK_AUTO}});
     return 0;
 }
 
@@ -243,8 +244,8 @@ static void assert_free_aborts_step(enum mockd_clock clock)
 
 static void freeing_server_aborts_pending_step(void **state)
 {
-    assert_free_aborts_step(MOCKD_WALL);
-    assert_free_aborts_step(MOCKD_AUTO);
+    assert_free_aborts_step(MOCKD_CLOCK_WALL);
+    assert_free_aborts_step(MOCKD_CLOCK_AUTO);
 }
 
 struct reentrant_call {
@@ -372,8 +373,8 @@ static void connect_fd_fails_for_unavailable_node(void **state)
 static void busy_event_loop_prevents_clock_jump(void **state)
 {
     struct event_base *base = event_base_new();
-    struct mockd_server *server = serve(
-        &(struct mockd_serve_options){.cluster = {.nodes = 1, .clock = MOCKD_AUTO, .seed = 1}, .base = base});
+    struct mockd_server *server = serve(&(struct mockd_serve_options){
+        .cluster = {.nodes = 1, .clock = MOCKD_CLOCK_AUTO, .seed = 1}, .base = base});
     int blocked_fd = connect_fd(server, "A"), ping_fd = connect_fd(server, "A");
     int64_t start_us = 0, busy_us = 0, end_us = 0, real_us;
     struct disq_env env;
@@ -459,9 +460,9 @@ static void rejects_invalid_options(void **state)
         assert_non_null(strstr(error, "speed"));
         assert_non_null(strstr(error, "0.001 to 1000"));
     }
-    assert_null(mockd_serve(&(struct mockd_serve_options){.cluster = {.clock = MOCKD_AUTO}, .speed = 2},
+    assert_null(mockd_serve(&(struct mockd_serve_options){.cluster = {.clock = MOCKD_CLOCK_AUTO}, .speed = 2},
                             error, sizeof(error)));
-    assert_non_null(strstr(error, "requires MOCKD_WALL"));
+    assert_non_null(strstr(error, "requires MOCKD_CLOCK_WALL"));
     assert_null(
         mockd_serve(&(struct mockd_serve_options){.cluster = {.base_port = port}}, error, sizeof(error)));
     snprintf(expected, sizeof(expected), "cannot listen on 127.0.0.1 port %d: Address already in use", port);

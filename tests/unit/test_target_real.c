@@ -209,7 +209,7 @@ static void assert_fails_with(const char *address, const char *steps, const char
 /* A manual clock advances only on request, so the failure message must mention the stalled clock. */
 TEST(timeout_reports_stalled_clock)
 {
-    struct mockd_serve_options options = {.cluster.clock = MOCKD_MANUAL};
+    struct mockd_serve_options options = {.cluster.clock = MOCKD_CLOCK_MANUAL};
     struct mockd_server *server = mockd_serve(&options, NULL, 0);
     char address[32];
 

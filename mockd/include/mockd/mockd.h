@@ -65,9 +65,10 @@ enum mockd_error {
 
 /* Clock mode for a cluster run by the daemon or by mockd_serve. It has no effect on mockd_run_until. */
 enum mockd_clock {
-    MOCKD_WALL,   /* time follows the system clock */
-    MOCKD_MANUAL, /* time advances only during a step, such as `advance` on the control port */
-    MOCKD_AUTO,   /* like MOCKD_MANUAL, but time also skips ahead when a client is waiting on a timer */
+    MOCKD_CLOCK_WALL,   /* time follows the system clock */
+    MOCKD_CLOCK_MANUAL, /* time advances only during a step, such as `advance` on the control port */
+    MOCKD_CLOCK_AUTO,   /* like MOCKD_CLOCK_MANUAL, but time also skips ahead when a client is waiting on a
+                           timer */
 };
 
 /* Cluster options. A zero field selects the default. */
@@ -75,7 +76,7 @@ struct mockd_options {
     int nodes;             /* number of nodes, at most 1000. Default: 1 */
     uint64_t seed;         /* seed for all randomness, including IDs. Default: 1 */
     int64_t link_delay_us; /* one-way latency between nodes, or negative for none. Default: 1000. Served
-                              clusters default to 20 with MOCKD_WALL and to no latency otherwise */
+                              clusters default to 20 with MOCKD_CLOCK_WALL and to no latency otherwise */
     int base_port;         /* node i uses port base_port + i, at most 65535. Default: 7711 */
     bool no_jitter;        /* disable the +/-250 ms of jitter that Disque adds to some timers */
     bool no_join;          /* start the nodes standalone instead of joined into a cluster */
@@ -88,8 +89,9 @@ struct mockd_options {
 
     enum mockd_clock clock;
 
-    /* With MOCKD_AUTO, how long (in real time) all clients must be idle before the clock skips past the RETRY
-     * time of a job that may still be in progress. A negative value disables the wait. Default: 5000000 */
+    /* With MOCKD_CLOCK_AUTO, how long (in real time) all clients must be idle before the clock skips past the
+     * RETRY time of a job that may still be in progress. A negative value disables the wait. Default: 5000000
+     */
     int64_t idle_timeout_us;
 
     /* Callback for each line of the event log (see below), or NULL to disable logging. `line` has no trailing

@@ -46,23 +46,24 @@ struct event_base;
 /* Server options. A zero field selects the default. */
 struct mockd_serve_options {
     /* Cluster options. If base_port is 0, the system assigns each node a free port. on_event is called on the
-     * server thread, and also from mockd_serve and mockd_server_free. With MOCKD_MANUAL or MOCKD_AUTO, the
-     * `hits` and `expect` steps first wait for clients in real time, for the duration given by `within` or 10
-     * seconds, whichever is shorter. */
+     * server thread, and also from mockd_serve and mockd_server_free. With MOCKD_CLOCK_MANUAL or
+     * MOCKD_CLOCK_AUTO, the `hits` and `expect` steps first wait for clients in real time, for the duration
+     * given by `within` or 10 seconds, whichever is shorter. */
     struct mockd_options cluster;
 
-    double speed; /* ratio of cluster time to real time, 0.001 to 1000; requires MOCKD_WALL. Default: 1 */
+    double
+        speed; /* ratio of cluster time to real time, 0.001 to 1000; requires MOCKD_CLOCK_WALL. Default: 1 */
 
     /* Event loop to run the cluster in, or NULL to start a server thread. The base must outlive the server.
-     * With MOCKD_AUTO, the clock skips ahead as soon as the loop is idle. */
+     * With MOCKD_CLOCK_AUTO, the clock skips ahead as soon as the loop is idle. */
     struct event_base *base;
 
     /* Set to mockd_set_clock (mockd/clock.h) to make the cluster, libevent and all clients in `base` share
      * one virtual clock until mockd_server_free. The clock skips ahead whenever they are all idle, and the
-     * same program and seed always produce the same event log. Requires `base`, MOCKD_WALL and the default
-     * speed, and implies cluster.record. The clock starts at MOCKD_EPOCH_US, so call mockd_serve before
-     * adding any timers. Run all clients in `base`, because the clock does not wait for other threads or
-     * processes. */
+     * same program and seed always produce the same event log. Requires `base`, MOCKD_CLOCK_WALL and the
+     * default speed, and implies cluster.record. The clock starts at MOCKD_EPOCH_US, so call mockd_serve
+     * before adding any timers. Run all clients in `base`, because the clock does not wait for other threads
+     * or processes. */
     void (*set_clock)(int64_t now_us, uint64_t seed);
 };
 
