@@ -41,14 +41,15 @@ static bool parse_clock(struct args *args, enum mockd_clock *clock)
     return args_fail(args, "expected wall, manual or auto, got \"%s\"", args_peek(args));
 }
 
-/* Parses a boolean option. Sets *field to `yes_value` if the argument is `yes`, or else to its inverse. */
-static bool parse_bool_option(struct args *args, const char *yes, const char *no, bool *field, bool yes_value)
+/* Parses `yes` or `no` for a field that has the opposite meaning, such as no_jitter. */
+static bool parse_inverted_bool(struct args *args, bool *is_no)
 {
-    bool is_yes = args_consume_keyword(args, yes);
+    bool is_yes;
 
-    *field = is_yes == yes_value;
-    return is_yes || args_consume_keyword(args, no) ||
-           args_fail(args, "expected %s or %s, got \"%s\"", yes, no, args_peek(args));
+    if (!args_parse_bool(args, &is_yes))
+        return false;
+    *is_no = !is_yes;
+    return true;
 }
 
 /* Parses a "config.NAME=VALUE" argument and appends the line "NAME VALUE" to `config`. */
@@ -88,11 +89,11 @@ static bool parse_option(struct args *args, struct mockd_options *options, struc
     if (args_consume_key(args, "idle_timeout"))
         return parse_duration_option(args, &options->idle_timeout_us);
     if (args_consume_key(args, "jitter"))
-        return parse_bool_option(args, "on", "off", &options->no_jitter, false);
+        return parse_inverted_bool(args, &options->no_jitter);
     if (args_consume_key(args, "joined"))
-        return parse_bool_option(args, "yes", "no", &options->no_join, false);
+        return parse_inverted_bool(args, &options->no_join);
     if (args_consume_key(args, "track_jobs"))
-        return parse_bool_option(args, "yes", "no", &options->track_jobs, true);
+        return args_parse_bool(args, &options->track_jobs);
     return args_fail_unknown(args, MOCKD_SERVED_OPTIONS_USAGE, find_option_usage);
 }
 

@@ -421,7 +421,7 @@ static void add_cluster_step(struct writer *writer, struct buffer *out)
     struct bytes lines = bytes_of(options->config != NULL ? options->config : "");
 
     buffer_printf(out, "cluster %d seed=%" PRIu64 "%s%s link_delay=", options->nodes, options->seed,
-                  options->no_jitter ? " jitter=off" : "", options->no_join ? " joined=no" : "");
+                  options->no_jitter ? " jitter=no" : "", options->no_join ? " joined=no" : "");
     duration_print(options->link_delay_us, out);
     while (lines.size > 0) {
         struct bytes value = bytes_next_token(&lines, '\n');

@@ -43,7 +43,7 @@ static void emit_cluster(struct generator *gen)
     if (seed != 1)
         buffer_printf(gen->out, " seed=%u", seed);
     if (!has_jitter)
-        buffer_add_text(gen->out, " jitter=off");
+        buffer_add_text(gen->out, " jitter=no");
     if (gen->link_ms != 1)
         buffer_printf(gen->out, " link_delay=%" PRId64 "ms", gen->link_ms);
     gen->has_aof = choose_percent(choices, 20);

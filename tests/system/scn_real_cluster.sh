@@ -43,7 +43,7 @@ printf '# Fails.\ncluster 2\nA> ADDJOB q body 0\nA> QLEN q\n  2\n' >"$files/2.sc
 printf '# Crashed.\ncluster 2\ncrash A\n' >"$files/3.scn"
 cat >"$files/4.scn" <<'END'
 # Repeats, waits and clients work on a real cluster.
-cluster 2 joined=yes jitter=on
+cluster 2 joined=yes jitter=yes
 
 repeat 2 as i
 client w nodes=B

@@ -471,7 +471,7 @@ TEST(new_cluster_command_accepts_cluster_options, struct daemon_fixture *f)
     int control = start_cluster(f);
 
     assert_roundtrip(
-        control, "new 2 seed=18446744073709551615 joined=no jitter=off link_delay=0ms config.maxmemory=1mb",
+        control, "new 2 seed=18446744073709551615 joined=no jitter=no link_delay=0ms config.maxmemory=1mb",
         "+OK\r\n");
 
     assert_roundtrip(new_client(f, 0), "CONFIG GET maxmemory", "*2\r\n$9\r\nmaxmemory\r\n$7\r\n1048576\r\n");

@@ -32,7 +32,7 @@ TEST_NO_FIXTURE(creates_cluster_from_option_string)
 {
     struct mockd_outcome outcome;
     struct mockd *cluster = cluster_from_line(
-        "2 seed=7 jitter=off joined=no link_delay=5ms track_jobs=yes config.maxmemory=1mb config.hz=20",
+        "2 seed=7 jitter=no joined=no link_delay=5ms track_jobs=yes config.maxmemory=1mb config.hz=20",
         &outcome);
     struct mockd *same = mockd_new(&(struct mockd_options){.nodes = 2, .seed = 7});
 
@@ -65,7 +65,7 @@ TEST_NO_FIXTURE(error_reports_index_of_invalid_argument)
         {"3 config.hz=20 config.hz=", "invalid CONFIG SET setting: hz ", 2},
         {"3 config.hz", "expected config.NAME=VALUE, got \"config.hz\"", 1},
         {"3 clock=sun", "expected wall, manual or auto, got \"sun\"", 1},
-        {"3 jitter=yes", "expected on or off, got \"yes\"", 1},
+        {"3 jitter=on", "expected yes or no, got \"jitter=on\"", 1},
         {"3 seed=7x", "got \"7x\"", 1},
         {"3 seed=-7", "got \"-7\"", 1},
         {"seed=7", "expected the number of nodes as the first argument, got \"seed=7\"", 0},
@@ -133,8 +133,8 @@ TEST_NO_FIXTURE(each_argument_sets_its_option)
         {"link_delay=0ms", "3 9 auto -1 8 101 hz 20"}, /* -1 means no delay; 0 selects the default */
         {"idle_timeout=2s", "3 9 auto -7 2000000 101 hz 20"},
         {"idle_timeout=0s", "3 9 auto -7 -1 101 hz 20"},
-        {"jitter=on", "3 9 auto -7 8 001 hz 20"},
-        {"jitter=off", "3 9 auto -7 8 101 hz 20"},
+        {"jitter=yes", "3 9 auto -7 8 001 hz 20"},
+        {"jitter=no", "3 9 auto -7 8 101 hz 20"},
         {"joined=no", "3 9 auto -7 8 111 hz 20"},
         {"joined=yes", "3 9 auto -7 8 101 hz 20"},
         {"track_jobs=no", "3 9 auto -7 8 100 hz 20"},

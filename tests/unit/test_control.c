@@ -222,7 +222,7 @@ TEST(client_requests_are_recorded, struct fixture *f)
 #define FIRST  "\"A.1> QLEN q\", \"  0\""
 #define SECOND "\"A.w> QLEN r\", \"  0\""
 #define THIRD  "\"B.1> TIME\""
-#define AFTER  "\"cluster 2 seed=7 jitter=off link_delay=0ms\", "
+#define AFTER  "\"cluster 2 seed=7 jitter=no link_delay=0ms\", "
     static const struct exchange rows[] = {
         {"transcript",
          "[\"# Recorded by mockd: 3 requests in 0ms\", " AFTER FIRST ", " SECOND ", " THIRD "]"},

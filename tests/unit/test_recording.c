@@ -79,7 +79,7 @@ TEST_NO_FIXTURE(records_requests_replies_steps_and_waits)
 
     assert_transcript(inputs, ARRAY_LEN(inputs),
                       "# Recorded by mockd: 8 requests in 3520ms\n"
-                      "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
+                      "cluster 2 seed=1 jitter=no link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "A.w> ADDJOB mail \"tea for two\" 0 REPLICATE 1\n"
                       "  $job1\n"
                       "wait 1s\n"
@@ -125,7 +125,7 @@ TEST_NO_FIXTURE(transcript_omits_nondeterministic_values_and_passwords)
 
     assert_transcript(inputs, ARRAY_LEN(inputs),
                       "# Recorded by mockd: 5 requests in 0ms\n"
-                      "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
+                      "cluster 2 seed=1 jitter=no link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "A.w> CLUSTER MYID\n"
                       "  $A.id\n"
                       "A.w> TIME\n"
@@ -154,7 +154,7 @@ TEST_NO_FIXTURE(each_connection_gets_unique_name)
 
     assert_transcript(inputs, ARRAY_LEN(inputs),
                       "# Recorded by mockd: 4 requests in 0ms\n"
-                      "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
+                      "cluster 2 seed=1 jitter=no link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "A.w> CLIENT SETNAME w\n"
                       "  +OK\n"
                       "A.2> CLIENT SETNAME w\n"
@@ -195,7 +195,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
           {0, NULL, "!hits f 1 within 2s"},
           {0, NULL, "hits f 0"}},
          "# Recorded by mockd: 0 requests in 2s\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "fault f = A on PING optional : close\n"
          "wait 2s\n"
          "# This step failed: expected a hit count of 1 for f, got 0\n"
@@ -208,7 +208,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
           {0, NULL, "drain within 9s"},
           {0, NULL, "expect A ACKJOB"}},
          "# Recorded by mockd: 1 request in 2s\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "A.w> ADDJOB q b 0 REPLICATE 1\n"
          "  $job1\n"
          "consume A queue=q count=1 work=2s\n"
@@ -219,14 +219,14 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
         /* A timed fault is recorded as one step, and `chaos` is replaced by the faults that it injected. */
         {{{0, NULL, "partition A | B for 2s"}, {0, NULL, "crash B for 1500us"}, {3000, NULL, "heal"}},
          "# Recorded by mockd: 0 requests in 3s\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "partition A | B for 2s\n"
          "crash B for 1500us\n"
          "wait 3s\n"
          "heal\n"},
         {{{0, NULL, "chaos for 9s crash=1/1s duration=3s"}, {0, NULL, "settle"}},
          "# Recorded by mockd: 0 requests in 9068ms\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "wait 2068ms\n"
          "crash B\n"
          "wait 1414ms\n"
@@ -249,7 +249,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
           {0, NULL, "expect A Hello 3 AUTH x x0"},
           {0, NULL, "expect A PING a x0"}},
          "# Recorded by mockd: 1 request in 0ms\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "A.w> AUTH password1\n"
          "  -ERR Client sent AUTH, but no password is set\n"
          "# expect A AUTH (arguments omitted: may contain passwords)\n"
@@ -261,7 +261,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
           {0, "A.w", "AUTH me sesame"},
           {0, NULL, "!drain '\"q\"' within 0s"}},
          "# Recorded by mockd: 2 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "A.w> HELLO 3 AUTH password1 password2 password3 password4\n"
          "  -ERR wrong number of arguments for 'hello' command\n"
          "A.w> AUTH password1 password2\n"
@@ -277,7 +277,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
           {0, "A.w", "ADDJOB q '\"" ID "\" or x" ID "' 0 REPLICATE 1"},
           {0, "A.w", "QPEEK q -1"}},
          "# Recorded by mockd: 6 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "A.w> QLEN D-dcb833cf-8YL1NT17e9+wsA/09NqxscQI-05a1\n"
          "  0\n"
          "A.w> ADDJOB q D-dcb833cf-8YL1NT17e9+wsA/09NqxscQI-05a1 0 REPLICATE 1\n"
@@ -296,7 +296,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
           {0, "A.w", "QLEN q"},
           {0, "A.w", "QPEEK q 1"}},
          "# Recorded by mockd: 3 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "A.w> ADDJOB q \"say \\\"D-dcb833cf-8YL1NT17e9+wsA/09NqxscQI-05a1\" 0 REPLICATE 1\n"
          "  $job1\n"
          "fault A on QLEN : reply [+D-dcb833cf-8YL1NT17e9+wsA/09NqxscQI-05a1, 1]\n"
@@ -312,7 +312,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
           {0, NULL, "wait 1500us"},
           {0, "A.w", "QLEN 'a b'"}},
          "# Recorded by mockd: 1 request in 2ms\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "fault A on PING optional : reply [1, \"a b\"]\n"
          "expect A QLEN \"/a b/\" /ab/ \"a b\" x0\n"
          "wait 1500us\n"
@@ -324,7 +324,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
           {0, "A.v", "PING\r\nQLEN q"},
           {2000, "A.w", "QLEN r"}},
          "# Recorded by mockd: 6 requests in 2s\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "A.w> PING\n"
          "  +PONG\n"
          "A.w> GETJOB TIMEOUT 900 FROM q\n"
@@ -346,7 +346,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
           {5, NULL, "thaw A"},
           {0, "B.w", "PING"}},
          "# Recorded by mockd: 4 requests in 5ms\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "freeze A\n"
          "A.w> QLEN q\n"
          "  later\n"
@@ -368,7 +368,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
         /* Connections that run MONITOR are omitted. */
         {{{0, "A", "MONITOR"}, {0, "A.w", "PING"}, {0, "A", NULL}, {0, "A.w", "QLEN q"}},
          "# Recorded by mockd: 2 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "A.w> PING\n"
          "  +PONG\n"
          "A.w> QLEN q\n"
@@ -377,7 +377,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
         /* A disconnect is recorded only if it affects the replay. */
         {{{0, "A", "PING"}, {0, "A", NULL}, {0, "B", "GETJOB FROM q"}, {5, "B", NULL}, {5, "B.x", "PING"}},
          "# Recorded by mockd: 3 requests in 10ms\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "A.1> PING\n"
          "  +PONG\n"
          "B.1> GETJOB FROM q\n"
@@ -390,7 +390,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
 
         {{{0, NULL, "fault A on QLEN : close"}, {0, "A.w", "QLEN q"}, {0, "A.w", NULL}, {0, "A.w", "PING"}},
          "# Recorded by mockd: 2 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "fault A on QLEN : close\n"
          "# Hit by fault A on QLEN : close\n"
          "A.w> QLEN q\n"
@@ -401,7 +401,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
         /* A client name that is invalid in a scenario is replaced by a number. */
         {{{0, "A", "CLIENT SETNAME Ada"}, {0, "A", "PING"}},
          "# Recorded by mockd: 2 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "A.1> CLIENT SETNAME Ada\n"
          "  +OK\n"
          "A.1> PING\n"
@@ -413,7 +413,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
           {95000, "A.w", "GETJOB TIMEOUT 70000 FROM q"},
           {80000, NULL, "fault f = B on QLEN : close"}},
          "# Recorded by mockd: 3 requests in 175s\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms allow_unfinished=yes reply_timeout=90100ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms allow_unfinished=yes reply_timeout=90100ms\n"
          "A.w> GETJOB TIMEOUT 50000 FROM q\n"
          "  later\n"
          "A.v> GETJOB TIMEOUT 90000 FROM q\n"
@@ -432,7 +432,7 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
           {0, "A.w", "CLUSTER FORGET x"},
           {0, "A.w", "TIME 1"}},
          "# Recorded by mockd: 2 requests in 0ms\n"
-         "cluster 2 seed=1 jitter=off link_delay=1ms\n"
+         "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "A.w> CLUSTER FORGET x\n"
          "  -ERR Invalid node identifier\n"
          "A.w> TIME 1\n"
@@ -509,7 +509,7 @@ TEST_NO_FIXTURE(delayed_replies_are_recorded_when_sent)
 
     assert_transcript(inputs, ARRAY_LEN(inputs),
                       "# Recorded by mockd: 7 requests in 36ms\n"
-                      "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
+                      "cluster 2 seed=1 jitter=no link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "fault A on PING x2 : delay 20ms\n"
                       "fault A on QLEN x2 : late\n"
                       "fault any on SHOW : hang\n"
@@ -561,7 +561,7 @@ TEST_NO_FIXTURE(records_requests_sent_to_frozen_node)
 
     assert_transcript(inputs, ARRAY_LEN(inputs),
                       "# Recorded by mockd: 5 requests in 30ms\n"
-                      "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
+                      "cluster 2 seed=1 jitter=no link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "A.w> PING\n"
                       "  +PONG\n"
                       "freeze A\n"
@@ -602,7 +602,7 @@ TEST_NO_FIXTURE(transcript_starts_with_cluster_options)
                                           .record = true};
 
     assert_tail(&options, "PING",
-                "\ncluster 3 seed=7 jitter=off joined=no link_delay=5ms config.hz=20\nA.w> PING\n  +PONG\n");
+                "\ncluster 3 seed=7 jitter=no joined=no link_delay=5ms config.hz=20\nA.w> PING\n  +PONG\n");
     assert_tail(&(struct mockd_options){.record = true, .config = "requirepass sesame\nhz 20\n"},
                 "AUTH sesame",
                 "\ncluster 1 seed=1 link_delay=1ms config.requirepass=password1 config.hz=20\n"
@@ -621,7 +621,7 @@ TEST_NO_FIXTURE(transcript_marks_request_hit_by_fault)
 
     assert_transcript(inputs, ARRAY_LEN(inputs),
                       "# Recorded by mockd: 3 requests in 0ms\n"
-                      "cluster 2 seed=1 jitter=off link_delay=1ms config.maxmemory=1gb config.hz=20\n"
+                      "cluster 2 seed=1 jitter=no link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "# Hit by fault A.w on GETJOB : close\n"
                       "A.w> GETJOB FROM mail\n"
                       "  later\n"

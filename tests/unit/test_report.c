@@ -212,7 +212,7 @@ TEST(failure_report_includes_all_sections, struct fixture *f)
 
     run_and_report(
         f, "x.scn",
-        "# Much.\ncluster 1 jitter=off\nA> ADDJOB one x 0 RETRY 1\n  $job\nA> ADDJOB two x 0\n  $jo\n"
+        "# Much.\ncluster 1 jitter=no\nA> ADDJOB one x 0 RETRY 1\n  $job\nA> ADDJOB two x 0\n  $jo\n"
         "A> GETJOB FROM one\nwait 2500ms\nA> GETJOB FROM one\n"
         "A> PING " TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN "\n  $long\nA> PING $job\n  nil\n");
     report_end(&f->report, 61000000);
@@ -253,7 +253,7 @@ TEST(failure_report_includes_all_sections, struct fixture *f)
 TEST(steps_option_prints_diagnoses_on_success, struct fixture *f)
 {
 #define REDELIVERY                                                                                           \
-    "# T\ncluster 1 jitter=off\nA> ADDJOB q x 0 RETRY 1\n  $job\nA> GETJOB FROM q\nwait 2s\nA> GETJOB FROM " \
+    "# T\ncluster 1 jitter=no\nA> ADDJOB q x 0 RETRY 1\n  $job\nA> GETJOB FROM q\nwait 2s\nA> GETJOB FROM "  \
     "q\n"
 #define DIAGNOSIS                                                                                            \
     "    why:      $job was delivered twice: A.1 did not acknowledge the job within\n"                       \

@@ -145,7 +145,7 @@ static void assert_each_fails(struct fixture *f, const struct failure_case *rows
         const struct failure *failure = &f->run.failure;
         struct buffer text = {0}, actual = {0};
 
-        buffer_printf(&text, "cluster 2 jitter=off reply_timeout=2s\n%s", rows[i].steps);
+        buffer_printf(&text, "cluster 2 jitter=no reply_timeout=2s\n%s", rows[i].steps);
         run(f, text.data);
         if (f->passed)
             fail_msg("%s passed unexpectedly", rows[i].steps);

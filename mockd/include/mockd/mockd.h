@@ -190,7 +190,7 @@ void mockd_end_log(struct mockd *cluster);
 /* Syntax of the cluster options in text form, as accepted by the first step of a scenario, the control port's
  * `new` command and mockd_options_parse. */
 #define MOCKD_OPTIONS_USAGE                                                                                  \
-    "N [seed=S] [jitter=on|off] [joined=yes|no] [link_delay=DURATION] "                                      \
+    "N [seed=S] [jitter=yes|no] [joined=yes|no] [link_delay=DURATION] "                                      \
     "[track_jobs=yes|no] [config.NAME=VALUE ...]"
 
 /* Syntax of the options for a served cluster, which also include the clock settings. */

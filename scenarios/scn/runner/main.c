@@ -25,7 +25,7 @@ struct suite {
 static const char *get_skip_reason(const struct options *options, struct scenario *scenario)
 {
     const struct mockd_options *cluster = &scenario->cluster;
-    const char *option = cluster->no_jitter            ? "jitter=off"
+    const char *option = cluster->no_jitter            ? "jitter=no"
                          : cluster->no_join            ? "joined=no"
                          : cluster->link_delay_us != 0 ? "link_delay="
                          : cluster->config != NULL     ? "config."
