@@ -34,11 +34,6 @@ static const struct option {
     {"maxlen", offsetof(struct addjob, maxlen), 1, INT64_MAX, "ERR MAXLEN must be a positive number"},
 };
 
-const char *addjob_option_name(size_t index)
-{
-    return index < ARRAY_LEN(options) ? options[index].name : NULL;
-}
-
 static const char *parse_addjob_options(struct addjob *add, const struct bytes *argv, size_t argc)
 {
     for (size_t i = 4; i < argc; i++) {

@@ -65,9 +65,6 @@ bool command_run_subcommand(const struct subcommand *subcommands, size_t count, 
  * such connections so that a malicious web page cannot send commands in an HTTP request body. */
 bool command_looks_like_http(struct bytes name);
 
-/* Returns the name of the numeric ADDJOB option at `index`, e.g. "retry", or NULL if out of range. */
-const char *addjob_option_name(size_t index);
-
 /* Returns a request's queue names and sets `*count`, which is 0 if there are none or argv[0] is unknown. */
 const struct bytes *command_get_queue_names(const struct bytes *argv, size_t argc, size_t *count);
 

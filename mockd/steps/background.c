@@ -6,6 +6,8 @@
 #include "mockd/conn/memory_conn.h"
 #include "mockd/steps/step.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -250,34 +252,66 @@ bool background_has_consumer(const struct mockd *cluster, struct bytes queue)
 
 /* ---- Parsing ---- */
 
+/* Parses a duration for an ADDJOB option that Disque takes in seconds. */
+static bool parse_whole_seconds(struct args *args, uint64_t *seconds)
+{
+    int64_t duration_us;
+
+    if (!args_parse_duration(args, &duration_us))
+        return false;
+    if (duration_us % 1000000 != 0)
+        return args_fail_expected(args_unget(args), "a whole number of seconds");
+    *seconds = (uint64_t)(duration_us / 1000000);
+    return true;
+}
+
+/* Parses one of ADDJOB's numeric options, and appends its name and value to the request in `options`. */
+static bool parse_addjob_option(struct args *args, struct client_config *config, struct buffer *options)
+{
+    static const struct {
+        const char *name;
+        bool (*parse)(struct args *args, uint64_t *value);
+    } rows[] = {
+        {"replicate", args_parse_number}, {"ttl", parse_whole_seconds},  {"retry", parse_whole_seconds},
+        {"delay", parse_whole_seconds},   {"maxlen", args_parse_number},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        uint64_t value;
+        char text[24];
+
+        if (!args_consume_key(args, rows[i].name))
+            continue;
+        if (!rows[i].parse(args, &value))
+            return false;
+
+        snprintf(text, sizeof(text), "%" PRIu64, value);
+        reply_add_text_field(options, rows[i].name, text);
+        config->option_count += 2;
+        return true;
+    }
+    return args_fail_expected(args,
+                              "queue=, count=, body=, every=, timeout= or an ADDJOB option such as retry=");
+}
+
 static bool parse_producer_option(struct args *args, struct client_config *config, struct buffer *options)
 {
-    const char *name;
-    uint64_t number;
-
     if (args_consume_key(args, "body"))
         return args_parse_text(args, &config->body);
     if (args_consume_key(args, "every"))
         return args_parse_positive_duration(args, &config->pause_us);
     if (args_consume_key(args, "timeout"))
         return args_parse_duration(args, &config->timeout_us);
-    /* Numeric ADDJOB options are passed through under the same name. */
-    for (size_t i = 0; (name = addjob_option_name(i)) != NULL; i++) {
-        if (!args_consume_key(args, name))
-            continue;
-        reply_add_text_field(options, name, args_peek(args));
-        config->option_count += 2;
-        return args_parse_number(args, &number);
-    }
-    return args_fail_expected(args,
-                              "queue=, count=, body=, every=, timeout= or an ADDJOB option such as retry=");
+    return parse_addjob_option(args, config, options);
 }
 
 static bool parse_consumer_option(struct args *args, struct client_config *config)
 {
-    return args_consume_key(args, "work")  ? args_parse_positive_duration(args, &config->pause_us)
-           : args_consume_key(args, "ack") ? args_parse_bool(args, &config->acks)
-                                           : args_fail_expected(args, "queue=, count=, ack= or work=");
+    if (args_consume_key(args, "takes"))
+        return args_parse_positive_duration(args, &config->pause_us);
+    if (args_consume_key(args, "ack"))
+        return args_parse_bool(args, &config->acks);
+    return args_fail_expected(args, "queue=, count=, ack= or takes=");
 }
 
 bool step_parse_background(struct args *args, struct mockd_step *step)

@@ -53,9 +53,9 @@ static const struct step_kind kinds[] = {
      step_parse_fault, step_run_fault, STARTS_FAULT | ACCEPTS_FOR},
     {"cancel", "cancel NAME", step_parse_cancel, step_run_cancel, 0},
     {"produce", "produce [NAME =] NODE queue=QUEUE [count=N] [body=TEXT] [every=D] [timeout=D]\n"
-     "    [OPTION=N], where OPTION is an ADDJOB option, as in retry=5",
+     "    [replicate=N] [ttl=D] [retry=D] [delay=D] [maxlen=N]",
      step_parse_background, step_run_background, STARTS_FAULT},
-    {"consume", "consume [NAME =] NODE queue=QUEUE [count=N] [ack=yes|no] [work=D]", step_parse_background,
+    {"consume", "consume [NAME =] NODE queue=QUEUE [count=N] [ack=yes|no] [takes=D]", step_parse_background,
      step_run_background, STARTS_FAULT},
     {"chaos", "chaos for D [crash=N/D] [stop=N/D] [freeze=N/D] [partition=N/D] [link=N/D] [duration=D]", step_parse_chaos,
      step_run_chaos, UNRECORDED},

@@ -144,7 +144,7 @@ class WebTest(BrowserTest):
 
     def test_duplicate_delivery_shows_diagnosis(self):
         self.start("--clock", "manual")
-        for step in ("produce A queue=mail count=1 retry=5", "advance 1s", "consume A queue=mail count=1 ack=no", "advance 8s",
+        for step in ("produce A queue=mail count=1 retry=5s", "advance 1s", "consume A queue=mail count=1 ack=no", "advance 8s",
                      "consume B queue=mail count=1", "advance 1s"):
             self.run_step(step)
             self.wait_for_text("#steps output", f"{step}: ")

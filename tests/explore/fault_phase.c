@@ -58,9 +58,9 @@ static const char *const faults[] = {
 };
 
 static const char *const workloads[] = {
-    "produce %A queue=stress count=%n0 every=%t retry=%n",
-    "produce %A queue=stress count=%n0 every=%t retry=0 replicate=1",
-    "consume %A queue=stress work=%t",
+    "produce %A queue=stress count=%n0 every=%t retry=%ns",
+    "produce %A queue=stress count=%n0 every=%t retry=0s replicate=1",
+    "consume %A queue=stress takes=%t",
     "consume %A queue=stress",
 };
 

@@ -23,7 +23,7 @@ static const struct {
      PASSES},
     {1, "produce A queue=q count=9 every=10ms\nconsume A queue=q count=1\nwait 2ms\ndrain q within 90ms", 4},
     {1, "produce A queue=q count=9 every=1s\nconsume A queue=q\ndrain q within 3s", 3},
-    {1, "produce A queue=q delay=5\nconsume A queue=q count=1\ndrain q within 9s", PASSES},
+    {1, "produce A queue=q delay=5s\nconsume A queue=q count=1\ndrain q within 9s", PASSES},
     {1,
      "produce p = A queue=r count=9 every=1h\nproduce A queue=q\nconsume A queue=q count=1\ndrain q\ncancel "
      "p",

@@ -14,12 +14,12 @@ SCENARIO = """
 cluster 4 allow_unfinished=yes
 fault any on ACKJOB 5% always optional : close
 fault any on GETJOB 3% always optional : execute-then reset
-produce A queue=mail count=200 every=100ms retry=3 replicate=2
-produce B queue=mail count=200 every=100ms retry=3 replicate=1
-produce C queue=mail count=50 every=300ms retry=0 replicate=1
-consume B queue=mail work=20ms
-consume C queue=mail work=1s
-consume D queue=mail work=4s
+produce A queue=mail count=200 every=100ms retry=3s replicate=2
+produce B queue=mail count=200 every=100ms retry=3s replicate=1
+produce C queue=mail count=50 every=300ms retry=0s replicate=1
+consume B queue=mail takes=20ms
+consume C queue=mail takes=1s
+consume D queue=mail takes=4s
 consume A queue=mail ack=no count=50
 chaos for 30s crash=1/10s freeze=1/10s partition=1/10s link=1/5s duration=4s
 settle within 5m

@@ -3,7 +3,7 @@
 # The worker is run as `WORKER NODES orders`, must print `ID BODY` for each job it receives, and is stopped with SIGTERM.
 set -eu
 exec {control}<>"/dev/tcp/${MOCKD_CONTROL/:/\/}"
-printf '%s\r\n' "produce A queue=orders count=3 every=1ms retry=10" "advance 1s" >&"$control"
+printf '%s\r\n' "produce A queue=orders count=3 every=1ms retry=10s" "advance 1s" >&"$control"
 read -r -u "$control" _
 read -r -u "$control" _
 exec {jobs}< <(exec "$1" "$DISQUE_NODES" orders)

@@ -107,8 +107,8 @@ static void assert_logged(struct fixture *f, const char *text)
 
 TEST(logs_message_outcomes_and_job_change_causes, struct fixture *f)
 {
-    run_step(f, "produce A queue=q count=300 every=20ms retry=1 ttl=8");
-    run_step(f, "produce C queue=r count=300 every=20ms retry=0 replicate=1 delay=1");
+    run_step(f, "produce A queue=q count=300 every=20ms retry=1s ttl=8s");
+    run_step(f, "produce C queue=r count=300 every=20ms retry=0s replicate=1 delay=1s");
     run_step(f, "consume B queue=q");
     run_step(f, "consume B queue=r");
     run_step(f, "link *->* delay=1ms..20ms loss=10%");

@@ -204,14 +204,14 @@ TEST_NO_FIXTURE(inputs_produce_expected_transcripts)
 
         /* A blocking step is preceded by a `wait` step for the time that it spent blocked. */
         {{{0, "A.w", "ADDJOB q b 0 REPLICATE 1"},
-          {0, NULL, "consume A queue=q count=1 work=2s"},
+          {0, NULL, "consume A queue=q count=1 takes=2s"},
           {0, NULL, "drain within 9s"},
           {0, NULL, "expect A ACKJOB"}},
          "# Recorded by mockd: 1 request in 2s\n"
          "cluster 2 seed=1 jitter=no link_delay=1ms\n"
          "A.w> ADDJOB q b 0 REPLICATE 1\n"
          "  $job1\n"
-         "consume A queue=q count=1 work=2s\n"
+         "consume A queue=q count=1 takes=2s\n"
          "wait 2s\n"
          "drain within 9s\n"
          "expect A ACKJOB\n"},

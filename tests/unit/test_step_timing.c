@@ -80,10 +80,10 @@ TEST_NO_FIXTURE(background_clients_send_commands_on_schedule)
 {
     static const char *const words[] = {">", "<", "connected", "fault", NULL};
     static const struct row rows[] = {
-        {{"produce p = A queue='a b' count=3 every=20ms timeout=70ms retry=9 TTL=99 replicate=1"},
+        {{"produce p = A queue='a b' count=3 every=20ms timeout=70ms retry=9s TTL=99s replicate=1"},
          5000,
-         "0 fault 1 begins produce p = A \"queue=a b\" count=3 every=20ms timeout=70ms retry=9 "
-         "TTL=99 replicate=1\n"
+         "0 fault 1 begins produce p = A \"queue=a b\" count=3 every=20ms timeout=70ms retry=9s "
+         "TTL=99s replicate=1\n"
          "0 A.p connected\n"
          "0 A.p > \"ADDJOB\" \"a b\" \"1\" \"70\" \"retry\" \"9\" \"ttl\" \"99\" \"replicate\" "
          "\"1\"\n"
@@ -95,13 +95,13 @@ TEST_NO_FIXTURE(background_clients_send_commands_on_schedule)
          "\"1\"\n"
          "40 A.p < +$\n"
          "40 fault 1 ends\n"},
-        {{"produce A queue=q count=2 replicate=1", "consume A queue=q count=2 work=30ms"},
+        {{"produce A queue=q count=2 replicate=1", "consume A queue=q count=2 takes=30ms"},
          5000,
          "0 fault 1 begins produce A queue=q count=2 replicate=1\n"
          "0 A.producer connected\n"
          "0 A.producer > \"ADDJOB\" \"q\" \"1\" \"1000\" \"replicate\" \"1\"\n"
          "0 A.producer < +$\n"
-         "0 fault 2 begins consume A queue=q count=2 work=30ms\n"
+         "0 fault 2 begins consume A queue=q count=2 takes=30ms\n"
          "0 A.consumer connected\n"
          "0 A.consumer > \"GETJOB\" \"FROM\" \"q\"\n"
          "0 A.consumer < *1 *3 $1 q $40 $ $1 1\n"

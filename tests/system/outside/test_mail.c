@@ -27,7 +27,7 @@ static void job_survives_node_crash(void **state)
     struct disq_libevent *adapter = disq_libevent_new_worker(options.base, client, worker, NULL, NULL);
 
     assert_int_equal(mockd_server_step(server, "fault A on GETJOB : execute-then crash A", NULL), 0);
-    assert_int_equal(mockd_server_step(server, "produce A queue=mail retry=30\ndrain within 1m", NULL), 0);
+    assert_int_equal(mockd_server_step(server, "produce A queue=mail retry=30s\ndrain within 1m", NULL), 0);
     assert_int_equal(sent, 1);
     disq_libevent_free(adapter);
     disq_worker_free(worker);
