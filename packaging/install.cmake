@@ -6,6 +6,7 @@ include(CMakePackageConfigHelpers)
 
 set(packaging ${CMAKE_CURRENT_LIST_DIR})
 set(staging_dir ${PROJECT_BINARY_DIR}/installed)
+set(soversion ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}) # before 1.0, any minor release may break the ABI
 
 # Create the manifest now, so that `sudo cmake --install` does not leave a file owned by root in the build directory.
 if(PROJECT_IS_TOP_LEVEL AND NOT EXISTS ${PROJECT_BINARY_DIR}/install_manifest.txt)
@@ -32,7 +33,7 @@ add_custom_target(libraries) # builds all installable libraries
 function(add_shared library name package)
     add_library(${library}_shared SHARED $<TARGET_OBJECTS:${library}>)
     set_target_properties(${library}_shared PROPERTIES OUTPUT_NAME ${name} EXPORT_NAME ${library}
-                          VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR})
+                          VERSION ${PROJECT_VERSION} SOVERSION ${soversion})
     target_link_libraries(${library}_shared PRIVATE $<BUILD_INTERFACE:project_options> ${ARGN})
     target_link_options(${library}_shared PRIVATE ${lto_flags} LINKER:--as-needed)
     target_include_directories(${library}_shared INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>

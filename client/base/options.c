@@ -242,8 +242,7 @@ static int parse_options(struct disq_settings *settings, char *error)
         if (parse_url(options, settings->text + sizeof(url_scheme) - 1, error) != 0)
             return DISQ_INVALID;
     }
-    if (!DISQ_CHECK_RESERVED(error, options) || !DISQ_CHECK_RESERVED(error, &settings->env) ||
-        !normalize_numbers(options, error) ||
+    if (!normalize_numbers(options, error) ||
         check_addresses(options->nodes, options->env == NULL, error) != 0)
         return DISQ_INVALID;
     for (const char *c = options->name; c != NULL && *c != '\0'; c++)

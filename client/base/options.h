@@ -66,18 +66,4 @@ static inline bool disq_check_number(char *error, const char *name, int64_t numb
                              name, min, max, number) == 0;
 }
 
-/* Rejects nonzero `reserved` fields, so that an option from a newer version is not silently ignored. */
-#define DISQ_CHECK_RESERVED(error, options)                                                                  \
-    disq_check_reserved(error, (options)->reserved, sizeof((options)->reserved))
-
-static inline bool disq_check_reserved(char *error, const void *reserved, size_t size)
-{
-    static const int64_t zeros[8];
-
-    return memcmp(reserved, zeros, size) == 0 ||
-           disq_format_error(error, DISQ_INVALID,
-                             "reserved fields must be zero; zero-initialize the struct or upgrade libdisq") ==
-               0;
-}
-
 #endif

@@ -29,8 +29,7 @@ bool disq_addjob_is_valid(const struct disq_addjob_options *options, char *error
     if (options->at_most_once && options->replicate > 1)
         return disq_format_error(error, DISQ_INVALID, "at_most_once requires replicate to be 1, got %" PRId64,
                                  options->replicate) == 0;
-    return DISQ_CHECK_RESERVED(error, options) &&
-           disq_check_number(error, "timeout_ms", options->timeout_ms, DISQ_NO_TIMEOUT,
+    return disq_check_number(error, "timeout_ms", options->timeout_ms, DISQ_NO_TIMEOUT,
                              DISQ_TIMEOUT_MAX_MS) &&
            disq_check_number(error, "replicate", options->replicate, 0, UINT16_MAX) &&
            disq_check_number(error, "ttl_s", options->ttl_s, 0, UINT32_MAX) &&
@@ -113,8 +112,7 @@ bool disq_getjob_is_valid(const char *queue, const struct disq_getjob_options *o
     for (size_t i = 0; i < options->queue_count; i++)
         if (options->queues == NULL || (options->queues[i].data == NULL && options->queues[i].size > 0))
             return disq_format_error(error, DISQ_INVALID, "entry %zu of .queues is NULL", i + 1) == 0;
-    return DISQ_CHECK_RESERVED(error, options) &&
-           disq_check_number(error, "timeout_ms", options->timeout_ms, 0, DISQ_TIMEOUT_MAX_MS) &&
+    return disq_check_number(error, "timeout_ms", options->timeout_ms, 0, DISQ_TIMEOUT_MAX_MS) &&
            disq_check_number(error, "count", options->count, 0, INT32_MAX);
 }
 

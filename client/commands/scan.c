@@ -48,8 +48,7 @@ int disq_qscan_start(struct disq *client, const char *cursor, const struct disq_
     int rc;
 
     options = options != NULL ? options : &(struct disq_qscan_options){0};
-    if (!check_cursor(cursor, error) || !DISQ_CHECK_RESERVED(error, options) ||
-        !disq_check_number(error, "count", options->count, 0, INT64_MAX) ||
+    if (!check_cursor(cursor, error) || !disq_check_number(error, "count", options->count, 0, INT64_MAX) ||
         !disq_check_number(error, "min_length", options->min_length, 0, INT64_MAX) ||
         !disq_check_number(error, "max_length", options->max_length, 0, INT64_MAX) ||
         !disq_check_number(error, "import_rate", options->import_rate, 0, INT64_MAX))
@@ -86,8 +85,7 @@ int disq_jscan_start(struct disq *client, const char *cursor, const struct disq_
     int rc;
 
     options = options != NULL ? options : &(struct disq_jscan_options){0};
-    if (!check_cursor(cursor, error) || !DISQ_CHECK_RESERVED(error, options) ||
-        !disq_check_number(error, "count", options->count, 0, INT64_MAX) ||
+    if (!check_cursor(cursor, error) || !disq_check_number(error, "count", options->count, 0, INT64_MAX) ||
         !disq_check_number(error, "states", options->states, 0, DISQ_STATE_ALL))
         return DISQ_INVALID;
     if ((rc = disq_call_create_with_request(client, &jscan, &call, &writer)) != 0)

@@ -29,8 +29,6 @@ static bool normalize_options(struct disq_worker_options *options, char *error)
     const struct disq_getjob_options getjob = {.queues = options->queues,
                                                .queue_count = options->queue_count};
 
-    if (!DISQ_CHECK_RESERVED(error, options))
-        return false;
     for (size_t i = 0; i < DISQ_ARRAY_LEN(numeric_options); i++)
         if (!disq_normalize_number_option(&numeric_options[i], options, error))
             return false;

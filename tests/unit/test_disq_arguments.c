@@ -216,8 +216,6 @@ TEST(error_text_identifies_invalid_argument, struct client_fixture *f)
     REJECTS(QSCAN(.min_length = -5), "min_length must be from 0 to 9223372036854775807, got -5");
     REJECTS(QSCAN(.max_length = -6), "max_length must be from 0 to 9223372036854775807, got -6");
     REJECTS(QSCAN(.import_rate = -7), "import_rate must be from 0 to 9223372036854775807, got -7");
-    REJECTS(disq_addjob_start(client, "q", "x", 1, &(struct disq_addjob_options){.reserved = {1}}),
-            "reserved");
     REJECTS(disq_jscan_start(client, "", NULL), "cursor");
     REJECTS(JSCAN(.count = -1), "count must be from 0 to 9223372036854775807, got -1");
     REJECTS(JSCAN(.states = 16), "states must be from 0 to 15, got 16");
@@ -238,39 +236,6 @@ TEST(header_version_matches_library)
     snprintf(version, sizeof(version), "%d.%d.%d", DISQ_VERSION / 10000, DISQ_VERSION / 100 % 100,
              DISQ_VERSION % 100);
     assert_string_equal(version, MOCKD_VERSION);
-}
-
-/* Programs built with an older header depend on these sizes and offsets, so a new field must replace the
- * first `reserved` slot. See "ABI stability" in disq.h. */
-TEST(public_struct_layout_is_stable)
-{
-    static const struct {
-        size_t size, expected;
-        size_t last, expected_last; /* offset of the field before `reserved`, or 0 if none */
-    } rows[] = {
-        {sizeof(struct disq_env), 120, offsetof(struct disq_env, event_loop_error), 80},
-        {sizeof(struct disq_options), 232, offsetof(struct disq_options, max_pending), 176},
-        {sizeof(struct disq_addjob_options), 104, offsetof(struct disq_addjob_options, allow_resend), 65},
-        {sizeof(struct disq_getjob_options), 80, offsetof(struct disq_getjob_options, withcounters), 41},
-        {sizeof(struct disq_qscan_options), 72, offsetof(struct disq_qscan_options, busyloop), 32},
-        {sizeof(struct disq_jscan_options), 64, offsetof(struct disq_jscan_options, busyloop), 29},
-        {sizeof(struct disq_worker_options), 272, offsetof(struct disq_worker_options, add), 104},
-        {sizeof(struct disq_worker_counts), 80, offsetof(struct disq_worker_counts, held), 40},
-        {sizeof(struct disq_show_result), 168, offsetof(struct disq_show_result, body), 120},
-        {sizeof(struct disq_qstat_result), 120, offsetof(struct disq_qstat_result, pause), 80},
-        {sizeof(struct disq_hello_result), 72, 0, 0},
-        {sizeof(struct disq_hello_node), 304, 0, 0},
-        {sizeof(struct disq_origin), 24, 0, 0},
-        {sizeof(struct disq_ready), 12, 0, 0},
-        {sizeof(struct disq_bytes), 16, 0, 0},
-    };
-
-    if (sizeof(void *) != 8)
-        skip();
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        assert_int_equal(rows[i].size, rows[i].expected);
-        assert_int_equal(rows[i].last, rows[i].expected_last);
-    }
 }
 
 /* ---- Errors ---- */
@@ -401,7 +366,6 @@ TEST(option_validation_rejects_invalid_values)
         {.name = "two words"},
         {.name = "caf\xc3\xa9"},
         {.max_pending = -1},
-        {.reserved = {[5] = 1}},
     };
     char address[DISQ_ADDRESS_SIZE + 1];
 

@@ -30,10 +30,8 @@
  * - The library has no global state, installs no signal handlers and reads no environment variables. It
  *   starts threads only to resolve host names for a client in an event loop; see disq_use_event_loop.
  *
- * ABI stability: a program built with this header works with any later libdisq.so that has the same soname.
- * Later versions may add functions, append enum values, replace `reserved` slots with fields for which zero
- * preserves the old behavior, and append fields to struct disq_job, disq_event and disq_reply, which only the
- * library allocates. Any other change bumps the soname. Older versions reject a nonzero `reserved` slot.
+ * Stability: until version 1.0, any minor release may change the API and the ABI. The soname therefore
+ * includes the minor version, as in libdisq.so.0.1.
  *
  * Terminology: the "home node" is the node that the client selected and sends most commands to. If it becomes
  * unavailable, the client selects another. The "reading node" is the node that receives GETJOB. The two are
@@ -166,8 +164,6 @@ struct disq_env {
     /* Set to NULL if the environment supports event loops, meaning that its handles are file descriptors and
      * its clock advances on its own. Otherwise, set to the error message that disq_use_event_loop reports. */
     const char *event_loop_error;
-
-    void *reserved[4]; /* must be NULL */
 };
 
 /* Initializes `env` with the default environment (sockets and CLOCK_MONOTONIC). No cleanup is needed.
@@ -268,8 +264,6 @@ struct disq_options {
      * acceptable delay in seconds. A worker's own calls do not count toward the limit, because max_in_flight
      * bounds them. The client keeps the memory of up to 4096 finished calls for reuse. Default: 100000 */
     int64_t max_pending;
-
-    int64_t reserved[6]; /* must be zero */
 };
 
 /* Sets the option `name` from a string. String values are not copied, so they must outlive `options`. Returns
@@ -376,26 +370,24 @@ struct disq_addjob_options {
     /* Number of replicas, from 1 to 65535. The default is the cluster size, capped at 3, which means that a
      * three-node cluster rejects new jobs while any node is down. */
     int64_t replicate;
-    int64_t ttl_s;       /* time until the job is deleted, even if undelivered. Default: one day */
-    int64_t retry_s;     /* redelivery delay if unacknowledged. Default: ttl_s / 10, clamped to [1, 300] */
-    bool at_most_once;   /* never redeliver the job (RETRY 0); requires .replicate = 1 */
-    int64_t delay_s;     /* time until the job is first queued */
-    int64_t maxlen;      /* fail with DISQ_MAXLEN if the queue already holds this many jobs */
-    bool async;          /* reply without waiting for replication */
-    bool allow_resend;   /* resend if the reply is lost, at the risk of adding the job twice */
-    int64_t reserved[4]; /* must be zero */
+    int64_t ttl_s;     /* time until the job is deleted, even if undelivered. Default: one day */
+    int64_t retry_s;   /* redelivery delay if unacknowledged. Default: ttl_s / 10, clamped to [1, 300] */
+    bool at_most_once; /* never redeliver the job (RETRY 0); requires .replicate = 1 */
+    int64_t delay_s;   /* time until the job is first queued */
+    int64_t maxlen;    /* fail with DISQ_MAXLEN if the queue already holds this many jobs */
+    bool async;        /* reply without waiting for replication */
+    bool allow_resend; /* resend if the reply is lost, at the risk of adding the job twice */
 };
 
 struct disq_getjob_options {
     size_t queue_size;
     const struct disq_bytes *queues; /* additional queues; if set, the `queue` argument may be NULL */
     size_t queue_count;
-    int64_t timeout_ms;  /* time to wait for a job; the client allows 1500 ms more for the reply. If 0, waits
-                            indefinitely, even on a partitioned node (see disq_move) */
-    int64_t count;       /* maximum number of jobs to return. Default: 1 */
-    bool nohang;         /* return immediately if no job is available */
-    bool withcounters;   /* fill in each job's `nacks` and `additional_deliveries` */
-    int64_t reserved[4]; /* must be zero */
+    int64_t timeout_ms; /* time to wait for a job; the client allows 1500 ms more for the reply. If 0, waits
+                           indefinitely, even on a partitioned node (see disq_move) */
+    int64_t count;      /* maximum number of jobs to return. Default: 1 */
+    bool nohang;        /* return immediately if no job is available */
+    bool withcounters;  /* fill in each job's `nacks` and `additional_deliveries` */
 };
 
 /* Adds a job to `queue` on the home node (ADDJOB) and stores its NUL-terminated ID in `id_out`, which must
@@ -526,7 +518,6 @@ struct disq_show_result {
     int64_t next_requeue_ms;                  /* time until the job is requeued, or -1 for never */
     int64_t next_awake_ms;                    /* time until the job's timer next fires */
     struct disq_bytes body;                   /* .data is NULL whenever queue.data is NULL */
-    int64_t reserved[4];                      /* reserved for future use; always zero */
 };
 
 /* Retrieves the details of a job (SHOW). The request is routed in the same way as for disq_nack. Returns
@@ -543,8 +534,7 @@ struct disq_qstat_result {
     int64_t import_rate;                  /* jobs imported per second */
     int64_t jobs_in;
     int64_t jobs_out;
-    const char *pause;   /* "none", "in", "out" or "all" */
-    int64_t reserved[4]; /* reserved for future use; always zero */
+    const char *pause; /* "none", "in", "out" or "all" */
 };
 
 /* Retrieves statistics for `queue` on the home node (QSTAT). A nonexistent queue is not an error. */
@@ -556,7 +546,6 @@ struct disq_qscan_options {
     int64_t max_length;  /* maximum queue length to match, or 0 for no limit */
     int64_t import_rate; /* minimum import rate to match, in jobs per second */
     bool busyloop;       /* scan in a single request, which blocks the node until it completes */
-    int64_t reserved[4]; /* must be zero */
 };
 
 enum disq_state {
@@ -571,10 +560,9 @@ struct disq_jscan_options {
     int64_t count;     /* approximate number of jobs per request. Default: 100 */
     const char *queue; /* queue to match, or NULL for all queues */
     size_t queue_size;
-    unsigned states;     /* bitwise OR of the enum disq_state values to match, or 0 for all */
-    bool full_jobs;      /* return full job details for disq_show_parse instead of IDs */
-    bool busyloop;       /* scan in a single request, which blocks the node until it completes */
-    int64_t reserved[4]; /* must be zero */
+    unsigned states; /* bitwise OR of the enum disq_state values to match, or 0 for all */
+    bool full_jobs;  /* return full job details for disq_show_parse instead of IDs */
+    bool busyloop;   /* scan in a single request, which blocks the node until it completes */
 };
 
 struct disq_scan;
@@ -831,7 +819,6 @@ struct disq_worker_options {
     /* ADDJOB options for dead_queue; queue_size and delay_s are ignored. `replicate` defaults to 2, or to 1
      * in a single-node cluster. Consider setting ttl_s, because dead jobs otherwise expire after one day. */
     struct disq_addjob_options dead_options;
-    int64_t reserved[8]; /* must be zero */
 };
 
 /* Creates a worker that uses `client`. The client must outlive the worker and must have no other pending
@@ -888,8 +875,7 @@ struct disq_worker_counts {
     int64_t unacked; /* jobs left unacknowledged, including those that could not be requeued or moved */
     int64_t dead;    /* jobs moved to dead_queue */
     int64_t heartbeats;
-    int64_t held;        /* jobs currently held by the worker */
-    int64_t reserved[4]; /* reserved for future use; always zero */
+    int64_t held; /* jobs currently held by the worker */
 };
 
 /* Returns a snapshot of the worker's counters, or all zeros if `worker` is NULL. */
