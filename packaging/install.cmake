@@ -13,9 +13,11 @@ if(PROJECT_IS_TOP_LEVEL AND NOT EXISTS ${PROJECT_BINARY_DIR}/install_manifest.tx
     file(TOUCH ${PROJECT_BINARY_DIR}/install_manifest.txt)
 endif()
 
+# The disque-server link stays out of bin/, where it would replace a real Disque server installed in the same prefix.
 file(MAKE_DIRECTORY ${staging_dir})
-file(CREATE_LINK mockd ${staging_dir}/disque-server SYMBOLIC)
-install(FILES ${staging_dir}/disque-server DESTINATION ${CMAKE_INSTALL_BINDIR})
+file(RELATIVE_PATH link_target ${CMAKE_INSTALL_FULL_LIBEXECDIR}/mockd ${CMAKE_INSTALL_FULL_BINDIR}/mockd)
+file(CREATE_LINK ${link_target} ${staging_dir}/disque-server SYMBOLIC)
+install(FILES ${staging_dir}/disque-server DESTINATION ${CMAKE_INSTALL_LIBEXECDIR}/mockd)
 install(TARGETS mockd-server RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES mockd/mockd.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 if(MOCKD_SERVER_ONLY)
