@@ -11,7 +11,8 @@ enum { PING_TICKS = 10, PING_SAMPLE = 5, FIRST_TICK_US = 1000 };
 
 /* ---- Gossip ---- */
 
-/* Each heartbeat gossips about a tenth of the known nodes (at least 3), using up to 3 draws per entry. */
+/* A heartbeat aims to gossip about a tenth of the known nodes, or 3 if that is more. It makes only 3 random
+ * draws per entry, so it can end up with fewer entries, or none. */
 enum { GOSSIP_DIVISOR = 10, GOSSIP_MIN = 3, GOSSIP_DRAWS = 3 };
 
 static void add_gossip_entry(struct message *message, struct peer *peer)

@@ -47,7 +47,9 @@ struct node {
     const struct address *announced; /* advertised address of each local node; port is 0 if unset */
     int64_t skew_us;                 /* offset of the node's wall clock from the cluster clock */
     bool no_jitter;
-    uint64_t salt; /* keeps node IDs distinct across processes; 0 if no remote node can join */
+    /* Keeps node IDs distinct across processes. It is 0 if no remote node can join, and also if the user
+     * chose a seed, because the same seed must produce the same IDs. */
+    uint64_t salt;
 
     const char *name; /* display name, such as "A" or "B" */
     uint64_t run;     /* number of times this node was started before */

@@ -45,11 +45,11 @@ static const struct step_kind kinds[] = {
     {"drop", "drop [NAME =] LINK MESSAGE[,...] [xN] [for D]", step_parse_drop, step_run_link,
      STARTS_FAULT | ACCEPTS_FOR | CLUSTER_ACTION},
     {"heal", "heal", NULL, step_run_heal, CLUSTER_ACTION},
-    {"fault", "fault [NAME =] NODE[.CONN]|CLIENT|any [on COMMAND] [queue=QUEUE] [conn=N] [P%] [after N]\n"
-     "    [xN|always] [optional] : ACTION [for D]\n"
-     "    ACTION is [execute-then] error \"-TEXT\", reply VALUE, close, reset, no-reply, hang,\n"
-     "    truncate N, dribble N every D[..D], delay D[..D], late, or a node or link step such as\n"
-     "    crash A",
+    {"fault", "fault [NAME =] NODE[.CONN]|CLIENT|any [on COMMAND] [queue=QUEUE] [conn=N]\n"
+     "    [P%] [after N] [xN|always] [optional] : ACTION [for D]\n"
+     "    ACTION is [execute-then] error \"-TEXT\", reply VALUE, close, reset,\n"
+     "    no-reply, hang, truncate N, dribble N every D[..D], delay D[..D], late,\n"
+     "    or a node or link step such as crash A",
      step_parse_fault, step_run_fault, STARTS_FAULT | ACCEPTS_FOR},
     {"cancel", "cancel NAME", step_parse_cancel, step_run_cancel, 0},
     {"produce", "produce [NAME =] NODE queue=QUEUE [count=N] [body=TEXT] [every=D] [timeout=D]\n"

@@ -514,10 +514,12 @@ struct disq_show_result {
     int64_t nacks;
     int64_t additional_deliveries;
     const struct disq_reply *nodes_delivered; /* IDs of the nodes that may hold a replica */
-    const struct disq_reply *nodes_confirmed; /* IDs of the nodes that confirmed replication or the ACK */
-    int64_t next_requeue_ms;                  /* time until the job is requeued, or -1 for never */
-    int64_t next_awake_ms;                    /* time until the job's timer next fires */
-    struct disq_bytes body;                   /* .data is NULL whenever queue.data is NULL */
+    const struct disq_reply
+        *nodes_confirmed;    /* IDs of the nodes that confirmed replication while the state is "wait-repl", or
+                                the acknowledgment while it is "acked"; otherwise empty */
+    int64_t next_requeue_ms; /* time until the job is requeued, or -1 for never */
+    int64_t next_awake_ms;   /* time until the job's timer next fires */
+    struct disq_bytes body;  /* .data is NULL whenever queue.data is NULL */
 };
 
 /* Retrieves the details of a job (SHOW). The request is routed in the same way as for disq_nack. Returns

@@ -29,8 +29,8 @@ struct measure_options {
 int measure_scenario(struct measurement *result, const struct scenario *scenario,
                      const struct measure_options *options);
 
-/* Entry point of the child process that measure() runs under callgrind. The child is invoked as `scn bench
- * MEASURE_CHILD TRANSPORT OPTION` and reads the scenario from standard input. */
+/* Entry point of the child process that measure_scenario runs under callgrind. The child is invoked as `scn
+ * bench MEASURE_CHILD TRANSPORT OPTION` and reads the scenario from standard input. */
 #define MEASURE_CHILD "--under-callgrind"
 int measure_child_main(const char *transport, const char *option);
 
