@@ -6,6 +6,7 @@ include(CMakePackageConfigHelpers)
 
 set(packaging ${CMAKE_CURRENT_LIST_DIR})
 set(staging_dir ${PROJECT_BINARY_DIR}/installed)
+set(doc_dir ${CMAKE_INSTALL_DATAROOTDIR}/doc/disque-mockd)
 set(soversion ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}) # before 1.0, any minor release may break the ABI
 
 # Create the manifest now, so that `sudo cmake --install` does not leave a file owned by root in the build directory.
@@ -25,9 +26,11 @@ if(MOCKD_SERVER_ONLY)
 endif()
 install(TARGETS scn RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES scenarios/scn/runner/scn.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
-install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/mockd MESSAGE_NEVER)
-install(DIRECTORY scenarios/ DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/mockd/examples MESSAGE_NEVER
-        FILES_MATCHING PATTERN *.scn PATTERN scn EXCLUDE) # scenarios/scn contains the runner's source code
+
+# The documentation and the scenarios keep their layout from the source tree, because they link to each other.
+install(DIRECTORY docs DESTINATION ${doc_dir} MESSAGE_NEVER)
+install(DIRECTORY scenarios DESTINATION ${doc_dir} MESSAGE_NEVER
+        FILES_MATCHING PATTERN *.scn PATTERN README.md PATTERN scn EXCLUDE) # scenarios/scn contains the runner's source code
 
 add_custom_target(libraries) # builds all installable libraries
 
@@ -93,7 +96,7 @@ endfunction()
 add_shared(disq disq disq PkgConfig::HIREDIS)
 add_static(disq disq disq PkgConfig::HIREDIS)
 install(DIRECTORY client/include/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
-install(DIRECTORY client/examples DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/disq)
+install(DIRECTORY client/examples DESTINATION ${doc_dir})
 install_package(disq)
 install_pkgconfig(disq)
 

@@ -7,6 +7,7 @@ core=$1 out=$2
 rm -rf "$out"
 mkdir -p "$out/source"
 cp -r fixtures/node/. docs LICENSE "$core/core.wasm" "$out/source"
+find scenarios \( -name '*.scn' -o -path scenarios/README.md \) -exec cp --parents -t "$out/source" {} + # the docs refer to them
 sed -E '/^ *(\/\/|$)/d; s/^ +//' "$core/core.js" >"$out/source/core.js" # strip comments and indentation
 {
     echo "core.js and core.wasm include parts of Emscripten (Copyright 2010-2022 The Emscripten Authors), which has the same"

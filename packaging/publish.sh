@@ -8,8 +8,7 @@ cd "$(dirname "$0")/../build/release-files"
 
 case $1 in
 npm)
-    # Provenance is disabled because npm would require a repository URL in package.json.
-    [ -n "$(npm view "disque-mockd@$version" version 2>/dev/null)" ] || npm publish --provenance=false "./disque-mockd-$version.tgz"
+    [ -n "$(npm view "disque-mockd@$version" version 2>/dev/null)" ] || npm publish "./disque-mockd-$version.tgz"
     ;;
 image) # $IMAGE is the image name, including the registry
     podman manifest rm mockd >/dev/null 2>&1 || true

@@ -3,11 +3,14 @@
 """Packages the build outputs reproducibly into build/release-files. Usage: release.py [image]
 With `image`, writes only the contents of the container image for the host architecture to build/image-files.
 
-Requires build/static (binaries for each architecture), build/npm and build/playground."""
+Requires build/static (binaries for each architecture), build/npm and build/playground. If the environment variable PROJECT_URL
+is set, as it is in the release workflow, the packages and the playground link to it."""
 import gzip
 import hashlib
+import html
 import io
 import json
+import os
 import platform
 import re
 import shutil
@@ -26,6 +29,7 @@ VERSION = re.search(r"VERSION ([\d.]+)", (SOURCE / "CMakeLists.txt").read_text()
 # All archive entries use the commit timestamp. Passing --git-dir lets git read a checkout owned by another user, which is
 # common when running as root in a container.
 BUILT_AT = int(subprocess.check_output("git --git-dir=.git log -1 --format=%ct 2>/dev/null || date -r CHANGELOG.md +%s", shell=True, cwd=SOURCE))
+PROJECT_URL = os.environ.get("PROJECT_URL", "")
 ARCHS = {"x86_64": "amd64", "aarch64": "arm64"}  # maps Linux architecture names to Debian names
 LICENSE_FILES = {"musl": "musl-dev:*/usr/share/doc/musl-dev/copyright", "libevent": "libevent/LICENSE", "hiredis": "hiredis/COPYING"}
 
@@ -42,8 +46,9 @@ def programs(arch):
 
 
 def docs():
-    """Returns the documentation, which `scn --help` refers to, keyed by its path in the source tree."""
-    return {str(path.relative_to(SOURCE)): path.read_bytes() for path in sorted((SOURCE / "docs").rglob("*"))
+    """Returns the documentation and the scenarios that it refers to, keyed by their paths in the source tree."""
+    paths = [*(SOURCE / "docs").rglob("*"), SOURCE / "scenarios/README.md", *(SOURCE / "scenarios").rglob("*.scn")]
+    return {str(path.relative_to(SOURCE)): path.read_bytes() for path in sorted(paths)
             if path.is_file() and "__pycache__" not in path.parts}
 
 
@@ -108,6 +113,7 @@ def write_image(arch):
         "architecture": ARCHS[arch], "os": "linux",
         "created": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(BUILT_AT)),
         "config": {"Entrypoint": json.loads(entry_point), "Env": ["PATH=/bin"], "WorkingDir": "/",
+                   "Labels": {"org.opencontainers.image.source": PROJECT_URL} if PROJECT_URL else {},
                    "ExposedPorts": {f"{port}/tcp": {} for port in range(first, last + 1)}},
         "rootfs": {"type": "layers", "diff_ids": ["sha256:" + hashlib.sha256(layer).hexdigest()]},
     }).encode()
@@ -120,11 +126,15 @@ def write_image(arch):
 # ---- The npm package ----
 
 def write_npm_package():
-    """Adds the scn binaries to the package built by `make npm`, which already includes mockd."""
+    """Adds the scn binaries and the project's URL to the package built by `make npm`, which already includes mockd."""
     built = BUILD / f"npm/disque-mockd-{VERSION}.tgz"
     with tarfile.open(built) as package:
         files = {entry.name: package.extractfile(entry).read() for entry in package}
     files["package/LICENSES.txt"] = licenses()
+    if PROJECT_URL:
+        metadata = json.loads(files["package/package.json"])
+        metadata.update(homepage=PROJECT_URL, repository={"type": "git", "url": f"git+{PROJECT_URL}.git"})
+        files["package/package.json"] = json.dumps(metadata, indent=2).encode() + b"\n"
     for arch in ARCHS:
         files[f"package/bin/scn-Linux-{arch}"] = programs(arch)["scn"]
     (OUT / built.name).write_bytes(gzip.compress(pack(files), mtime=BUILT_AT))
@@ -132,17 +142,27 @@ def write_npm_package():
 
 # ---- Wheels ----
 
-# Launcher script that pip installs as `scn`. The binary stays inside the package because it looks for mockd in its own directory.
-SCN_COMMAND = b"""#!python
+def launcher(name, program, interpreter=()):
+    """Returns the wheel entry for a script that pip installs as the command `name`, which runs `program` from the package.
+    The binaries stay inside the package because scn looks for mockd and the documentation relative to its own path."""
+    script = f"""#!python
 import importlib.util, os, sys
-program = os.path.join(os.path.dirname(importlib.util.find_spec("pytest_disque_mockd").origin), "bin", "scn")
-os.execv(program, [program, *sys.argv[1:]])
+package = os.path.dirname(importlib.util.find_spec("pytest_disque_mockd").origin)
+command = {list(interpreter)!r} + [os.path.join(package, {program!r})] + sys.argv[1:]
+try:
+    os.execvp(command[0], command)
+except OSError as error:
+    sys.exit("{name}: cannot run %s: %s" % (command[0], error.strerror))
 """
+    return {f"pytest_disque_mockd-{VERSION}.data/scripts/{name}": script.encode()}
 
 
 def build_plugin(tmp_dir):
     """Builds the pytest plugin's wheel with setuptools and returns its files, which do not include mockd."""
     shutil.copytree(SOURCE / "fixtures/pytest", tmp_dir / "source", ignore=shutil.ignore_patterns("build"))  # skip stale pip output
+    if PROJECT_URL:
+        with open(tmp_dir / "source/pyproject.toml", "a") as metadata:
+            metadata.write(f"\n[project.urls]\nHomepage = {json.dumps(PROJECT_URL)}\n")
     subprocess.run([sys.executable, "-m", "pip", "--quiet", "wheel", "--no-index", "--no-build-isolation", "--no-deps", "--wheel-dir", tmp_dir,
                     tmp_dir / "source"], check=True)
     [path] = tmp_dir.glob("*.whl")
@@ -172,13 +192,31 @@ def write_wheels():
         plugin = build_plugin(Path(tmp_dir))
     plugin.update({f"pytest_disque_mockd/{name}": content for name, content in docs().items()})
     for arch in ARCHS:
-        extra_files = {f"pytest_disque_mockd/bin/{name}": program for name, program in programs(arch).items()}
-        extra_files[f"pytest_disque_mockd-{VERSION}.data/scripts/scn"] = SCN_COMMAND
-        write_wheel(plugin, extra_files,
-                    [f"manylinux2014_{arch}", f"manylinux_2_17_{arch}", f"musllinux_1_1_{arch}"])
+        extra_files = {}
+        for name, program in programs(arch).items():
+            extra_files[f"pytest_disque_mockd/bin/{name}"] = program
+            extra_files.update(launcher(name, f"bin/{name}"))
+        write_wheel(plugin, extra_files, [f"manylinux2014_{arch}", f"manylinux_2_17_{arch}", f"musllinux_1_1_{arch}"])
+
+    # The portable wheel runs mockd from the npm package, whose copy of the documentation it does not need.
     node = BUILD / "npm/mockd"
-    files = [path for path in sorted(node.rglob("*")) if path.is_file() and not path.is_relative_to(node / "docs")]
-    write_wheel(plugin, {f"pytest_disque_mockd/node/{path.relative_to(node)}": path.read_bytes() for path in files}, ["any"])
+    extra_files = launcher("mockd", "node/bin/mockd", interpreter=["node"])
+    for path in sorted(node.rglob("*")):
+        name = path.relative_to(node)
+        if path.is_file() and name.parts[0] not in ("docs", "scenarios", "README.md"):
+            extra_files[f"pytest_disque_mockd/node/{name}"] = path.read_bytes()
+    write_wheel(plugin, extra_files, ["any"])
+
+
+# ---- The playground ----
+
+def write_playground():
+    page = (BUILD / "playground/index.html").read_text()
+    name = '<span class="project">disque-mockd</span>'
+    assert page.count(name) == 1
+    if PROJECT_URL:
+        page = page.replace(name, f'<a class="project" href="{html.escape(PROJECT_URL)}">disque-mockd</a>')
+    (OUT / f"mockd-{VERSION}-playground.html").write_text(page)
 
 
 def main():
@@ -189,7 +227,7 @@ def main():
         write_image(arch)
     write_npm_package()
     write_wheels()
-    shutil.copy(BUILD / "playground/index.html", OUT / f"mockd-{VERSION}-playground.html")
+    write_playground()
     (OUT / "LICENSES.txt").write_bytes(licenses())
     sums = [f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}\n" for path in sorted(OUT.iterdir())]
     (OUT / "SHA256SUMS").write_text("".join(sums))

@@ -146,6 +146,7 @@ elseif(MOCKD_COVERAGE)
     set(instrumentation_flags --coverage)
 endif()
 add_script_test(install -DNM=${CMAKE_NM} -DOBJDUMP=${CMAKE_OBJDUMP} -DCC=${CMAKE_C_COMPILER} -DCXX=${CXX}
+                -DPYTHON=${DEBIAN_PYTHON}
                 "-DFLAGS=${instrumentation_flags}")
 add_script_test(only_mockd -DCC=${CMAKE_C_COMPILER})
 add_script_test(embedded -DCC=${CMAKE_C_COMPILER})

@@ -47,6 +47,8 @@ jobs:
       - run: packaging/notes.sh "$GITHUB_REF_NAME"
       - run: git config --global --add safe.directory "$PWD" # the checkout is owned by a different user
       - run: make release test-release
+        env:
+          PROJECT_URL: ${{ github.server_url }}/${{ github.repository }} # the packages and the playground link to it
       - uses: actions/upload-artifact@v4
         with:
           name: release-files

@@ -113,12 +113,14 @@ class Release(unittest.TestCase):
 
     def test_pytest_passes_after_pip_install(self):
         directory = self.assert_pytest_passes("--find-links", FILES, "pytest-disque-mockd")
-        self.assert_help_locates_docs(directory / "venv/bin/scn")
+        self.assert_serves([directory / "venv/bin/mockd"])
+        self.assert_help_locates_docs([directory / "venv/bin/scn"])
         self.assert_sweep_finds_failure(directory, ["venv/bin/scn"], ["venv/bin/python", "-m", "pytest", "-p", "no:cacheprovider", "test_mail.py"])
 
     @unittest.skipUnless(shutil.which("node", path="/usr/bin"), "requires Node")
     def test_pytest_passes_with_portable_wheel(self):
-        self.assert_pytest_passes(find_file("pytest_disque_mockd-*-any.whl"))
+        directory = self.assert_pytest_passes(find_file("pytest_disque_mockd-*-any.whl"))
+        self.assert_serves([directory / "venv/bin/mockd"])
 
     def assert_sweep_finds_failure(self, directory, scn, test):
         """Asserts that a sweep reports a failure when the connection closes before ADDJOB, which `test` does not retry."""
@@ -127,10 +129,33 @@ class Release(unittest.TestCase):
         self.assertEqual(result.returncode, 1, result.stdout)
         self.assertIn("closed at ADDJOB 1", result.stdout)
 
-    def assert_help_locates_docs(self, scn):
-        output = subprocess.run([scn, "sweep", "--help"], check=True, stdout=subprocess.PIPE, text=True).stdout
+    def assert_help_locates_docs(self, scn, cwd=None):
+        """Asserts that the command `scn` prints where its documentation is, and can run the scenarios next to it."""
+        output = subprocess.run([*scn, "--help"], cwd=cwd, check=True, stdout=subprocess.PIPE, text=True).stdout
         docs = Path(output.splitlines()[-1].strip())
         self.assertTrue((docs / "sweep.md").is_file(), docs)
+        subprocess.run([*scn, "run", "--quiet", docs.parent / "scenarios/client"], cwd=cwd, check=True, timeout=TIMEOUT_S)
+
+    def test_packages_have_no_dead_links(self):
+        packages = [path for path in FILES.iterdir() if path.suffix in (".whl", ".tgz", ".gz", ".tar")]
+        self.assertEqual(len(packages), 3 * len(ARCHS) + 2)
+        for package in packages:
+            with self.subTest(package.name):
+                directory = self.make_temp_dir()
+                shutil.unpack_archive(package, directory, "zip" if package.suffix == ".whl" else None)
+                if (directory / "layer.tar").exists():
+                    shutil.unpack_archive(directory / "layer.tar", directory)
+                subprocess.run([sys.executable, SOURCE / "tests/system/links.py", directory], check=True)
+
+    @unittest.skipUnless(os.environ.get("PROJECT_URL"), "PROJECT_URL is not set")
+    def test_packages_link_to_project(self):
+        url = os.environ["PROJECT_URL"]
+        self.assertIn(f'href="{url}"', find_file("mockd-*-playground.html").read_text())
+        with tarfile.open(find_file("disque-mockd-*.tgz")) as package:
+            self.assertEqual(json.load(package.extractfile("package/package.json"))["homepage"], url)
+        with zipfile.ZipFile(find_file("pytest_disque_mockd-*-any.whl")) as wheel:
+            [metadata] = (name for name in wheel.namelist() if name.endswith("/METADATA"))
+            self.assertIn(f"Project-URL: Homepage, {url}\n", wheel.read(metadata).decode())
 
     def test_wheels_have_description(self):
         for path in FILES.glob("*.whl"):
@@ -149,8 +174,9 @@ class Release(unittest.TestCase):
     @unittest.skipUnless(shutil.which("npm"), "requires npm")
     def test_npx_runs_packaged_scn(self):
         directory = self.make_npm_project(DISQUE_TEST)
-        self.assert_help_locates_docs(directory / "node_modules/.bin/scn")
-        self.assert_sweep_finds_failure(directory, ["npx", "--no", "scn"], ["npm", "test"])
+        scn = ["npx", "--no", "--", "scn"]
+        self.assert_help_locates_docs(scn, cwd=directory)
+        self.assert_sweep_finds_failure(directory, scn, ["npm", "test"])
 
     def unpack(self, directory, arch):
         """Extracts the release archive and returns the name of its top-level directory, such as mockd-0.1.0."""
@@ -162,7 +188,7 @@ class Release(unittest.TestCase):
     def test_bash_and_go_use_bundled_mockd(self):
         directory = self.make_temp_dir()
         name = self.unpack(directory, platform.machine())
-        self.assert_help_locates_docs(directory / name / "scn")
+        self.assert_help_locates_docs([directory / name / "scn"])
         subprocess.run(["bash", "-ec", f". {name}/mockd.sh; disque command A ADDJOB mail hello 0"], cwd=directory, env=ENV_WITHOUT_MOCKD, check=True,
                        stdout=subprocess.DEVNULL)
         if shutil.which("go") is None:

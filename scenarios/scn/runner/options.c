@@ -152,7 +152,7 @@ void options_print_docs_dir(FILE *out)
 {
     /* Candidate locations of the documentation, relative to the executable. In order, they cover a release
      * archive, a package (wheel, npm or container image), `cmake --install` and the build tree. */
-    static const char *const dirs[] = {"docs", "../docs", "../share/doc/mockd", "../../../docs"};
+    static const char *const dirs[] = {"docs", "../docs", "../share/doc/disque-mockd/docs", "../../../docs"};
     char *self = realpath("/proc/self/exe", NULL), *found = NULL;
 
     for (size_t i = 0; self != NULL && found == NULL && i < sizeof(dirs) / sizeof(dirs[0]); i++) {
