@@ -229,39 +229,6 @@ TEST(reset_discards_unsent_data, struct fixture *f)
     assert_int_equal(f->conn.out.size, 0);
 }
 
-/* The peer shuts down its write side but still expects a reply, like `printf 'PING\r\n' | nc -N`. */
-TEST(half_closed_connection_can_still_send, struct fixture *f)
-{
-    f->recv_data = "PING\r\n";
-    f->recv_result = 0;
-    conn_open(&f->conn, &f->env, "somewhere:1");
-    f->conn.allow_half_close = true;
-    conn_process(&f->conn);
-    assert_int_equal(f->conn.in.size, 6);
-    assert_int_equal(conn_poll_events(&f->conn).events, 0);
-
-    conn_write(&f->conn, bytes_of("+PONG\r\n"));
-    assert_int_equal(conn_poll_events(&f->conn).events, DISQ_WRITABLE);
-    conn_process(&f->conn);
-    assert_true(bytes_equal_text(buffer_bytes(&f->sent), "+PONG\r\n"));
-    assert_int_equal(f->conn.state, CONN_OPEN);
-}
-
-TEST(paused_connection_does_not_read, struct fixture *f)
-{
-    f->recv_data = "+PONG\r\n";
-    conn_open(&f->conn, &f->env, "somewhere:1");
-    f->conn.is_paused = true;
-    conn_process(&f->conn);
-    assert_int_equal(f->conn.in.size, 0);
-    assert_int_equal(conn_poll_events(&f->conn).events, 0);
-
-    f->conn.is_paused = false;
-    assert_int_equal(conn_poll_events(&f->conn).events, DISQ_READABLE);
-    conn_process(&f->conn);
-    assert_int_equal(f->conn.in.size, 7);
-}
-
 TEST(malformed_reply_closes_connection, struct fixture *f)
 {
     struct value value;

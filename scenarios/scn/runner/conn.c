@@ -47,8 +47,7 @@ static enum conn_state conn_state_from_error(ssize_t error)
 
 static void read_available_input(struct conn *conn)
 {
-    for (int i = 0; i < CHUNKS_MAX && conn->state == CONN_OPEN && !conn->is_paused && !conn->received_eof;
-         i++) {
+    for (int i = 0; i < CHUNKS_MAX && conn->state == CONN_OPEN; i++) {
         char *free_space = buffer_reserve(&conn->in, CHUNK);
         ssize_t size = conn->env->recv(conn->env->ctx, conn->handle, free_space, CHUNK);
 
@@ -56,8 +55,6 @@ static void read_available_input(struct conn *conn)
             return;
         if (size > 0)
             conn->in.size += (size_t)size;
-        else if (size == 0 && conn->allow_half_close)
-            conn->received_eof = true;
         else
             disconnect(conn, size == 0 ? CONN_CLOSED : conn_state_from_error(size));
     }
@@ -66,7 +63,7 @@ static void read_available_input(struct conn *conn)
 /* If a send fails, read any pending input before disconnecting, because the node may have sent an error
  * reply. The output buffer is compacted only after half of it has been sent, because compacting on every call
  * would take quadratic time for large requests. */
-void conn_send(struct conn *conn)
+static void send_pending_output(struct conn *conn)
 {
     while (conn->state == CONN_OPEN && conn->sent < conn->out.size) {
         ssize_t size = conn->env->send(conn->env->ctx, conn->handle, conn->out.data + conn->sent,
@@ -92,7 +89,7 @@ void conn_send(struct conn *conn)
 
 void conn_process(struct conn *conn)
 {
-    conn_send(conn);
+    send_pending_output(conn);
     read_available_input(conn);
 }
 
@@ -100,8 +97,7 @@ struct disq_ready conn_poll_events(const struct conn *conn)
 {
     return (struct disq_ready){
         .handle = conn->handle,
-        .events = (conn->is_paused || conn->received_eof ? 0u : DISQ_READABLE) |
-                  (conn->out.size > 0 ? DISQ_WRITABLE : 0u),
+        .events = DISQ_READABLE | (conn->out.size > 0 ? DISQ_WRITABLE : 0u),
     };
 }
 

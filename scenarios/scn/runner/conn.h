@@ -20,13 +20,10 @@ enum conn_state {
 struct conn {
     const struct disq_env *env;
     enum conn_state state;
-    int handle;            /* handle returned by env->connect; valid in CONN_OPEN */
-    struct buffer in;      /* received data that has not been parsed yet */
-    struct buffer out;     /* output buffer; the first `sent` bytes have already been sent */
-    size_t sent;           /* number of bytes of `out` already sent; at most half of out.size */
-    bool is_paused;        /* set by the caller to suspend reading */
-    bool allow_half_close; /* set by the caller to keep the connection open for writing after EOF */
-    bool received_eof;     /* true if the peer sent EOF and the connection is half-closed */
+    int handle;        /* handle returned by env->connect; valid in CONN_OPEN */
+    struct buffer in;  /* received data that has not been parsed yet */
+    struct buffer out; /* output buffer; the first `sent` bytes have already been sent */
+    size_t sent;       /* number of bytes of `out` already sent; at most half of out.size */
 };
 
 /* Starts connecting to `address`. The state must be CONN_NONE, and `env` must outlive the connection. */
@@ -34,11 +31,8 @@ void conn_open(struct conn *conn, const struct disq_env *env, const char *addres
 
 void conn_close(struct conn *conn);
 
-/* Appends bytes to the output buffer, to be sent by conn_send or conn_process. */
+/* Appends bytes to the output buffer, to be sent by conn_process. */
 void conn_write(struct conn *conn, struct bytes bytes);
-
-/* Sends as much buffered output as possible without blocking. */
-void conn_send(struct conn *conn);
 
 /* Sends and receives as much data as possible without blocking. */
 void conn_process(struct conn *conn);
