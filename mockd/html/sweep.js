@@ -22,7 +22,7 @@
  *                                   transcript,      the transcript excerpt; see verdict_add_excerpt
  *                                   rerunCommand}    the command line that reproduces the run
  *
- * Data from a test or a server is always inserted as text and is never parsed as HTML. */
+ * Data from the test or the cluster is always inserted as text and is never parsed as HTML. */
 
 const SIGNS = { // each result's symbol and optional short label, so that the report does not rely on color alone
     __proto__: null, passed: ['✓', 'ok'], skipped: ['·'], cancelled: ['·'], missed: ['○'], known: ['≈'],
@@ -37,7 +37,7 @@ const formatSeconds = (us) => us < 100e6 ? `${(us / 1e6).toFixed(us < 10e6 ? 1 :
 const resultOf = (trial) => trial.isAllowed ? 'known' : trial.result;
 const cellLabel = (result) => SIGNS[result][1] ?? result;
 
-/* Lists the trials' injection points, e.g. "reply-lost, reply-truncated at BRPOP; hang at HELLO, CLIENT and 9 more". */
+/* Lists the trials' injection points, e.g. "reply-lost, reply-truncated at GETJOB; hang at HELLO, CLIENT and 9 more". */
 function formatInjectionPoints(trials) {
     const faults = new Map(); // fault names, keyed by the formatted command list
 

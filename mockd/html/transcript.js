@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Renders the transcript around a fault as a sequence diagram, with one lane per connection on the left and the server on the right.
+/* Renders the transcript around a fault as a sequence diagram, with one lane per connection on the left and the cluster on the right.
  * Requests that are not relevant to the fault are collapsed into summary rows, which expand when clicked. */
 
 const LANES_MAX = 4; // above this limit, new connections reuse the lanes of finished ones
@@ -191,9 +191,9 @@ class TranscriptView {
     }
 }
 
-/* Truncates a duration to tenths of a second, e.g. "1.100 s" to "1.1 s" and "1300ms" to "1.3 s". */
+/* Truncates a duration of a second or more to tenths of a second, e.g. "1340ms" to "1.3 s". */
 function formatPause(text) {
-    return text.replace(/^(\d+)(\d)\d\dms/, '$1.$2 s').replace(/(\.\d)\d+/, '$1');
+    return text.replace(/^(\d+)(\d)\d\dms/, '$1.$2 s');
 }
 
 /* Highlights the job in a reply. Long text before the job is replaced with an ellipsis so that the job stays visible. */

@@ -112,18 +112,18 @@ class SweepTest(BrowserTest):
         self.assert_no_overflow()
 
     def test_keys_navigate_failures_and_map(self):
-        self.open_sweep(self.make_trials(["SET", "GET", "DEL"], lambda command, fault: fault == "crash-restart"))
+        self.open_sweep(self.make_trials(["ADDJOB", "GETJOB", "ACKJOB"], lambda command, fault: fault == "crash-restart"))
         self.assertEqual(self.texts(".failures li b"), ["1", "2", "3"])
         address = "decodeURIComponent(location.hash)"
 
         self.browser.press("n")
-        self.browser.wait(f"{address} === '#crash-restart-at-GET-1'")
+        self.browser.wait(f"{address} === '#crash-restart-at-GETJOB-1'")
         self.browser.press("p", "p")
-        self.browser.wait(f"{address} === '#crash-restart-at-DEL-1'")
-        self.browser.click('.cell[href="#crash-restart-at-DEL-1"]')
+        self.browser.wait(f"{address} === '#crash-restart-at-ACKJOB-1'")
+        self.browser.click('.cell[href="#crash-restart-at-ACKJOB-1"]')
         self.browser.press("ArrowUp", "ArrowRight")
-        self.browser.wait(f"{address} === '#partition-at-GET-1'")
-        self.assertEqual(self.browser.run("document.activeElement.hash"), "#partition-at-GET-1")
+        self.browser.wait(f"{address} === '#partition-at-GETJOB-1'")
+        self.assertEqual(self.browser.run("document.activeElement.hash"), "#partition-at-GETJOB-1")
 
     def test_mobile_layout_shows_one_pane(self):
         is_visible = "document.querySelector('{}').checkVisibility()"
@@ -151,13 +151,13 @@ class SweepTest(BrowserTest):
         self.assert_no_overflow()
 
     def test_clean_sweep_reports_no_failures(self):
-        self.open_sweep(self.make_trials(["SET", "GET"]))
+        self.open_sweep(self.make_trials(["ADDJOB", "GETJOB"]))
         self.assertRegex(self.text(".verdict"), "^No new failures in [0-9]+ runs$")
         self.assertEqual(self.text(".failures"), "")
         self.assertEqual(self.text(".detail h2"), "The test passed")
 
     def test_verdict_reports_stopped_sweep(self):
-        sweep = self.make_trials(["SET"])
+        sweep = self.make_trials(["ADDJOB"])
         for trial in sweep["trials"]:
             trial["result"] = "cancelled"
         self.open_sweep(sweep)

@@ -26,7 +26,7 @@ TEST_NO_FIXTURE(finds_error_message_in_output_of_each_language)
         "Node.js v20.20.2\n",
         "Error: read ECONNRESET");
     assert_error("PHP Fatal error:  Uncaught RedisException: Connection lost in /x.php:12\nStack trace:\n"
-                 "#0 /x.php(12): Redis->brPop()\n#1 {main}\n  thrown in /x.php on line 12\n",
+                 "#0 /x.php(12): Redis->rawCommand()\n#1 {main}\n  thrown in /x.php on line 12\n",
                  "PHP Fatal error:  Uncaught RedisException: Connection lost in /x.php:12");
     assert_error("x.rb:3:in `read': Connection lost (Redis::ConnectionError)\n\tfrom x.rb:9:in `<main>'\n",
                  "x.rb:3:in `read': Connection lost (Redis::ConnectionError)");
@@ -116,11 +116,11 @@ TEST_NO_FIXTURE(omits_stack_traces_and_object_dumps)
 
     verdict_add_output_diff(
         &shown,
-        bytes_of("Error: READONLY\n    at x.js:9:1 {\n  command: {\n    args: [\n      222, 0, 1,\n"
+        bytes_of("Error: NOREPL\n    at x.js:9:1 {\n  command: {\n    args: [\n      222, 0, 1,\n"
                  "      115\n    ]\n  }\n}\n\n    Received: 2\n    -   'cups',\n\x1b[31mtea is lost\n"),
         &baseline);
     assert_string_equal(shown.data,
-                        "Error: READONLY\n}\n    Received: 2\n    -   'cups',\n\\x1b[31mtea is lost\n");
+                        "Error: NOREPL\n}\n    Received: 2\n    -   'cups',\n\\x1b[31mtea is lost\n");
     buffer_fini(&shown);
 }
 
@@ -169,12 +169,12 @@ TEST_NO_FIXTURE(assertion_failures_are_grouped_by_command)
 
 TEST_NO_FIXTURE(hangs_on_different_commands_share_one_cause)
 {
-    assert_true(same_cause(failed_trial_with_fault("hang", "HSET", "not handled: tea"),
-                           failed_trial_with_fault("hang", "EXEC", "not handled: tea")));
-    assert_false(same_cause(failed_trial_with_fault("reply-late", "HSET", "not handled: tea"),
-                            failed_trial_with_fault("reply-late", "EXEC", "not handled: tea")));
-    assert_false(same_cause(failed_trial_with_fault("hang", "HSET", "not handled: tea"),
-                            failed_trial_with_fault("closed", "HSET", "not handled: tea")));
+    assert_true(same_cause(failed_trial_with_fault("hang", "ADDJOB", "not handled: tea"),
+                           failed_trial_with_fault("hang", "ACKJOB", "not handled: tea")));
+    assert_false(same_cause(failed_trial_with_fault("reply-late", "ADDJOB", "not handled: tea"),
+                            failed_trial_with_fault("reply-late", "ACKJOB", "not handled: tea")));
+    assert_false(same_cause(failed_trial_with_fault("hang", "ADDJOB", "not handled: tea"),
+                            failed_trial_with_fault("closed", "ADDJOB", "not handled: tea")));
 }
 
 /* Hung trials are grouped regardless of output. Trials that lose jobs need matching failure summaries. */
@@ -258,7 +258,7 @@ TEST_NO_FIXTURE(error_search_skips_stack_traces_and_summaries)
         "12 passed",
         "The above exception was the direct cause",
         "1..12",
-        "2026-12-23T05:50:49.794Z pid=30002 tid=nm6 INFO: Sidekiq 7.3.2 connecting to Redis",
+        "2026-12-23T05:50:49.794Z pid=30002 tid=nm6 INFO: connecting to 127.0.0.1:7711",
         "DEBUG:root:idle",
         "  File \"x.py\", line 3",
         "    assert tea",

@@ -176,10 +176,10 @@ TEST(plan_skips_equivalent_trials_after_hang, struct fixture *f)
 {
     struct trial *trials;
 
-    load_requests(f, "1:GET 1:GET 1:SET");
-    assert_plan(f, "hang,reply-late,closed,GET,SET",
-                "hang at GET 1, closed at GET 1, reply-late at GET 1, hang at GET 2, closed at GET 2, "
-                "reply-late at GET 2, hang at SET 1, closed at SET 1, reply-late at SET 1");
+    load_requests(f, "1:QLEN 1:QLEN 1:SHOW");
+    assert_plan(f, "hang,reply-late,closed,QLEN,SHOW",
+                "hang at QLEN 1, closed at QLEN 1, reply-late at QLEN 1, hang at QLEN 2, closed at QLEN 2, "
+                "reply-late at QLEN 2, hang at SHOW 1, closed at SHOW 1, reply-late at SHOW 1");
     trials = f->plan.trials;
     assert_false(plan_skips(&f->plan, &trials[3]));
     trials[0].result = TRIAL_HUNG;
@@ -187,7 +187,7 @@ TEST(plan_skips_equivalent_trials_after_hang, struct fixture *f)
         assert_int_equal(plan_skips(&f->plan, &trials[i]), i == 3);
     assert_ptr_equal(trials[4].first_open_ended, &trials[0]);
     assert_ptr_equal(trials[5].first_open_ended, &trials[2]);
-    assert_plan(f, "reply-late,closed,SET", "closed at SET 1, reply-late at SET 1");
+    assert_plan(f, "reply-late,closed,SHOW", "closed at SHOW 1, reply-late at SHOW 1");
     assert_ptr_equal(f->plan.trials[0].first_open_ended, &f->plan.trials[1]);
 }
 

@@ -183,13 +183,13 @@ TEST(similar_failures_are_grouped, struct fixture *f)
 {
     add_trial(f, "reply-lost", "ADDJOB", 1, TRIAL_ADDED_TWICE, "4 jobs")->was_resent = true;
     add_trial(f, "reply-lost", "ADDJOB", 3, TRIAL_ADDED_TWICE, "4 jobs");
-    add_trial(f, "reply-lost", "LPUSH", 2, TRIAL_ADDED_TWICE, "4 jobs");
+    add_trial(f, "reply-lost", "NACK", 2, TRIAL_ADDED_TWICE, "4 jobs");
     add_trial(f, "closed", "ADDJOB", 2, TRIAL_ADDED_TWICE, "4 jobs");
     add_trial(f, "closed", "ADDJOB", 4, TRIAL_FAILED, "exit status 1");
     write_report(f);
     assert_output(f, "\n✗ added twice in 4 runs: 4 jobs; the same ADDJOB was resent\n"
                      "    closed at ADDJOB 2\n"
-                     "    reply-lost at ADDJOB 1, 3, LPUSH 2\n");
+                     "    reply-lost at ADDJOB 1, 3, NACK 2\n");
     assert_output(f, "\n✗ failed in 1 run: exit status 1\n    closed at ADDJOB 4\n\n"
                      "    Transcript of closed at ADDJOB 4: (empty)\n");
 

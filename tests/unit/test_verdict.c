@@ -219,7 +219,7 @@ TEST(detects_resend_before_reply, struct fixture *f)
     assert_resent(f, HIT "A.1> ADDJOB q a", "A.1> ADDJOB q a", false);
     assert_resent(f, HIT, "A.1> ADDJOB q a", false);
     /* Text inside a reply must not be mistaken for a request. */
-    assert_resent(f, HIT "A.1> ADDJOB q a\n  closed\nA.1> GET x\n  A.1> ADDJOB q a", "A.1> ADDJOB q a",
+    assert_resent(f, HIT "A.1> ADDJOB q a\n  closed\nA.1> SHOW x\n  A.1> ADDJOB q a", "A.1> ADDJOB q a",
                   false);
     assert_resent(f, HIT "A.1> ADDJOB q a\n  closed\nA.1> ADDJOB q ab\n  $job", "A.1> ADDJOB q a", false);
 }

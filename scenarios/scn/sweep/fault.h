@@ -2,7 +2,7 @@
 #ifndef SCN_SWEEP_FAULT_H
 #define SCN_SWEEP_FAULT_H
 
-/* The faults that a sweep can inject, with their names, descriptions and steps. mockd executes the steps. */
+/* The faults that a sweep can inject, with their names, descriptions and mockd steps. */
 
 #include "mockd/base/bytes.h"
 

@@ -42,7 +42,7 @@ struct tally {
     struct map_link link;
     struct bytes key;
     uint64_t count;
-    const void *item; /* the trial associated with the key, or NULL */
+    const struct trial *trial; /* the trial associated with the key, or NULL */
 };
 
 struct tallies {
@@ -305,14 +305,14 @@ static void link_open_ended_trials(struct plan *plan, struct tallies *seen)
 
         if (!trial_is_open_ended(trial))
             continue;
-        tallies_get(seen, "open any %s", trial->request_command.data)->item = trial;
-        tallies_get(seen, "open %s %s", trial->fault.kind->name, trial->request_command.data)->item = trial;
+        tallies_get(seen, "open any %s", trial->request_command.data)->trial = trial;
+        tallies_get(seen, "open %s %s", trial->fault.kind->name, trial->request_command.data)->trial = trial;
     }
     for (size_t i = 0; i < plan->count; i++) {
         struct trial *trial = &plan->trials[i];
         const char *fault = trial_is_open_ended(trial) ? trial->fault.kind->name : "any";
 
-        trial->first_open_ended = tallies_get(seen, "open %s %s", fault, trial->request_command.data)->item;
+        trial->first_open_ended = tallies_get(seen, "open %s %s", fault, trial->request_command.data)->trial;
     }
 }
 

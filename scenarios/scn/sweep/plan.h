@@ -9,7 +9,7 @@
 #include "scenarios/scn/sweep/fault.h"
 
 /* Connection setup commands. Clients repeat them on every connection. */
-#define SETUP_COMMANDS "HELLO,AUTH,CLIENT,INFO,SELECT,COMMAND,PING"
+#define SETUP_COMMANDS "HELLO,AUTH,CLIENT,INFO,COMMAND,PING"
 
 /* A request recorded during the baseline (fault-free) run. */
 struct request {

@@ -29,7 +29,7 @@ static void find_mockd(char *path, size_t size)
         snprintf(path, size, "mockd");
 }
 
-static bool start_mockd(struct server *server)
+bool server_start(struct server *server, struct buffer *error)
 {
     static const char key[] = "\"control\": ";
     char path[4096], line[4096] = "";
@@ -38,6 +38,9 @@ static bool start_mockd(struct server *server)
     int pipe_fds[2], rc;
     const char *port;
     FILE *output;
+
+    *server = (struct server){.error = error};
+    disq_env_default(&server->env);
 
     find_mockd(path, sizeof(path));
     rc = pipe2(pipe_fds, O_CLOEXEC) == 0
@@ -60,13 +63,6 @@ static bool start_mockd(struct server *server)
     }
     snprintf(server->control, sizeof(server->control), "127.0.0.1:%d", atoi(port + strlen(key)));
     return true;
-}
-
-bool server_start(struct server *server, struct buffer *error)
-{
-    *server = (struct server){.error = error};
-    disq_env_default(&server->env);
-    return start_mockd(server);
 }
 
 void server_stop(struct server *server)

@@ -25,8 +25,8 @@ void server_stop(struct server *server);
  * reply. Once an error is set, all later queries fail immediately. */
 bool server_query(struct server *server, const char *line, struct arena *arena, struct value *reply);
 
-/* Creates a new cluster with the given options. Then runs
- * `step`, unless it is empty, before any client can connect. */
+/* Creates a new cluster with the given options. Then runs `step`, unless it is empty, before any client can
+ * connect. */
 bool server_new_cluster(struct server *server, const char *options, const char *step);
 
 #endif

@@ -15,10 +15,9 @@
  * - Effective time is wall-clock time minus the time lost to machine load (stalled_us). Limits are measured
  *   in effective time so that a busy machine does not make a run look hung.
  *
- * Syncing starts once the run is slow, or earlier if nodes refuse connections.
- * After half of trial->timeout_us without progress, the cluster's clock jumps ahead. After the full timeout,
- * the run is killed as hung.
- * Idle runs continue but do not count toward --jobs. */
+ * Syncing starts once the run is slow, or earlier if nodes refuse connections. After half of
+ * trial->timeout_us without progress, the cluster's clock jumps ahead. After the full timeout, the run is
+ * killed as hung. Idle runs continue but do not count toward --jobs. */
 #define CHECK_INTERVAL_US 100000    /* interval between checks of a running test */
 #define SLOW_MARGIN_US    100000    /* a run is slow after twice the baseline time plus this margin */
 #define IDLE_MARGIN_US    1000000   /* margin added to twice the baseline time to detect an idle run */
