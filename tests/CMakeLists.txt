@@ -175,6 +175,8 @@ set(objects ${CMAKE_CURRENT_BINARY_DIR}/objects)
 file(GENERATE OUTPUT ${objects} CONTENT "'$<JOIN:$<TARGET_OBJECTS:disq>;$<TARGET_OBJECTS:mockd>,'\n'>'")
 target_compile_definitions(test_layers PRIVATE "NM=\"${CMAKE_NM} -A '@${objects}'\"")
 add_dependencies(test_layers disq mockd)
+add_test(NAME system/public_names COMMAND ${DEBIAN_PYTHON} ${PROJECT_SOURCE_DIR}/tests/system/public_names.py)
+label_test(system/public_names system)
 add_script_test(readme)
 add_test(NAME system/why COMMAND ${DEBIAN_PYTHON} ${PROJECT_SOURCE_DIR}/tests/system/why.py $<TARGET_FILE:scn>
          ${PROJECT_BINARY_DIR} 3 WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})

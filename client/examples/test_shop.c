@@ -132,7 +132,7 @@ static bool packs_all_orders(int base_port, const char *fault)
     snprintf(nodes, sizeof(nodes), "127.0.0.1:%d,127.0.0.1:%d", mockd_server_port(server, 0),
              mockd_server_port(server, 1));
     if (mockd_server_step(server, fault, &outcome) != 0) {
-        printf("%s: %s\n", fault, outcome.text);
+        printf("%s: %s\n", fault, outcome.message);
         exit(1);
     }
     shop_open(&shop, base, nodes);

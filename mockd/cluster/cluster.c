@@ -50,7 +50,7 @@ static struct mockd_options apply_default_options(const struct mockd_options *pa
 
 static_assert(CLUSTER_NODES_MAX == 1000, "update the limit in the error message below");
 
-const char *mockd_options_check(const struct mockd_options *params)
+const char *mockd_options_error(const struct mockd_options *params)
 {
     struct mockd_options options = apply_default_options(params, false);
 
@@ -61,6 +61,15 @@ const char *mockd_options_check(const struct mockd_options *params)
     if (options.config != NULL && !config_lines_are_valid(bytes_of(options.config)))
         return "each configuration line must be a NAME VALUE pair that CONFIG SET accepts";
     return NULL;
+}
+
+int mockd_options_check(const struct mockd_options *options, char *error, size_t size)
+{
+    const char *message = mockd_options_error(options);
+
+    if (size > 0)
+        snprintf(error, size, "%s", message != NULL ? message : "");
+    return message != NULL ? MOCKD_INVALID : 0;
 }
 
 struct node *cluster_next_running_node(const struct mockd *cluster, const struct node *node)
@@ -190,7 +199,7 @@ void cluster_init(struct mockd *cluster, const struct cluster_options *params)
     char nodes[16];
 
     /* Skip validation for disque-server, which supports options that CONFIG SET rejects. */
-    assert(params->config_overrides != NULL || mockd_options_check(&params->options) == NULL);
+    assert(params->config_overrides != NULL || mockd_options_error(&params->options) == NULL);
     *cluster = (struct mockd){.options = apply_default_options(&params->options, params->loop != NULL),
                               .config_overrides = params->config_overrides,
                               .pid = params->pid,
@@ -236,7 +245,7 @@ struct mockd *cluster_new(const struct cluster_options *params)
 
 struct mockd *mockd_new(const struct mockd_options *options)
 {
-    if (mockd_options_check(options) != NULL)
+    if (mockd_options_error(options) != NULL)
         return NULL;
     return cluster_new(
         &(struct cluster_options){.options = options != NULL ? *options : (struct mockd_options){0}});
@@ -268,28 +277,24 @@ void cluster_fini(struct mockd *cluster)
     buffer_fini(&cluster->event_lines);
 }
 
-const char *cluster_find_unfinished_step(const struct mockd *cluster, const char **reason)
+const char *mockd_unfinished(const struct mockd *cluster, const char **reason)
 {
     const struct activity *entry = activity_find_oldest_unfinished(&cluster->activities);
 
     if (entry != NULL) {
-        *reason = entry->unfinished;
+        if (reason != NULL)
+            *reason = entry->unfinished;
         return entry->text;
     }
-    *reason = "the step was scheduled with `after` and has not run yet";
-    LIST_FOR_EACH (const struct deferred_step, step, &cluster->deferred_steps, in_list)
-        if (step->text != NULL)
-            return step->text;
+
+    LIST_FOR_EACH (const struct deferred_step, step, &cluster->deferred_steps, in_list) {
+        if (step->text == NULL)
+            continue;
+        if (reason != NULL)
+            *reason = "the step was scheduled with `after` and has not run yet";
+        return step->text;
+    }
     return NULL;
-}
-
-const char *mockd_unfinished(struct mockd *cluster)
-{
-    const char *reason, *step = cluster_find_unfinished_step(cluster, &reason);
-
-    if (step != NULL)
-        snprintf(cluster->outcome.text, sizeof(cluster->outcome.text), "%s", reason);
-    return step;
 }
 
 void cluster_free(struct mockd *cluster)
@@ -400,7 +405,7 @@ int mockd_inspect_node(const struct mockd *cluster, int index, struct mockd_node
 
     *info = (struct mockd_node){0};
     if (node != NULL)
-        *info = (struct mockd_node){true, node->is_frozen, node->is_refusing};
+        *info = (struct mockd_node){.is_frozen = node->is_frozen, .is_refusing = node->is_refusing};
     return cluster_has_node(cluster, index) ? 0 : MOCKD_INVALID;
 }
 

@@ -44,9 +44,8 @@ struct mockd {
     struct auto_clock *auto_clock;         /* NULL unless the cluster is served with MOCKD_CLOCK_AUTO */
     struct delivery_check *delivery_check; /* NULL unless options.track_jobs is set */
     struct recording *recording;           /* NULL unless options.record is set */
-    struct mockd_outcome outcome;    /* result of the last mockd_step, mockd_save or mockd_unfinished call */
-    struct list_node deferred_steps; /* pending steps scheduled with `after` */
-    cluster_accepting_fn *on_accepting; /* may be NULL */
+    struct list_node deferred_steps;       /* pending steps scheduled with `after` */
+    cluster_accepting_fn *on_accepting;    /* may be NULL */
     void *accepting_ctx;
     struct process *processes;
     int process_count;
@@ -74,10 +73,6 @@ struct cluster_options {
 /* Creates a cluster from options that passed mockd_options_check. A node that fails to start remains down,
  * with the reason in process->error. Free the cluster with mockd_free. */
 struct mockd *cluster_new(const struct cluster_options *options);
-
-/* Performs the end-of-run check for scn, mockd_free and `check finished`. Returns the text of an unfinished
- * step and sets *reason, or returns NULL if all steps have finished. */
-const char *cluster_find_unfinished_step(const struct mockd *cluster, const char **reason);
 
 /* Frees the cluster. Called by mockd_free after the event log has been finalized. */
 void cluster_free(struct mockd *cluster);

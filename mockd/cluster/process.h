@@ -5,7 +5,7 @@
 /* Starts, stops and restarts a node. A struct process outlives its node and keeps the state that is needed
  * for a restart: the disk and the clock skew. */
 
-#include "mockd/mockd.h"
+#include "mockd/harness.h"
 #include "mockd/node/disk.h"
 #include "mockd/node/peer.h"
 

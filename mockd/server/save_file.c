@@ -14,22 +14,32 @@ const char *save_file_check(const char *path)
     return output_check(path, &recording);
 }
 
-int mockd_save(struct mockd *cluster, const char *path)
+/* Writes the recording to `path`. Returns an error message or NULL. */
+static const char *write_recording(struct mockd *cluster, const char *path)
 {
-    const char *error = "recording is not enabled for this cluster";
     struct output output;
     struct buffer text = {0};
+    const char *error;
 
-    cluster->outcome = (struct mockd_outcome){0};
-    if (cluster->recording != NULL)
-        error = output_open(&output, path, &recording);
-    if (error == NULL) {
-        recording_write_scenario(cluster, &text);
-        fwrite(text.data, 1, text.size, output.file);
-        error = output_close(&output);
-        buffer_fini(&text);
-    }
+    if (cluster->recording == NULL)
+        return "recording is not enabled for this cluster";
+
+    error = output_open(&output, path, &recording);
     if (error != NULL)
-        snprintf(cluster->outcome.text, sizeof(cluster->outcome.text), "cannot save %s: %s", path, error);
-    return error == NULL ? 0 : MOCKD_FAILED;
+        return error;
+
+    recording_write_scenario(cluster, &text);
+    fwrite(text.data, 1, text.size, output.file);
+    buffer_fini(&text);
+    return output_close(&output);
+}
+
+int mockd_save(struct mockd *cluster, const char *path, char *error, size_t error_size)
+{
+    const char *reason = write_recording(cluster, path);
+
+    if (reason == NULL)
+        return 0;
+    snprintf(error, error_size, "cannot save %s: %s", path, reason);
+    return MOCKD_FAILED;
 }

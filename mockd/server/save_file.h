@@ -6,6 +6,10 @@
 
 #include "mockd/base/bytes.h"
 
+enum {
+    SAVE_FILE_ERROR_SIZE = 280
+}; /* buffer size for a message from mockd_save; longer ones are truncated */
+
 /* Checks that mockd_save can write to `path`, without modifying it. Returns an error message or NULL. */
 const char *save_file_check(const char *path);
 

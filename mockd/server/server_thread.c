@@ -28,7 +28,7 @@ struct request {
     void (*fn)(struct mockd *cluster, void *ctx); /* callback passed to mockd_server_call, or NULL */
     void *ctx;
     struct mockd_step *step; /* current step of the script passed to mockd_server_step */
-    struct mockd_outcome *outcome;
+    struct step_outcome *outcome;
     int rc;
 };
 
@@ -154,7 +154,7 @@ int mockd_server_call(struct mockd_server *server, void (*fn)(struct mockd *clus
     return submit_request(server, &(struct request){.fn = fn, .ctx = ctx});
 }
 
-static int run_steps(struct mockd_server *server, struct mockd_step *steps, struct mockd_outcome *outcome)
+static int run_steps(struct mockd_server *server, struct mockd_step *steps, struct step_outcome *outcome)
 {
     struct request request = {.step = steps, .outcome = outcome};
     int rc = submit_request(server, &request);
@@ -170,15 +170,15 @@ static int run_steps(struct mockd_server *server, struct mockd_step *steps, stru
 
 int mockd_server_step(struct mockd_server *server, const char *script, struct mockd_outcome *outcome)
 {
-    struct mockd_outcome ignored, *result = outcome != NULL ? outcome : &ignored;
+    struct step_outcome result;
     struct mockd_step *steps;
-    int rc = step_parse_script(server->options.cluster.nodes, script, &steps, result);
+    int rc = step_parse_script(server->options.cluster.nodes, script, &steps, &result);
 
     if (rc == 0)
-        rc = run_steps(server, steps, result);
+        rc = run_steps(server, steps, &result);
     mockd_step_free(steps);
-    if (rc != 0 && outcome == NULL)
-        step_print_failure(script, rc, result);
+
+    step_report_outcome(script, rc, &result, outcome);
     return rc;
 }
 
@@ -254,7 +254,7 @@ static const char *apply_options(struct mockd_server *server, const struct mockd
         server->options.speed = 1;
     if (!clock_is_valid_speed(server->options.speed))
         return "speed must be from 0.001 to 1000";
-    return mockd_options_check(cluster);
+    return mockd_options_error(cluster);
 }
 
 /* Starts the server thread with asynchronous signals blocked, so that they are delivered to the program's own

@@ -226,6 +226,7 @@ static bool save_recording(struct service *service, char error[NODE_PORTS_ERROR_
 {
     const char *record_path = service->settings->record_path, *dot;
     struct buffer path = {0};
+    char save_error[NODE_PORTS_ERROR_SIZE - sizeof("--record: ")];
     bool ok;
 
     if (record_path == NULL)
@@ -238,9 +239,9 @@ static bool save_recording(struct service *service, char error[NODE_PORTS_ERROR_
         buffer_printf(&path, ".%zu", service->replace_count + 1);
     buffer_add_text(&path, dot);
     ok = (access(path.data, F_OK) == 0 && !has_requests(service->cluster->recording)) ||
-         mockd_save(service->cluster, path.data) == 0;
+         mockd_save(service->cluster, path.data, save_error, sizeof(save_error)) == 0;
     if (!ok)
-        snprintf(error, NODE_PORTS_ERROR_SIZE, "--record: %s", mockd_last_message(service->cluster));
+        snprintf(error, NODE_PORTS_ERROR_SIZE, "--record: %s", save_error);
     buffer_fini(&path);
     return ok;
 }
@@ -282,7 +283,7 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
     struct node_ports *ports = service->ports;
     const char *reason = check_replace_allowed(service, options);
 
-    assert(mockd_options_check(options) == NULL);
+    assert(mockd_options_error(options) == NULL);
     if (reason == NULL && fresh_ports && settings->cluster.base_port != 0)
         reason = "`new fresh-ports` requires --port 0";
     if (reason != NULL)
@@ -324,14 +325,15 @@ static bool save_recording_to_path(void *ctx, const char *path, struct buffer *r
     size_t size = strlen(path), dir_size = dir != NULL ? strlen(dir) : 0;
     bool is_under_cwd = path[0] != '/' || (dir != NULL && strncmp(path, dir, dir_size) == 0 &&
                                            (dir_size == 1 || path[dir_size] == '/'));
+    char error[SAVE_FILE_ERROR_SIZE];
 
     free(dir);
     if (size < 5 || strcmp(path + size - 4, ".scn") != 0 || !is_under_cwd || strstr(path, "..") != NULL) {
         buffer_printf(reply, "cannot save %s: expected a *.scn file under mockd's working directory", path);
         return false;
     }
-    if (mockd_save(service->cluster, path) != 0) {
-        buffer_add_text(reply, mockd_last_message(service->cluster));
+    if (mockd_save(service->cluster, path, error, sizeof(error)) != 0) {
+        buffer_add_text(reply, error);
         return false;
     }
     real_path = realpath(path, NULL);

@@ -76,7 +76,7 @@ static bool parse_speed(const char *text, void *field)
 static bool parse_cluster_option(const char *name, const char *text, void *field)
 {
     struct mockd_options *cluster = field, options = *cluster;
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     char arg[64], *config;
 
     snprintf(arg, sizeof(arg), "%s=%s", name, text);
@@ -190,7 +190,7 @@ void settings_init(struct settings *settings)
 bool settings_finalize(struct settings *settings)
 {
     struct mockd_options *cluster = &settings->cluster;
-    const char *error = mockd_options_check(cluster);
+    const char *error = mockd_options_error(cluster);
 
     settings->control_enabled = settings->control_port >= 0 || settings->web_port >= 0;
     cluster->track_jobs = settings->control_enabled;

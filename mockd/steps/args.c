@@ -9,14 +9,14 @@
 #include <stdio.h>
 #include <strings.h>
 
-int args_split(const char *line, struct arena *arena, const char *const **argv, struct mockd_outcome *outcome)
+int args_split(const char *line, struct arena *arena, const char *const **argv, struct step_outcome *outcome)
 {
     struct cursor cursor = {.at = line, .end = line + strlen(line), .arena = arena, .allow_comments = true};
     struct words words = {0};
 
-    *outcome = (struct mockd_outcome){0};
+    *outcome = (struct step_outcome){0};
     if (!words_parse_step_args(&words, &cursor)) {
-        snprintf(outcome->text, sizeof(outcome->text), "%s", cursor.error);
+        snprintf(outcome->message, sizeof(outcome->message), "%s", cursor.error);
         return -1;
     }
     *argv = words_to_strings(&words, NULL, arena);
@@ -47,7 +47,7 @@ bool args_fail(const struct args *args, const char *format, ...)
 
     args->outcome->word = args->index;
     va_start(rest, format);
-    vsnprintf(args->outcome->text, sizeof(args->outcome->text), format, rest);
+    vsnprintf(args->outcome->message, sizeof(args->outcome->message), format, rest);
     va_end(rest);
     return false;
 }
@@ -64,7 +64,7 @@ bool args_fail_unknown(const struct args *args, const char *what, const char *(*
     struct bytes word = peek_bytes(args);
 
     args_fail_expected(args, what);
-    error_add_suggestion(args->outcome->text, sizeof(args->outcome->text), bytes_next_token(&word, '='),
+    error_add_suggestion(args->outcome->message, sizeof(args->outcome->message), bytes_next_token(&word, '='),
                          usage);
     return false;
 }

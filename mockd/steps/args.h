@@ -3,7 +3,7 @@
 #define MOCKD_STEPS_ARGS_H
 
 #include "mockd/base/arena.h"
-#include "mockd/mockd.h"
+#include "mockd/harness.h"
 #include "mockd/node/peer.h"
 
 /* A cursor over the arguments of a step. Each args_parse_* function consumes the next argument. On invalid
@@ -14,14 +14,13 @@ struct args {
     const char *const *argv;
     int index;           /* index of the next argument */
     size_t value_offset; /* offset of the value in a KEY=VALUE argument; set by args_consume_key */
-    struct mockd_outcome *outcome;
+    struct step_outcome *outcome;
     struct arena *arena; /* owns strings that must outlive `argv` */
 };
 
 /* Splits a line into arguments, which are allocated in `arena`. Returns the argument count. If the quoting is
- * malformed, stores an error message in outcome->text and returns -1. */
-int args_split(const char *line, struct arena *arena, const char *const **argv,
-               struct mockd_outcome *outcome);
+ * malformed, stores an error message in outcome->message and returns -1. */
+int args_split(const char *line, struct arena *arena, const char *const **argv, struct step_outcome *outcome);
 
 /* ---- Generic arguments ---- */
 

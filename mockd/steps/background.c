@@ -196,7 +196,7 @@ static bool is_endless_client(const struct background_client *client)
 }
 
 /* Starts a background client. The configuration is copied because the client may outlive the step. */
-int step_run_background(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_background(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct client_config *config = step->data;
     struct background_client *client = xcalloc(1, sizeof(*client));

@@ -154,7 +154,7 @@ bool step_parse_chaos(struct args *args, struct mockd_step *step)
 /* Runs `line` as a step. Returns false if the step fails, for example because its node is already down. */
 static bool run_line(struct mockd *cluster, const char *line)
 {
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     struct mockd_step *step = mockd_step_parse(cluster, line, &outcome);
     bool ok;
 
@@ -224,7 +224,7 @@ static int64_t process_due_faults(struct mockd *cluster, struct mockd_step *step
 }
 
 /* Injects random faults until the step ends. Any faults still active then remain until `settle`. */
-int step_run_chaos(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_chaos(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     struct chaos *chaos = step->data;
     const struct activity *entry = activity_find(&cluster->activities, CHAOS_ENTRY);

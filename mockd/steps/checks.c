@@ -43,20 +43,20 @@ static bool parse_delivery_check(struct args *args, struct range *allowed)
 }
 
 static int fail_delivery(const struct delivery_report *report, int finding, const struct range *allowed,
-                         struct mockd_outcome *outcome)
+                         struct step_outcome *outcome)
 {
     uint64_t found = report->found[finding];
 
-    snprintf(outcome->text, sizeof(outcome->text), "%s=%" PRIu64, findings[finding].name, allowed->min);
+    snprintf(outcome->message, sizeof(outcome->message), "%s=%" PRIu64, findings[finding].name, allowed->min);
     if (allowed->max != allowed->min)
-        snprintf(outcome->text, sizeof(outcome->text), "%s=%" PRIu64 "..%" PRIu64, findings[finding].name,
-                 allowed->min, allowed->max);
-    snprintf(outcome->got, sizeof(outcome->got), "%" PRIu64 "%s%.40s", found, found > 0 ? ", first " : "",
-             report->first[finding].text);
+        snprintf(outcome->message, sizeof(outcome->message), "%s=%" PRIu64 "..%" PRIu64,
+                 findings[finding].name, allowed->min, allowed->max);
+    snprintf(outcome->actual, sizeof(outcome->actual), "%" PRIu64 "%s%.40s", found,
+             found > 0 ? ", first " : "", report->first[finding].text);
     return MOCKD_FAILED;
 }
 
-static int run_delivery_check(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+static int run_delivery_check(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct range *allowed = ((const struct check_step *)step->data)->allowed;
     struct delivery_report report;
@@ -94,7 +94,7 @@ static bool parse_diagnosis_check(struct args *args, const char **diagnosis)
     return true;
 }
 
-static int run_diagnosis_check(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+static int run_diagnosis_check(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const char *expected = ((const struct check_step *)step->data)->diagnosis,
                *id = strchr(expected, ' ') + 1;
@@ -109,7 +109,7 @@ static int run_diagnosis_check(struct mockd *cluster, struct mockd_step *step, s
     got = bytes_next_token(&rest, '\n');
     if (!bytes_equal_text(got, expected)) {
         rc = step_fail(outcome, MOCKD_FAILED, "%s", expected);
-        snprintf(outcome->got, sizeof(outcome->got), "%.*s", BYTES_ARG(got));
+        snprintf(outcome->actual, sizeof(outcome->actual), "%.*s", BYTES_ARG(got));
     }
     buffer_fini(&diagnosis);
     return rc;
@@ -118,9 +118,9 @@ static int run_diagnosis_check(struct mockd *cluster, struct mockd_step *step, s
 /* ---- check finished: verifies that no step is left unfinished ---- */
 
 static int run_unfinished_steps_check(struct mockd *cluster, struct mockd_step *step,
-                                      struct mockd_outcome *outcome)
+                                      struct step_outcome *outcome)
 {
-    const char *reason, *unfinished = cluster_find_unfinished_step(cluster, &reason);
+    const char *reason, *unfinished = mockd_unfinished(cluster, &reason);
 
     if (unfinished == NULL)
         return 0;
@@ -152,7 +152,7 @@ bool step_parse_check(struct args *args, struct mockd_step *step)
                : args_fail_expected(args, "guarantees, converged, finished or why");
 }
 
-int step_run_check(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_check(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     return ((const struct check_step *)step->data)->run(cluster, step, outcome);
 }

@@ -61,7 +61,7 @@ static bool parse_config(struct args *args, struct buffer *config)
     if (equals == NULL)
         return args_fail(args, "expected config.NAME=VALUE, got \"%s\"", word);
     buffer_printf(config, "%.*s %s\n", (int)(equals - name), name, equals + 1);
-    if (mockd_options_check(&(struct mockd_options){.config = config->data + old_size}) != NULL)
+    if (mockd_options_error(&(struct mockd_options){.config = config->data + old_size}) != NULL)
         return args_fail(args, "invalid CONFIG SET setting: %.*s %s", (int)(equals - name), name, equals + 1);
     return args_advance_if(args, true);
 }
@@ -105,18 +105,18 @@ static bool parse_node_count(struct args *args, struct mockd_options *options)
     if (!args_parse_number(args, &nodes))
         return args_fail_expected(args, "the number of nodes as the first argument");
     options->nodes = nodes > 0 && nodes < INT_MAX ? (int)nodes : -1;
-    error = mockd_options_check(options);
+    error = mockd_options_error(options);
     return error == NULL || args_fail(args_unget(args), "%s", error);
 }
 
 int mockd_options_parse(struct mockd_options *options, char **config, int argc, const char *const *argv,
-                        struct mockd_outcome *outcome)
+                        struct step_outcome *outcome)
 {
     struct args args = {.argc = argc, .argv = argv, .outcome = outcome};
     struct buffer lines = {0};
     bool ok;
 
-    *outcome = (struct mockd_outcome){0};
+    *outcome = (struct step_outcome){0};
     ok = parse_node_count(&args, options);
     while (ok && args_peek(&args) != NULL)
         ok = parse_option(&args, options, &lines);

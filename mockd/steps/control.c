@@ -32,25 +32,25 @@ struct pending_request {
 
     struct mockd_step *steps;
     struct mockd_step *step; /* step currently running, or NULL after the last */
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
 };
 
-static void reply_with_step_outcome(struct buffer *out, int rc, const struct mockd_outcome *outcome)
+static void reply_with_step_outcome(struct buffer *out, int rc, const struct step_outcome *outcome)
 {
     int64_t number;
 
-    if (rc == 0 && outcome->text[0] == '\0')
+    if (rc == 0 && outcome->message[0] == '\0')
         reply_status(out, "OK");
-    else if (rc == 0 && bytes_to_integer(bytes_of(outcome->text), &number))
+    else if (rc == 0 && bytes_to_integer(bytes_of(outcome->message), &number))
         reply_integer(out, number);
     else if (rc == 0)
-        reply_text(out, outcome->text);
+        reply_text(out, outcome->message);
     else if (rc == MOCKD_INVALID)
-        reply_error(out, "ERR %s", outcome->text);
-    else if (outcome->got[0] != '\0')
-        reply_error(out, "FAILED expected %s, got %s", outcome->text, outcome->got);
+        reply_error(out, "ERR %s", outcome->message);
+    else if (outcome->actual[0] != '\0')
+        reply_error(out, "FAILED expected %s, got %s", outcome->message, outcome->actual);
     else
-        reply_error(out, "FAILED %s", outcome->text);
+        reply_error(out, "FAILED %s", outcome->message);
 }
 
 static void free_request(struct pending_request *request)
@@ -280,7 +280,7 @@ static void dispatch_request(struct control *control, struct client *client, con
 {
     struct arena arena = {0};
     const char **words = arena_new(&arena, argc, sizeof(*words));
-    struct mockd_outcome outcome = {0};
+    struct step_outcome outcome = {0};
     struct args args = {
         .nodes = mockd_node_count(control->cluster), .argc = (int)argc, .argv = words, .outcome = &outcome};
 
@@ -289,7 +289,7 @@ static void dispatch_request(struct control *control, struct client *client, con
     if (argc == 1)
         args.argc = args_split(words[0], &arena, &args.argv, &outcome);
     if (args.argc < 0 || !dispatch_command(control, client, args))
-        reply_error(&client->out, "ERR %s", outcome.text);
+        reply_error(&client->out, "ERR %s", outcome.message);
     arena_fini(&arena);
 }
 

@@ -3,7 +3,7 @@
 #define MOCKD_STEPS_CONTROL_H
 
 #include "mockd/base/bytes.h"
-#include "mockd/mockd.h"
+#include "mockd/harness.h"
 
 struct request_handler;
 

@@ -30,7 +30,7 @@ static void on_timer(struct timer *timer)
     struct scheduled_step *scheduled = container_of(timer, struct scheduled_step, timer);
     struct mockd *cluster = scheduled->cluster;
     struct recording *recording = cluster->recording;
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
 
     cluster->recording = NULL; /* do not record the step, because a replay schedules it again */
     mockd_step_run(cluster, scheduled->step, &outcome);
@@ -56,7 +56,7 @@ static void schedule_step(struct mockd *cluster, int64_t after_us, struct mockd_
 
 void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line)
 {
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     struct mockd_step *step = mockd_step_parse(cluster, line, &outcome);
 
     if (step != NULL)
@@ -65,7 +65,7 @@ void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line
 
 void step_schedule_undo(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject)
 {
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     struct mockd_step *step;
 
     LIST_FOR_EACH_SAFE (struct scheduled_step, scheduled, &cluster->deferred_steps, base.in_list)
@@ -104,7 +104,7 @@ bool step_parse_after(struct args *args, struct mockd_step *step)
     return step_parse_deferred(args, *line);
 }
 
-int step_run_after(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_after(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     step_run_deferred(cluster, step->for_us, *(const char **)step->data);
     return 0;

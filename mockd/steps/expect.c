@@ -120,7 +120,7 @@ bool step_parse_expect(struct args *args, struct mockd_step *step)
 }
 
 /* Succeeds if exactly the expected number of requests match. Later `expect` steps ignore those requests. */
-int step_run_expect(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_expect(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct expect_step *expected = step->data;
     bool has_arguments = expected->pattern_count > 0;
@@ -137,9 +137,9 @@ int step_run_expect(struct mockd *cluster, struct mockd_step *step, struct mockd
             count_received_requests(cluster, expected, true);
         return 0;
     }
-    snprintf(outcome->text, sizeof(outcome->text), "%s%s x%" PRIu64 " on %s", expected->command->name,
+    snprintf(outcome->message, sizeof(outcome->message), "%s%s x%" PRIu64 " on %s", expected->command->name,
              has_arguments ? " with these arguments" : "", expected->count,
              expected->node >= 0 ? mockd_node_name(cluster, expected->node) : "any node");
-    snprintf(outcome->got, sizeof(outcome->got), "x%" PRIu64, count);
+    snprintf(outcome->actual, sizeof(outcome->actual), "x%" PRIu64, count);
     return count < expected->count ? step_wait(cluster, step, outcome) : MOCKD_FAILED;
 }

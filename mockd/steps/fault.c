@@ -178,7 +178,7 @@ bool step_parse_fault(struct args *args, struct mockd_step *step)
     return parse_action_args(args, rule);
 }
 
-int step_run_fault(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_fault(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     client_fault_add(cluster->loop, step->data, step->name, step->text);
     return 0;
@@ -191,13 +191,13 @@ bool step_parse_cancel(struct args *args, struct mockd_step *step)
     return args_parse_name(args, &step->name);
 }
 
-static int fail_unknown_fault(const struct mockd_step *step, struct mockd_outcome *outcome)
+static int fail_unknown_fault(const struct mockd_step *step, struct step_outcome *outcome)
 {
     outcome->word = 1;
     return step_fail(outcome, MOCKD_INVALID, "no fault named %s", step->name);
 }
 
-int step_run_cancel(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_cancel(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     if (activity_find(&cluster->activities, step->name) == NULL)
         return fail_unknown_fault(step, outcome);
@@ -214,7 +214,7 @@ bool step_parse_hits(struct args *args, struct mockd_step *step)
            (args_peek(args) == NULL || args_parse_number(args, step_alloc_data(step, sizeof(uint64_t))));
 }
 
-int step_run_hits(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_hits(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct activity *entry = activity_find(&cluster->activities, step->name);
     const uint64_t *count = step->data;

@@ -211,7 +211,7 @@ static bool has_queue_been_used(const struct delivery_check *check, const char *
 /* Fails if the step names a queue that never had a job. It would otherwise succeed without testing anything,
  * for example because of a misspelled name. Returns 0 or MOCKD_FAILED. */
 static int check_jobs_were_added(const struct delivery_check *check, const struct drain_step *drain,
-                                 struct mockd_outcome *outcome)
+                                 struct step_outcome *outcome)
 {
     step_set_actual(outcome, "none");
 
@@ -311,7 +311,7 @@ static void print_diagnosis(const struct mockd *cluster, const struct tracked_jo
 
 /* Lists the lost jobs as the step's actual value, or the pending jobs if none is lost. */
 static void report_unfinished_jobs(const struct mockd *cluster, const struct unfinished_jobs *unfinished,
-                                   bool with_diagnosis, struct mockd_outcome *outcome)
+                                   bool with_diagnosis, struct step_outcome *outcome)
 {
     const struct job_sample *sample = unfinished->lost.count > 0 ? &unfinished->lost : &unfinished->pending;
     struct buffer actual = {0};
@@ -325,7 +325,7 @@ static void report_unfinished_jobs(const struct mockd *cluster, const struct unf
     buffer_fini(&actual);
 }
 
-static int wait_for_jobs(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+static int wait_for_jobs(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     struct unfinished_jobs unfinished = find_unfinished_jobs(cluster, step->data);
     int rc;
@@ -349,7 +349,7 @@ static int wait_for_jobs(struct mockd *cluster, struct mockd_step *step, struct 
     return rc;
 }
 
-int step_run_drain(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_drain(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct drain_step *drain = step->data;
     const char *producer;

@@ -82,13 +82,13 @@ bool step_parse_drop(struct args *args, struct mockd_step *step)
     return parse_message_types(args, &rule->kinds) && args_parse_repeat(args, 1, &rule->left);
 }
 
-int step_run_link(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_link(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     link_faults_add_rule(cluster->link_faults, step->data, step->name, step->text);
     return 0;
 }
 
-int step_run_release(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_release(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     link_faults_release_holds(cluster->link_faults, step->data);
     return 0;
@@ -119,7 +119,7 @@ bool step_parse_partition(struct args *args, struct mockd_step *step)
     return (group > 1 && size > 0) || args_fail_expected(args, "groups of nodes such as A B | C");
 }
 
-int step_run_heal(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_heal(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     link_faults_heal_all(cluster->link_faults);
     return 0;

@@ -142,7 +142,7 @@ bool step_parse_nodes(struct args *args, struct mockd_step *step)
 
 /* Checks that every listed node is in the state that the action requires. Returns 0 or MOCKD_FAILED. */
 static int check_node_states(struct mockd *cluster, const struct nodes_step *data,
-                             struct mockd_outcome *outcome)
+                             struct step_outcome *outcome)
 {
     for (int i = 0; i < data->count; i++) {
         const char *name = mockd_node_name(cluster, data->nodes[i]);
@@ -156,7 +156,7 @@ static int check_node_states(struct mockd *cluster, const struct nodes_step *dat
     return 0;
 }
 
-int step_run_nodes(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_nodes(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct nodes_step *data = step->data;
     const struct node_action *action = data->action;
@@ -212,7 +212,7 @@ bool step_parse_skew(struct args *args, struct mockd_step *step)
     return true;
 }
 
-int step_run_skew(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_skew(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct skew_step *data = step->data;
 
@@ -242,7 +242,7 @@ bool step_parse_announce(struct args *args, struct mockd_step *step)
     return args_parse_address(args, &data->address);
 }
 
-int step_run_announce(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_announce(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct announce_step *data = step->data;
 

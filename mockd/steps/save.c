@@ -278,7 +278,7 @@ static bool expects_password(const char *const *words, int count)
 
 static void add_step(struct writer *writer, const struct recorded_event *step)
 {
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     const char *const *words;
     int count = args_split(step->data, &writer->arena, &words, &outcome);
 
@@ -448,7 +448,7 @@ static void add_header(const struct writer *writer, struct bytes cluster, struct
         buffer_add_text(out, ". Replay fails if it depends on their jobs.\n");
     }
     buffer_add_bytes(out, cluster);
-    if (mockd_unfinished(writer->cluster) != NULL)
+    if (mockd_unfinished(writer->cluster, NULL) != NULL)
         buffer_add_text(out, " allow_unfinished=yes");
     if (writer->longest_wait_us > TIMEOUT_US) {
         buffer_add_text(out, " reply_timeout=");

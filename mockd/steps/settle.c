@@ -10,14 +10,14 @@
 
 /* ---- Quiescence checks ---- */
 
-static __attribute__((format(printf, 3, 4))) bool fail_check(struct mockd_outcome *outcome, const char *what,
+static __attribute__((format(printf, 3, 4))) bool fail_check(struct step_outcome *outcome, const char *what,
                                                              const char *format, ...)
 {
     va_list args;
 
-    snprintf(outcome->text, sizeof(outcome->text), "%s", what);
+    snprintf(outcome->message, sizeof(outcome->message), "%s", what);
     va_start(args, format);
-    vsnprintf(outcome->got, sizeof(outcome->got), format, args);
+    vsnprintf(outcome->actual, sizeof(outcome->actual), format, args);
     va_end(args);
     return false;
 }
@@ -64,7 +64,7 @@ static const char *check_peer_view(const struct mockd *cluster, const struct nod
 }
 
 static bool check_all_peers_known(const struct mockd *cluster, const struct node *node,
-                                  struct mockd_outcome *outcome)
+                                  struct step_outcome *outcome)
 {
     static const char expected[] = "every node to know every other";
 
@@ -80,7 +80,7 @@ static bool check_all_peers_known(const struct mockd *cluster, const struct node
 }
 
 static bool check_no_job_matches(const struct node *node, bool (*predicate)(const struct job *job),
-                                 const char *what, struct mockd_outcome *outcome)
+                                 const char *what, struct step_outcome *outcome)
 {
     AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age)
         if (predicate(job))
@@ -101,7 +101,7 @@ static bool is_deliverable(const struct job *job)
 }
 
 /* Returns false if an in-flight heartbeat has an outdated leaving flag, which would mislead its receiver. */
-static bool check_no_stale_heartbeats(const struct mockd *cluster, struct mockd_outcome *outcome)
+static bool check_no_stale_heartbeats(const struct mockd *cluster, struct step_outcome *outcome)
 {
     LIST_FOR_EACH (const struct bus_message, next, &cluster->bus->messages, on_bus) {
         const struct message *message = container_of(next, struct message, base);
@@ -116,7 +116,7 @@ static bool check_no_stale_heartbeats(const struct mockd *cluster, struct mockd_
     return true;
 }
 
-static bool is_converged(const struct mockd *cluster, struct mockd_outcome *outcome)
+static bool is_converged(const struct mockd *cluster, struct step_outcome *outcome)
 {
     FOR_EACH_NODE_UP (node, cluster) {
         if (node->group.paused > 0)
@@ -130,7 +130,7 @@ static bool is_converged(const struct mockd *cluster, struct mockd_outcome *outc
 }
 
 /* Returns true if no job is awaiting delivery or redelivery. */
-static bool is_drained(const struct mockd *cluster, struct mockd_outcome *outcome)
+static bool is_drained(const struct mockd *cluster, struct step_outcome *outcome)
 {
     FOR_EACH_NODE_UP (node, cluster)
         if (!check_no_job_matches(node, is_deliverable, "no job left to be delivered", outcome))
@@ -142,7 +142,7 @@ static bool is_drained(const struct mockd *cluster, struct mockd_outcome *outcom
 
 /* Runs a step that clears a fault. It is recorded on its own, so it is replayed even if `settle` fails. */
 static __attribute__((format(printf, 3, 4))) bool
-run_line(struct mockd *cluster, struct mockd_outcome *outcome, const char *format, ...)
+run_line(struct mockd *cluster, struct step_outcome *outcome, const char *format, ...)
 {
     char line[64];
     va_list args;
@@ -160,7 +160,7 @@ run_line(struct mockd *cluster, struct mockd_outcome *outcome, const char *forma
     return rc == 0;
 }
 
-static bool heal_all_faults(struct mockd *cluster, struct mockd_outcome *outcome)
+static bool heal_all_faults(struct mockd *cluster, struct step_outcome *outcome)
 {
     if (!link_faults_are_inactive_since(cluster->link_faults, INT64_MAX))
         run_line(cluster, outcome, "heal");
@@ -180,12 +180,12 @@ static bool heal_all_faults(struct mockd *cluster, struct mockd_outcome *outcome
     return true;
 }
 
-int step_run_converged(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_converged(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     return is_converged(cluster, outcome) ? 0 : step_wait(cluster, step, outcome);
 }
 
-int step_run_settle(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_settle(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     struct activity *chaos = activity_find(&cluster->activities, CHAOS_ENTRY);
     const char *running;
@@ -213,7 +213,7 @@ bool step_parse_wait(struct args *args, struct mockd_step *step)
     return args_parse_duration(args, &step->within_us);
 }
 
-int step_run_wait(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_wait(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     return step_wait(cluster, step, outcome) == MOCKD_AGAIN ? MOCKD_AGAIN : 0;
 }

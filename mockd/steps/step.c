@@ -86,41 +86,41 @@ bool step_is_cluster_action(const char *name)
     return false;
 }
 
-int step_fail(struct mockd_outcome *outcome, int rc, const char *format, ...)
+int step_fail(struct step_outcome *outcome, int rc, const char *format, ...)
 {
     va_list args;
 
     assert(rc != 0);
     va_start(args, format);
-    vsnprintf(outcome->text, sizeof(outcome->text), format, args);
+    vsnprintf(outcome->message, sizeof(outcome->message), format, args);
     va_end(args);
     return rc;
 }
 
-void step_set_output(struct mockd_outcome *outcome, const char *format, ...)
+void step_set_output(struct step_outcome *outcome, const char *format, ...)
 {
     va_list args;
 
     va_start(args, format);
-    vsnprintf(outcome->text, sizeof(outcome->text), format, args);
+    vsnprintf(outcome->message, sizeof(outcome->message), format, args);
     va_end(args);
 }
 
-void step_set_expected(struct mockd_outcome *outcome, const char *format, ...)
+void step_set_expected(struct step_outcome *outcome, const char *format, ...)
 {
     va_list args;
 
     va_start(args, format);
-    vsnprintf(outcome->text, sizeof(outcome->text), format, args);
+    vsnprintf(outcome->message, sizeof(outcome->message), format, args);
     va_end(args);
 }
 
-void step_set_actual(struct mockd_outcome *outcome, const char *format, ...)
+void step_set_actual(struct step_outcome *outcome, const char *format, ...)
 {
     va_list args;
 
     va_start(args, format);
-    vsnprintf(outcome->got, sizeof(outcome->got), format, args);
+    vsnprintf(outcome->actual, sizeof(outcome->actual), format, args);
     va_end(args);
 }
 
@@ -171,13 +171,13 @@ static bool parse_step(struct args *args, struct mockd_step *step)
     return args_expect_end(args);
 }
 
-struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv, struct mockd_outcome *outcome)
+struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv, struct step_outcome *outcome)
 {
     struct mockd_step *step = xcalloc(1, sizeof(*step));
     struct args args = {
         .nodes = nodes, .argc = argc, .argv = argv, .outcome = outcome, .arena = &step->arena};
 
-    *outcome = (struct mockd_outcome){0};
+    *outcome = (struct step_outcome){0};
     if (parse_step(&args, step)) {
         step->text = step_join_args(argc, argv, &step->arena);
         return step;
@@ -186,7 +186,7 @@ struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv, 
     return NULL;
 }
 
-struct mockd_step *step_parse_line(int nodes, const char *line, struct mockd_outcome *outcome)
+struct mockd_step *step_parse_line(int nodes, const char *line, struct step_outcome *outcome)
 {
     struct mockd_step *step = NULL;
     struct arena arena = {0};
@@ -200,7 +200,7 @@ struct mockd_step *step_parse_line(int nodes, const char *line, struct mockd_out
 }
 
 struct mockd_step *mockd_step_parse(const struct mockd *cluster, const char *line,
-                                    struct mockd_outcome *outcome)
+                                    struct step_outcome *outcome)
 {
     return step_parse_line(mockd_node_count(cluster), line, outcome);
 }
@@ -236,7 +236,7 @@ static struct recorded_event *record_step(struct mockd *cluster, const struct mo
 }
 
 static void record_result(struct mockd *cluster, const struct mockd_step *step,
-                          struct recorded_event *recorded, int rc, const struct mockd_outcome *outcome)
+                          struct recorded_event *recorded, int rc, const struct step_outcome *outcome)
 {
     struct buffer failure = {0};
 
@@ -248,15 +248,15 @@ static void record_result(struct mockd *cluster, const struct mockd_step *step,
     }
     if (rc == 0)
         return;
-    if (outcome->got[0] != '\0')
-        buffer_printf(&failure, "expected %s, got %s", outcome->text, outcome->got);
+    if (outcome->actual[0] != '\0')
+        buffer_printf(&failure, "expected %s, got %s", outcome->message, outcome->actual);
     else
-        buffer_add_text(&failure, outcome->text);
+        buffer_add_text(&failure, outcome->message);
     recorded->failure = failure.data;
 }
 
 /* Rejects a duplicate fault name, and names an anonymous timed fault so that it can be canceled later. */
-static int assign_fault_name(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+static int assign_fault_name(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct activity *existing;
     char name[64];
@@ -272,14 +272,14 @@ static int assign_fault_name(struct mockd *cluster, struct mockd_step *step, str
     return step_fail(outcome, MOCKD_INVALID, "an active fault named %s already exists", step->name);
 }
 
-int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     bool starts_fault = (step->kind->flags & STARTS_FAULT) != 0;
     struct recorded_event *recorded = NULL;
     uint64_t fault = cluster->activities.count + 1;
     int rc;
 
-    *outcome = (struct mockd_outcome){0};
+    *outcome = (struct step_outcome){0};
     if (cluster->log.in_callback)
         return step_fail(outcome, MOCKD_INVALID, "cannot run a step from an on_event callback");
     if (starts_fault && (rc = assign_fault_name(cluster, step, outcome)) != 0)
@@ -305,7 +305,7 @@ int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_
     return rc;
 }
 
-int step_wait(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_wait(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     int64_t now_us = mockd_now_us(cluster), next_us = clock_next_deadline_us(cluster->clock);
 
@@ -320,7 +320,7 @@ int step_wait(struct mockd *cluster, struct mockd_step *step, struct mockd_outco
     return MOCKD_AGAIN;
 }
 
-int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     bool is_in_real_time = (step->kind->flags & IN_REAL_TIME) != 0;
     int64_t real_now_us, real_us;
@@ -359,7 +359,7 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
     return rc;
 }
 
-int step_parse_script(int nodes, const char *script, struct mockd_step **steps, struct mockd_outcome *outcome)
+int step_parse_script(int nodes, const char *script, struct mockd_step **steps, struct step_outcome *outcome)
 {
     struct mockd_step **next = steps;
     struct bytes rest = bytes_of(script);
@@ -367,7 +367,7 @@ int step_parse_script(int nodes, const char *script, struct mockd_step **steps, 
     int rc = 0;
 
     *steps = NULL;
-    *outcome = (struct mockd_outcome){0};
+    *outcome = (struct step_outcome){0};
     for (int line = 1; rest.size > 0 && rc == 0; line++) {
         struct bytes text = bytes_trim(bytes_next_token(&rest, '\n'));
 
@@ -386,10 +386,10 @@ int step_parse_script(int nodes, const char *script, struct mockd_step **steps, 
     return rc;
 }
 
-void step_print_failure(const char *script, int rc, const struct mockd_outcome *outcome)
+static void print_failure(const char *script, int rc, const struct step_outcome *outcome)
 {
     struct bytes rest = bytes_of(script), text = rest;
-    bool has_actual = rc == MOCKD_FAILED && outcome->got[0] != '\0';
+    bool has_actual = rc == MOCKD_FAILED && outcome->actual[0] != '\0';
     char where[32] = "";
 
     for (int line = 1; line <= outcome->line; line++)
@@ -397,12 +397,26 @@ void step_print_failure(const char *script, int rc, const struct mockd_outcome *
     if (outcome->line > 1 || (outcome->line == 1 && rest.size > 0))
         snprintf(where, sizeof(where), "line %d: ", outcome->line);
     fprintf(stderr, "mockd: %s%s step: %.*s: %s%s%s%s\n", where, rc == MOCKD_INVALID ? "invalid" : "failed",
-            BYTES_ARG(text), has_actual ? "expected " : "", outcome->text, has_actual ? ", got " : "",
-            has_actual ? outcome->got : "");
+            BYTES_ARG(text), has_actual ? "expected " : "", outcome->message, has_actual ? ", got " : "",
+            has_actual ? outcome->actual : "");
+}
+
+void step_report_outcome(const char *script, int rc, const struct step_outcome *outcome,
+                         struct mockd_outcome *report)
+{
+    if (report == NULL) {
+        if (rc != 0)
+            print_failure(script, rc, outcome);
+        return;
+    }
+
+    report->line = outcome->line;
+    snprintf(report->message, sizeof(report->message), "%s", outcome->message);
+    snprintf(report->actual, sizeof(report->actual), "%s", outcome->actual);
 }
 
 /* Runs a step until it finishes, then fires all due timers so that the next step sees their effects. */
-static int run_to_completion(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome)
+static int run_to_completion(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     int rc;
 
@@ -412,36 +426,18 @@ static int run_to_completion(struct mockd *cluster, struct mockd_step *step, str
     return rc == 0 ? mockd_advance(cluster, 0) : rc;
 }
 
-int mockd_step(struct mockd *cluster, const char *script)
+int mockd_step(struct mockd *cluster, const char *script, struct mockd_outcome *outcome)
 {
-    struct mockd_outcome *outcome = &cluster->outcome;
+    struct step_outcome result;
     struct mockd_step *steps;
-    int rc;
+    int rc = step_parse_script(mockd_node_count(cluster), script, &steps, &result);
 
-    if (cluster->log.in_callback) /* called from on_event; preserve the running step's outcome */
-        return MOCKD_INVALID;
-    rc = step_parse_script(mockd_node_count(cluster), script, &steps, outcome);
     for (struct mockd_step *step = steps; step != NULL && rc == 0; step = step->next) {
-        rc = run_to_completion(cluster, step, outcome);
-        outcome->line = step->line;
+        rc = run_to_completion(cluster, step, &result);
+        result.line = step->line;
     }
     mockd_step_free(steps);
-    if (rc == MOCKD_INVALID)
-        step_print_failure(script, rc, outcome);
+
+    step_report_outcome(script, rc, &result, outcome);
     return rc;
-}
-
-int mockd_last_line(const struct mockd *cluster)
-{
-    return cluster->outcome.line;
-}
-
-const char *mockd_last_message(struct mockd *cluster)
-{
-    return cluster->outcome.text;
-}
-
-const char *mockd_last_actual(struct mockd *cluster)
-{
-    return cluster->outcome.got;
 }

@@ -15,7 +15,7 @@
 typedef bool step_parse_fn(struct args *args, struct mockd_step *step);
 
 /* Runs one iteration of a step. See mockd_step_run for the return values. */
-typedef int step_run_fn(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome);
+typedef int step_run_fn(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome);
 
 enum step_flag {
     STARTS_FAULT = 1,      /* starts a fault or background client that can be canceled */
@@ -76,31 +76,33 @@ step_run_fn step_run_with_clients;
 const char *step_join_args(int argc, const char *const *argv, struct arena *arena);
 
 /* Parses a step like mockd_step_parse, but takes a node count instead of a cluster. */
-struct mockd_step *step_parse_line(int nodes, const char *line, struct mockd_outcome *outcome);
+struct mockd_step *step_parse_line(int nodes, const char *line, struct step_outcome *outcome);
 
 /* Parses a script with one step per line, skipping blank lines and comments. Sets *steps to the first step
  * (NULL if there is none), which the caller frees even on error. Returns 0, or MOCKD_INVALID with the error
  * in `outcome`. */
-int step_parse_script(int nodes, const char *script, struct mockd_step **steps,
-                      struct mockd_outcome *outcome);
+int step_parse_script(int nodes, const char *script, struct mockd_step **steps, struct step_outcome *outcome);
 
-void step_print_failure(const char *script, int rc, const struct mockd_outcome *outcome);
+/* Passes the result of a script to the caller of a public function by copying `outcome` to *report. If
+ * `report` is NULL, prints a failure to stderr instead. */
+void step_report_outcome(const char *script, int rc, const struct step_outcome *outcome,
+                         struct mockd_outcome *report);
 
 /* Returns true if `name` is a step that acts immediately on nodes or links, such as `crash`. */
 bool step_is_cluster_action(const char *name);
 
-/* Stores the reason for a failure in outcome->text and returns `rc`, which must be an error. */
-int step_fail(struct mockd_outcome *outcome, int rc, const char *format, ...)
+/* Stores the reason for a failure in outcome->message and returns `rc`, which must be an error. */
+int step_fail(struct step_outcome *outcome, int rc, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* Sets the output of a step that succeeds, such as the count that `hits` returns. */
-void step_set_output(struct mockd_outcome *outcome, const char *format, ...)
+void step_set_output(struct step_outcome *outcome, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* These functions describe an unmet condition, which a failed step reports as "expected X, got Y". */
-void step_set_expected(struct mockd_outcome *outcome, const char *format, ...)
+void step_set_expected(struct step_outcome *outcome, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-void step_set_actual(struct mockd_outcome *outcome, const char *format, ...)
+void step_set_actual(struct step_outcome *outcome, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* Name of the activity that marks the run as unfinished between `chaos` and the next `settle`. */

@@ -190,7 +190,7 @@ int mockd_free(struct mockd *cluster)
 
     if (cluster == NULL)
         return 0;
-    step = cluster_find_unfinished_step(cluster, &reason);
+    step = mockd_unfinished(cluster, &reason);
     if (step != NULL && !cluster->options.allow_unfinished) {
         fprintf(stderr, "mockd: unfinished step: %s: %s\n", step, reason);
         rc = MOCKD_FAILED;

@@ -165,7 +165,7 @@ void workload_backlog(int64_t units)
             tally_env(&backlog.env, &backlog.lab->env);
             backlog.client = disq_new(&(struct disq_options){.nodes = "A", .env = &backlog.env});
             require(disq_ping(backlog.client) == 0, "cannot connect");
-            require(mockd_step(backlog.lab->cluster, cases[i].step) == 0, cases[i].step);
+            require(mockd_step(backlog.lab->cluster, cases[i].step, NULL) == 0, cases[i].step);
             workload_measure(cases[i].name, cases[i].work, &backlog, count, NULL);
             disq_free(backlog.client);
             require(mockd_lab_free(backlog.lab) == 0, "fault did not trigger");

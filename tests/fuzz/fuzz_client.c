@@ -93,7 +93,7 @@ static void run_step(struct fuzz_state *state, unsigned opcode, unsigned operand
     case 1:
         snprintf(line, sizeof(line), steps[operand % (sizeof(steps) / sizeof(steps[0]))], 'A' + operand / 64,
                  'A' + operand / 16 % NODES);
-        (void)!mockd_step(state->lab->cluster, line);
+        (void)!mockd_step(state->lab->cluster, line, NULL);
         break;
     case 2:
         disq_addjob_start(client, "q", "x", 1,

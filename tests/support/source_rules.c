@@ -13,12 +13,12 @@
 #define ARRAY_LEN(array) (sizeof(array) / sizeof(array)[0])
 
 /* The layers of mockd, lowest first. A file may include headers only from its own or a lower layer. */
-static const char *const layers[][2] = {
+static const char *const layers[][3] = {
     {"mockd/base/"},
     {"mockd/sim/"},
     {"mockd/node/"},
     {"mockd/command/"},
-    {"mockd/conn/", "mockd/mockd.h"},
+    {"mockd/conn/", "mockd/mockd.h", "mockd/harness.h"},
     {"mockd/cluster/"},
     {"mockd/why/"},
     {"mockd/steps/"},
@@ -53,9 +53,9 @@ static const struct {
     {"scenarios/",
      {0},
      "mockd/",
-     {"mockd/lab.h", "mockd/mockd.h", "mockd/serve.h", "mockd/base/", "mockd/server/cli.h",
+     {"mockd/harness.h", "mockd/lab.h", "mockd/mockd.h", "mockd/serve.h", "mockd/base/", "mockd/server/cli.h",
       "mockd/server/output_file.h"},
-     "header is internal to mockd; use mockd/mockd.h"},
+     "header is internal to mockd; use mockd/mockd.h or mockd/harness.h"},
     {"scenarios/", {0}, "client/", {0}, "header is internal to the client; use disq/disq.h"},
     {"", {0}, "tests/", {0}, "only tests may include test headers"},
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests for the daemon's control port. */
-#include "mockd/mockd.h"
+#include "mockd/harness.h"
 #include "tests/support/daemon.h"
 
 #include <errno.h>

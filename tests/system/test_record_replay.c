@@ -39,8 +39,8 @@ static bool run_and_record(const char *name, const struct buffer *content, const
     scenario->cluster.record |= path != NULL;
     target = target_mock_new(&scenario->cluster, false, error);
     passed = run_scenario(&run, scenario, target);
-    if (path != NULL && passed && mockd_save(target->mock, path) != 0)
-        fail_msg("%s", mockd_last_message(target->mock));
+    if (path != NULL && passed && mockd_save(target->mock, path, NULL, 0) != 0)
+        fail_msg("cannot save %s", path);
     if (!passed)
         buffer_printf(error, "line %d: %.*s: %s expected %s, got %s (%s)", run.failure.step->line,
                       BYTES_ARG(run.failure.step->source), run.failure.error, run.failure.expected,

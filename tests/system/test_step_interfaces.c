@@ -81,10 +81,11 @@ static int verdict_from_status(int step_rc, int line, int free_rc)
 
 static int run_mockd_step(const struct mockd_options *options, const char *script)
 {
+    struct mockd_outcome outcome;
     struct mockd *cluster = mockd_new(options);
-    int rc = mockd_step(cluster, script), line = mockd_last_line(cluster);
+    int rc = mockd_step(cluster, script, &outcome);
 
-    return verdict_from_status(rc, line, mockd_free(cluster));
+    return verdict_from_status(rc, outcome.line, mockd_free(cluster));
 }
 
 static int run_server(const struct mockd_serve_options *options, const char *script)
@@ -223,11 +224,12 @@ TEST_NO_FIXTURE(script_skips_comments_and_reports_failing_line)
 
 TEST_NO_FIXTURE(syntax_error_rejects_whole_script)
 {
+    struct mockd_outcome outcome;
     struct mockd *cluster = mockd_new(NULL);
 
-    assert_int_equal(mockd_step(cluster, "crash A\n\nadvance 3h"), MOCKD_INVALID);
-    assert_int_equal(mockd_last_line(cluster), 3);
-    assert_non_null(strstr(mockd_last_message(cluster), "wait"));
+    assert_int_equal(mockd_step(cluster, "crash A\n\nadvance 3h", &outcome), MOCKD_INVALID);
+    assert_int_equal(outcome.line, 3);
+    assert_non_null(strstr(outcome.message, "wait"));
     assert_true(mockd_node_is_up(cluster, 0));
     assert_int_equal(mockd_free(cluster), 0);
 }
@@ -236,7 +238,7 @@ TEST_NO_FIXTURE(unfinished_step_fails_run_unless_allowed)
 {
     struct mockd *cluster = mockd_new(NULL);
 
-    assert_int_equal(mockd_step(cluster, "consume A queue=q"), 0);
+    assert_int_equal(mockd_step(cluster, "consume A queue=q", NULL), 0);
     mockd_end_log(cluster);
     assert_int_equal(mockd_free(cluster), MOCKD_FAILED);
     assert_int_equal(run_mockd_step(&(struct mockd_options){.allow_unfinished = true}, "consume A queue=q"),

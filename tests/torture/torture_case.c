@@ -81,14 +81,14 @@ static void inject_fault(const struct injection *injection, struct mockd *cluste
         return;
     snprintf(step, sizeof(step), "fault torture = any after %" PRId64 " optional : %s", injection->request,
              injection->fault);
-    rc = mockd_step(cluster, step);
+    rc = mockd_step(cluster, step, NULL);
     assert(rc == 0);
 }
 
 static void clear_fault(const struct injection *injection, struct torture_result *result,
                         struct mockd *cluster)
 {
-    int rc = injection->fault != NULL ? mockd_step(cluster, "cancel torture") : 0;
+    int rc = injection->fault != NULL ? mockd_step(cluster, "cancel torture", NULL) : 0;
 
     assert(rc == 0);
     result->allocations = allocations_count();
@@ -104,7 +104,7 @@ static void restart_crashed_nodes(struct mockd *cluster)
         int rc;
 
         snprintf(step, sizeof(step), "restart %s", mockd_node_name(cluster, i));
-        rc = mockd_node_is_up(cluster, i) ? 0 : mockd_step(cluster, step);
+        rc = mockd_node_is_up(cluster, i) ? 0 : mockd_step(cluster, step, NULL);
         assert(rc == 0);
     }
 }

@@ -335,8 +335,8 @@ TEST_NO_FIXTURE(randomly_generated_jobs_survive_restart)
     }
     assert_int_equal(cluster->processes[1].node->jobs.count, JOBS / 2);
 
-    assert_int_equal(mockd_step(cluster, "crash B"), 0);
-    assert_int_equal(mockd_step(cluster, "restart B"), 0);
+    assert_int_equal(mockd_step(cluster, "crash B", NULL), 0);
+    assert_int_equal(mockd_step(cluster, "restart B", NULL), 0);
     assert_int_equal(cluster->processes[1].node->jobs.count, JOBS / 2);
     mockd_free(cluster);
     disk_fini(&disks[0]);
@@ -353,7 +353,7 @@ TEST(job_ids_are_unique_across_restarts, struct fixture *f)
         assert_memory_equal(ids[i], "+D-", 3);
         for (size_t j = 0; j < i; j++)
             assert_string_not_equal(ids[i], ids[j]);
-        assert_int_equal(mockd_step(f->cluster, i % 2 == 0 ? "stop A" : "crash A"), 0);
+        assert_int_equal(mockd_step(f->cluster, i % 2 == 0 ? "stop A" : "crash A", NULL), 0);
         if (i == 3)
             disk_delete_file(&f->disk, DISK_NODES_CONF);
         restart_with_config(f, "appendonly yes\n");

@@ -107,8 +107,8 @@ TEST(clock_ignores_clients_of_frozen_nodes, struct fixture *f)
 {
     send_text(f->worker, "DEBUG SLEEP 1\r\n");
     serve(f, 20000);
-    assert_int_equal(mockd_step(f->cluster, "freeze A"), 0);
-    assert_int_equal(mockd_step(f->cluster, "freeze B"), 0);
+    assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0);
+    assert_int_equal(mockd_step(f->cluster, "freeze B", NULL), 0);
     serve(f, 1000000);
 
     assert_true(elapsed_s(f) < 2);
@@ -119,9 +119,9 @@ TEST(clock_ignores_retry_on_frozen_node, struct fixture *f)
     struct mockd_conn *third;
 
     /* Restart B so that only A holds the worker's job. */
-    assert_int_equal(mockd_step(f->cluster, "crash B"), 0);
-    assert_int_equal(mockd_step(f->cluster, "restart B"), 0);
-    assert_int_equal(mockd_step(f->cluster, "freeze A"), 0);
+    assert_int_equal(mockd_step(f->cluster, "crash B", NULL), 0);
+    assert_int_equal(mockd_step(f->cluster, "restart B", NULL), 0);
+    assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0);
     third = mockd_connect(f->cluster, "B");
     send_text(third, "ADDJOB r body 0 REPLICATE 1 DELAY 400\r\nGETJOB FROM r\r\n");
     serve(f, 1000000);
@@ -137,7 +137,7 @@ TEST(clock_ignores_jobs_on_frozen_node, struct fixture *f)
     mockd_close(f->other);
     send_text(third, "ADDJOB r body 0 REPLICATE 1\r\n");
     serve(f, 1000);
-    assert_int_equal(mockd_step(f->cluster, "freeze A"), 0);
+    assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0);
     send_text(mockd_connect(f->cluster, "B"), "GETJOB FROM r\r\n");
     serve(f, 1000000);
 
@@ -182,7 +182,7 @@ TEST(clock_ignores_disconnected_worker, struct fixture *f)
 
 TEST(clock_ignores_worker_of_crashed_node, struct fixture *f)
 {
-    assert_int_equal(mockd_step(f->cluster, "crash A"), 0);
+    assert_int_equal(mockd_step(f->cluster, "crash A", NULL), 0);
     serve(f, 60000);
 
     assert_true(mockd_is_readable(f->other));
@@ -191,7 +191,7 @@ TEST(clock_ignores_worker_of_crashed_node, struct fixture *f)
 /* The node crashes while the clock is jumping to just before the job's RETRY deadline. */
 TEST(clock_keeps_advancing_after_crash_during_jump, struct fixture *f)
 {
-    assert_int_equal(mockd_step(f->cluster, "after 299s crash A"), 0);
+    assert_int_equal(mockd_step(f->cluster, "after 299s crash A", NULL), 0);
     serve(f, 200000);
 
     assert_true(mockd_is_readable(f->other));
@@ -217,7 +217,7 @@ TEST(clock_ignores_acknowledged_job, struct fixture *f)
 /* Clock skew puts B's requeue deadline 10 s after A's. The clock must stop before the earlier one. */
 TEST(clock_stops_before_earliest_requeue, struct fixture *f)
 {
-    assert_int_equal(mockd_step(f->cluster, "skew B -10s"), 0);
+    assert_int_equal(mockd_step(f->cluster, "skew B -10s", NULL), 0);
     serve(f, 4900000);
 
     assert_false(mockd_is_readable(f->other));
@@ -290,7 +290,7 @@ TEST(timed_fault_expires_in_real_time, struct fixture *f)
     mockd_close(f->other);
     serve(f, 3000000);
     assert_true(elapsed_s(f) < 1);
-    assert_int_equal(mockd_step(f->cluster, "crash B for 1s"), 0);
+    assert_int_equal(mockd_step(f->cluster, "crash B for 1s", NULL), 0);
     serve(f, 990000);
     assert_null(mockd_connect(f->cluster, "B"));
 
@@ -306,7 +306,7 @@ TEST(continuous_traffic_does_not_prolong_fault, struct fixture *f)
 
     mockd_close(f->other);
     serve(f, 1000);
-    assert_int_equal(mockd_step(f->cluster, "crash B for 1s"), 0);
+    assert_int_equal(mockd_step(f->cluster, "crash B for 1s", NULL), 0);
     for (int i = 0; i < 10100; i++) {
         send_text(third, "PING\r\n");
         f->real_us += 100;
@@ -323,7 +323,7 @@ TEST(clock_waits_for_worker_during_fault, struct fixture *f)
     char line[64];
 
     serve(f, 1000000);
-    assert_int_equal(mockd_step(f->cluster, "refuse A for 1s"), 0);
+    assert_int_equal(mockd_step(f->cluster, "refuse A for 1s", NULL), 0);
     for (int i = 0; i < 100; i++) {
         send_text(third, "PING\r\n");
         serve(f, 100000);
@@ -342,7 +342,7 @@ TEST(reply_delay_elapses_in_real_time, struct fixture *f)
 {
     struct mockd_conn *third = mockd_connect(f->cluster, "A.third");
 
-    assert_int_equal(mockd_step(f->cluster, "fault A on PING : delay 300ms"), 0);
+    assert_int_equal(mockd_step(f->cluster, "fault A on PING : delay 300ms", NULL), 0);
     send_text(third, "PING\r\n");
     serve(f, 290000);
     assert_false(mockd_is_readable(third));

@@ -151,7 +151,7 @@ TEST(unresponsive_nodes_do_not_delay_call)
                  mockd_node_id(lab->cluster, 1 + i));
         jobs[i] = ids[i];
         snprintf(freeze, sizeof(freeze), "freeze %s", mockd_node_name(lab->cluster, 1 + i));
-        assert_int_equal(mockd_step(lab->cluster, freeze), 0);
+        assert_int_equal(mockd_step(lab->cluster, freeze, NULL), 0);
     }
     assert_int_equal(disq_ackjob_start(client, jobs, SILENT), 0);
     started_at_us = mockd_now_us(lab->cluster);

@@ -28,7 +28,7 @@ static int tear_down(void **state)
 
 static void run_step(struct fixture *f, const char *line)
 {
-    assert_int_equal(mockd_step(f->cluster, line), 0);
+    assert_int_equal(mockd_step(f->cluster, line, NULL), 0);
 }
 
 #define SET_UP    set_up

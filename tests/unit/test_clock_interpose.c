@@ -116,7 +116,7 @@ static void step(struct fixture *f, const char *line)
     struct mockd_outcome outcome;
 
     if (mockd_server_step(f->server, line, &outcome) != 0)
-        fail_msg("%s: %s %s", line, outcome.text, outcome.got);
+        fail_msg("%s: %s %s", line, outcome.message, outcome.actual);
 }
 
 static void on_reply(redisAsyncContext *client, void *reply, void *ctx)
@@ -295,7 +295,7 @@ static void wait_in_callback(evutil_socket_t fd, short what, void *ctx)
     struct mockd_outcome outcome;
 
     assert_int_equal(mockd_server_step(f->server, "wait 10s", &outcome), MOCKD_INVALID);
-    assert_non_null(strstr(outcome.text, "blocking step"));
+    assert_non_null(strstr(outcome.message, "blocking step"));
     assert_int_equal(mockd_server_run(f->server, SECOND, NULL, NULL), MOCKD_INVALID);
     step(f, "crash B");
     f->replies++;

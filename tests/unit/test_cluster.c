@@ -69,7 +69,7 @@ TEST(iterates_and_inspects_jobs)
     assert_in_range(job.requeued_at_us - MOCKD_EPOCH_US, 10 * SECONDS, 10 * SECONDS + 2000);
     assert_int_equal(mockd_inspect_job(*state, A, id, &same), 0);
     assert_string_equal(same.id, id);
-    assert_int_equal(mockd_step(*state, "crash A"), 0);
+    assert_int_equal(mockd_step(*state, "crash A", NULL), 0);
     assert_false(mockd_next_job(*state, A, &job));
     assert_int_equal(mockd_inspect_job(*state, A, id, &same), MOCKD_INVALID);
 }
@@ -98,7 +98,7 @@ TEST(requeue_time_ignores_node_clock_skew)
 {
     struct mockd_job job = {0};
 
-    assert_int_equal(mockd_step(*state, "skew A +1h"), 0);
+    assert_int_equal(mockd_step(*state, "skew A +1h", NULL), 0);
     send_request(*state, "ADDJOB mail hello 0 RETRY 10\r\n", NULL, 0);
     assert_true(mockd_next_job(*state, A, &job));
     assert_in_range(job.requeued_at_us - MOCKD_EPOCH_US, 10 * SECONDS, 10 * SECONDS + 2000);
@@ -128,10 +128,10 @@ TEST(cluster_tracks_when_last_fault_ended)
 
         assert_int_equal(mockd_advance(cluster, SECONDS), 0);
         assert_true(check->had_no_fault(check->ctx, MOCKD_EPOCH_US + 1));
-        assert_int_equal(mockd_step(cluster, cases[i].start), 0);
+        assert_int_equal(mockd_step(cluster, cases[i].start, NULL), 0);
         assert_int_equal(mockd_advance(cluster, SECONDS), 0);
         assert_int_equal(check->had_no_fault(check->ctx, mockd_now_us(cluster)), !cases[i].is_fault);
-        assert_int_equal(mockd_step(cluster, cases[i].end), 0);
+        assert_int_equal(mockd_step(cluster, cases[i].end, NULL), 0);
         now_us = mockd_now_us(cluster);
         assert_int_equal(check->had_no_fault(check->ctx, now_us), !cases[i].is_fault);
         assert_int_equal(mockd_advance(cluster, SECONDS), 0);

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 /* Creates a cluster from a line of options. Returns NULL if the line is invalid. */
-static struct mockd *cluster_from_line(const char *line, struct mockd_outcome *outcome)
+static struct mockd *cluster_from_line(const char *line, struct step_outcome *outcome)
 {
     struct mockd_options options = {0};
     struct mockd *cluster = NULL;
@@ -30,7 +30,7 @@ static struct mockd *cluster_from_line(const char *line, struct mockd_outcome *o
 
 TEST_NO_FIXTURE(creates_cluster_from_option_string)
 {
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     struct mockd *cluster = cluster_from_line(
         "2 seed=7 jitter=no joined=no link_delay=5ms track_jobs=yes config.maxmemory=1mb config.hz=20",
         &outcome);
@@ -40,7 +40,7 @@ TEST_NO_FIXTURE(creates_cluster_from_option_string)
     assert_int_equal(mockd_node_count(cluster), 2);
     assert_string_equal(mockd_node_id(cluster, 0), mockd_node_id(same, 0));
     assert_int_equal(membership_size(cluster->processes[0].node), 1);
-    assert_int_equal(mockd_step(cluster, "check guarantees"), 0);
+    assert_int_equal(mockd_step(cluster, "check guarantees", NULL), 0);
     mockd_free(same);
     mockd_free(cluster);
 }
@@ -70,11 +70,11 @@ TEST_NO_FIXTURE(error_reports_index_of_invalid_argument)
         {"3 seed=-7", "got \"-7\"", 1},
         {"seed=7", "expected the number of nodes as the first argument, got \"seed=7\"", 0},
     };
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
 
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         assert_null(cluster_from_line(lines[i].line, &outcome));
-        assert_non_null(strstr(outcome.text, lines[i].error));
+        assert_non_null(strstr(outcome.message, lines[i].error));
         assert_int_equal(outcome.word, lines[i].word);
     }
 }
@@ -108,7 +108,7 @@ TEST_NO_FIXTURE(omitted_options_keep_their_defaults)
     const struct mockd_options defaults = {.seed = 9, .no_join = true, .track_jobs = true, .config = "hz 20"};
     const char *const argv[] = {"2", "seed=18446744073709551615", "joined=yes", "config.hz=30"};
     struct mockd_options options = defaults;
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     char *config;
 
     assert_int_equal(mockd_options_parse(&options, &config, 4, argv, &outcome), 0);
@@ -142,7 +142,7 @@ TEST_NO_FIXTURE(each_argument_sets_its_option)
         {"config.maxmemory=1mb", "3 9 auto -7 8 101 maxmemory 1mb\n"},
     };
     static const char *const clocks[] = {"wall", "manual", "auto"};
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     char *config, options[100];
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -171,13 +171,13 @@ TEST_NO_FIXTURE(client_can_connect_through_socket)
     char reply[100] = "";
 
     assert_true(fd >= 0);
-    assert_int_equal(mockd_step(cluster, "fault A.worker on PING : reply +HERE"), 0);
+    assert_int_equal(mockd_step(cluster, "fault A.worker on PING : reply +HERE", NULL), 0);
     assert_int_equal(write(fd, "PING\r\nPING\r\n", 12), 12);
     assert_int_equal(mockd_advance(cluster, 0), 0);
     assert_int_equal(read(fd, reply, sizeof(reply) - 1), 14);
     assert_string_equal(reply, "+HERE\r\n+PONG\r\n");
 
-    assert_int_equal(mockd_step(cluster, "crash A"), 0);
+    assert_int_equal(mockd_step(cluster, "crash A", NULL), 0);
     assert_int_equal(read(fd, reply, sizeof(reply)), 0);
     assert_int_equal(mockd_connect_fd(cluster, "A"), -1);
     assert_int_equal(mockd_connect_fd(cluster, "B"), -1);

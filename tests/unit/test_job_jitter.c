@@ -38,7 +38,7 @@ TEST_NO_FIXTURE(retry_and_ack_timers_have_jitter)
     for (int k = 0; k < JOBS; k++)
         mockd_send(conn, add, strlen(add));
     assert_int_equal(mockd_advance(cluster, 1000), 0);
-    assert_int_equal(mockd_step(cluster, "freeze B"), 0);
+    assert_int_equal(mockd_step(cluster, "freeze B", NULL), 0);
     assert_int_equal(b->jobs.count, JOBS);
     AGE_LIST_FOR_EACH (struct job, job, &a->jobs_by_age, by_age) {
         queued_at_ms[i++] = job->qtime_ms;

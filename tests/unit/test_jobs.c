@@ -40,6 +40,7 @@ static void send_request(struct mockd *cluster, const char *line, char *id)
 /* Creates a cluster and runs `lines`. Each line is a request, a step or a number of seconds to wait. */
 static struct mockd *run_lines(const struct mockd_options *options, const char *const *lines)
 {
+    struct mockd_outcome outcome;
     struct mockd *cluster = mockd_new(options);
     char id[ID_SIZE + 1] = "";
 
@@ -48,8 +49,8 @@ static struct mockd *run_lines(const struct mockd_options *options, const char *
             send_request(cluster, *lines, id);
         else if (atoi(*lines) > 0)
             assert_int_equal(mockd_advance(cluster, atoi(*lines) * SECONDS), 0);
-        else if (mockd_step(cluster, *lines) != 0)
-            fail_msg("%s: %s", *lines, mockd_last_message(cluster));
+        else if (mockd_step(cluster, *lines, &outcome) != 0)
+            fail_msg("%s: %s", *lines, outcome.message);
     return cluster;
 }
 
@@ -147,6 +148,7 @@ static void ignore_event(void *ctx, const char *line)
 /* A lost job can never complete, so `drain` fails immediately instead of waiting. */
 TEST_NO_FIXTURE(drain_waits_and_reports_unfinished_jobs)
 {
+    struct mockd_outcome outcome;
     static const struct {
         const char *lines[LINES_MAX];
         const char *step, *actual; /* `actual` is the expected prefix, or NULL if the step succeeds */
@@ -183,9 +185,10 @@ TEST_NO_FIXTURE(drain_waits_and_reports_unfinished_jobs)
         int64_t start_us = mockd_now_us(cluster);
         char actual[512];
 
-        assert_int_equal(mockd_step(cluster, rows[i].step), rows[i].actual != NULL ? MOCKD_FAILED : 0);
+        assert_int_equal(mockd_step(cluster, rows[i].step, &outcome),
+                         rows[i].actual != NULL ? MOCKD_FAILED : 0);
         assert_int_equal(mockd_now_us(cluster) - start_us, rows[i].elapsed_s * SECONDS);
-        snprintf(actual, sizeof(actual), "%s", mockd_last_actual(cluster));
+        snprintf(actual, sizeof(actual), "%s", outcome.actual);
         mask_job_ids(actual);
         if (rows[i].actual != NULL && strncmp(actual, rows[i].actual, strlen(rows[i].actual)) != 0)
             fail_msg("expected %s, got %s", rows[i].actual, actual);

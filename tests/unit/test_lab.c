@@ -87,7 +87,7 @@ static void wait_reports_only_requested_events(void **state)
     struct mockd_lab *lab = *state;
     int handle = connect_to(lab, "A");
 
-    assert_int_equal(mockd_step(lab->cluster, "crash A"), 0);
+    assert_int_equal(mockd_step(lab->cluster, "crash A", NULL), 0);
     assert_int_equal(wait_for(lab, handle, 0, 1000000), 0);
     assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 1000000);
     assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1000000), 1);
@@ -169,7 +169,7 @@ static void fault_can_target_named_environment(void **state)
 
     assert_ptr_equal(mockd_lab_env(lab, "worker"), worker);
     assert_ptr_not_equal(worker, web);
-    assert_int_equal(mockd_step(lab->cluster, "fault A.worker on PING : close"), 0);
+    assert_int_equal(mockd_step(lab->cluster, "fault A.worker on PING : close", NULL), 0);
     assert_int_equal(send_text(lab, other, "PING\r\n") + send_text(lab, handle, "PING\r\n"), 12);
     assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1000000), 1);
     assert_int_equal(web->recv(web->ctx, other, &byte, 1), 1);
@@ -242,8 +242,8 @@ static void wait_for_lost_job(void *ctx)
 
     assert_int_equal(disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){.replicate = 1}, NULL),
                      0);
-    assert_int_equal(mockd_step(lab->cluster, "crash A"), 0);
-    assert_int_equal(mockd_step(lab->cluster, "restart A"), 0);
+    assert_int_equal(mockd_step(lab->cluster, "crash A", NULL), 0);
+    assert_int_equal(mockd_step(lab->cluster, "restart A", NULL), 0);
     lab->wait_budget_us = 100 * INT64_C(1000000);
     for (int i = 0; i < 10; i++)
         assert_int_equal(disq_getjob(client, "q", &short_timeout, &job), 0);
@@ -330,8 +330,8 @@ static void unused_fault_is_reported(void **state)
     struct mockd_lab *lab = mockd_lab_new(NULL);
     char text[1000];
 
-    assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB queue=mial : close"), 0);
-    assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB optional : close"), 0);
+    assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB queue=mial : close", NULL), 0);
+    assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB optional : close", NULL), 0);
     capture_stderr(assert_lab_free_fails, lab, text, sizeof(text));
     assert_non_null(strstr(text, "queue=mial"));
 }
@@ -342,7 +342,7 @@ static void run_misspelled_steps(void *ctx)
     char error[200];
     struct mockd_server *server = mockd_serve(NULL, error, sizeof(error));
 
-    assert_int_equal(mockd_step(lab->cluster, "crsh A"), MOCKD_INVALID);
+    assert_int_equal(mockd_step(lab->cluster, "crsh A", NULL), MOCKD_INVALID);
     assert_int_equal(mockd_server_step(server, "thwa A", NULL), MOCKD_INVALID);
     mockd_server_free(server);
 }

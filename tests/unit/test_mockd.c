@@ -54,8 +54,13 @@ TEST_NO_FIXTURE(mockd_new_rejects_invalid_options)
         {.nodes = 3, .base_port = 65534},
     };
 
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+        char error[100];
+
         assert_null(mockd_new(&bad[i]));
+        assert_int_equal(mockd_options_check(&bad[i], error, sizeof(error)), MOCKD_INVALID);
+        assert_non_null(strstr(error, bad[i].base_port != 0 ? "ports" : "nodes"));
+    }
 }
 
 TEST_NO_FIXTURE(accepts_options_at_range_limits)
@@ -67,7 +72,7 @@ TEST_NO_FIXTURE(accepts_options_at_range_limits)
     };
 
     for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
-        assert_null(mockd_options_check(&good[i]));
+        assert_int_equal(mockd_options_check(&good[i], NULL, 0), 0);
 }
 
 TEST_NO_FIXTURE(null_options_create_single_node)
@@ -186,7 +191,7 @@ TEST(crash_preserves_replies_already_sent)
     send_text(conn, "PING\r\n");
     assert_int_equal(mockd_advance(*state, 0), 0);
     send_text(conn, "PING\r\n");
-    assert_int_equal(mockd_step(*state, "crash A"), 0);
+    assert_int_equal(mockd_step(*state, "crash A", NULL), 0);
 
     assert_reply(conn, "+PONG\r\n");
     assert_true(mockd_is_readable(conn));

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/mockd.h"
+#include "mockd/harness.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>
@@ -86,8 +86,10 @@ static int tear_down(void **state)
 
 static void run_step(struct fixture *f, const char *step)
 {
-    if (mockd_step(f->cluster, step) != 0)
-        fail_msg("%s: %s, got %s", step, mockd_last_message(f->cluster), mockd_last_actual(f->cluster));
+    struct mockd_outcome outcome;
+
+    if (mockd_step(f->cluster, step, &outcome) != 0)
+        fail_msg("%s: %s, got %s", step, outcome.message, outcome.actual);
 }
 
 static void send_request(struct fixture *f, struct mockd_conn *conn, const char *request)
@@ -205,12 +207,12 @@ struct mutation_state {
 static void mutating_callback(void *ctx, const char *line)
 {
     struct mutation_state *mutation = ctx;
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     struct mockd_step *step;
 
     if (mutation->cluster == NULL)
         return;
-    assert_int_equal(mockd_step(mutation->cluster, "crash A"), MOCKD_INVALID);
+    assert_int_equal(mockd_step(mutation->cluster, "crash A", NULL), MOCKD_INVALID);
     assert_int_equal(mockd_advance(mutation->cluster, 1 * SECONDS), MOCKD_INVALID);
     assert_null(mockd_connect(mutation->cluster, "A"));
     step = mockd_step_parse(mutation->cluster, "crash A", &outcome);
@@ -229,10 +231,9 @@ TEST_NO_FIXTURE(event_callback_cannot_modify_cluster)
     mutation.cluster = cluster;
     mockd_send(conn, "ADDJOB q body 0\r\n", 17);
     assert_int_equal(mockd_advance(cluster, 10 * MS), 0); /* triggers both request and message events */
-    assert_int_equal(mockd_step(cluster, "crash B"), 0);
-    assert_int_equal(mockd_step(cluster, "crash B"), MOCKD_FAILED);
+    assert_int_equal(mockd_step(cluster, "crash B", NULL), 0);
+    assert_int_equal(mockd_step(cluster, "crash B", NULL), MOCKD_FAILED);
 
-    assert_string_not_equal(mockd_last_message(cluster), ""); /* the failed step's message is preserved */
     assert_int_equal(mockd_now_us(cluster), MOCKD_EPOCH_US + 10 * MS);
     assert_true(mockd_node_is_up(cluster, 0));
     assert_true(mutation.attempts > 5);

@@ -29,7 +29,7 @@ static void run_script(struct mockd *cluster, const struct test_input *inputs, s
         if (inputs[i].client == NULL) {
             bool fails = inputs[i].text[0] == '!';
 
-            assert_int_equal(mockd_step(cluster, inputs[i].text + fails), fails ? MOCKD_FAILED : 0);
+            assert_int_equal(mockd_step(cluster, inputs[i].text + fails, NULL), fails ? MOCKD_FAILED : 0);
             continue;
         }
         for (at = 0; names[at] != NULL && strcmp(names[at], inputs[i].client) != 0; at++)
@@ -172,7 +172,7 @@ TEST_NO_FIXTURE(records_refused_requests)
     struct mockd *cluster = mockd_new(&(struct mockd_options){.record = true});
     char *text;
 
-    assert_int_equal(mockd_step(cluster, "refuse A"), 0);
+    assert_int_equal(mockd_step(cluster, "refuse A", NULL), 0);
     for (int i = 0; i < 2; i++)
         mockd_record_refused(cluster, "A.w", "*2\r\n$4\r\nQLEN\r\n$1\r\nq\r\n", 21);
     text = mockd_transcript(cluster);

@@ -312,7 +312,7 @@ TEST(crash_closes_only_crashed_node_connections, struct fixture *f)
         send_header(f, peers[2 * i], PING, 1);
         assert_receives(f, peers[2 * i], PONG, i);
     }
-    assert_int_equal(mockd_step(f->cluster, "crash A"), 0);
+    assert_int_equal(mockd_step(f->cluster, "crash A", NULL), 0);
     for (int i = 0; i < 2; i++)
         assert_closed_after(f, peers[i], 0);
     for (int i = 2; i < 4; i++) {
@@ -510,7 +510,7 @@ TEST_WITH(sent_data_is_delivered_after_crash, set_up_one_node, tear_down, struct
     assert_memory_equal(reply, "+D-", 3);
     write_prefix(prefix, HEADER_SIZE);
     send_all(f, conn, prefix, sizeof(prefix)); /* send only the start of a message */
-    assert_int_equal(mockd_step(f->cluster, "crash A"), 0);
+    assert_int_equal(mockd_step(f->cluster, "crash A", NULL), 0);
     advance_ms(f, 60000);
     while ((type = recv_message(f, conn)) >= 0)
         jobs += type == REPLJOB;

@@ -74,27 +74,27 @@ TEST(save_does_not_overwrite_unrelated_files, const struct fixture *f)
     create_unrelated_file("mine.scn");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const char *path = rows[i].path, *error = save_file_check(path);
+        char message[SAVE_FILE_ERROR_SIZE];
 
         assert_int_equal(error != NULL, rows[i].error != NULL);
-        assert_int_equal(mockd_save(f->cluster, path), rows[i].error != NULL ? MOCKD_FAILED : 0);
+        assert_int_equal(mockd_save(f->cluster, path, message, sizeof(message)),
+                         rows[i].error != NULL ? MOCKD_FAILED : 0);
         if (error != NULL) {
             assert_contains(error, rows[i].error);
-            assert_contains(mockd_last_message(f->cluster), path);
-            assert_contains(mockd_last_message(f->cluster), rows[i].error);
-        } else {
-            assert_string_equal(mockd_last_message(f->cluster), "");
+            assert_contains(message, path);
+            assert_contains(message, rows[i].error);
         }
-        assert_int_equal(mockd_save(f->cluster, "new.scn"), 0);
-        assert_string_equal(mockd_last_message(f->cluster), "");
+        assert_int_equal(mockd_save(f->cluster, "new.scn", NULL, 0), 0);
     }
 }
 
 TEST(save_requires_recording_enabled)
 {
     struct mockd *cluster = mockd_new(NULL);
+    char message[SAVE_FILE_ERROR_SIZE];
 
-    assert_int_equal(mockd_save(cluster, "new.scn"), MOCKD_FAILED);
-    assert_non_null(strstr(mockd_last_message(cluster), "not enabled"));
+    assert_int_equal(mockd_save(cluster, "new.scn", message, sizeof(message)), MOCKD_FAILED);
+    assert_contains(message, "not enabled");
     assert_int_equal(access("new.scn", F_OK), -1);
     mockd_free(cluster);
 }

@@ -87,7 +87,7 @@ static void steps_run_while_clients_are_connected(void **state)
     assert_int_equal(mockd_server_step(*state, "expect A PING", &outcome), 0);
     assert_int_equal(mockd_server_step(*state, "crash A", NULL), 0);
     assert_int_equal(mockd_server_step(*state, "crash A", &outcome), MOCKD_FAILED);
-    assert_string_equal(outcome.text, "A is down");
+    assert_string_equal(outcome.message, "A is down");
     assert_int_equal(mockd_server_step(*state, "crush A", &outcome), MOCKD_INVALID);
     assert_int_equal(mockd_server_step(*state, "restart A", NULL), 0);
     assert_int_equal(disq_ping(client), 0);
@@ -222,7 +222,7 @@ static void *run_long_step(void *ctx)
 
 static void check_chaos_started(struct mockd *cluster, void *started)
 {
-    *(bool *)started = mockd_unfinished(cluster) != NULL;
+    *(bool *)started = mockd_unfinished(cluster, NULL) != NULL;
 }
 
 static void assert_free_aborts_step(enum mockd_clock clock)
@@ -239,7 +239,7 @@ static void assert_free_aborts_step(enum mockd_clock clock)
     pthread_join(thread, NULL);
 
     assert_int_equal(waiter.rc, MOCKD_RESET);
-    assert_non_null(strstr(waiter.outcome.text, "stopped"));
+    assert_non_null(strstr(waiter.outcome.message, "stopped"));
 }
 
 static void freeing_server_aborts_pending_step(void **state)
@@ -275,7 +275,7 @@ static void server_thread_rejects_reentrant_calls(void **state)
     assert_int_equal(reentrant_call.fd, -1);
     assert_int_equal(reentrant_call.call, MOCKD_INVALID);
     assert_int_equal(reentrant_call.step, MOCKD_INVALID);
-    assert_non_null(strstr(reentrant_call.outcome.text, "deadlock"));
+    assert_non_null(strstr(reentrant_call.outcome.message, "deadlock"));
 }
 
 static void clock_runs_at_1000x_speed(void **state)
@@ -345,13 +345,12 @@ static void outcome_reflects_only_latest_step(void **state)
 
     for (int i = 0; i < 2; i++) {
         assert_int_equal(mockd_server_step(*state, "crash D", &outcome), MOCKD_INVALID);
-        assert_int_equal(outcome.word, 1);
         assert_int_equal(mockd_server_step(*state, "expect A PING within 1ms", &outcome), MOCKD_FAILED);
-        assert_string_equal(outcome.text, "ping x1 on A");
-        assert_string_equal(outcome.got, "x0");
+        assert_string_equal(outcome.message, "ping x1 on A");
+        assert_string_equal(outcome.actual, "x0");
         assert_int_equal(mockd_server_step(*state, "heal", &outcome), 0);
-        assert_string_equal(outcome.text, "");
-        assert_string_equal(outcome.got, "");
+        assert_string_equal(outcome.message, "");
+        assert_string_equal(outcome.actual, "");
     }
 }
 

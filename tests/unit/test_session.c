@@ -226,7 +226,7 @@ TEST(session_yields_between_large_replies, struct fixture *f)
 
 TEST(fault_preserves_partially_sent_earlier_reply, struct fixture *f)
 {
-    assert_int_equal(mockd_step(f->cluster, "fault A on GETJOB : reply 7"), 0);
+    assert_int_equal(mockd_step(f->cluster, "fault A on GETJOB : reply 7", NULL), 0);
     f->peer->send_limit = 0;
     send_input(f, "PING 0123456789\r\nGETJOB TIMEOUT 300 FROM q\r\n");
     run_until_idle(f);
@@ -263,7 +263,7 @@ TEST_NO_FIXTURE(detects_clients_waiting_on_clock)
 
         f.peer = connect_peer(f.cluster, &f.is_freed);
         if (rows[i].step != NULL)
-            assert_int_equal(mockd_step(f.cluster, rows[i].step), 0);
+            assert_int_equal(mockd_step(f.cluster, rows[i].step, NULL), 0);
         if (rows[i].other_request != NULL)
             send_from_other_client(&f, rows[i].other_request);
         send_input(&f, rows[i].request);
@@ -280,14 +280,14 @@ TEST(session_with_unsent_output_waits_for_frozen_node, struct fixture *f)
     send_input(f, "PING\r\n");
     run_until_idle(f);
     assert_false(session_is_waiting(&f->peer->session));
-    assert_int_equal(mockd_step(f->cluster, "freeze A"), 0);
+    assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0);
     assert_true(session_is_waiting(&f->peer->session));
 }
 
 /* Delaying one reply also delays the replies to all later requests. */
 TEST(delayed_reply_is_never_partially_sent, struct fixture *f)
 {
-    assert_int_equal(mockd_step(f->cluster, "fault A on QLEN : delay 10ms"), 0);
+    assert_int_equal(mockd_step(f->cluster, "fault A on QLEN : delay 10ms", NULL), 0);
     f->peer->send_limit = 4;
     send_input(f, "PING\r\nQLEN q\r\nPING two\r\n");
     run_until_idle(f);
@@ -303,7 +303,7 @@ TEST(frozen_node_buffers_limited_input, struct fixture *f)
 {
     struct session *session = &f->peer->session;
 
-    assert_int_equal(mockd_step(f->cluster, "freeze A"), 0);
+    assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0);
     send_input(f, "PI");
     for (size_t size = 2; size < SESSION_WAITING_MAX; size++) {
         assert_true(session_accepts_input(session));
@@ -311,7 +311,7 @@ TEST(frozen_node_buffers_limited_input, struct fixture *f)
     }
     assert_false(session_accepts_input(session));
     assert_int_equal(session_unread_size(session), SESSION_WAITING_MAX);
-    assert_int_equal(mockd_step(f->cluster, "thaw A"), 0);
+    assert_int_equal(mockd_step(f->cluster, "thaw A", NULL), 0);
     run_until_idle(f);
     assert_true(session_accepts_input(session));
 }
@@ -356,7 +356,7 @@ TEST(log_truncates_long_arguments_and_requests, struct fixture *f)
 
 TEST(log_records_unread_requests_and_disconnects, struct fixture *f)
 {
-    assert_int_equal(mockd_step(f->cluster, "freeze A for 100ms"), 0);
+    assert_int_equal(mockd_step(f->cluster, "freeze A for 100ms", NULL), 0);
     f->log.size = 0;
     send_input(f, "QLEN q\r\nPING\r\n"); /* only the first unread request is logged */
     send_input(f, "PING two\r\n");
@@ -470,17 +470,17 @@ TEST(observer_receives_all_events_in_order, struct fixture *f)
     f->peer->send_limit = SIZE_MAX;
 
     buffer_add_text(&events, "faults:\n");
-    assert_int_equal(mockd_step(f->cluster, "fault A on PING : reply +PONG"), 0);
-    assert_int_equal(mockd_step(f->cluster, "fault A on QLEN : link *->* delay=1ms"), 0);
+    assert_int_equal(mockd_step(f->cluster, "fault A on PING : reply +PONG", NULL), 0);
+    assert_int_equal(mockd_step(f->cluster, "fault A on QLEN : link *->* delay=1ms", NULL), 0);
     send_input(f, "PING\r\nQLEN q\r\n");
     run_until_idle(f);
 
     buffer_add_text(&events, "frozen:\n");
-    assert_int_equal(mockd_step(f->cluster, "freeze A"), 0);
+    assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0);
     send_large_ping(f, 20000);
     send_input(f, "PING\r\n");
     run_until_idle(f);
-    assert_int_equal(mockd_step(f->cluster, "thaw A"), 0);
+    assert_int_equal(mockd_step(f->cluster, "thaw A", NULL), 0);
     run_until_idle(f);
 
     buffer_add_text(&events, "bad:\n");

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/mockd.h"
+#include "mockd/harness.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>
@@ -181,14 +181,14 @@ TEST(error_identifies_offending_token)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct mockd_outcome outcome;
+        struct step_outcome outcome;
         struct mockd_step *step = mockd_step_parse(*state, rows[i].line, &outcome);
 
         if (step != NULL)
             assert_int_equal(mockd_step_run(*state, step, &outcome), MOCKD_INVALID);
         mockd_step_free(step);
-        if (outcome.word != rows[i].word || strstr(outcome.text, rows[i].text) == NULL)
-            fail_msg("%s: word %d: %s", rows[i].line, outcome.word, outcome.text);
+        if (outcome.word != rows[i].word || strstr(outcome.message, rows[i].text) == NULL)
+            fail_msg("%s: word %d: %s", rows[i].line, outcome.word, outcome.message);
     }
 }
 
@@ -198,19 +198,20 @@ TEST(value_error_reports_offset)
         const char *value;
         int offset;
     } rows[] = {{"[1,2", 0}, {"'[1 2]'", 3}, {"'{\"a\": 1}x'", 8}, {"'[[1], x]'", 6}};
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     char line[64];
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         snprintf(line, sizeof(line), "fault A : reply %s", rows[i].value);
         assert_null(mockd_step_parse(*state, line, &outcome));
         if (outcome.word != 4 || outcome.offset != rows[i].offset)
-            fail_msg("%s: word %d, offset %d: %s", line, outcome.word, outcome.offset, outcome.text);
+            fail_msg("%s: word %d, offset %d: %s", line, outcome.word, outcome.offset, outcome.message);
     }
 }
 
 TEST(accepts_boundary_values)
 {
+    struct mockd_outcome outcome;
     static const char *const lines[] = {
         "link A->AB LOSS=12.3456% delay=1ms..2ms only=ping,Pong",
         "partition A b C | d 'AA'",
@@ -230,10 +231,10 @@ TEST(accepts_boundary_values)
     };
 
     for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
-        assert_int_equal(mockd_step(*state, lines[i]), 0);
-        assert_string_equal(mockd_last_message(*state), "");
+        assert_int_equal(mockd_step(*state, lines[i], &outcome), 0);
+        assert_string_equal(outcome.message, "");
     }
-    assert_null(mockd_unfinished(*state));
+    assert_null(mockd_unfinished(*state, NULL));
 }
 
 /* Reply values use the same syntax as in scenarios; see
@@ -258,7 +259,7 @@ TEST(reply_value_uses_scenario_syntax)
         char line[100], reply[100] = "";
 
         snprintf(line, sizeof(line), "FAULT\vA ON ping : reply %s", rows[i].value);
-        assert_int_equal(mockd_step(*state, line), 0);
+        assert_int_equal(mockd_step(*state, line, NULL), 0);
         mockd_send(conn, "PING\r\n", 6);
         assert_int_equal(mockd_advance(*state, 1000), 0);
         assert_true(mockd_recv(conn, reply, sizeof(reply) - 1) > 0);
@@ -272,6 +273,7 @@ TEST(reply_value_uses_scenario_syntax)
  * again. Only steps that match on arguments require recording. */
 TEST_NO_FIXTURE(expect_step_checks_request_count)
 {
+    struct mockd_outcome outcome;
     static const char *const rows[][3] = {
         {"expect A PING within 5s", "ping x1 on A", "x2"},
         {"expect A ping WITHIN 5s", "ping x1 on A", "x2"},
@@ -302,16 +304,16 @@ TEST_NO_FIXTURE(expect_step_checks_request_count)
         mockd_send(b, "PING\r\nQLEN Mail\r\nQLEN 0\r\n", 25);
         assert_int_equal(mockd_advance(cluster, 1000), 0);
         for (size_t i = 0; i < (record ? ARRAY_LEN(rows) : 8); i++) {
-            int rc = mockd_step(cluster, rows[i][0]);
+            int rc = mockd_step(cluster, rows[i][0], &outcome);
 
             if (rc != (rows[i][1] == NULL ? 0 : MOCKD_FAILED) ||
-                (rc != 0 && (strcmp(mockd_last_message(cluster), rows[i][1]) != 0 ||
-                             strcmp(mockd_last_actual(cluster), rows[i][2]) != 0)))
-                fail_msg("%s: %s, got %s", rows[i][0], mockd_last_message(cluster),
-                         mockd_last_actual(cluster));
+                (rc != 0 &&
+                 (strcmp(outcome.message, rows[i][1]) != 0 || strcmp(outcome.actual, rows[i][2]) != 0)))
+                fail_msg("%s: %s, got %s", rows[i][0], outcome.message, outcome.actual);
         }
         assert_int_equal(mockd_now_us(cluster), MOCKD_EPOCH_US + 1000); /* excess requests fail immediately */
-        assert_int_equal(mockd_step(cluster, "expect A GETJOB q"), record ? MOCKD_FAILED : MOCKD_INVALID);
+        assert_int_equal(mockd_step(cluster, "expect A GETJOB q", &outcome),
+                         record ? MOCKD_FAILED : MOCKD_INVALID);
         mockd_free(cluster);
     }
 }
@@ -321,6 +323,7 @@ TEST_NO_FIXTURE(expect_step_checks_request_count)
  * is not expected to converge. */
 TEST_NO_FIXTURE(check_converged_reports_reason)
 {
+    struct mockd_outcome outcome;
     static const struct {
         const char *step, *request, *reason, *recovery;
     } rows[] = {
@@ -345,21 +348,21 @@ TEST_NO_FIXTURE(check_converged_reports_reason)
         char request[100];
 
         if (rows[i].step != NULL)
-            assert_int_equal(mockd_step(cluster, rows[i].step), 0);
+            assert_int_equal(mockd_step(cluster, rows[i].step, &outcome), 0);
         if (rows[i].request != NULL) {
             snprintf(request, sizeof(request), rows[i].request, mockd_node_id(cluster, 1)); /* NOLINT */
             mockd_send(conn, request, strlen(request));
             mockd_send(conn, "\r\n", 2);
             assert_int_equal(mockd_advance(cluster, 0), 0);
         }
-        assert_int_equal(mockd_step(cluster, "check converged"), MOCKD_FAILED);
-        if (strstr(mockd_last_actual(cluster), rows[i].reason) == NULL)
-            fail_msg("row %zu: %s", i, mockd_last_actual(cluster));
+        assert_int_equal(mockd_step(cluster, "check converged", &outcome), MOCKD_FAILED);
+        if (strstr(outcome.actual, rows[i].reason) == NULL)
+            fail_msg("row %zu: %s", i, outcome.actual);
         mockd_close(conn);
         if (rows[i].recovery != NULL && rows[i].recovery[0] != '\0')
-            assert_int_equal(mockd_step(cluster, rows[i].recovery), 0);
+            assert_int_equal(mockd_step(cluster, rows[i].recovery, &outcome), 0);
         if (rows[i].recovery == NULL || rows[i].recovery[0] != '\0')
-            assert_int_equal(mockd_step(cluster, "check converged within 1m"), 0);
+            assert_int_equal(mockd_step(cluster, "check converged within 1m", &outcome), 0);
     }
     mockd_free(cluster);
 }
@@ -377,6 +380,7 @@ static void send_requests(struct mockd *cluster, const char *request)
 /* The test delivers one job three times, which counts as two duplicates. */
 TEST_NO_FIXTURE(check_guarantees_reports_first_violation)
 {
+    struct mockd_outcome outcome;
     static const struct {
         const char *step, *message, *actual; /* `actual` is a prefix, or NULL if the check passes */
     } rows[] = {
@@ -399,13 +403,13 @@ TEST_NO_FIXTURE(check_guarantees_reports_first_violation)
     }
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const char *actual = rows[i].actual != NULL ? rows[i].actual : "";
-        int rc = mockd_step(cluster, rows[i].step);
+        int rc = mockd_step(cluster, rows[i].step, &outcome);
 
         if (rc != (rows[i].actual != NULL ? MOCKD_FAILED : 0) ||
-            strcmp(mockd_last_message(cluster), rows[i].message) != 0 ||
-            strncmp(mockd_last_actual(cluster), actual, strlen(actual)) != 0 ||
-            (strlen(actual) < 2 && strcmp(mockd_last_actual(cluster), actual) != 0))
-            fail_msg("%s: %s, got %s", rows[i].step, mockd_last_message(cluster), mockd_last_actual(cluster));
+            strcmp(outcome.message, rows[i].message) != 0 ||
+            strncmp(outcome.actual, actual, strlen(actual)) != 0 ||
+            (strlen(actual) < 2 && strcmp(outcome.actual, actual) != 0))
+            fail_msg("%s: %s, got %s", rows[i].step, outcome.message, outcome.actual);
     }
     mockd_free(cluster);
 }
@@ -441,39 +445,42 @@ TEST_NO_FIXTURE(first_unfinished_step_is_reported)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});
         const char *unfinished;
+        const char *reason;
 
         for (size_t k = 0; k < 3 && rows[i].steps[k] != NULL; k++)
-            assert_int_equal(mockd_step(cluster, rows[i].steps[k]), 0);
-        unfinished = mockd_unfinished(cluster);
+            assert_int_equal(mockd_step(cluster, rows[i].steps[k], NULL), 0);
+        unfinished = mockd_unfinished(cluster, &reason);
         if (rows[i].unfinished == NULL)
             assert_null(unfinished);
         else
             assert_string_equal(unfinished, rows[i].unfinished);
         if (rows[i].message != NULL)
-            assert_non_null(strstr(mockd_last_message(cluster), rows[i].message));
+            assert_non_null(strstr(reason, rows[i].message));
         mockd_free(cluster);
     }
 }
 
 TEST(settle_timeout_reports_pending_work)
 {
-    assert_int_equal(mockd_step(*state, "produce A queue=q count=2 every=3s"), 0);
+    struct mockd_outcome outcome;
 
-    assert_int_equal(mockd_step(*state, "settle within 1s"), MOCKD_FAILED);
-    assert_non_null(strstr(mockd_last_message(*state), "produce A queue=q count=2 every=3s"));
-    assert_string_equal(mockd_last_actual(*state), "still running");
+    assert_int_equal(mockd_step(*state, "produce A queue=q count=2 every=3s", &outcome), 0);
 
-    assert_int_equal(mockd_step(*state, "settle within 5s"), MOCKD_FAILED);
-    assert_string_equal(mockd_last_message(*state), "no job left to be delivered");
-    assert_string_equal(mockd_last_actual(*state) + 40, " is queued on A");
+    assert_int_equal(mockd_step(*state, "settle within 1s", &outcome), MOCKD_FAILED);
+    assert_non_null(strstr(outcome.message, "produce A queue=q count=2 every=3s"));
+    assert_string_equal(outcome.actual, "still running");
+
+    assert_int_equal(mockd_step(*state, "settle within 5s", &outcome), MOCKD_FAILED);
+    assert_string_equal(outcome.message, "no job left to be delivered");
+    assert_string_equal(outcome.actual + 40, " is queued on A");
 }
 
 TEST_NO_FIXTURE(chaos_rejects_network_faults_on_single_node)
 {
     struct mockd *cluster = mockd_new(NULL);
 
-    assert_int_equal(mockd_step(cluster, "chaos for 1s crash=1/1s link=1/1s"), MOCKD_INVALID);
-    assert_int_equal(mockd_step(cluster, "chaos for 1s partition=1/1s"), MOCKD_INVALID);
+    assert_int_equal(mockd_step(cluster, "chaos for 1s crash=1/1s link=1/1s", NULL), MOCKD_INVALID);
+    assert_int_equal(mockd_step(cluster, "chaos for 1s partition=1/1s", NULL), MOCKD_INVALID);
     mockd_free(cluster);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the timing of steps by inspecting the event log. */
 #include "mockd/base/bytes.h"
-#include "mockd/mockd.h"
+#include "mockd/harness.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>
@@ -23,7 +23,7 @@ static struct mockd *run_steps(const char *const *steps, int ms)
     struct mockd *cluster = mockd_new(&two_nodes);
 
     for (; *steps != NULL; steps++)
-        (void)!mockd_step(cluster, *steps); /* failures are recorded in the event log */
+        (void)!mockd_step(cluster, *steps, NULL); /* failures are recorded in the event log */
     assert_int_equal(mockd_advance(cluster, ms * INT64_C(1000)), 0);
     return cluster;
 }
@@ -272,7 +272,7 @@ TEST_NO_FIXTURE(chaos_is_determined_by_seed)
     for (int i = 0; i < 3; i++) {
         clusters[i] =
             mockd_new(&(struct mockd_options){.nodes = 2, .seed = i < 2 ? 7 : 8, .on_event = ignore_event});
-        assert_int_equal(mockd_step(clusters[i], "chaos for 20s crash=1/1s duration=1s"), 0);
+        assert_int_equal(mockd_step(clusters[i], "chaos for 20s crash=1/1s duration=1s", NULL), 0);
         events[i] = mockd_events(clusters[i]);
     }
     assert_int_equal(events[0].size, events[1].size);
@@ -294,7 +294,7 @@ TEST_NO_FIXTURE(chaos_honors_rate_and_duration)
     double start_s[500] = {0}, sum_s = 0, longest_s = 0;
     int started = 0, ended = 0, number;
 
-    assert_int_equal(mockd_step(cluster, "chaos for 1000s link=3/10s duration=2s"), 0);
+    assert_int_equal(mockd_step(cluster, "chaos for 1000s link=3/10s duration=2s", NULL), 0);
     events = mockd_events(cluster);
     for (const char *line = events.data; line < events.data + events.size; line += strlen(line) + 1) {
         double at_s = strtod(line + 5, NULL);

@@ -70,7 +70,7 @@ static void step(struct fixture *f, const char *line)
     struct mockd_outcome outcome;
 
     if (mockd_server_step(f->server, line, &outcome) != 0)
-        fail_msg("%s: %s", line, outcome.text);
+        fail_msg("%s: %s", line, outcome.message);
 }
 
 static void drain_requests(struct mockd *cluster, void *ctx)

@@ -139,7 +139,7 @@ TEST_NO_FIXTURE(reports_fault_that_predates_log)
     struct mockd_job job = {0};
     char request[64], expected[300];
 
-    assert_int_equal(mockd_step(f.cluster, "hold A->B only=DELJOB"), 0);
+    assert_int_equal(mockd_step(f.cluster, "hold A->B only=DELJOB", NULL), 0);
     send_request(&f, worker, "ADDJOB q body 5000 RETRY 2\r\nGETJOB FROM q\r\n");
     assert_true(mockd_next_job(f.cluster, 0, &job));
     snprintf(request, sizeof(request), "FASTACK %s\r\n", job.id);
@@ -207,6 +207,7 @@ TEST_WITH(diagnosis_lists_supporting_events, setup, teardown, struct fixture *f)
 
 TEST_WITH(diagnosis_check_requires_exact_match, setup, teardown, struct fixture *f)
 {
+    struct mockd_outcome outcome;
     static const struct {
         const char *kind, *diagnosis;
         int rc;
@@ -222,9 +223,9 @@ TEST_WITH(diagnosis_check_requires_exact_match, setup, teardown, struct fixture 
         char step[200];
 
         snprintf(step, sizeof(step), "check why %s %s \"%s\"", f->id, rows[i].kind, rows[i].diagnosis);
-        assert_int_equal(mockd_step(f->cluster, step), rows[i].rc);
+        assert_int_equal(mockd_step(f->cluster, step, &outcome), rows[i].rc);
         if (rows[i].rc != 0)
-            assert_non_null(strstr(mockd_last_actual(f->cluster), rows[0].diagnosis));
+            assert_non_null(strstr(outcome.actual, rows[0].diagnosis));
     }
 }
 
@@ -246,7 +247,7 @@ static struct mockd *start_cluster(const char *step, const char *client, const c
     struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 3, .on_event = on_event});
 
     *conn = mockd_connect(cluster, client);
-    assert_int_equal(mockd_step(cluster, step), 0);
+    assert_int_equal(mockd_step(cluster, step, NULL), 0);
     mockd_send(*conn, request, strlen(request));
     assert_int_equal(mockd_advance(cluster, 1000000), 0);
     return cluster;
@@ -315,7 +316,7 @@ TEST_NO_FIXTURE(confirmed_replica_is_not_reported_missing)
     struct mockd_conn *conn;
     struct mockd *cluster = start_cluster("freeze B", "C.w", "ADDJOB mail x 0\r\n", &conn);
 
-    assert_int_equal(mockd_step(cluster, "crash A"), 0);
+    assert_int_equal(mockd_step(cluster, "crash A", NULL), 0);
     assert_client_notes(cluster,
                         "note C.w: ADDJOB needs 3 replicas, but B is frozen: lower REPLICATE to 2\n");
     mockd_free(cluster);
@@ -382,7 +383,7 @@ TEST_NO_FIXTURE(unconfirmed_job_is_not_reported_lost)
                                           "ADDJOB mail tea 5000 REPLICATE 1\r\n", &conn);
     struct buffer out = {0};
 
-    assert_int_equal(mockd_step(cluster, "crash A"), 0);
+    assert_int_equal(mockd_step(cluster, "crash A", NULL), 0);
     assert_true(why_explain(&cluster->log, bytes_of(""), &out));
     assert_string_equal(buffer_bytes(&out).data, "");
     buffer_fini(&out);
@@ -463,7 +464,7 @@ TEST_NO_FIXTURE(note_for_blocked_getjob_mentions_holder)
     struct mockd_conn *conn;
     struct mockd *cluster = start_cluster("partition A | B C", "A.w", "GETJOB FROM tea mail\r\n", &conn);
 
-    assert_int_equal(mockd_step(cluster, "produce B queue=mail count=1 replicate=1"), 0);
+    assert_int_equal(mockd_step(cluster, "produce B queue=mail count=1 replicate=1", NULL), 0);
     assert_int_equal(mockd_advance(cluster, 1000000), 0);
 
     assert_client_notes(
@@ -504,7 +505,7 @@ TEST_NO_FIXTURE(no_events_are_logged_after_log_ends)
     lines_before = lines;
     mockd_end_log(cluster);
     assert_int_equal(lines, lines_before + 2); /* the leftover job's diagnosis and the events it cites */
-    assert_int_equal(mockd_step(cluster, "crash A"), 0);
+    assert_int_equal(mockd_step(cluster, "crash A", NULL), 0);
     mockd_free(cluster);
     assert_int_equal(lines, lines_before + 2);
 }

@@ -331,7 +331,7 @@ TEST_WITH(heartbeat_accounts_for_time_in_queue, setup, teardown, struct fixture 
 TEST_WITH(unanswered_heartbeat_is_retried, setup, teardown, struct fixture *f)
 {
     add_job(f, "long", (struct disq_addjob_options){.retry_s = 10, .ttl_s = 3600});
-    assert_int_equal(mockd_step(f->lab->cluster, "fault A on WORKING : no-reply"), 0);
+    assert_int_equal(mockd_step(f->lab->cluster, "fault A on WORKING : no-reply", NULL), 0);
     f->handler.duration_us = 20 * SECONDS;
     f->handler.stop_after = 1;
 

@@ -35,9 +35,8 @@ extern "C" {
 
 #pragma GCC visibility push(default) /* all other library symbols are hidden */
 
-struct mockd;         /* a simulated cluster */
-struct mockd_conn;    /* a client connection to a node */
-struct mockd_outcome; /* the result of a step, including error details */
+struct mockd;      /* a simulated cluster */
+struct mockd_conn; /* a client connection to a node */
 
 /* ---- Errors ---- */
 
@@ -98,9 +97,8 @@ struct mockd_options {
      * newline and is valid only during the callback.
      *
      * The callback runs in the middle of a state change, so it may inspect the cluster but not modify it.
-     * Within the callback, mockd_run_until, mockd_advance, mockd_step and mockd_step_run fail with
-     * MOCKD_INVALID, and mockd_connect returns NULL. The callback must not use connections, end the log or
-     * free the cluster. */
+     * Within the callback, mockd_run_until, mockd_advance and mockd_step fail with MOCKD_INVALID, and
+     * mockd_connect returns NULL. The callback must not use connections, end the log or free the cluster. */
     void (*on_event)(void *ctx, const char *line);
     void *event_ctx;
 };
@@ -172,8 +170,9 @@ struct mockd_options {
  * Each diagnosis is followed by the events that it cites. TIME+2 denotes the third event logged at TIME:
  *     why events TIME TIME+2 ... [advice=TOPIC]   TOPIC selects the advice shown in the HTML report */
 
-/* Validates `options`. Returns NULL if they are valid, or a static error message otherwise. */
-const char *mockd_options_check(const struct mockd_options *options);
+/* Validates `options` without creating a cluster. Returns 0 or MOCKD_INVALID. Unless `size` is 0, stores a
+ * message of at most `size` bytes in `error`. The message is empty on success. */
+int mockd_options_check(const struct mockd_options *options, char *error, size_t size);
 
 /* Creates a cluster, using the defaults if `options` is NULL. Returns NULL if the options are invalid;
  * mockd_options_check gives the reason. Free the cluster with mockd_free. */
@@ -186,22 +185,6 @@ MOCKD_CHECK_RESULT int mockd_free(struct mockd *cluster);
 
 /* Appends the `why` diagnoses to the event log and stops logging. mockd_free calls this automatically. */
 void mockd_end_log(struct mockd *cluster);
-
-/* Syntax of the cluster options in text form, as accepted by the first step of a scenario, the control port's
- * `new` command and mockd_options_parse. */
-#define MOCKD_OPTIONS_USAGE                                                                                  \
-    "N [seed=S] [jitter=yes|no] [joined=yes|no] [link_delay=DURATION] "                                      \
-    "[track_jobs=yes|no] [config.NAME=VALUE ...]"
-
-/* Syntax of the options for a served cluster, which also include the clock settings. */
-#define MOCKD_SERVED_OPTIONS_USAGE MOCKD_OPTIONS_USAGE " [clock=wall|manual|auto] [idle_timeout=DURATION]"
-
-/* Parses `argv` (see MOCKD_OPTIONS_USAGE) into `options`, leaving unspecified options unchanged. Returns 0,
- * or MOCKD_INVALID with the index of the offending argument in outcome->word and a message in outcome->text.
- * *config receives the string allocated for options->config, or NULL if there is none. The caller must free()
- * it, even on failure. */
-int mockd_options_parse(struct mockd_options *options, char **config, int argc, const char *const *argv,
-                        struct mockd_outcome *outcome);
 
 /* ---- Time ---- */
 
@@ -268,138 +251,37 @@ void mockd_close(struct mockd_conn *conn);
  * "check converged within 5s". Scenario files, the daemon's control port and the functions below all accept
  * the same steps. See docs/scenarios.md for the full list. */
 
+/* The result of a script of steps. It describes the step that failed, or the last step if none did. To find
+ * out why a job was lost or redelivered, see the event log. */
+struct mockd_outcome {
+    int line;          /* 1-based line number of the step, or 0 if the script has no steps */
+    char message[300]; /* the reason for a failure or the expected value; on success, the output of a step
+                          such as `hits`, or "" */
+    char actual[300];  /* the actual value after MOCKD_FAILED, or "" */
+};
+
 /* Runs a script of steps, one per line, skipping blank lines and # comments. The cluster runs until each step
  * completes, and then finishes any work due at that time. Execution stops at the first failing step. A script
  * with a syntax error is rejected before any step runs.
  *
- * Returns 0, MOCKD_INVALID, MOCKD_FAILED or MOCKD_LIVELOCK. An invalid step has no effect, and is printed to
- * stderr along with the reason. */
-__attribute__((warn_unused_result)) int mockd_step(struct mockd *cluster, const char *script);
-
-/* Returns the 1-based line number at which the last mockd_step stopped, or 0 if its script had no steps. */
-int mockd_last_line(const struct mockd *cluster);
-
-/* These functions describe the result of the last step. After a failure, mockd_last_message returns the
- * reason or the expected value, and mockd_last_actual returns the actual value or "". After a success,
- * mockd_last_message returns the output of a step such as `hits`, or "". Both strings are valid until the
- * next step. To find out why a job was lost or redelivered, see the event log. */
-const char *mockd_last_message(struct mockd *cluster);
-const char *mockd_last_actual(struct mockd *cluster);
-
-/* Returns the static usage string of the step type at the 0-based `index`, or NULL if out of range. */
-const char *mockd_step_usage(int index);
+ * Returns 0, MOCKD_INVALID, MOCKD_FAILED or MOCKD_LIVELOCK, and describes the result in *outcome. If
+ * `outcome` is NULL, failures are printed to stderr instead. An invalid step has no effect. */
+__attribute__((warn_unused_result)) int mockd_step(struct mockd *cluster, const char *script,
+                                                   struct mockd_outcome *outcome);
 
 /* Performs the end-of-run check used by scn, mockd_free and `check finished`. Returns the text of an
  * unfinished step, or NULL if there is none. Unfinished steps are faults that never triggered (unless
  * `optional`), running background clients, `chaos` without a `settle`, and steps still scheduled by `after`.
- * mockd_last_message gives the reason. The text is valid until the next call on the cluster. */
-const char *mockd_unfinished(struct mockd *cluster);
+ * If there is one and `reason` is not NULL, sets *reason to why it is unfinished. Both strings are valid
+ * until the next call on the cluster. */
+const char *mockd_unfinished(const struct mockd *cluster, const char **reason);
 
-/* ---- Low-level step API, for programs with their own event loop ---- */
-
-struct mockd_step;
-
-/* The result of parsing or running a step. */
-struct mockd_outcome {
-    int line;            /* 1-based line number at which mockd_server_step stopped */
-    int word;            /* 0-based index of the offending argument, after MOCKD_INVALID */
-    int offset;          /* offset of the error in argv[word], if only part of it is invalid */
-    int64_t again_at_us; /* cluster time at which to run the step again, after MOCKD_AGAIN */
-    char text[300];      /* failure reason or expected value; on success, the step's output or "" */
-    char got[300];       /* actual value after MOCKD_FAILED, or "" */
-};
-
-/* Parses a step from `argc` arguments, for a cluster of `nodes` nodes. If the step is invalid, returns NULL
- * and describes the error in *outcome. Free the step with mockd_step_free. */
-struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv,
-                                  struct mockd_outcome *outcome);
-
-/* Like mockd_step_new, but splits `line` at spaces. Single or double quotes preserve spaces. */
-struct mockd_step *mockd_step_parse(const struct mockd *cluster, const char *line,
-                                    struct mockd_outcome *outcome);
-
-/* Frees a step without canceling any fault or client that it started. Does nothing if `step` is NULL. */
-void mockd_step_free(struct mockd_step *step);
-
-/* Runs a step without running the cluster, and fills in *outcome. Returns 0 if the step completed,
- * MOCKD_AGAIN if it must be run again at outcome->again_at_us, or another error. Do not run a completed step
- * again. */
-int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct mockd_outcome *outcome);
-
-/* Returns the 1-based number of the fault or background client started by `step`, or 0 if there is none. */
-uint64_t mockd_step_fault(const struct mockd_step *step);
-
-/* Checks the fault or background client with the number `fault`. Returns the reason why it is unfinished (for
- * example, it never triggered), or NULL if it has finished or is not required to. */
-const char *mockd_fault_unfinished(const struct mockd *cluster, uint64_t fault);
-
-/* ---- Recordings and the event log ---- */
+/* ---- Recordings ---- */
 
 /* Returns the requests, replies, steps and delays recorded so far, as a scenario that `scn run` can replay.
  * Passwords are replaced with password1, password2 and so on. The caller must free() the string. Returns NULL
  * unless options.record is set. To write the scenario to a file, use mockd_save in mockd/serve.h. */
 char *mockd_transcript(struct mockd *cluster);
-
-/* Adds an unsent request to the event log and the recording. Call this after mockd_connect returned NULL for
- * `name` because the node refused the connection. `request` is a RESP array of `size` bytes. */
-void mockd_record_refused(struct mockd *cluster, const char *name, const void *request, size_t size);
-
-/* A byte string that may contain NULs and is not NUL-terminated. */
-struct mockd_bytes {
-    const char *data;
-    size_t size;
-};
-
-/* Returns the event log as a sequence of NUL-terminated lines, valid until the next call on the cluster. A
- * long log is reduced to its first event and last 16 MB. The log is empty unless options.on_event is set. */
-struct mockd_bytes mockd_events(struct mockd *cluster);
-
-/* ---- Inspecting cluster state ----
- *
- * These functions have no side effects and work even if a node is down or frozen. `node` is a node index. The
- * strings and bytes that they return are valid until the next call on the cluster. */
-
-/* The state of a node. All fields are false while the node is down. */
-struct mockd_node {
-    bool is_up;
-    bool is_frozen;   /* set by the `freeze` step */
-    bool is_refusing; /* set by the `refuse` step */
-};
-
-/* Stores the state of a node in *info. Returns 0, or MOCKD_INVALID if there is no such node. */
-int mockd_inspect_node(const struct mockd *cluster, int node, struct mockd_node *info);
-
-/* One node's replica of a job. */
-struct mockd_job {
-    char id[41];
-    struct mockd_bytes queue;
-    const char *state; /* "wait-repl", "active", "queued" or "acked" */
-    uint32_t retry_s;
-    int64_t requeued_at_us; /* cluster time of the next requeue, or -1 for never */
-};
-
-/* Stores a node's replica of job `id` in *job. Returns 0, or MOCKD_INVALID if there is no such replica. */
-int mockd_inspect_job(const struct mockd *cluster, int node, const char *id, struct mockd_job *job);
-
-/* Iterates over a node's jobs, oldest first. Zero-initialize *job and pass the same struct to each call.
- * Returns false if there are no more jobs, or if the previously returned job no longer exists. */
-bool mockd_next_job(const struct mockd *cluster, int node, struct mockd_job *job);
-
-enum mockd_event_kind {
-    MOCKD_EVENT_OTHER,   /* any other event, including membership messages such as FAIL */
-    MOCKD_EVENT_SENT,    /* `from` sent a message to `node` */
-    MOCKD_EVENT_REQUEST, /* `node` read a request from the client `from` */
-    MOCKD_EVENT_CHANGE,  /* `node` received a message, sent a reply, or updated a job or peer */
-};
-
-/* A structured view of an event log line. */
-struct mockd_event {
-    enum mockd_event_kind kind;
-    const char *node, *from, *word; /* involved parties, and the message type or command name */
-};
-
-/* Stores the event that is currently being logged in *event. May be called only from options.on_event. */
-void mockd_inspect_event(const struct mockd *cluster, struct mockd_event *event);
 
 #pragma GCC visibility pop
 

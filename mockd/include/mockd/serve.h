@@ -19,8 +19,9 @@ int mockd_connect_fd(struct mockd *cluster, const char *node);
 
 /* Writes the recording to `path` as a scenario that `scn run` can replay; see mockd_transcript. Requires
  * options.record. Passwords are replaced with password1, password2 and so on. An existing file is overwritten
- * only if it is a writable recording. Returns 0, or MOCKD_FAILED with the reason in mockd_last_message. */
-int mockd_save(struct mockd *cluster, const char *path);
+ * only if it is a writable recording. Returns 0, or MOCKD_FAILED after writing a message to `error`,
+ * which may be NULL if `error_size` is 0. */
+int mockd_save(struct mockd *cluster, const char *path, char *error, size_t error_size);
 
 /* ---- Serving a cluster over TCP ----
  *
@@ -86,8 +87,7 @@ int mockd_server_port(const struct mockd_server *server, int node);
  * If options.base is set, call them only from the thread that runs the event loop. They also work in event
  * callbacks, except that a step that has to wait fails with MOCKD_INVALID because it must run the loop. */
 
-/* Runs a script like mockd_step, with the same return values, and stores the line number and result of the
- * last step in *outcome. If `outcome` is NULL, failures are printed to stderr instead. */
+/* Runs a script like mockd_step, with the same return values and the same use of `outcome`. */
 __attribute__((warn_unused_result)) int mockd_server_step(struct mockd_server *server, const char *script,
                                                           struct mockd_outcome *outcome);
 

@@ -18,7 +18,7 @@ bool is_mock_step(struct bytes word)
 bool mock_step_parse(struct parser *parser)
 {
     struct words *words = &parser->step->words;
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     struct mockd_step *parsed;
     const char *at = parser->cursor.end;
 
@@ -38,7 +38,7 @@ bool mock_step_parse(struct parser *parser)
     if ((size_t)outcome.word < words->count)
         at = words->list[outcome.word].at + outcome.offset +
              (outcome.offset > 0 && words->list[outcome.word].is_quoted);
-    return cursor_fail(&parser->cursor, at, "%s", outcome.text);
+    return cursor_fail(&parser->cursor, at, "%s", outcome.message);
 }
 
 /* Records an unfinished fault so that mock_steps_check_finished can report the step that started it.
@@ -53,14 +53,14 @@ static void track_fault(struct run *run, const struct step *step, uint64_t fault
 
 bool mock_step_run(struct run *run, const struct step *step)
 {
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     struct mockd_step *parsed =
         mockd_step_new(run->scenario->cluster.nodes, (int)step->words.count,
                        words_to_strings(&step->words, &run->vars, &run->arena), &outcome);
     int rc;
 
     if (parsed == NULL)
-        return run_set_error(run, step, "%s", outcome.text);
+        return run_set_error(run, step, "%s", outcome.message);
     while ((rc = mockd_step_run(run->target->mock, parsed, &outcome)) == MOCKD_AGAIN) {
         run_wait(run, outcome.again_at_us - run_now_us(run), NULL, NULL);
         if (run->has_failed)
@@ -69,9 +69,9 @@ bool mock_step_run(struct run *run, const struct step *step)
     track_fault(run, step, mockd_step_fault(parsed));
     mockd_step_free(parsed);
     if (rc != 0)
-        return run_fail(run, step, outcome.text, outcome.got);
-    if (outcome.text[0] != '\0')
-        buffer_printf(&run->notes, "line %d: %s\n", step->line, outcome.text);
+        return run_fail(run, step, outcome.message, outcome.actual);
+    if (outcome.message[0] != '\0')
+        buffer_printf(&run->notes, "line %d: %s\n", step->line, outcome.message);
     return true;
 }
 
@@ -79,9 +79,13 @@ bool mock_steps_check_finished(struct run *run)
 {
     const struct scenario *scenario = run->scenario;
     struct mockd *cluster = run->target->mock;
-    const char *unfinished =
-        cluster != NULL && !scenario->allow_unfinished ? mockd_unfinished(cluster) : NULL;
+    const char *unfinished;
+    const char *unfinished_reason;
 
+    if (cluster == NULL || scenario->allow_unfinished)
+        return true;
+
+    unfinished = mockd_unfinished(cluster, &unfinished_reason);
     if (unfinished == NULL)
         return true;
     for (size_t i = 0; i < run->fault_count; i++) {
@@ -92,5 +96,5 @@ bool mock_steps_check_finished(struct run *run)
     }
     /* Steps scheduled by `after` or by a fault have no source line, so report the error at the last step. */
     return run_set_error(run, &scenario->steps[scenario->step_count - 1], "unfinished step: %s: %s",
-                         unfinished, mockd_last_message(cluster));
+                         unfinished, unfinished_reason);
 }

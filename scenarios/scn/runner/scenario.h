@@ -5,7 +5,7 @@
 /* The parsed form of a scenario file. */
 
 #include "mockd/base/pattern.h"
-#include "mockd/mockd.h"
+#include "mockd/harness.h"
 
 enum expect_kind {
     EXPECT_NO_ERROR, /* no expectation given; any non-error reply passes */

@@ -93,7 +93,7 @@ static bool parse_cluster_options(struct parser *parser)
     const struct words *words = &parser->step->words;
     struct mockd_options *options = &parser->scenario->cluster;
     struct arena *arena = &parser->scenario->arena;
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     const char *at = parser->cursor.end;
     char *config;
     int rc = mockd_options_parse(options, &config, (int)words->count,
@@ -104,7 +104,7 @@ static bool parse_cluster_options(struct parser *parser)
     free(config);
     if ((size_t)outcome.word < words->count)
         at = words->list[outcome.word].at;
-    return rc == 0 || cursor_fail(&parser->cursor, at, "%s", outcome.text);
+    return rc == 0 || cursor_fail(&parser->cursor, at, "%s", outcome.message);
 }
 
 static bool parse_cluster_step(struct parser *parser)

@@ -5,7 +5,7 @@
 /* A target is the cluster that a scenario runs on: an in-process simulation, or real nodes over TCP. */
 
 #include "disq/disq.h"
-#include "mockd/mockd.h"
+#include "mockd/harness.h"
 #include "scenarios/scn/runner/text.h"
 
 #include <signal.h>

@@ -17,7 +17,7 @@ static void free_target(struct target *target)
 
 struct target *target_mock_new(const struct mockd_options *options, bool use_sockets, struct buffer *error)
 {
-    const char *invalid_reason = mockd_options_check(options);
+    const char *invalid_reason = mockd_options_error(options);
     int64_t link_us = options->link_delay_us == 0 ? LINK_DELAY_US : options->link_delay_us;
     struct mockd_options cluster = *options;
     struct mockd_lab *lab = NULL;

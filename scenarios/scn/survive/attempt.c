@@ -338,7 +338,7 @@ static void kill_client(struct attempt *attempt, const struct injection *injecti
 /* Applies an instantaneous step without running the cluster. Errors are ignored. */
 static void apply_step(struct mockd *cluster, const char *line)
 {
-    struct mockd_outcome outcome;
+    struct step_outcome outcome;
     struct mockd_step *step = mockd_step_parse(cluster, line, &outcome);
 
     if (step != NULL)
@@ -493,12 +493,13 @@ static void repair_cluster(struct attempt *attempt)
 
     apply_step(mock, "heal");
     for (int i = 0; i < mockd_node_count(mock); i++) {
+        bool is_up = mockd_node_is_up(mock, i);
         char line[24];
 
         mockd_inspect_node(mock, i, &node);
-        if (node.is_up && !node.is_frozen)
+        if (is_up && !node.is_frozen)
             continue;
-        snprintf(line, sizeof(line), "%s %s", node.is_up ? "thaw" : "restart", mockd_node_name(mock, i));
+        snprintf(line, sizeof(line), "%s %s", is_up ? "thaw" : "restart", mockd_node_name(mock, i));
         apply_step(mock, line);
     }
     run_wait(&attempt->run, attempt->run.target->probe_us, NULL, NULL);

@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_HARNESS_H
+#define MOCKD_HARNESS_H
+
+/* The interface that scn and the daemon use in addition to mockd/mockd.h, whose conventions apply here too.
+ * This header is not installed, and libmockd does not export its functions. */
+
+#include "mockd/mockd.h"
+
+/* ---- Running one step at a time ---- */
+
+struct mockd_step;
+
+/* The result of parsing or running a step. The public API reports part of it in struct mockd_outcome. */
+struct step_outcome {
+    int line;            /* 1-based line number of the step within its script */
+    int word;            /* 0-based index of the offending argument, after MOCKD_INVALID */
+    int offset;          /* offset of the error in argv[word], if only part of it is invalid */
+    int64_t again_at_us; /* cluster time at which to run the step again, after MOCKD_AGAIN */
+    char message[300];   /* failure reason or expected value; on success, the step's output or "" */
+    char actual[300];    /* actual value after MOCKD_FAILED, or "" */
+};
+
+/* Parses a step from `argc` arguments, for a cluster of `nodes` nodes. If the step is invalid, returns NULL
+ * and describes the error in *outcome. Free the step with mockd_step_free. */
+struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv, struct step_outcome *outcome);
+
+/* Like mockd_step_new, but splits `line` at spaces. Single or double quotes preserve spaces. */
+struct mockd_step *mockd_step_parse(const struct mockd *cluster, const char *line,
+                                    struct step_outcome *outcome);
+
+/* Frees a step without canceling any fault or client that it started. Does nothing if `step` is NULL. */
+void mockd_step_free(struct mockd_step *step);
+
+/* Runs a step without running the cluster, and fills in *outcome. Returns 0 if the step completed,
+ * MOCKD_AGAIN if it must be run again at outcome->again_at_us, or another error. Do not run a completed step
+ * again. */
+int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome);
+
+/* Returns the 1-based number of the fault or background client started by `step`, or 0 if there is none. */
+uint64_t mockd_step_fault(const struct mockd_step *step);
+
+/* Checks the fault or background client with the number `fault`. Returns the reason why it is unfinished (for
+ * example, it never triggered), or NULL if it has finished or is not required to. */
+const char *mockd_fault_unfinished(const struct mockd *cluster, uint64_t fault);
+
+/* Returns the static usage string of the step type at the 0-based `index`, or NULL if out of range. */
+const char *mockd_step_usage(int index);
+
+/* ---- Cluster options in text form ---- */
+
+/* Syntax of the cluster options in text form, as accepted by the first step of a scenario, the control port's
+ * `new` command and mockd_options_parse. */
+#define MOCKD_OPTIONS_USAGE                                                                                  \
+    "N [seed=S] [jitter=yes|no] [joined=yes|no] [link_delay=DURATION] "                                      \
+    "[track_jobs=yes|no] [config.NAME=VALUE ...]"
+
+/* Syntax of the options for a served cluster, which also include the clock settings. */
+#define MOCKD_SERVED_OPTIONS_USAGE MOCKD_OPTIONS_USAGE " [clock=wall|manual|auto] [idle_timeout=DURATION]"
+
+/* Parses `argv` (see MOCKD_OPTIONS_USAGE) into `options`, leaving unspecified options unchanged. Returns 0,
+ * or MOCKD_INVALID with the index of the offending argument in outcome->word and a message in
+ * outcome->message. *config receives the string allocated for options->config, or NULL if there is none. The
+ * caller must free() it, even on failure. */
+int mockd_options_parse(struct mockd_options *options, char **config, int argc, const char *const *argv,
+                        struct step_outcome *outcome);
+
+/* Like mockd_options_check, but returns a static error message, or NULL if the options are valid. */
+const char *mockd_options_error(const struct mockd_options *options);
+
+/* ---- Recordings and the event log ---- */
+
+/* Adds an unsent request to the event log and the recording. Call this after mockd_connect returned NULL for
+ * `name` because the node refused the connection. `request` is a RESP array of `size` bytes. */
+void mockd_record_refused(struct mockd *cluster, const char *name, const void *request, size_t size);
+
+/* A byte string that may contain NULs and is not NUL-terminated. */
+struct mockd_bytes {
+    const char *data;
+    size_t size;
+};
+
+/* Returns the event log as a sequence of NUL-terminated lines, valid until the next call on the cluster. A
+ * long log is reduced to its first event and last 16 MB. The log is empty unless options.on_event is set. */
+struct mockd_bytes mockd_events(struct mockd *cluster);
+
+/* ---- Inspecting cluster state ----
+ *
+ * These functions have no side effects and work even if a node is down or frozen. `node` is a node index. The
+ * strings and bytes that they return are valid until the next call on the cluster. */
+
+/* The faults that affect a node. Both fields are false while the node is down. */
+struct mockd_node {
+    bool is_frozen;   /* set by the `freeze` step */
+    bool is_refusing; /* set by the `refuse` step */
+};
+
+/* Stores the state of a node in *info. Returns 0, or MOCKD_INVALID if there is no such node. */
+int mockd_inspect_node(const struct mockd *cluster, int node, struct mockd_node *info);
+
+/* One node's replica of a job. */
+struct mockd_job {
+    char id[41];
+    struct mockd_bytes queue;
+    const char *state; /* "wait-repl", "active", "queued" or "acked" */
+    uint32_t retry_s;
+    int64_t requeued_at_us; /* cluster time of the next requeue, or -1 for never */
+};
+
+/* Stores a node's replica of job `id` in *job. Returns 0, or MOCKD_INVALID if there is no such replica. */
+int mockd_inspect_job(const struct mockd *cluster, int node, const char *id, struct mockd_job *job);
+
+/* Iterates over a node's jobs, oldest first. Zero-initialize *job and pass the same struct to each call.
+ * Returns false if there are no more jobs, or if the previously returned job no longer exists. */
+bool mockd_next_job(const struct mockd *cluster, int node, struct mockd_job *job);
+
+enum mockd_event_kind {
+    MOCKD_EVENT_OTHER,   /* any other event, including membership messages such as FAIL */
+    MOCKD_EVENT_SENT,    /* `from` sent a message to `node` */
+    MOCKD_EVENT_REQUEST, /* `node` read a request from the client `from` */
+    MOCKD_EVENT_CHANGE,  /* `node` received a message, sent a reply, or updated a job or peer */
+};
+
+/* A structured view of an event log line. */
+struct mockd_event {
+    enum mockd_event_kind kind;
+    const char *node, *from, *word; /* involved parties, and the message type or command name */
+};
+
+/* Stores the event that is currently being logged in *event. May be called only from options.on_event. */
+void mockd_inspect_event(const struct mockd *cluster, struct mockd_event *event);
+
+#endif
