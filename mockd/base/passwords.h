@@ -7,11 +7,8 @@
 
 #include "mockd/base/vars.h"
 
-/* Returns true if argv[index] may be a password, such as any argument after AUTH in HELLO or MIGRATE. */
+/* Returns true if argv[index] may be a password, such as any argument after AUTH in HELLO. */
 bool is_password(const struct bytes *argv, size_t index);
-
-/* NULL-terminated list of the CONFIG parameters whose values are passwords. */
-extern const char *const password_settings[];
 
 /* Appends the placeholder for `password`. `names` records the placeholders assigned so far and must be
  * zero-initialized before the first call. */
