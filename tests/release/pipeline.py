@@ -21,7 +21,7 @@ export PIP_BREAK_SYSTEM_PACKAGES=1 PIP_NO_INDEX=1 PIP_FIND_LINKS=/project/files
 
 
 def read_pipelines():
-    """Returns the GitLab jobs after checking that the GitHub jobs run the same scripts."""
+    """Returns the GitLab jobs after checking that the GitHub jobs run the same scripts. test_release.py covers the Node.js job."""
     gitlab, github = map(yaml.safe_load, re.findall(r"^```yaml\n(.*?)^```", (SOURCE / "docs/ci.md").read_text(), re.M | re.S)[:2])
     jobs = {name: job for name, job in gitlab.items() if isinstance(job, dict) and "script" in job}
     assert jobs.keys() == github["jobs"].keys()

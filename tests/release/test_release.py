@@ -17,6 +17,7 @@ import time
 import unittest
 import zipfile
 from pathlib import Path
+from xml.etree import ElementTree
 
 SOURCE = Path(__file__).resolve().parents[2]
 FILES = Path(sys.argv.pop(1)).resolve()
@@ -177,6 +178,20 @@ class Release(unittest.TestCase):
         scn = ["npx", "--no", "--", "scn"]
         self.assert_help_locates_docs(scn, cwd=directory)
         self.assert_sweep_finds_failure(directory, scn, ["npm", "test"])
+
+    @unittest.skipUnless(shutil.which("npm"), "requires npm")
+    def test_node_ci_job_reports_failures(self):
+        """Runs the Node.js job in docs/ci.md on a test that never retries. The GitLab and GitHub jobs must run the same commands."""
+        directory = self.make_npm_project(DISQUE_TEST)
+        commands = re.findall("^ +(?:- )?(npm ci|npx .*)$", (SOURCE / "docs/ci.md").read_text(), re.M)
+        self.assertEqual(commands[:2], commands[2:])
+
+        env = {**ENV_WITHOUT_MOCKD, "GITHUB_STEP_SUMMARY": ""}  # keep the expected failures out of our own workflow's summary
+        result = subprocess.run(["bash", "-ec", "\n".join(commands[:2])], cwd=directory, env=env, timeout=TIMEOUT_S)
+        self.assertEqual(result.returncode, 1)
+        self.assertIn("closed at ADDJOB 1", (directory / "sweep.md").read_text())
+        self.assertIn("#closed-at-ADDJOB-1", (directory / "sweep.html").read_text())
+        self.assertIsNotNone(ElementTree.parse(directory / "sweep.xml").find(".//testcase[@name='closed at ADDJOB']/failure"))
 
     def unpack(self, directory, arch):
         """Extracts the release archive and returns the name of its top-level directory, such as mockd-0.1.0."""
