@@ -11,6 +11,7 @@ OUT ?= build/overhead
 WORKLOAD ?= read_jobs_counting
 SOURCE ?= client/base/counter.c
 BASELINE ?= tests/bench/baselines
+SCENARIOS ?= scenarios/conformance
 
 # Debian packages required in addition to mockd's own build dependencies.
 BUILD_PACKAGES = libhiredis-dev libcmocka-dev python3
@@ -24,7 +25,7 @@ FIXTURE_PACKAGES = $(RELEASE_PACKAGES) python3-pytest python3-pytest-xdist pytho
 export PATH := $(PATH):$(CURDIR)/tests/support/bin
 
 .PHONY: help help-all deps deps-build deps-test demo mockd build test test-all wasm playground diagrams test-page test-playground test-fixtures test-npm test-determinism coverage bench bench-update overhead profile bench-client \
-	bench-mockd torture fuzz explore guarantees test-why test-mutants static image-files npm release test-release test-dockerfile test-debian test-packages soak format clean
+	bench-mockd torture fuzz explore conformance guarantees test-why test-mutants static image-files npm release test-release test-dockerfile test-debian test-packages soak format clean
 
 # Install the Debian packages for all tests, including those that are skipped when a language or library is missing.
 deps:
@@ -147,6 +148,11 @@ explore: deps-build ## run random scenarios for DURATION (default 10m), starting
 	@cmake --preset release -B build/explore -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -g" >/dev/null
 	@scripts/build build/explore --target explore
 	@build/explore/tests/explore/explore --seeds $(FIRST_SEED).. --budget $(DURATION) --output-dir build/explore
+
+conformance: deps-build ## run SCENARIOS (default scenarios/conformance) against the real Disque executable DISQUE_SERVER
+	$(if $(DISQUE_SERVER),,$(error DISQUE_SERVER is not set; run make conformance DISQUE_SERVER=/path/to/disque-server))
+	@cmake --preset release >/dev/null && scripts/build build/release --target scn
+	@exec scripts/conformance build/release/bin/scn "$(DISQUE_SERVER)" $(SCENARIOS)
 
 # Run exhaustive fault injection and compare the results with docs/guarantees.md. ARGS=--write regenerates its tables.
 guarantees: deps-build

@@ -39,6 +39,7 @@ NOT_RUN = {
 RUN_ELSEWHERE = {
     "make demo": "tests/debian.sh; this test uses the programs in BIN instead",
     "make coverage": "tests/debian.sh",
+    "make conformance": "requires real Disque; tests/system/conformance.sh covers the launcher",
     "make npm": "make test-npm",
     "sudo apt-get": "would modify the host's packages",
     "sudo ldconfig": "the libraries are installed in DESTDIR",
