@@ -537,7 +537,10 @@ static int64_t get_getjob_timeout_ms(const struct disq_worker *worker)
     if (worker->untimed != NULL)
         timeout_us = disq_min(timeout_us, FIRST_HEARTBEAT_US);
 
-    /* Round up, because a timeout of 0 would block forever. */
+    /* Starting a call rereads the clock, so a timer may have become due since the timers were processed. The
+     * timeout must still be positive, because 0 would block forever. */
+    if (timeout_us <= 0)
+        return 1;
     return (timeout_us + MILLISECOND_US - 1) / MILLISECOND_US;
 }
 

@@ -858,6 +858,54 @@ TEST(getjob_times_out_by_next_heartbeat, struct client_fixture *f)
     }
 }
 
+/* Like a real clock, this one advances between any two readings. */
+static int64_t read_running_clock(void *ctx)
+{
+    scripted_advance(ctx, 2 * MILLISECONDS);
+    return scripted_now_us(ctx);
+}
+
+/* The worker sends an ACKJOB and a NACK just before GETJOB, while a third job's heartbeat is about to become
+ * due. The loop moves that step across the time of the heartbeat. */
+TEST(getjob_has_timeout_if_heartbeat_becomes_due_during_step, struct client_fixture *f)
+{
+    struct disq_env env = *scripted_env(f->net);
+
+    env.now_us = read_running_clock;
+    for (int64_t delay_ms = 470; delay_ms <= 500; delay_ms++) {
+        struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
+        const struct disq_job *jobs[3];
+        char reply[512];
+        char *end = reply + sprintf(reply, "*3\r\n");
+
+        for (int i = 0; i < 3; i++)
+            end += sprintf(end, "*3\r\n$1\r\nq\r\n$40\r\n%s\r\n$1\r\nx\r\n", scripted_job_id(f->net, 'a', i));
+        scripted_reply(f->a, reply);
+        f->client = disq_new(&(struct disq_options){.nodes = "a:1", .env = &env});
+        setup_worker(f, f->client, &handler, (struct disq_worker_options){.max_in_flight = 3});
+        for (int step = 0; step < 10; step++) {
+            assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
+            if (handler.count > 0)
+                jobs[handler.count - 1] = handler.job;
+            if (handler.count == 3)
+                break;
+        }
+        assert_int_equal(handler.count, 3);
+
+        scripted_clear_requests(f->a);
+        scripted_advance(f->net, delay_ms * MILLISECONDS);
+        assert_int_equal(disq_worker_done(f->worker, jobs[0], DISQ_JOB_DONE), 0);
+        disq_worker_retry(f->worker, jobs[1], 0);
+        assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
+        assert_contains(scripted_requests(f->a), "GETJOB TIMEOUT ");
+
+        disq_worker_free(f->worker);
+        disq_free(f->client);
+        f->worker = NULL;
+        f->client = NULL;
+    }
+}
+
 TEST(job_stays_unacked_if_nack_or_dead_lettering_fails, struct client_fixture *f)
 {
     struct handler handler = {.outcomes = {DISQ_JOB_FAILED}, .stop_after = 1};
