@@ -17,7 +17,7 @@ static bool has_pending_hello(const struct disq_node *node)
 /* Returns true if the node can be probed now. A busy connection is skipped, as it may reply too late. */
 static bool can_probe(const struct disq *client, const struct disq_node *node)
 {
-    if (node == client->suspicion.node)
+    if (node == client->suspicion.node || node->was_probed)
         return false;
     if (node->conn != NULL)
         return node->conn->expected == NULL;
@@ -37,23 +37,41 @@ static struct disq_node *pick_probe_node(const struct disq *client)
     return witness;
 }
 
+static void start_probe(struct disq *client)
+{
+    int64_t timeout_us = disq_min(DISQ_GRACE_US, client->settings.options.connect_timeout_ms * 1000);
+
+    client->suspicion.until_us = client->now_us + timeout_us;
+    for (struct disq_node *node = client->nodes; node != NULL; node = node->next)
+        node->was_probed = false;
+}
+
 bool disq_isolation_probe(struct disq *client)
 {
     struct disq_suspicion *suspicion = &client->suspicion;
-    struct disq_node *witness;
 
     assert(suspicion->node != NULL);
     if (suspicion->until_us == 0)
-        suspicion->until_us =
-            client->now_us + disq_min(DISQ_GRACE_US, client->settings.options.connect_timeout_ms * 1000);
+        start_probe(client);
+
     while (client->now_us < suspicion->until_us) {
+        struct disq_node *witness;
+
         for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
             if (node != suspicion->node && has_pending_hello(node))
                 return true;
+
         witness = pick_probe_node(client);
-        if (witness == NULL || disq_conns_probe_node(client, witness, suspicion->until_us) == DISQ_NO_MEMORY)
+        if (witness == NULL)
+            break;
+
+        /* A reply leaves the suspicion open if it is an error or comes from the previous home node. Asking
+         * that node again would only get the same reply. */
+        witness->was_probed = true;
+        if (disq_conns_probe_node(client, witness, suspicion->until_us) == DISQ_NO_MEMORY)
             break;
     }
+
     suspicion->node = NULL;
     return false;
 }

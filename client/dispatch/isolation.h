@@ -10,8 +10,8 @@
 
 #include "client/state/client.h"
 
-/* Queries a peer about the suspected node. Returns true while the reply is outstanding, for at most
- * DISQ_GRACE_US. After that, clears the suspicion and returns false. */
+/* Queries one peer after another about the suspected node, each at most once. Returns true while a reply is
+ * outstanding, for at most DISQ_GRACE_US in total. After that, clears the suspicion and returns false. */
 bool disq_isolation_probe(struct disq *client);
 
 /* Returns the time at which disq_isolation_probe must run even without I/O, or DISQ_NEVER. */

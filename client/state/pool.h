@@ -33,6 +33,7 @@ struct disq_node {
     unsigned failures;           /* number of consecutive failed connection attempts */
     int64_t retry_at_us;         /* earliest time to reconnect, except during home node discovery */
     uint64_t tried_round;        /* last discovery round in which this node was tried */
+    bool was_probed;             /* true if the current isolation probe has already asked this node */
     /* Serial number of the last call that this node rejected with -LEAVING. */
     uint64_t leaving_serial;
 

@@ -157,6 +157,34 @@ static void set_hello_nodes(struct scripted_server *server, int first, int count
     free(text);
 }
 
+/* Nodes b and c have open connections but reject HELLO, so neither gives a verdict on node a. */
+TEST(isolation_probe_asks_each_peer_once, struct client_fixture *f)
+{
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
+    struct scripted_server *peers[] = {f->b, f->c};
+
+    for (int i = 0; i < 2; i++) {
+        scripted_reply(peers[i], ":1\r\n");
+        assert_int_equal(disq_working(client, scripted_job_id(f->net, (char)('b' + i), 1), NULL), 0);
+        scripted_set_hello(peers[i], "-ERR not now\r\n");
+        scripted_clear_requests(peers[i]);
+    }
+
+    for (int probe = 0; probe < 2; probe++) {
+        scripted_reply(f->a, "-NOREPL Not enough reachable nodes\r\n");
+        assert_int_equal(disq_addjob(client, "q", "x", 1, NULL, NULL), DISQ_NOREPL);
+
+        scripted_reply(f->a, "+PONG\r\n");
+        assert_int_equal(disq_ping_start(client), 0);
+        for (int step = 0; step < 10; step++)
+            disq_process(client);
+        assert_int_equal(disq_finish(client), 0);
+    }
+
+    assert_string_equal(scripted_requests(f->b), "HELLO|HELLO|");
+    assert_string_equal(scripted_requests(f->c), "HELLO|HELLO|");
+}
+
 TEST(removed_nodes_are_forgotten, struct client_fixture *f)
 {
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
