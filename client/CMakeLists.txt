@@ -9,6 +9,7 @@ add_library(disq STATIC
     base/reply.c
     base/writer.c
     state/call.c
+    state/deliveries.c
     state/invariants.c
     state/job.c
     state/origins.c

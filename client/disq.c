@@ -28,6 +28,8 @@ static int init_client(struct disq *client, const struct disq_options *user_opti
         (options->name != NULL && (rc = set_name(client, options->name)) != 0))
         return rc;
     client->connect_error[0] = '\0';
+    if (!disq_deliveries_init(&client->deliveries))
+        return DISQ_NO_MEMORY;
     client->origins.may_move_at_us = INT64_MIN;
     if (options->count_origins &&
         (client->origins.counter = disq_counter_new(options->origin_window_ms * 1000)) == NULL)
@@ -71,6 +73,7 @@ void disq_free(struct disq *client)
     client->home = client->reading_node = NULL;
     disq_calls_fini(client); /* must run first, because completion callbacks may use the client */
     disq_list_free(client->spare_jobs);
+    disq_deliveries_fini(&client->deliveries);
     disq_counter_free(client->origins.counter);
     for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
         disq_env_cancel_lookup(node->lookup);

@@ -2,7 +2,6 @@
 #include "client/dispatch/routes.h"
 #include "client/dispatch/request.h"
 #include "client/state/job.h"
-#include "client/state/origins.h"
 #include "client/state/pool.h"
 
 #include <assert.h>
@@ -59,7 +58,7 @@ static struct disq_request *route_job_id(struct disq_call *call, const char *id)
 {
     const struct disq *client = call->client;
     bool is_ack = (call->command->flags & DISQ_ACKS) != 0;
-    struct disq_node *node = disq_get_delivery_node(client, id);
+    struct disq_node *node = disq_deliveries_find(&client->deliveries, disq_job_id_hash(id));
     struct disq_node *creator = disq_pool_find(client, id + DISQ_ID_PREFIX_AT, DISQ_PREFIX_LEN);
 
     if (creator != NULL && !creator->is_listed)

@@ -11,6 +11,7 @@
  *     env.c, options.c                        sockets and clock (the only system calls); client options
  *     conn.c, counter.c                       a single connection; the origin counter
  * state/     Data that the handle owns.
+ *     deliveries.c                            the node that delivered each job
  *     job.c, call.c, pool.c, origins.c        jobs, calls, known nodes and job origins
  *     invariants.c                            consistency checks
  * dispatch/  Sending requests and processing replies.
@@ -30,6 +31,7 @@
 #include "client/base/options.h"
 #include "client/base/reply.h"
 #include "client/base/writer.h"
+#include "client/state/deliveries.h"
 
 /* Extra time allowed for a reply beyond the server-side timeout. Also the connect timeout for a specific node
  * when the request could fall back to another node. */
@@ -60,22 +62,10 @@ struct disq_suspicion {
     int64_t job_at_us;      /* time when a job was last received or a node last suspected, or 0 */
 };
 
-/* Number of entries in the cache that maps job IDs to their delivering nodes. */
-enum { DISQ_DELIVERIES = 1024 };
-
-struct disq_delivery {
-    uint64_t key; /* hash of the job ID */
-    struct disq_node *node;
-};
-
 struct disq_origins {
     struct disq_counter *counter; /* per-origin job counts, or NULL if count_origins is off */
     int64_t may_move_at_us;       /* earliest time at which the reading node may change again */
     struct disq_node *target;     /* node that becomes the reading node once connected, or NULL */
-
-    /* Direct-mapped cache of delivering nodes, indexed by job ID hash. On a cache miss, the acknowledgment is
-     * sent to the reading node, which is the most likely to have delivered the job. */
-    struct disq_delivery deliveries[DISQ_DELIVERIES];
 };
 
 struct disq {
@@ -97,6 +87,7 @@ struct disq {
     struct disq_discovery discovery;
     struct disq_suspicion suspicion;
     struct disq_origins origins;
+    struct disq_deliveries deliveries;
     struct disq_job *spare_jobs; /* free list of jobs */
 
     struct disq_call *calls; /* pending calls, oldest first */

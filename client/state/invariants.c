@@ -20,6 +20,7 @@ static bool is_node_in_pool(const struct disq *client, const struct disq_node *n
 static void check_nodes(const struct disq *client)
 {
     const struct disq_origins *origins = &client->origins;
+    const struct disq_recent_delivery *recent = client->deliveries.recent;
 
     assert(client->home == NULL || (client->home->conn != NULL && client->home->conn->is_ready));
     assert(client->reading_node == NULL ||
@@ -33,8 +34,8 @@ static void check_nodes(const struct disq *client)
     assert(is_node_in_pool(client, client->discovery.node) &&
            is_node_in_pool(client, client->discovery.from));
     assert(is_node_in_pool(client, client->suspicion.node) && is_node_in_pool(client, origins->target));
-    for (size_t i = 0; i < DISQ_DELIVERIES; i++)
-        assert(origins->deliveries[i].node == NULL || is_node_in_pool(client, origins->deliveries[i].node));
+    for (size_t i = 0; i < DISQ_RECENT_DELIVERIES; i++)
+        assert(recent[i].node == NULL || is_node_in_pool(client, recent[i].node));
 }
 
 /* Checks every connection and returns the total number of requests that are awaiting a reply. */

@@ -9,8 +9,9 @@
 enum { RETAINED_BLOCK_MAX = 65536 }; /* larger blocks are freed instead of being reused */
 
 struct block {
-    struct disq_job job; /* must be the first member, so that pointers can be cast */
-    size_t capacity;     /* allocated size in bytes, including this header */
+    struct disq_job job;           /* must be the first member, so that pointers can be cast */
+    size_t capacity;               /* allocated size in bytes, including this header */
+    struct disq_delivery delivery; /* in no table for a job from QPEEK */
     char texts[];
 };
 
@@ -29,6 +30,11 @@ uint64_t disq_job_id_hash(const char *id)
     assert(disq_is_job_id(id, DISQ_ID_LEN));
     memcpy(words, id + DISQ_ID_RANDOM_AT, sizeof(words));
     return (words[0] ^ words[1] << 1 ^ words[2] << 2) * UINT64_C(0x9e3779b97f4a7c15);
+}
+
+struct disq_delivery *disq_job_get_delivery(struct disq_job *job)
+{
+    return &((struct block *)job)->delivery;
 }
 
 /* Allocates a block with `size` bytes for strings, preferably from the free list. Returns NULL on failure. */
@@ -92,6 +98,7 @@ static int parse_job(struct disq *client, const struct disq_reply *row, struct d
     if (block == NULL)
         return DISQ_NO_MEMORY;
     texts = block->texts;
+    block->delivery.table = NULL;
     block->job = (struct disq_job){.queue_size = queue->size, .body_size = body->size};
     block->job.id = copy_text(&texts, id);
     block->job.queue = copy_text(&texts, queue);
@@ -117,7 +124,11 @@ int disq_jobs_parse(struct disq *client, const struct disq_reply *reply, struct 
 
 void disq_job_free(struct disq *client, struct disq_job *job)
 {
-    if (job == NULL || client == NULL || ((struct block *)job)->capacity > RETAINED_BLOCK_MAX) {
+    if (job == NULL)
+        return;
+    disq_deliveries_remove(disq_job_get_delivery(job));
+
+    if (client == NULL || ((struct block *)job)->capacity > RETAINED_BLOCK_MAX) {
         free(job);
         return;
     }

@@ -13,6 +13,9 @@ enum { DISQ_ID_PREFIX_AT = 2, DISQ_ID_RANDOM_AT = 11, DISQ_ID_TTL_AT = 36 };
  * DISQ_NO_MEMORY. The caller must free the list, which may be partially filled on failure. */
 int disq_jobs_parse(struct disq *client, const struct disq_reply *reply, struct disq_job **list);
 
+/* Returns the job's delivery record, which disq_job_free removes from its table. */
+struct disq_delivery *disq_job_get_delivery(struct disq_job *job);
+
 /* Returns true if `text` has the format of a job ID. Like Disque, performs only a superficial check. */
 bool disq_is_job_id(const char *text, size_t size);
 

@@ -15,30 +15,12 @@ size_t disq_origins(struct disq *client, struct disq_origin *origins, size_t siz
     return disq_counter_list_origins(client->origins.counter, client->now_us, origins, size);
 }
 
-/* ---- Delivery tracking ---- */
-
-static size_t delivery_slot_for_hash(uint64_t key)
-{
-    return (size_t)(key >> 32) % DISQ_DELIVERIES;
-}
-
-struct disq_node *disq_get_delivery_node(const struct disq *client, const char *id)
-{
-    uint64_t key = disq_job_id_hash(id);
-    const struct disq_delivery *delivery = &client->origins.deliveries[delivery_slot_for_hash(key)];
-
-    return delivery->node != NULL && delivery->key == key ? delivery->node : NULL;
-}
-
-void disq_origins_record_jobs(struct disq *client, struct disq_node *by, const struct disq_job *jobs)
+void disq_origins_record_jobs(struct disq *client, struct disq_node *by, struct disq_job *jobs)
 {
     struct disq_counter *counter = client->origins.counter;
 
-    for (const struct disq_job *job = jobs; job != NULL; job = job->next) {
-        uint64_t key = disq_job_id_hash(job->id);
-
-        client->origins.deliveries[delivery_slot_for_hash(key)] =
-            (struct disq_delivery){.key = key, .node = by};
+    for (struct disq_job *job = jobs; job != NULL; job = job->next) {
+        disq_deliveries_add(&client->deliveries, disq_job_get_delivery(job), disq_job_id_hash(job->id), by);
         if (counter != NULL) /* ignore allocation failures, which can only delay a node switch */
             disq_counter_add(counter, job->id + DISQ_ID_PREFIX_AT, client->now_us);
     }

@@ -2,13 +2,13 @@
 #ifndef DISQ_STATE_ORIGINS_H
 #define DISQ_STATE_ORIGINS_H
 
-/* Tracks which node created and which node delivered each received job. The most frequent origin becomes the
- * reading node (the target of GETJOB). Acknowledgments are routed to the delivering node. */
+/* Tracks which node created each received job. The most frequent origin becomes the reading node (the target
+ * of GETJOB). */
 
 #include "client/state/client.h"
 
 /* Records that the node `by` delivered `jobs`, and updates the per-origin job counts. */
-void disq_origins_record_jobs(struct disq *client, struct disq_node *by, const struct disq_job *jobs);
+void disq_origins_record_jobs(struct disq *client, struct disq_node *by, struct disq_job *jobs);
 
 /* Decides whether to switch the reading node. Called before each GETJOB if options.count_origins is set. */
 void disq_origins_choose(struct disq *client);
@@ -18,8 +18,5 @@ struct disq_node *disq_get_read_node(const struct disq *client);
 
 /* Makes client->origins.target the reading node. The target's connection must be ready. */
 void disq_switch_read_node(struct disq *client);
-
-/* Returns the node that delivered the job with this ID, or NULL if the node is unknown. */
-struct disq_node *disq_get_delivery_node(const struct disq *client, const char *id);
 
 #endif

@@ -155,9 +155,8 @@ static bool is_node_in_use(const struct disq *client, const struct disq_node *no
         node == client->home || node == client->reading_node || node == client->discovery.node ||
         node == client->discovery.from || node == client->suspicion.node || node == client->origins.target)
         return true;
-    for (size_t i = 0; i < DISQ_DELIVERIES; i++)
-        if (client->origins.deliveries[i].node == node)
-            return true;
+    if (disq_deliveries_refer_to(&client->deliveries, node))
+        return true;
     return client->calls != NULL && client->calls->serial <= node->last_call;
 }
 

@@ -162,6 +162,38 @@ TEST(unresponsive_nodes_do_not_delay_call)
     mockd_lab_free(lab);
 }
 
+/* The client reads more jobs from A than any cache could hold, and then moves. Every command for those jobs
+ * must still go to A, although they were created on B and the client now reads from another node. */
+TEST(commands_for_held_jobs_go_to_delivering_node)
+{
+    enum { JOBS = 1500 };
+    struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 2});
+    struct disq *producer = disq_new(&(struct disq_options){.nodes = "B", .env = &lab->env});
+    struct disq *client =
+        disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env, .no_ack_origin = true});
+    struct disq_job *jobs[JOBS];
+
+    for (int i = 0; i < JOBS; i++) {
+        assert_int_equal(disq_addjob(producer, "q", "x", 1, NULL, NULL), 0);
+        assert_int_equal(disq_getjob(client, "q", NULL, &jobs[i]), 0);
+    }
+    disq_move(client);
+    assert_int_equal(disq_ping(client), 0);
+    assert_string_equal(disq_home_node_id(client), mockd_node_id(lab->cluster, 1));
+
+    assert_int_equal(mockd_step(lab->cluster, "freeze B", NULL), 0);
+    for (int i = 0; i < JOBS; i++) {
+        assert_int_equal(disq_working(client, jobs[i]->id, NULL), 0);
+        assert_int_equal(disq_nack(client, &jobs[i]->id, 1, NULL), 0);
+        assert_int_equal(disq_ackjob(client, &jobs[i]->id, 1, NULL), 0);
+        disq_job_free(client, jobs[i]);
+    }
+
+    disq_free(client);
+    disq_free(producer);
+    assert_int_equal(mockd_lab_free(lab), 0);
+}
+
 TEST(event_sets_only_relevant_fields, struct client_fixture *f)
 {
     static const struct {

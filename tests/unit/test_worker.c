@@ -300,6 +300,31 @@ TEST_WITH(heartbeats_continue_until_outcome_is_sent, setup, teardown, struct fix
     assert_int_equal(f->requeues, 0);
 }
 
+/* Node A imports the jobs from B, so a WORKING that goes to their origin does not stop A's retry timer. */
+TEST_WITH(heartbeats_protect_many_imported_jobs, setup, teardown, struct fixture *f)
+{
+    enum { JOBS = 300 };
+    const struct disq_addjob_options options = {.replicate = 1, .retry_s = 4, .ttl_s = 100};
+    struct disq *producer = disq_new(&(struct disq_options){.nodes = "B", .env = &f->lab->env});
+
+    for (int i = 0; i < JOBS; i++)
+        assert_int_equal(disq_addjob(producer, "mail", "x", 1, &options, NULL), 0);
+    disq_free(producer);
+
+    f->handler = (struct handler){.outcomes = {DISQ_JOB_PENDING}};
+    new_worker(f, (struct disq_worker_options){.max_in_flight = 2 * JOBS});
+    while (mockd_now_us(f->lab->cluster) < MOCKD_EPOCH_US + 12 * SECONDS) {
+        struct disq_ready ready[2];
+
+        assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
+        f->lab->env.wait(f->lab->env.ctx, ready, disq_poll_handles(f->client, ready, 2),
+                         disq_worker_next_deadline(f->worker));
+    }
+
+    assert_int_equal(f->handler.count, JOBS);
+    assert_int_equal(f->requeues, 0);
+}
+
 TEST_WITH(reporting_outcome_cancels_scheduled_retry, setup, teardown, struct fixture *f)
 {
     add_job(f, "x", (struct disq_addjob_options){0});

@@ -409,7 +409,10 @@ int disq_ackjob(struct disq *client, const char *const *ids, size_t count, int64
 int disq_fastack(struct disq *client, const char *const *ids, size_t count, int64_t *acked);
 
 /* NACK, WORKING, ENQUEUE, DEQUEUE and DELJOB are sent to the node that delivered the job. If that node is
- * unknown or unreachable, they go to the job's origin, then to any node. IDs are batched per node. */
+ * unknown or unreachable, they go to the job's origin, then to any node. IDs are batched per node.
+ *
+ * The client knows the delivering node of every job from GETJOB that has not been freed. After that, it
+ * remembers the node only for most of the last few hundred jobs, so free a job after its last command. */
 
 /* Requeues `count` jobs immediately (NACK) and sets *queued to the number requeued. Never resent. */
 int disq_nack(struct disq *client, const char *const *ids, size_t count, int64_t *queued);

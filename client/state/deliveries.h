@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef DISQ_STATE_DELIVERIES_H
+#define DISQ_STATE_DELIVERIES_H
+
+/* Remembers which node delivered each job, so that commands for the job can be routed there. This matters
+ * most for WORKING, because the job's origin may not know that the delivering node has a replica.
+ *
+ * Every job that has not been freed carries its own record, so none is forgotten however many are held. A
+ * fixed-size cache also covers recent jobs, for applications that keep the ID and free the job.
+ *
+ * Jobs are identified by a `key`, which is the result of disq_job_id_hash. */
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct disq_node;
+
+enum { DISQ_RECENT_DELIVERIES = 1024 };
+
+/* The record that is stored with a job. */
+struct disq_delivery {
+    struct disq_deliveries *table; /* table that contains this record, or NULL */
+    struct disq_delivery *next;    /* next record in the same bucket */
+    uint64_t key;
+    struct disq_node *node;
+};
+
+struct disq_recent_delivery {
+    uint64_t key;
+    struct disq_node *node; /* NULL if the entry is unused */
+};
+
+struct disq_deliveries {
+    struct disq_delivery **buckets; /* hash table of the records (not owned) */
+    size_t bucket_count;            /* a power of two */
+    size_t count;                   /* number of records */
+
+    struct disq_recent_delivery recent[DISQ_RECENT_DELIVERIES]; /* direct-mapped cache */
+};
+
+/* Prepares a zero-initialized table. Returns false if out of memory. */
+bool disq_deliveries_init(struct disq_deliveries *table);
+
+/* Frees the table. Any remaining records are detached, so removing them later is harmless. */
+void disq_deliveries_fini(struct disq_deliveries *table);
+
+/* Records that `node` delivered a job. `delivery` must remain valid until it is removed. */
+void disq_deliveries_add(struct disq_deliveries *table, struct disq_delivery *delivery, uint64_t key,
+                         struct disq_node *node);
+
+/* Removes a record from its table, if any. The delivery remains in the cache until it is overwritten. */
+void disq_deliveries_remove(struct disq_delivery *delivery);
+
+/* Returns the node that delivered the job, or NULL if the node is unknown. */
+struct disq_node *disq_deliveries_find(const struct disq_deliveries *table, uint64_t key);
+
+/* Returns true if any record or cache entry points to `node`. Takes linear time. */
+bool disq_deliveries_refer_to(const struct disq_deliveries *table, const struct disq_node *node);
+
+#endif
