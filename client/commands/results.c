@@ -54,6 +54,11 @@ int disq_finish_jobs(struct disq *client, struct disq_job **jobs)
     return finish_oldest_call(client, DISQ_RESULT_JOBS, jobs);
 }
 
+int disq_finish_id(struct disq *client, char id_out[DISQ_ID_LEN + 1])
+{
+    return finish_oldest_call(client, DISQ_RESULT_ID, id_out);
+}
+
 /* clang-format off */
 /* Defines disq_finish_NAME for the remaining result types. */
 #define FINISH(name, type, result)                                                                           \
@@ -63,7 +68,6 @@ int disq_finish_jobs(struct disq *client, struct disq_job **jobs)
     }
 
 FINISH(number, int64_t *, NUMBER)
-FINISH(id, char *, ID)
 FINISH(reply, const struct disq_reply **, REPLY)
 FINISH(hello, struct disq_hello_result *, HELLO)
 /* clang-format on */
