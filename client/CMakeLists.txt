@@ -37,7 +37,7 @@ target_compile_options(disq PRIVATE ${lto_flags})
 target_include_directories(disq PUBLIC ${disq_include_dir})
 
 # Connects libdisq to a simulated cluster in the same process.
-add_library(lab STATIC lab/lab.c)
+add_library(lab STATIC lab/lab.c lab/poll_detector.c)
 set_target_properties(lab PROPERTIES POSITION_INDEPENDENT_CODE ON) # the shared library uses the same objects
 target_link_libraries(lab PUBLIC mockd disq PRIVATE project_options)
 target_include_directories(lab PUBLIC ${mockd_include_dir})

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/lab.h"
+#include "client/lab/poll_detector.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -10,8 +11,6 @@
 enum { NAME_SIZE = 128 };
 
 #define DEFAULT_WAIT_BUDGET_US (86400 * INT64_C(1000000))
-
-enum { CLOCK_READS_MAX = 1000 }; /* clock reads allowed at one instant before time is forced to advance */
 
 /* An environment whose connections share a name. Passed as `ctx` to the environment's callbacks. */
 struct named_env {
@@ -24,14 +23,12 @@ struct named_env {
 struct lab_state {
     struct mockd_lab lab; /* must be first, because struct mockd_lab pointers are cast to struct lab_state */
     uint64_t random;
-    int (*poll)(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us); /* non-blocking */
+    struct disq_env transport; /* in-memory or socket I/O; its `wait` is used only to poll without blocking */
     struct mockd_conn **conns; /* in-memory connections, indexed by handle; NULL marks a free handle */
     size_t size;
-    size_t open_count;     /* open in-memory connections, which keep this struct alive after mockd_lab_free */
-    int64_t waited_us;     /* total time that clients have spent waiting */
-    int64_t read_at_us;    /* time returned by the most recent clock read */
-    int64_t busy_since_us; /* time at which clients last stopped waiting */
-    int clock_reads;       /* clock reads since busy_since_us */
+    size_t open_count; /* open in-memory connections, which keep this struct alive after mockd_lab_free */
+    int64_t waited_us; /* total time that clients have spent waiting */
+    struct poll_detector detector;
     struct named_env *envs;
 
     void (*on_event)(void *ctx, const char *line); /* the user's callback, or NULL */
@@ -71,27 +68,56 @@ static void report_wait_budget_exhausted(struct lab_state *state)
     mockd_end_log(state->lab.cluster);
 }
 
-/* Returns the cluster time. A client that never blocks, such as one polling with GETJOB NOHANG, would stall
- * the clock, so repeated reads force time to advance, at a realistic rate at first and then faster. */
+/* ---- Clients that never wait ---- */
+
+/* Without a budget, nothing would stop a client that polls forever. */
+static bool detects_polling(const struct lab_state *state)
+{
+    return state->lab.wait_budget_us != DISQ_NEVER;
+}
+
+/* Returns the cluster time, after advancing it if the clients would otherwise stall the clock. */
 static int64_t now_us(void *ctx)
 {
     struct lab_state *state = get_state(ctx);
-    int64_t at_us = mockd_now_us(state->lab.cluster), step_us;
+    struct mockd *cluster = state->lab.cluster;
+    int64_t step_us = 0;
 
-    if (at_us != state->read_at_us) {
-        state->busy_since_us = at_us;
-        state->clock_reads = 0;
-    } else if (++state->clock_reads > CLOCK_READS_MAX && state->lab.wait_budget_us != DISQ_NEVER) {
-        step_us = 10 + (at_us - state->busy_since_us) / 1000;
-        mockd_advance(state->lab.cluster, step_us);
+    if (detects_polling(state))
+        step_us = poll_detector_on_clock_read(&state->detector, mockd_now_us(cluster));
+
+    if (step_us > 0) {
+        mockd_advance(cluster, step_us);
         state->waited_us += step_us;
         if (state->waited_us > state->lab.wait_budget_us) {
             report_wait_budget_exhausted(state);
             abort();
         }
     }
-    return state->read_at_us = mockd_now_us(state->lab.cluster);
+    return mockd_now_us(cluster);
 }
+
+static ssize_t send_bytes(void *ctx, int handle, const void *bytes, size_t size)
+{
+    struct lab_state *state = get_state(ctx);
+    ssize_t result = state->transport.send(ctx, handle, bytes, size);
+
+    if (detects_polling(state))
+        poll_detector_on_send(&state->detector, bytes, result);
+    return result;
+}
+
+static ssize_t recv_bytes(void *ctx, int handle, void *bytes, size_t size)
+{
+    struct lab_state *state = get_state(ctx);
+    ssize_t result = state->transport.recv(ctx, handle, bytes, size);
+
+    if (detects_polling(state))
+        poll_detector_on_recv(&state->detector, bytes, result);
+    return result;
+}
+
+/* ---- Random numbers and connection names ---- */
 
 /* Returns the next value from a SplitMix64 generator. */
 static uint64_t next_random(void *ctx)
@@ -228,7 +254,7 @@ static bool is_any_handle_ready(void *ctx)
     struct wait_state *waiting = ctx;
 
     waiting->ready_count = 0;
-    waiting->state->poll(waiting->state, waiting->ready, waiting->count, 0);
+    waiting->state->transport.wait(waiting->state, waiting->ready, waiting->count, 0);
     for (size_t i = 0; i < waiting->count; i++) {
         waiting->ready[i].revents &= waiting->ready[i].events;
         waiting->ready_count += waiting->ready[i].revents != 0;
@@ -286,7 +312,9 @@ static struct mockd_lab *create_lab(const struct mockd_options *options, struct 
 
     if (state == NULL)
         return NULL;
-    state->poll = env.wait;
+    state->transport = env;
+    env.send = send_bytes;
+    env.recv = recv_bytes;
     env.wait = wait_ready;
     env.now_us = now_us;
     env.random = next_random;

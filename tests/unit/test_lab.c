@@ -301,6 +301,93 @@ static void clock_advances_while_client_polls(void **state)
     disq_free(client);
 }
 
+static void clock_advances_while_client_spins_on_pending_call(void **state)
+{
+    struct mockd_lab *lab = *state;
+    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+
+    assert_int_equal(disq_getjob_start(client, "q", &(struct disq_getjob_options){.timeout_ms = 10000}), 0);
+    while (disq_process(client) == DISQ_AGAIN)
+        continue;
+    assert_int_equal(disq_finish(client), 0);
+    assert_in_range(mockd_now_us(lab->cluster) - MOCKD_EPOCH_US, 10000000, 10200000);
+    disq_free(client);
+}
+
+static void clock_advances_while_client_watches_it(void **state)
+{
+    struct mockd_lab *lab = *state;
+
+    for (int i = 0; i < 1000000 + 500; i++)
+        lab->env.now_us(lab->env.ctx);
+    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + 500);
+}
+
+static void requeuing_one_job_repeatedly_is_polling(void **state)
+{
+    struct mockd_lab *lab = *state;
+    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+    int64_t start_us;
+
+    assert_int_equal(disq_addjob(client, "q", "x", 1, NULL, NULL), 0);
+    start_us = mockd_now_us(lab->cluster);
+    for (int i = 0; i < 600; i++) {
+        struct disq_job *job;
+
+        assert_int_equal(disq_getjob(client, "q", NULL, &job), 0);
+        assert_int_equal(disq_nack(client, &job->id, 1, NULL), 0);
+        disq_job_free(client, job);
+    }
+    assert_true(mockd_now_us(lab->cluster) > start_us);
+    disq_free(client);
+}
+
+static void starting_many_calls_takes_no_time(void **state)
+{
+    struct mockd_lab *lab = *state;
+    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+
+    for (int i = 0; i < 20000; i++)
+        assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
+    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US);
+    disq_free(client);
+}
+
+static void sending_many_calls_takes_no_time(void **state)
+{
+    struct mockd_lab *lab = *state;
+    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+
+    assert_int_equal(disq_ping(client), 0);
+    for (int i = 0; i < 2000; i++) {
+        assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
+        assert_int_equal(disq_process(client), DISQ_AGAIN);
+    }
+    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US);
+    disq_free(client);
+}
+
+/* Jobs with one replica involve no messages between nodes, so no call has to wait. */
+static void adding_and_consuming_many_jobs_takes_no_time(void **state)
+{
+    enum { JOBS = 1500 };
+    const struct disq_addjob_options one_replica = {.replicate = 1};
+    struct mockd_lab *lab = *state;
+    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+
+    for (int i = 0; i < JOBS; i++)
+        assert_int_equal(disq_addjob(client, "q", "x", 1, &one_replica, NULL), 0);
+    for (int i = 0; i < JOBS; i++) {
+        struct disq_job *job;
+
+        assert_int_equal(disq_getjob(client, "q", NULL, &job), 0);
+        assert_int_equal(disq_ackjob(client, &job->id, 1, NULL), 0);
+        disq_job_free(client, job);
+    }
+    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US);
+    disq_free(client);
+}
+
 static void assert_polling_aborts(void *ctx)
 {
     int status = 0;
@@ -381,6 +468,13 @@ int main(void)
         cmocka_unit_test(client_can_outlive_lab),
         cmocka_unit_test(blocked_client_times_out_with_diagnosis),
         MEMORY_TEST(clock_advances_while_client_polls),
+        MEMORY_TEST(clock_advances_while_client_spins_on_pending_call),
+        MEMORY_TEST(clock_advances_while_client_watches_it),
+        MEMORY_TEST(requeuing_one_job_repeatedly_is_polling),
+        MEMORY_TEST(starting_many_calls_takes_no_time),
+        MEMORY_TEST(sending_many_calls_takes_no_time),
+        MEMORY_TEST(adding_and_consuming_many_jobs_takes_no_time),
+        LIBEVENT_TEST(adding_and_consuming_many_jobs_takes_no_time),
         MEMORY_TEST(endless_polling_aborts_with_message),
         cmocka_unit_test(unused_fault_is_reported),
         MEMORY_TEST(misspelled_step_prints_suggestion),
