@@ -80,6 +80,11 @@ expect 1 "^never triggered: fault any on QLEN : close$" --fault "fault any on QL
     --fault "fault any on PING : close" -- bash -c "$ping"
 [ "$(grep -c "^never triggered" "$dir/output")" = 1 ] || { cat "$dir/output"; exit 1; }
 
+# The report says once that a test skipped part of its script, even if the test hides its output.
+expect 0 "^skipped by the test: the rest of the script .* --cluster '5'$" --only PING,closed -- \
+    bash -c ". fixtures/shell/mockd.sh; disque command A PING; disque new 5 2>/dev/null; false"
+[ "$(grep -c "^skipped by the test" "$dir/output")" = 1 ] || { cat "$dir/output"; exit 1; }
+
 # If mockd is not in the same directory as scn, scn searches PATH for it.
 cp "$scn" "$dir/scn"
 (PATH=${scn%/*}:$PATH && scn=$dir/scn && expect 2 "true sent no commands" -- true)
@@ -184,11 +189,11 @@ expect 1 "^all-refused  *1 failed" --only all-refused -- \
         stream.recv(99)"
 
 # The fault is reported as missed because the third run does not send the target command.
-expect 0 "^missed: .*never triggered" --only PING,closed -- \
+expect 2 "^missed: .*never triggered" --only PING,closed -- \
     bash -c "echo >>$dir/runs; [ \$(wc -l <$dir/runs) -gt 2 ] || { $ping; }"
 
 # The reply-lost fault is reported as missed if the server never replies.
-expect 0 "^reply-lost  *1 missed$" --quick --only GETJOB,reply-lost -- \
+expect 2 "^reply-lost  *1 missed$" --quick --only GETJOB,reply-lost -- \
     bash -c "exec 3<>/dev/tcp/127.0.0.1/{port}; printf 'GETJOB FROM orders\r\n' >&3"
 
 # After a test hangs on a missing reply, equivalent trials are reported as skipped rather than ok. The sweep advances the

@@ -380,7 +380,9 @@ TEST_NO_FIXTURE(signal_stops_sweep_with_partial_report)
         {fails, 45, "--only closed", 2, "scn: *./test*no fault*status 1\n"},
         {script, 70, "--only closed", 2, STOPPED_EARLY},
         {script, 130, "--jobs 2 --only closed,reply-lost", 1, "**: 0 passed, 2 failed, 2 cancelled\n"},
-        {passes, 120, "--jobs 2 --only closed,reply-lost,ADDJOB", 0, "**: 0 passed, 0 failed, 2 cancelled\n"},
+        {passes, 120, "--jobs 2 --only closed,reply-lost,ADDJOB", 2, "scn: no fault was tested*stopped*\n"},
+        {passes, 170, "--jobs 1 --only closed", 0, "**: 1 passed, 0 failed, 1 cancelled\n"},
+        {passes, 120, "--fault crash~A", 2, "scn: no fault was tested*stopped*\n"},
         /* A trial that was already skipped because of a hang is not counted as cancelled. */
         {hangs, 12000, "--only hang,closed,ADDJOB", 1, "**: 0 passed, 0 failed, 1 hung, 2 cancelled\n"},
     };
@@ -404,6 +406,28 @@ TEST_NO_FIXTURE(time_budget_cancels_remaining_trials)
 
     run_sweep(&f, script, "--jobs 1 --only closed,reply-lost --budget 220ms", 1);
     assert_contains(f.output.data, ": 1 passed, 1 failed, 2 cancelled\n");
+    sweep_fixture_fini(&f);
+}
+
+TEST_NO_FIXTURE(sweep_must_test_a_fault)
+{
+    static const struct behavior passes = {DISQUE};
+    static const struct behavior misses_all = {DISQUE, .is_missed = true};
+    static const struct behavior misses_one[] = {{.fault = "closed at ADDJOB", DISQUE, .is_missed = true},
+                                                 {DISQUE}};
+    struct sweep_fixture f = {0};
+
+    /* The baseline runs take 100 ms, and the first trial another 50 ms. */
+    run_sweep(&f, &passes, "--jobs 1 --only closed --budget 120ms", 2);
+    assert_contains(f.errors.data, "no fault was tested");
+    run_sweep(&f, &passes, "--jobs 1 --only closed --budget 170ms", 0);
+
+    run_sweep(&f, &misses_all, "--only closed", 2);
+    assert_contains(f.errors.data, "no fault was tested");
+    run_sweep(&f, misses_one, "--only closed", 0);
+
+    run_sweep(&f, &misses_all, "--fault fault~any~on~ADDJOB~optional~:~close", 2);
+    run_sweep(&f, &passes, "--fault fault~any~on~ADDJOB~optional~:~close", 0);
     sweep_fixture_fini(&f);
 }
 
@@ -448,7 +472,7 @@ TEST_NO_FIXTURE(report_describes_failure)
          {.sends = "1:ADDJOB", .output = "tea is late\n"},
          1,
          "\n    Test output after closed at ADDJOB 1:\n        tea is late\n"},
-        {"--only closed,ADDJOB", {DISQUE}, {DISQUE, .is_missed = true}, 0, "\nclosed   1 missed\n"},
+        {"--only closed,ADDJOB", {DISQUE}, {DISQUE, .is_missed = true}, 2, "\nclosed   1 missed\n"},
         {"--only closed,ADDJOB",
          {DISQUE},
          {.sends = "1:ADDJOB", .is_missed = true},
@@ -485,7 +509,7 @@ TEST_NO_FIXTURE(report_describes_failure)
          "PING\n"},
         /* Refused connections are not logged, so the fault counts as triggered if any request was sent. */
         {"--only refused", {DISQUE}, {DISQUE}, 0, "\nrefused   ok\n"},
-        {"--only refused", {DISQUE}, {.sends = "", .jobs = "a"}, 0, "\nrefused   1 missed\n"},
+        {"--only refused", {DISQUE}, {.sends = "", .jobs = "a"}, 2, "\nrefused   1 missed\n"},
         {"--only closed,ADDJOB",
          {DISQUE},
          {DISQUE, .status = FAILS, .is_missed = true},
@@ -749,6 +773,13 @@ TEST_NO_FIXTURE(rejects_invalid_option_combinations)
         {"--fault x --html /dev/null", "scn run --html"},
         {"--save x", "--fault STEP"},
         {"--save x --html /dev/null", "--fault STEP"},
+        {"--occurrence 2", "--quick"},
+        {"--fault x --only ADDJOB", "--only cannot"},
+        {"--fault x --quick", "--quick cannot"},
+        {"--fault x --allow lost", "--allow cannot"},
+        {"--fault x --allow-file /dev/null", "--allow-file cannot"},
+        {"--fault x --format junit", "--format junit cannot"},
+        {"--fault x --summary /dev/null", "--summary cannot"},
         {"--only ADDJOB,refused", "--only ADDJOB,refused"},
     };
     static const struct behavior behavior = {DISQUE};

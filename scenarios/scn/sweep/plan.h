@@ -81,11 +81,16 @@ static inline bool trial_has_connect_fault(const struct trial *trial)
     return trial->fault.kind != NULL && trial->fault.kind->site >= BEFORE_CONNECTION;
 }
 
+/* Returns true if the trial passed or failed, as opposed to being skipped, cancelled or missed. */
+static inline bool trial_is_conclusive(const struct trial *trial)
+{
+    return trial->result == TRIAL_PASSED || trial_has_failed(trial);
+}
+
 /* Returns true if the trial ran and its fault was injected at its target request. */
 static inline bool trial_has_hit_target(const struct trial *trial)
 {
-    return trial->fault.kind->site == AT_REQUEST && trial->result >= TRIAL_PASSED &&
-           trial->result != TRIAL_MISSED;
+    return trial->fault.kind->site == AT_REQUEST && trial_is_conclusive(trial);
 }
 
 /* Returns true if both trials have the same fault kind and command, regardless of the occurrence. */

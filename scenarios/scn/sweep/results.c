@@ -296,6 +296,17 @@ static void add_inconclusive_results(struct buffer *out, const struct plan *plan
         }
 }
 
+void results_add_caveats(struct buffer *out, const struct sweep *sweep)
+{
+    struct bytes skips = buffer_bytes(&sweep->skips);
+
+    while (skips.size > 0) {
+        struct bytes line = bytes_next_token(&skips, '\n');
+
+        buffer_printf(out, "skipped by the test: %.*s\n", BYTES_ARG(line));
+    }
+}
+
 static void add_totals(struct buffer *out, const struct sweep *sweep)
 {
     const struct plan *plan = &sweep->plan;
@@ -306,7 +317,7 @@ static void add_totals(struct buffer *out, const struct sweep *sweep)
         known += plan->trials[i].is_allowed;
     }
     count = plan->count - counts[TRIAL_SKIPPED] - counts[TRIAL_CANCELLED];
-    buffer_printf(out, "\n%zu run%s in ", count, count == 1 ? "" : "s");
+    buffer_printf(out, "%zu run%s in ", count, count == 1 ? "" : "s");
     text_add_duration(out, real_now_us() - sweep->start_us);
     buffer_printf(out, ": %zu passed", counts[TRIAL_PASSED]);
     for (int result = TRIAL_RESULT_COUNT - 1; result > TRIAL_PASSED; result--)
@@ -336,6 +347,8 @@ void results_write(const struct sweep *sweep, struct buffer *out)
     if (count > DETAILED_FAILURES_MAX)
         buffer_printf(out, "\nOnly the first %d failures are shown in detail. Use --html to see them all.\n",
                       DETAILED_FAILURES_MAX);
+    buffer_add_char(out, '\n');
+    results_add_caveats(out, sweep);
     add_totals(out, sweep);
 }
 
@@ -379,5 +392,8 @@ void results_print_junit(const struct sweep *sweep, FILE *out)
         buffer_fini(&title);
         buffer_fini(&message);
     }
+    for (struct bytes skips = buffer_bytes(&sweep->skips); skips.size > 0;)
+        junit_add_case(&cases, bytes_next_token(&skips, '\n'), "scn sweep", 0, RESULT_SKIPPED,
+                       "skipped by the test");
     junit_print(&cases, real_now_us() - sweep->start_us, out);
 }

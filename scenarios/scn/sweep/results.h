@@ -26,6 +26,9 @@ void results_add_anchor(struct buffer *out, const struct trial *trial);
 
 void results_add_command(struct buffer *out, const struct sweep *sweep, const struct trial *trial);
 
+/* Appends a line for each thing that the sweep did not check, such as a part of the test that was skipped. */
+void results_add_caveats(struct buffer *out, const struct sweep *sweep);
+
 /* Appends the text report, which consists of the results table, the new failure groups and the totals. */
 void results_write(const struct sweep *sweep, struct buffer *out);
 

@@ -45,6 +45,7 @@ static bool start_test(struct sweep *sweep, struct slot *slot)
     setenv("MOCKD_CONTROL", slot->server.control, true);
     setenv("MOCKD_CLUSTER_OPTIONS", sweep->options.cluster, true);
     setenv("SCN_FAULT", slot->trial->title, true);
+    setenv("SCN_SKIP_FILE", sweep->skip_path, true);
     setenv("COLUMNS", "160", false); /* pytest truncates errors to this width (default 80) */
     setenv("NO_COLOR", "1", false);  /* in CI, Vitest colors its errors even when piped */
     rc = subprocess_start(

@@ -17,6 +17,43 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+/* ---- Skipped tests ---- */
+
+/* Creates the file in which tests report what they skip. A sweep hides the output of a test that passes, so
+ * a message there would go unnoticed. The file is anonymous, so that it disappears even if scn is killed. */
+static bool create_skip_file(struct sweep *sweep)
+{
+    sweep->skip_fd = memfd_create("skips", MFD_CLOEXEC);
+    if (sweep->skip_fd < 0) {
+        buffer_printf(&sweep->error, "cannot create a temporary file: %s", strerror(errno));
+        return false;
+    }
+
+    snprintf(sweep->skip_path, sizeof(sweep->skip_path), "/proc/%d/fd/%d", (int)getpid(), sweep->skip_fd);
+    return true;
+}
+
+/* Stores each distinct line of the skip file in sweep->skips. */
+static void read_skips(struct sweep *sweep)
+{
+    struct buffer content = {0};
+    struct bytes rest;
+
+    cli_read_file(sweep->skip_path, &content);
+    rest = buffer_bytes(&content);
+    while (rest.size > 0) {
+        struct buffer line = {0};
+
+        text_add_printable(&line, bytes_next_token(&rest, '\n'));
+        if (line.size > 0 && !bytes_list_contains(buffer_bytes(&sweep->skips), '\n', line.data))
+            buffer_printf(&sweep->skips, "%s\n", line.data);
+        buffer_fini(&line);
+    }
+    buffer_fini(&content);
+}
 
 /* ---- Baseline runs ---- */
 
@@ -102,36 +139,82 @@ static void write_file(struct sweep *sweep, const char *path, const struct outpu
 
 static const struct output_kind summary_kind = {"^### scn sweep: ", "file exists and is not a sweep summary"};
 
+static bool has_tested_a_fault(const struct plan *plan)
+{
+    for (size_t i = 0; i < plan->count; i++)
+        if (trial_is_conclusive(&plan->trials[i]))
+            return true;
+    return false;
+}
+
+/* Returns true if the sweep may have overlooked failures that a complete sweep would find. */
+static bool is_partial_sweep(const struct sweep *sweep)
+{
+    const struct sweep_options *options = &sweep->options;
+
+    if (options->is_quick || options->only[0] != '\0')
+        return true;
+    return sweep->skips.size > 0 || scheduler_is_stopped(sweep);
+}
+
+static void update_allow_file(struct sweep *sweep)
+{
+    /* The allow file was validated at startup, so it is safe to overwrite. */
+    static const struct output_kind allow_file_kind = {"", NULL};
+    const char *path = sweep->options.allow_file;
+
+    /* Reread the file to keep any edits that were made during the sweep. */
+    sweep->allow_entries.size = 0;
+    cli_read_file(path, &sweep->allow_entries);
+
+    allow_list_update(&sweep->plan, &sweep->allow_entries, is_partial_sweep(sweep));
+    write_file(sweep, path, &allow_file_kind, &sweep->allow_entries);
+}
+
+/* Writes the report as Markdown, for display on pull requests. */
+static void write_summary(struct sweep *sweep, const char *report)
+{
+    size_t count = results_count_new_failures(&sweep->plan);
+    struct buffer summary = {0};
+
+    if (has_tested_a_fault(&sweep->plan))
+        buffer_printf(&summary, "### scn sweep: %zu failure%s\n", count, count == 1 ? "" : "s");
+    else
+        buffer_add_text(&summary, "### scn sweep: no fault was tested\n");
+    buffer_printf(&summary, "\n```\n%s```\n", report);
+
+    write_file(sweep, sweep->options.summary, &summary_kind, &summary);
+    buffer_fini(&summary);
+}
+
 static int report_sweep(struct sweep *sweep)
 {
-    /* The allow file was validated at startup, so it is safe to overwrite. Reread it to keep any edits. */
-    static const struct output_kind allow_file_kind = {"", NULL};
     const struct sweep_options *options = &sweep->options;
-    struct buffer text = {0}, summary = {0};
-    size_t count;
+    bool has_tested = has_tested_a_fault(&sweep->plan);
+    struct buffer text = {0};
 
-    if (options->update) {
-        sweep->allow_entries.size = 0;
-        cli_read_file(options->allow_file, &sweep->allow_entries);
-        allow_list_update(&sweep->plan, &sweep->allow_entries,
-                          options->is_quick || options->only[0] != '\0' || scheduler_is_stopped(sweep));
-        write_file(sweep, options->allow_file, &allow_file_kind, &sweep->allow_entries);
-    }
-    count = results_count_new_failures(&sweep->plan);
+    read_skips(sweep);
+    if (options->update && has_tested)
+        update_allow_file(sweep);
+
     results_write(sweep, &text);
-    if (options->summary != NULL) { /* Markdown, for display on pull requests */
-        buffer_printf(&summary, "### scn sweep: %zu failure%s\n\n```\n%s```\n", count, count == 1 ? "" : "s",
-                      text.data);
-        write_file(sweep, options->summary, &summary_kind, &summary);
-        buffer_fini(&summary);
-    }
+    if (options->summary != NULL)
+        write_summary(sweep, text.data);
     fprintf(options->is_junit ? stderr : stdout, "%s%s", sweep->has_announced ? "\n" : "", text.data);
+    buffer_fini(&text);
     if (options->is_junit)
         results_print_junit(sweep, stdout);
-    buffer_fini(&text);
     if (options->html != NULL)
         sweep_page_write(sweep);
-    return sweep->error.size > 0 ? EXIT_INVALID : count > 0 ? EXIT_FAILED : EXIT_PASSED;
+
+    if (sweep->error.size > 0)
+        return EXIT_INVALID;
+    if (!has_tested) {
+        buffer_printf(&sweep->error, "no fault was tested, because %s",
+                      scheduler_is_stopped(sweep) ? "the sweep was stopped too early" : "none triggered");
+        return EXIT_INVALID;
+    }
+    return results_count_new_failures(&sweep->plan) > 0 ? EXIT_FAILED : EXIT_PASSED;
 }
 
 /* ---- Running trials ---- */
@@ -246,6 +329,42 @@ static bool list_untriggered_faults(struct sweep *sweep, struct buffer *out)
     return true;
 }
 
+/* Prints the result of a run with --fault and returns the exit status. */
+static int report_custom_trial(struct sweep *sweep, struct trial *trial)
+{
+    struct buffer untriggered = {0};
+    struct buffer report = {0};
+    struct buffer message = {0};
+    bool has_failed;
+
+    if (!list_untriggered_faults(sweep, &untriggered))
+        return EXIT_INVALID;
+    read_skips(sweep);
+    has_failed = trial_has_failed(trial) || untriggered.size > 0;
+    if (untriggered.size > 0 && trial->result == TRIAL_PASSED)
+        trial->result = TRIAL_MISSED;
+
+    buffer_printf(&report, "\n%s\n%s\n", buffer_bytes(&trial->short_transcript).data,
+                  buffer_bytes(&trial->job_diagnoses).data);
+    results_add_caveats(&report, sweep);
+    buffer_printf(&report, "%s%s", buffer_bytes(&untriggered).data, trial_result_name((int)trial->result));
+    results_add_failure_message(&message, trial);
+    if (message.size > 0)
+        buffer_printf(&report, ": %s", message.data);
+    puts(report.data);
+    buffer_fini(&untriggered);
+    buffer_fini(&report);
+    buffer_fini(&message);
+
+    if (has_failed)
+        return EXIT_FAILED;
+    if (trial->result == TRIAL_MISSED) {
+        buffer_add_text(&sweep->error, "no fault was tested, because none triggered");
+        return EXIT_INVALID;
+    }
+    return EXIT_PASSED;
+}
+
 /* Runs the test once with the --fault steps. If they match a planned trial, uses that trial's settings. */
 static int run_custom_trial(struct sweep *sweep)
 {
@@ -253,29 +372,20 @@ static int run_custom_trial(struct sweep *sweep)
     struct trial trial = {
         .request_command = bytes_of("command"), .title = options->fault.data, .step = options->fault.data};
     const struct trial *planned;
-    struct buffer untriggered = {0};
     int code = EXIT_INVALID;
 
     plan_build(&sweep->plan);
     planned = plan_find_step(&sweep->plan, options->fault.data);
     if (planned != NULL)
         trial = *planned;
-    sweep->verbose = true;
-    if (scheduler_run_one(sweep, &trial) && (options->save == NULL || save_run(sweep)) &&
-        list_untriggered_faults(sweep, &untriggered)) {
-        struct buffer message = {0};
 
-        results_add_failure_message(&message, &trial);
-        if (untriggered.size > 0 && trial.result == TRIAL_PASSED)
-            trial.result = TRIAL_MISSED;
-        code = trial_has_failed(&trial) || untriggered.size > 0 ? EXIT_FAILED : EXIT_PASSED;
-        printf("\n%s\n%s\n%s%s%s%s\n", buffer_bytes(&trial.short_transcript).data,
-               buffer_bytes(&trial.job_diagnoses).data, buffer_bytes(&untriggered).data,
-               trial_result_name((int)trial.result), message.size > 0 ? ": " : "",
-               buffer_bytes(&message).data);
-        buffer_fini(&message);
+    sweep->verbose = true;
+    if (scheduler_run_one(sweep, &trial)) {
+        if (options->save == NULL || save_run(sweep))
+            code = report_custom_trial(sweep, &trial);
+    } else if (sweep->error.size == 0) {
+        buffer_add_text(&sweep->error, "no fault was tested, because the sweep was stopped too early");
     }
-    buffer_fini(&untriggered);
     trial_reset(&trial);
     return code;
 }
@@ -338,7 +448,8 @@ static int print_help(void)
           "arguments, {nodes} and {control} expand to the same addresses, and {port} and\n"
           "{port2} expand to the ports of the first and second nodes.\n"
           "\n"
-          "Exit status: 0 if all runs passed, 1 if any failed, 2 if the sweep cannot run.\n"
+          "Exit status: 0 if all runs passed; 1 if any failed; 2 if the sweep cannot run,\n"
+          "cannot compare jobs or has tested no fault.\n"
           "\n"
           "Options:\n"
           "\n",
@@ -358,6 +469,24 @@ static int print_help(void)
     return EXIT_PASSED;
 }
 
+/* Returns the name of an option that was given but has no effect with --fault, or NULL if there is none. */
+static const char *find_full_sweep_option(const struct sweep_options *options)
+{
+    if (options->only[0] != '\0')
+        return "--only";
+    if (options->is_quick)
+        return "--quick";
+    if (options->allow != NULL)
+        return "--allow";
+    if (options->allow_file != NULL)
+        return "--allow-file";
+    if (options->is_junit)
+        return "--format junit";
+    if (options->summary != NULL)
+        return "--summary";
+    return NULL;
+}
+
 /* Parses the command line. Prints an error and returns false if it is invalid. */
 static bool parse_sweep_options(struct sweep *sweep, char **argv)
 {
@@ -375,6 +504,10 @@ static bool parse_sweep_options(struct sweep *sweep, char **argv)
         print_error("--html cannot be used with --fault; use --save, then `scn run --html`");
     else if (options->save != NULL && options->fault.size == 0)
         print_error("--save requires --fault STEP");
+    else if (options->fault.size > 0 && find_full_sweep_option(options) != NULL)
+        fprintf(stderr, "scn: %s cannot be used with --fault\n", find_full_sweep_option(options));
+    else if (options->occurrence > 1 && !options->is_quick)
+        print_error("--occurrence requires --quick");
     else
         return true;
     return false;
@@ -389,7 +522,8 @@ static int run_sweep(struct sweep *sweep)
     signals_block_fatal(&sweep->blocked_signals);
     sweep->slots = xcalloc(SLOTS_PER_JOB * options->jobs, sizeof(*sweep->slots));
     sweep->plan.only = options->only;
-    if (load_allow_file(sweep) && server_start(&sweep->slots[0].server, &sweep->error)) {
+    if (create_skip_file(sweep) && load_allow_file(sweep) &&
+        server_start(&sweep->slots[0].server, &sweep->error)) {
         sweep->slot_count = 1;
         if (measure_baseline(sweep)) {
             sweep->plan.nodes = sweep->slots[0].server.names.data;
@@ -398,6 +532,7 @@ static int run_sweep(struct sweep *sweep)
             print_error("sweep stopped before any fault was injected");
         }
     }
+    fflush(stdout); /* keep an error below the report if both go to the same file */
     if (sweep->error.size > 0)
         print_error(sweep->error.data);
     for (size_t i = 0; i < sweep->slot_count; i++) {
@@ -408,7 +543,9 @@ static int run_sweep(struct sweep *sweep)
     plan_fini(&sweep->plan);
     baseline_output_fini(&sweep->output);
     buffer_fini(&sweep->allow_entries);
-    fflush(stdout);
+    buffer_fini(&sweep->skips);
+    if (sweep->skip_fd >= 0)
+        close(sweep->skip_fd);
     sigprocmask(SIG_UNBLOCK, &sweep->blocked_signals, NULL); /* a pending signal terminates scn here */
     return code;
 }

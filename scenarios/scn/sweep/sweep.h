@@ -51,6 +51,10 @@ struct sweep {
     struct buffer allow_entries; /* contents of the file given by --allow-file */
     struct buffer error;         /* fatal error message, or empty */
 
+    int skip_fd;         /* file to which the test appends a line for each part that it skips, or -1 */
+    char skip_path[48];  /* path of that file, passed to the test in SCN_SKIP_FILE */
+    struct buffer skips; /* distinct lines of that file; empty until all runs have finished */
+
     /* Measurements from the baseline runs. All fields are zero until those runs have finished. */
     int64_t baseline_us;     /* effective duration of a baseline run */
     int64_t connect_us;      /* time until the test sends its first request */
