@@ -89,6 +89,8 @@ expect 0 '^message-lost .* 14 +0 +14 ' --only message-lost scenarios/guarantees/
 expect 1 '^message-lost .* 14 +0 +13 +1 ' --only leave,message-lost,disconnect,client-killed scenarios/guarantees/replicate-2.scn # no NEEDJOBS message is sent
 check_documented
 expect 1 ' 0 of [0-9]+ faults.* no pairs' --budget 1us --max-faults 2 scenarios/guarantees/replicate-1.scn
+expect 2 'no fault was tested.* budget' --budget 1us scenarios/guarantees/replicate-2.scn
+expect 2 'no fault was tested.* applies' --only partition "$dir/short.scn" # a single node cannot be partitioned
 printf 'cluster 1\nA> PING\n' >"$dir/no-job.scn"
 expect 2 'scn: .*ADDJOB' "$dir/no-job.scn"
 printf 'cluster 1\nfrob\n' >"$dir/invalid.scn" # a parse error must not also be reported as a missing ADDJOB
@@ -102,6 +104,7 @@ expect 2 'expected one .* 2$' a.scn b.scn
 expect 2 'expected a scenario' --max-faults 2
 expect 2 '--only: .*"fire"' --only fire a.scn
 expect 2 '--durations: .*"1s,,2s"' --durations 1s,,2s a.scn
+expect 2 '--durations: .*"1s,2x"' --durations 1s,2x a.scn
 expect 2 '--durations: .*"0s"' --durations 0s a.scn
 mkdir "$dir/here"
 (cd "$dir/here" && "$scn" survive --only crash-stop "$OLDPWD/scenarios/guarantees/replicate-2.scn") >"$dir/output"

@@ -45,11 +45,15 @@ static bool parse_durations(const char *value, void *field)
 {
     struct durations *durations = field;
     struct bytes rest = bytes_of(value);
-    int64_t duration_us;
 
-    while (rest.size > 0 && duration_parse(bytes_next_token(&rest, ','), &duration_us) && duration_us > 0)
+    while (rest.size > 0) {
+        int64_t duration_us;
+
+        if (!duration_parse(bytes_next_token(&rest, ','), &duration_us) || duration_us <= 0)
+            return false;
         durations_add(durations, duration_us);
-    return rest.size == 0 && durations->count > 0;
+    }
+    return durations->count > 0;
 }
 
 /* clang-format off */
@@ -75,7 +79,8 @@ static int print_help(void)
          "\n"
          "Runs a scenario once for every fault at every injection point, and counts the\n"
          "runs in which a job is lost or redelivered. Exit status: 0 on success; 1 if a\n"
-         "job was lost or redelivered; 2 if the command line or the scenario is invalid.\n"
+         "job was lost or redelivered; 2 if the command line or the scenario is invalid,\n"
+         "or if no fault was tested.\n"
          "\n"
          "Options:\n");
     cli_print_options(&cli, stdout);
@@ -294,6 +299,25 @@ size_t search_get_case(const struct search *search, int row, enum job_outcome ou
 
 /* ---- Entry point ---- */
 
+/* Returns true if a job was added in at least one run with a fault. Other runs prove nothing. */
+static bool has_followed_a_job(const struct search *search)
+{
+    for (int row = 0; row < ROW_COUNT; row++)
+        for (int outcome = JOB_OUTCOME_ONCE; outcome < JOB_OUTCOME_COUNT; outcome++)
+            if (search->rows[row].count[outcome] > 0)
+                return true;
+    return false;
+}
+
+static const char *explain_empty_search(const struct search *search)
+{
+    if (search->injections.count == 0)
+        return "none of the selected faults applies to the scenario";
+    if (search->tried < search->injections.count)
+        return "the time budget ran out too early";
+    return "no run added a job";
+}
+
 static int search_all_faults(struct search *search)
 {
     struct durations longest = {0};
@@ -316,7 +340,15 @@ static int search_all_faults(struct search *search)
     }
     if (!ok)
         return EXIT_INVALID;
-    return results_report(search) ? 0 : 1;
+
+    if (!results_report(search))
+        return EXIT_FAILED;
+    if (!has_followed_a_job(search)) {
+        fflush(stdout);
+        fprintf(stderr, "scn: no fault was tested, because %s\n", explain_empty_search(search));
+        return EXIT_INVALID;
+    }
+    return EXIT_PASSED;
 }
 
 static int search_scenario_file(struct search *search)
