@@ -2,13 +2,17 @@
 #include "mockd/cluster/recording.h"
 
 #include "mockd/base/reply.h"
+#include "mockd/command/command.h"
 #include "mockd/conn/client_fault.h"
 #include "mockd/node/node.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { RECORDING_SIZE_MAX = 1 << 24 };
+
+enum { SUMMARIES_MAX = 2000000 }; /* bounds the memory that a client in an endless loop can use up */
 
 /* ---- Events ---- */
 
@@ -36,20 +40,6 @@ void recording_drop_event(struct recording *recording, struct recorded_event *ev
     free_conn_if_unused(conn);
 }
 
-/* Evicts the oldest events to enforce the size limit, except running steps and placeholders still in use. */
-static void evict_oldest_events(struct recording *recording)
-{
-    LIST_FOR_EACH_SAFE (struct recorded_event, event, &recording->events, in_list) {
-        if (recording->size <= RECORDING_SIZE_MAX)
-            return;
-        if (event->is_running)
-            continue;
-        recording->dropped_requests += event->kind == RECORDED_REQUEST;
-        recording->dropped_until_us = event->at_us;
-        recording_drop_event(recording, event);
-    }
-}
-
 static void parse_request(struct recorded_event *request)
 {
     struct bytes rest = {request->data, request->size};
@@ -61,6 +51,54 @@ static void parse_request(struct recorded_event *request)
     for (size_t i = 0; i < request->word_count; i++) {
         token_parse(&rest, &token);
         request->words[i] = token.text;
+    }
+}
+
+struct request_summary recording_summarize_request(struct recorded_event *request)
+{
+    struct request_summary summary = {.connection = request->conn->connection,
+                                      .opened_after = request->conn->opened_after,
+                                      .node = request->conn->node,
+                                      .fault = request->failure != NULL ? request->failure : ""};
+
+    assert(request->kind == RECORDED_REQUEST);
+    if (request->words == NULL)
+        parse_request(request);
+    if (command_find(request->words[0]) != NULL)
+        snprintf(summary.command, sizeof(summary.command), "%.*s", BYTES_ARG(request->words[0]));
+    return summary;
+}
+
+/* Keeps the summary of a request that is about to be evicted, if summaries are enabled and there is room. */
+static void keep_summary(struct recording *recording, struct recorded_event *request)
+{
+    struct arena *arena = &recording->summary_arena;
+    struct request_summary summary;
+
+    if (!recording->keeps_summaries || recording->summary_count == SUMMARIES_MAX)
+        return;
+
+    summary = recording_summarize_request(request);
+    if (request->failure != NULL)
+        summary.fault = arena_copy(arena, bytes_of(request->failure)).data;
+    recording->summaries = arena_grow(arena, recording->summaries, recording->summary_count, sizeof(summary));
+    recording->summaries[recording->summary_count++] = summary;
+}
+
+/* Evicts the oldest events to enforce the size limit, except running steps and placeholders still in use. */
+static void evict_oldest_events(struct recording *recording)
+{
+    LIST_FOR_EACH_SAFE (struct recorded_event, event, &recording->events, in_list) {
+        if (recording->size <= RECORDING_SIZE_MAX)
+            return;
+        if (event->is_running)
+            continue;
+        if (event->kind == RECORDED_REQUEST) {
+            keep_summary(recording, event);
+            recording->dropped_requests++;
+        }
+        recording->dropped_until_us = event->at_us;
+        recording_drop_event(recording, event);
     }
 }
 
@@ -328,6 +366,7 @@ void recording_free(struct recording *recording)
         recording_drop_event(recording, event);
     assert(recording->size == 0);
     buffer_fini(&recording->config);
+    arena_fini(&recording->summary_arena);
     free(recording->node_ids);
     free(recording);
 }

@@ -2,8 +2,18 @@
 #ifndef MOCKD_CLUSTER_RECORDING_H
 #define MOCKD_CLUSTER_RECORDING_H
 
+#include "mockd/base/arena.h"
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/session.h"
+
+/* What the `requests` query reports about a request. */
+struct request_summary {
+    uint64_t connection;   /* see struct recorded_conn */
+    uint64_t opened_after; /* see struct recorded_conn */
+    int node;
+    char command[16];  /* name as the client sent it, or "" for an unknown command */
+    const char *fault; /* the fault that hit the request, or "" */
+};
 
 /* A record of a cluster's client requests, replies and steps, which steps/save.c can save as a scenario. The
  * oldest events are evicted when the recording exceeds its size limit. */
@@ -20,6 +30,12 @@ struct recording {
     size_t size;                  /* memory used by the events, in bytes */
     uint64_t dropped_requests;
     int64_t dropped_until_us; /* time of the most recently evicted event */
+
+    /* Summaries of the oldest evicted requests, which let `scn sweep` handle long tests. */
+    bool keeps_summaries; /* set by the `keep-requests` control command */
+    struct request_summary *summaries;
+    size_t summary_count;
+    struct arena summary_arena; /* owns `summaries` and their strings */
 };
 
 enum recorded_kind {
@@ -93,6 +109,9 @@ struct recorded_event *recording_add_step(struct recording *recording, const cha
 /* Splits all recorded requests into arguments. Call this before reading event->words. Parsing is deferred to
  * save time and memory, because most recordings are never read. */
 void recording_parse_requests(struct recording *recording);
+
+/* Summarizes a RECORDED_REQUEST event. The result is valid until the event is dropped. */
+struct request_summary recording_summarize_request(struct recorded_event *request);
 
 void recording_drop_event(struct recording *recording, struct recorded_event *event);
 

@@ -2,6 +2,7 @@
 #include "mockd/steps/control.h"
 
 #include "mockd/base/reply.h"
+#include "mockd/cluster/recording.h"
 #include "mockd/command/command.h"
 #include "mockd/conn/loop.h"
 #include "mockd/conn/memory_conn.h"
@@ -143,6 +144,16 @@ static bool cmd_save(struct control *control, struct client *client, struct args
     return is_saved;
 }
 
+static bool cmd_keep_requests(struct control *control, struct client *client, struct args *args)
+{
+    if (!args_expect_end(args))
+        return false;
+
+    control->cluster->recording->keeps_summaries = true;
+    reply_status(&client->out, "OK");
+    return true;
+}
+
 /* Parses `[OPTIONS] [then STEP ...]` for the `new` command. Omitted options default to their command-line
  * values. If all are omitted, reuses the current options. Sets *steps only if `then` is present. */
 static bool parse_new_cluster_args(const struct control *control, struct args *args,
@@ -234,7 +245,8 @@ static const struct control_command {
     {"why", "why [JOB | events]", query_why, NULL},
     {"transcript", "transcript [COUNT]", query_transcript, NULL},
     {"save", "save FILE", NULL, cmd_save},
-    {"requests", "requests", query_requests, NULL},
+    {"requests", "requests [SKIP]", query_requests, NULL},
+    {"keep-requests", "keep-requests", NULL, cmd_keep_requests},
     {"new", "new [fresh-ports] [" MOCKD_SERVED_OPTIONS_USAGE "] [then STEP ...]", NULL, cmd_new},
     {"advance", "advance D", NULL, cmd_advance},
 };

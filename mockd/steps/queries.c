@@ -2,7 +2,6 @@
 /* Nonblocking control port queries for the cluster's state, and the diagnostic report for failed tests. */
 #include "mockd/base/reply.h"
 #include "mockd/cluster/recording.h"
-#include "mockd/command/command.h"
 #include "mockd/steps/save.h"
 #include "mockd/steps/step.h"
 #include "mockd/why/why.h"
@@ -103,29 +102,47 @@ bool query_transcript(struct mockd *cluster, struct buffer *out, struct args *ar
     return true;
 }
 
-/* Replies with all recorded requests for `scn sweep`, or with nil if the recording has dropped any. */
+static void reply_add_request(struct buffer *out, const struct mockd *cluster,
+                              const struct request_summary *request)
+{
+    reply_array(out, 10);
+    reply_add_integer_field(out, "conn", (int64_t)request->connection);
+    reply_add_integer_field(out, "opened-after", (int64_t)request->opened_after);
+    reply_add_text_field(out, "node", mockd_node_name(cluster, request->node));
+    reply_add_text_field(out, "command", request->command);
+    reply_add_text_field(out, "fault", request->fault);
+}
+
+/* Replies with the requests that follow the first SKIP, or with nil if any request has been forgotten. */
 bool query_requests(struct mockd *cluster, struct buffer *out, struct args *args)
 {
-    size_t at = out->size, count = 0;
+    struct recording *recording = cluster->recording;
+    size_t at = out->size;
+    uint64_t skip = 0;
+    uint64_t position = recording->summary_count;
 
-    if (cluster->recording->dropped_requests > 0) {
+    if (args_peek(args) != NULL && !args_parse_number(args, &skip))
+        return false;
+    if (!args_expect_end(args))
+        return false;
+    if (recording->dropped_requests > recording->summary_count) {
         reply_nil_array(out);
         return true;
     }
-    recording_parse_requests(cluster->recording);
-    LIST_FOR_EACH (struct recorded_event, event, &cluster->recording->events, in_list) {
+
+    for (uint64_t i = skip; i < recording->summary_count; i++)
+        reply_add_request(out, cluster, &recording->summaries[i]);
+    LIST_FOR_EACH (struct recorded_event, event, &recording->events, in_list) {
         if (event->kind != RECORDED_REQUEST)
             continue;
-        reply_array(out, 10);
-        reply_add_integer_field(out, "conn", (int64_t)event->conn->connection);
-        reply_add_integer_field(out, "opened-after", (int64_t)event->conn->opened_after);
-        reply_add_text_field(out, "node", mockd_node_name(cluster, event->conn->node));
-        reply_add_bytes_field(out, "command",
-                              command_find(event->words[0]) != NULL ? event->words[0] : bytes_of(""));
-        reply_add_text_field(out, "fault", event->failure != NULL ? event->failure : "");
-        count++;
+        if (position >= skip) {
+            struct request_summary summary = recording_summarize_request(event);
+
+            reply_add_request(out, cluster, &summary);
+        }
+        position++;
     }
-    reply_insert_array_header(out, at, count);
+    reply_wrap_in_array(out, at);
     return true;
 }
 

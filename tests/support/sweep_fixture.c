@@ -219,13 +219,13 @@ static struct mock_request *list_requests(const struct test_run *run, size_t *co
     return list;
 }
 
-static void add_requests(const struct test_run *run, struct buffer *out)
+static void add_requests(const struct test_run *run, size_t skip, struct buffer *out)
 {
     size_t count;
     struct mock_request *list = list_requests(run, &count);
 
-    reply_array(out, count);
-    for (size_t i = 0; i < count; i++) {
+    reply_array(out, count - skip);
+    for (size_t i = skip; i < count; i++) {
         reply_array(out, 10);
         reply_add_text_field(out, "node", list[i].connection % 2 == 1 ? "A" : "B");
         reply_add_text_field(out, "command", list[i].name);
@@ -281,13 +281,13 @@ static void log_command(const struct test_run *run, const char *line)
 bool server_query(struct server *server, const char *line, struct arena *arena, struct value *reply)
 {
     const struct test_run *run = &mock.runs[server->process];
+    bool is_requests = bytes_has_prefix(bytes_of(line), "requests");
     struct buffer text = {0};
 
-    if (strcmp(line, "requests") == 0 && run->behavior->overflow_at_ms > 0 &&
-        elapsed_ms(run) >= run->behavior->overflow_at_ms)
+    if (is_requests && run->behavior->overflow_at_ms > 0 && elapsed_ms(run) >= run->behavior->overflow_at_ms)
         reply_nil_array(&text);
-    else if (strcmp(line, "requests") == 0)
-        add_requests(run, &text);
+    else if (is_requests)
+        add_requests(run, (size_t)atoi(line + strlen("requests")), &text);
     else if (strcmp(line, "transcript") == 0)
         add_transcript(run, &text);
     else if (strcmp(line, "jobs") == 0)

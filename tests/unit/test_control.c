@@ -256,21 +256,46 @@ TEST(request_list_shows_fault_injected_into_request, struct fixture *f)
         "\"fault B after 1 : error -NO\"]]");
 }
 
-/* The oldest requests are discarded once the recording reaches 16 MB. */
-TEST(request_query_returns_nil_after_recording_overflow, struct fixture *f)
+/* Sends 20 requests of 1 MB each. The oldest are discarded once the recording reaches 16 MB. */
+static void overflow_recording(struct fixture *f)
 {
     enum { SIZE = 1 << 20, COUNT = 20 };
     char *request = malloc(SIZE);
 
     memset(request, 'x', SIZE);
-    f->clients[0] = mockd_connect(f->cluster, "A");
     for (int i = 0; i < COUNT; i++) {
         mockd_send(f->clients[0], "*2\r\n$4\r\nQLEN\r\n$1048576\r\n", 24);
         mockd_send(f->clients[0], request, SIZE);
         assert_string_equal(send_line(f, f->clients[0], "\r\n", 0), "0");
     }
     free(request);
+}
+
+TEST(request_query_returns_nil_after_recording_overflow, struct fixture *f)
+{
+    f->clients[0] = mockd_connect(f->cluster, "A");
+    overflow_recording(f);
     assert_string_equal(send_line(f, f->conn, "requests", 0), "nil[]");
+}
+
+TEST(kept_requests_survive_recording_overflow, struct fixture *f)
+{
+#define REQUEST(command, fault)                                                                              \
+    "[\"conn\", 1, \"opened-after\", 0, \"node\", \"A\", \"command\", \"" command "\", \"fault\", \"" fault  \
+    "\"]"
+    f->clients[0] = mockd_connect(f->cluster, "A");
+    assert_string_equal(send_line(f, f->conn, "keep-requests", 0), "+OK");
+    assert_string_equal(send_line(f, f->conn, "fault A : error -NO", 0), "+OK");
+    assert_string_equal(send_line(f, f->clients[0], "TIME", 0), "-NO");
+    overflow_recording(f);
+    assert_string_equal(send_line(f, f->clients[0], "PING", 0), "+PONG");
+
+    assert_contains(send_line(f, f->conn, "requests", 0),
+                    "[" REQUEST("TIME", "fault A : error -NO") ", " REQUEST("QLEN", ""));
+    assert_null(strstr(send_line(f, f->conn, "requests 1", 0), "TIME"));
+    assert_string_equal(send_line(f, f->conn, "requests 21", 0), "[" REQUEST("PING", "") "]");
+    assert_string_equal(send_line(f, f->conn, "requests 22", 0), "[]");
+#undef REQUEST
 }
 
 TEST(help_lists_all_commands_and_steps, struct fixture *f)
@@ -284,7 +309,8 @@ TEST(help_lists_all_commands_and_steps, struct fixture *f)
                                            "why [JOB | events]",
                                            "transcript [COUNT]",
                                            "save FILE",
-                                           "requests",
+                                           "requests [SKIP]",
+                                           "keep-requests",
                                            "new [fresh-ports] [" MOCKD_SERVED_OPTIONS_USAGE
                                            "] [then STEP ...]",
                                            "advance D"};

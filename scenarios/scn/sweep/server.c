@@ -129,7 +129,10 @@ bool server_new_cluster(struct server *server, const char *options, const char *
     buffer_printf(&line, "new %s%s%s", options, step[0] != '\0' ? " then " : "", step);
     /* Clear any addresses that the previous run set with `announce`, so that new clients do not see them. */
     ok = server_query(server, "announce none", &arena, &reply) &&
-         server_query(server, line.data, &arena, &reply) && server_query(server, "nodes", &arena, &reply);
+         server_query(server, line.data, &arena, &reply) &&
+         server_query(server, "keep-requests", &arena, &reply);
+    if (ok)
+        ok = server_query(server, "nodes", &arena, &reply);
     if (ok)
         store_node_addresses(server, &reply);
     buffer_fini(&line);

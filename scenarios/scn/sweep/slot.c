@@ -24,6 +24,9 @@
 #define CLOCK_JUMP_US     120000000 /* size of the clock jump, which lets RETRY timers expire */
 #define TOTAL_MARGIN_US   60000000  /* run time allowed beyond ten times the baseline */
 
+/* A run is probably in an endless loop if it sends this many requests beyond twice the baseline's number. */
+enum { FLOOD_MARGIN = 50000 };
+
 /* Commands that do not count as progress, because a stuck client may send them repeatedly. */
 #define POLLING_COMMANDS "GETJOB,HELLO,PING,INFO"
 
@@ -73,9 +76,9 @@ bool slot_start(struct sweep *sweep, struct slot *slot, struct trial *trial)
 static enum trial_result classify_exit_status(const struct slot *slot, int status, struct buffer *message)
 {
     if (slot->was_killed) {
-        buffer_add_text(message, slot->has_overflowed ? "still busy after " : "still running after ");
+        buffer_add_text(message, slot->is_flooding ? "still busy after " : "still running after ");
         text_add_duration(message, slot->trial->took_us);
-        buffer_add_text(message, slot->has_overflowed ? ", doing far more work than the baseline run"
+        buffer_add_text(message, slot->is_flooding ? ", doing far more work than the baseline run"
                                  : trial_is_open_ended(slot->trial)
                                      ? "; set a read timeout in the client, or increase --timeout"
                                      : " of real time; the test is stuck or needs a longer --timeout");
@@ -116,7 +119,7 @@ static void evaluate_server_state(struct sweep *sweep, struct slot *slot, struct
                                                                        : &trial->job_diagnoses);
     if (trial->job_diagnoses.size > 0)
         buffer_add_char(&trial->job_diagnoses, '\n');
-    if (requests.kind != VALUE_NIL_ARRAY && !fault_was_triggered(&requests, trial) && result == TRIAL_PASSED)
+    if (!fault_was_triggered(&requests, trial) && result == TRIAL_PASSED)
         result = TRIAL_MISSED;
     if (trial->result == TRIAL_PASSED)
         trial->result = result;
@@ -190,26 +193,30 @@ static int64_t effective_us(const struct slot *slot)
     return slot->checked_us - slot->start_us - slot->stalled_us;
 }
 
-/* Returns a counter that increases whenever the test prints output or sends a non-polling command. */
-static uint64_t measure_progress(struct slot *slot)
+/* Counts the requests that the test has sent since the last check. */
+static void count_new_requests(const struct sweep *sweep, struct slot *slot)
 {
-    uint64_t progress = slot->test.output.size;
     struct value requests = {0};
     struct arena arena = {0};
+    char line[48];
 
-    server_query(&slot->server, "requests", &arena, &requests);
+    snprintf(line, sizeof(line), "requests %zu", slot->request_count);
+    server_query(&slot->server, line, &arena, &requests);
     for (size_t i = 0; i < requests.count; i++) {
         struct bytes command = value_get_field(&requests.items[i], "command")->text;
 
-        progress += command.size > 0 && !bytes_list_contains(bytes_of(POLLING_COMMANDS), ',', command.data);
+        if (command.size > 0 && !bytes_list_contains(bytes_of(POLLING_COMMANDS), ',', command.data))
+            slot->useful_request_count++;
     }
-    slot->has_overflowed = requests.kind == VALUE_NIL_ARRAY;
-    slot->has_new_requests = requests.count > slot->request_count;
-    slot->request_count = requests.count;
+    slot->request_count += requests.count;
+    slot->has_new_requests = requests.count > 0;
+    if (sweep->baseline_us > 0)
+        slot->is_flooding = requests.kind == VALUE_NIL_ARRAY ||
+                            slot->request_count > 2 * sweep->plan.request_count + FLOOD_MARGIN;
+
     if (slot->connect_us == 0 && requests.count > 0)
         slot->connect_us = effective_us(slot);
     arena_fini(&arena);
-    return progress;
 }
 
 /* Updates stalled_us with the time that the test, its server or scn spent waiting for a CPU. An interval in
@@ -235,7 +242,7 @@ static void update_stall_time(struct slot *slot)
  * makes no progress, the clock jumps ahead so that unacknowledged jobs are redelivered. */
 static void sync_cluster_clock(struct slot *slot)
 {
-    uint64_t progress = measure_progress(slot);
+    uint64_t progress = slot->test.output.size + slot->useful_request_count;
     int64_t elapsed_us = effective_us(slot), half_us = slot->trial->timeout_us / 2;
     int64_t wall_us = slot->checked_us - slot->start_us; /* the test sleeps in wall-clock time */
 
@@ -294,12 +301,13 @@ bool slot_is_done(struct sweep *sweep, struct slot *slot)
     if (slot->was_killed || real_now_us() - slot->checked_us < CHECK_INTERVAL_US)
         return false;
     update_stall_time(slot);
-    if (sweep->baseline_us == 0)
-        measure_progress(slot);
-    else if (should_advance_clock(sweep, slot))
+    if (sweep->baseline_us == 0) {
+        count_new_requests(sweep, slot);
+    } else if (should_advance_clock(sweep, slot)) {
+        count_new_requests(sweep, slot);
         sync_cluster_clock(slot);
-    slot->was_killed =
-        (sweep->baseline_us > 0 && slot->has_overflowed) || has_timed_out(slot, sweep->baseline_us);
+    }
+    slot->was_killed = slot->is_flooding || has_timed_out(slot, sweep->baseline_us);
     if (slot->was_killed)
         subprocess_kill(&slot->test);
     return false;

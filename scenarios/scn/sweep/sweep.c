@@ -79,7 +79,7 @@ static int64_t run_baseline(struct sweep *sweep, struct value *jobs)
             text_add_lines(error, buffer_bytes(&baseline.new_output), OUTPUT_LINES, "\n  ");
         }
         if (requests.kind == VALUE_NIL_ARRAY)
-            buffer_printf(error, "%s%s sent too many requests; try a shorter test",
+            buffer_printf(error, "%s%s sent too many requests (over two million); try a shorter test",
                           error->size > 0 ? "\n" : "", name);
         else if (plan->request_count == 0)
             buffer_printf(error,
@@ -315,7 +315,7 @@ static bool list_untriggered_faults(struct sweep *sweep, struct buffer *out)
 
     if (!server_query(&sweep->slots[0].server, "requests", &sweep->plan.arena, &requests))
         return false;
-    while (steps.size > 0 && requests.kind != VALUE_NIL_ARRAY) {
+    while (steps.size > 0) {
         struct bytes step = next_step(&steps);
         size_t hits = 0, newer_duplicates = 0;
 
