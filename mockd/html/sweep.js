@@ -4,6 +4,7 @@
  *
  *     {test, only,                 the test command, and the value of --only if given
  *      took_us,                    the duration of the sweep
+ *      caveats,                    one line for each thing that the sweep did not check, if any
  *      setupCommands,              comma-separated connection setup commands, e.g. "HELLO,AUTH"
  *      hitPrefix,                  the start of the transcript comment that precedes a faulted request
  *      target,                     the phrase in a fault's description that is replaced with the faulted command
@@ -140,7 +141,7 @@ class SweepPage {
     }
 
     drawCoverageGaps() {
-        const {trials, results, commands, only} = this.sweep;
+        const {trials, results, commands, only, caveats = ''} = this.sweep;
         const items = [];
         const untested = commands.filter((command) => command.hit < command.sent);
 
@@ -154,6 +155,7 @@ class SweepPage {
         }
         if (only !== undefined)
             items.push(`The sweep was limited by --only ${only}`);
+        items.push(...caveats.split('\n').filter((line) => line !== '').map(capitalize));
         if (items.length > 0)
             find('.untested').append(element('h3', {textContent: 'Coverage gaps'}),
                 element('ul', {}, ...items.map((textContent) => element('li', {textContent}))));

@@ -414,6 +414,25 @@ TEST(html_report_includes_fault_flags, struct fixture *f)
 #undef HAS_REPLY
 }
 
+TEST(every_report_lists_skipped_tests, struct fixture *f)
+{
+    char *xml;
+    size_t size;
+    FILE *out = open_memstream(&xml, &size);
+
+    add_trial(f, "closed", "A", 1, TRIAL_PASSED, "");
+    buffer_add_text(&f->sweep.skips, "needs five nodes\n");
+
+    assert_contains(write_report(f), "skipped by the test: needs five nodes\n");
+    assert_contains(write_html_report(f), "\"caveats\": \"skipped by the test: needs five nodes");
+    results_print_junit(&f->sweep, out);
+    fclose(out);
+    assert_contains(xml, " skipped=\"1\" ");
+    assert_contains(xml, "name=\"needs five nodes\"");
+    free(xml);
+    buffer_fini(&f->sweep.skips);
+}
+
 /* ---- Allow list ---- */
 
 /* Returns true if the allow list entry matches a `reply-lost at ADDJOB` trial with the given result. */

@@ -18,7 +18,9 @@ static void write_flag(FILE *out, const char *name, bool is_set)
 static void write_metadata(FILE *out, const struct sweep *sweep)
 {
     struct buffer test = {0};
+    struct buffer caveats = {0};
 
+    results_add_caveats(&caveats, sweep);
     for (char *const *word = sweep->argv; *word != NULL; word++) {
         buffer_add_text(&test, word > sweep->argv ? " " : "");
         text_add_shell_word(&test, *word);
@@ -26,10 +28,12 @@ static void write_metadata(FILE *out, const struct sweep *sweep)
     fprintf(out, "{\"took_us\": %" PRId64, real_now_us() - sweep->start_us);
     html_report_write_field(out, "test", buffer_bytes(&test));
     html_report_write_field(out, "only", bytes_of(sweep->plan.only));
+    html_report_write_field(out, "caveats", buffer_bytes(&caveats));
     html_report_write_field(out, "setupCommands", bytes_of(SETUP_COMMANDS));
     html_report_write_field(out, "hitPrefix", bytes_of(HIT_BY));
     html_report_write_field(out, "target", bytes_of(TARGET));
     buffer_fini(&test);
+    buffer_fini(&caveats);
 }
 
 static void write_faults(FILE *out)
