@@ -82,9 +82,11 @@ void disq_free(struct disq *client)
     disq_writer_fini(&client->setname);
     disq_settings_fini(&client->settings);
     free(client->ready);
-    if (client->is_freed != NULL)
-        *client->is_freed = true;
-    free(client);
+
+    if (client->callback_depth > 0)
+        client->is_freed = true; /* see invoke_callback in call.c */
+    else
+        free(client);
 }
 
 const char *disq_error_text(const struct disq *client)

@@ -213,18 +213,19 @@ static bool invoke_callback(struct disq *client)
     struct disq_call *call = client->calls;
     disq_done *done = call->done;
     uint64_t serial = call->serial;
-    bool is_freed = false, *outer = client->is_freed;
 
     assert(call->is_done);
-    client->is_freed = &is_freed;
     call->done = NULL;
+
+    client->callback_depth++;
     done(call->done_ctx, client);
-    if (is_freed) {
-        if (outer != NULL)
-            *outer = true;
+    client->callback_depth--;
+
+    if (client->is_freed) {
+        if (client->callback_depth == 0)
+            free(client);
         return false;
     }
-    client->is_freed = outer;
     if (client->calls != NULL && client->calls->serial == serial)
         disq_call_finish(client->calls);
     return true;

@@ -102,7 +102,11 @@ struct disq {
     uint64_t call_serial; /* serial number of the newest call */
     bool is_closing;      /* true during disq_free, when new calls are rejected */
     bool resolves_async;  /* true if an event loop requires background name resolution */
-    bool *is_freed;       /* set to true by disq_free if a callback frees the client; may be NULL */
+
+    /* If a callback frees the client, this struct must survive until the outermost callback has returned. No
+     * state is kept on the stack, because a failed test assertion may leave a callback with longjmp. */
+    unsigned callback_depth; /* number of completion callbacks that have not returned */
+    bool is_freed;           /* true if disq_free has released everything but this struct */
 
     /* Heaps of unsent requests, ordered by call; see scheduler.h. */
     struct disq_heap *runnable;

@@ -396,6 +396,44 @@ TEST(callback_can_dispatch_and_free_client, struct client_fixture *f)
     assert_string_equal(log.text, "finish 0|qlen 2|dispatch 0|");
 }
 
+static void jump_out(void *ctx, struct disq *client)
+{
+    longjmp(*(jmp_buf *)ctx, 1);
+}
+
+/* Frees the client while a zeroed array occupies the stack frames that longjmp has abandoned. */
+static __attribute__((noinline)) void assert_free_leaves_stack_intact(struct disq *client)
+{
+    volatile char stack[4096] = {0};
+
+    disq_free(client);
+    for (size_t i = 0; i < sizeof(stack); i++)
+        assert_int_equal(stack[i], 0);
+}
+
+/* A failed cmocka assertion leaves a callback in this way, and the test's teardown then frees the client. */
+TEST(client_can_be_freed_after_longjmp_from_callback, struct client_fixture *f)
+{
+    static struct disq *volatile client; /* static, so that leak checkers accept the documented leak */
+    struct callback_log log = {{0}};
+    jmp_buf jump;
+
+    client = fixture_connected_client(f, (struct disq_options){0});
+    f->client = NULL;
+    scripted_reply(f->a, "+PONG\r\n");
+    assert_int_equal(disq_on_done(client, disq_ping_start(client), jump_out, &jump), 0);
+    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &log), 0);
+    disq_wait(client);
+    if (setjmp(jump) == 0) {
+        disq_dispatch(client);
+        fail();
+    }
+
+    assert_free_leaves_stack_intact(client);
+    assert_string_equal(log.text, "qlen -12|"); /* -12 is DISQ_CANCELLED */
+    assert_int_equal(scripted_open_count(f->net), 0);
+}
+
 /* ---- disq_flush ---- */
 
 static void start_qlen(void *ctx, struct disq *client)

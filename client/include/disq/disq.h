@@ -686,7 +686,10 @@ int disq_qstat_parse(const struct disq_reply *reply, struct disq_qstat_result *q
  * To run the callbacks, call disq_dispatch after disq_process. The libevent adapter does this for you. */
 
 /* Called when a call completes. The callback can collect the result with a disq_finish_* function; otherwise
- * the result is discarded. It may also start new calls, make blocking calls and free the client. */
+ * the result is discarded. It may also start new calls, make blocking calls and free the client.
+ *
+ * If the callback exits with longjmp, as a failed cmocka assertion does, you can still free the client. That
+ * closes its connections and releases everything except the handle itself, which is leaked. */
 typedef void disq_done(void *ctx, struct disq *client);
 
 /* Attaches a completion callback to the call that was just started. Pass the return value of the disq_*_start
