@@ -11,6 +11,7 @@ enum {
     /* Space reserved for the "*N\r\n" header, which is written last, once the argument count is known. */
     HEADER_SIZE_MAX = NUMBER_SIZE_MAX + 3,
     ARG_OVERHEAD_MAX = NUMBER_SIZE_MAX + 5, /* space for the "$N\r\n" and "\r\n" around an argument */
+    SMALL_BUFFER_MAX = 256,                 /* disq_writer_shrink leaves buffers up to this size alone */
     RETAINED_BUFFER_MAX = 65536,            /* disq_writer_trim frees larger buffers */
 };
 
@@ -114,6 +115,21 @@ int disq_writer_set_number(struct disq_writer *writer, size_t at, int64_t number
     memmove(writer->buffer + writer->end, writer->buffer + rest_at, rest_size);
     writer->end += rest_size;
     return 0;
+}
+
+void disq_writer_shrink(struct disq_writer *writer)
+{
+    size_t needed = writer->end + ARG_OVERHEAD_MAX; /* disq_writer_set_number must not have to grow it */
+    char *buffer;
+
+    if (writer->capacity <= SMALL_BUFFER_MAX || writer->capacity <= 2 * needed)
+        return;
+
+    buffer = realloc(writer->buffer, needed);
+    if (buffer == NULL)
+        return;
+    writer->buffer = buffer;
+    writer->capacity = needed;
 }
 
 void disq_writer_trim(struct disq_writer *writer)

@@ -59,6 +59,9 @@ int disq_writer_end(struct disq_writer *writer);
  * than the old one. Returns 0 or DISQ_NO_MEMORY. */
 int disq_writer_set_number(struct disq_writer *writer, size_t at, int64_t number);
 
+/* Shrinks the buffer, if possible, when it is more than twice as large as the completed command needs. */
+void disq_writer_shrink(struct disq_writer *writer);
+
 /* Frees the buffer if it has grown beyond 64 KiB. */
 void disq_writer_trim(struct disq_writer *writer);
 

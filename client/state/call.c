@@ -6,7 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SPARE_CALLS_MAX = 4096 }; /* the free lists are emptied beyond this many finished calls */
+enum {
+    SPARE_CALLS_MAX = 4096,  /* the free lists are emptied beyond this many finished calls */
+    OVERSIZED_CALLS_MAX = 8, /* number of pending calls that may keep buffers larger than they need */
+};
 
 int disq_report_invalid_options(struct disq *client)
 {
@@ -92,6 +95,15 @@ static void recycle_call(struct disq_call *call)
     call->client->spare_calls = call;
 }
 
+/* Releases the memory that a call has inherited from earlier, larger calls. Otherwise, every call in a steady
+ * backlog would eventually be as large as the largest. */
+static void shrink_call(struct disq_call *call)
+{
+    disq_arena_fini(&call->arena);
+    for (struct disq_request *request = call->requests; request != NULL; request = request->next)
+        disq_writer_shrink(&request->writer);
+}
+
 int disq_call_submit(struct disq_call *call, int rc)
 {
     struct disq *client = call->client;
@@ -105,6 +117,11 @@ int disq_call_submit(struct disq_call *call, int rc)
         recycle_call(call);
         return rc;
     }
+
+    /* The first few calls are exempt, so that a client without a backlog does not need to allocate. */
+    if (client->call_count >= OVERSIZED_CALLS_MAX)
+        shrink_call(call);
+
     if (client->calls == NULL)
         client->calls = call;
     else

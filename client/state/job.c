@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT */
-/* Each job is stored together with its strings in a single allocation. Freed jobs go on a free list, so
- * receiving jobs requires no allocations in the steady state. */
+/* Each job is stored together with its strings in a single allocation. Freed jobs go on a bounded free list,
+ * so receiving jobs of similar sizes requires no allocations in the steady state. */
 #include "client/state/job.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-enum { RETAINED_BLOCK_MAX = 65536 }; /* larger blocks are freed instead of being reused */
+enum {
+    SPARE_BYTES_MAX = 1 << 20, /* total capacity of the blocks on the free list */
+    OVERSIZE_FACTOR_MAX = 4,   /* a block is not reused for a job that is this many times smaller */
+};
 
 struct block {
     struct disq_job job;           /* must be the first member, so that pointers can be cast */
@@ -40,15 +43,23 @@ struct disq_delivery *disq_job_get_delivery(struct disq_job *job)
 /* Allocates a block with `size` bytes for strings, preferably from the free list. Returns NULL on failure. */
 static struct block *alloc_block(struct disq *client, size_t size)
 {
-    struct block *spare = (struct block *)client->spare_jobs;
-    size_t capacity = spare != NULL ? spare->capacity : 0;
-    struct block *block = disq_buffer_grow(spare, &capacity, sizeof(*block) + size);
+    struct block *block = (struct block *)client->spare_jobs;
+    size_t needed = sizeof(*block) + size;
+    size_t capacity = 0;
 
-    if (block == NULL)
-        return NULL;
-    if (spare != NULL)
+    if (block != NULL) {
         client->spare_jobs = block->job.next;
-    block->capacity = capacity;
+        client->spare_job_bytes -= block->capacity;
+
+        /* If small jobs could take large blocks, every block would eventually be as large as the largest. */
+        if (needed <= block->capacity && needed > block->capacity / OVERSIZE_FACTOR_MAX)
+            return block;
+        free(block);
+    }
+
+    block = disq_buffer_grow(NULL, &capacity, needed);
+    if (block != NULL)
+        block->capacity = capacity;
     return block;
 }
 
@@ -124,17 +135,21 @@ int disq_jobs_parse(struct disq *client, const struct disq_reply *reply, struct 
 
 void disq_job_free(struct disq *client, struct disq_job *job)
 {
-    if (job == NULL)
-        return;
-    disq_deliveries_remove(disq_job_get_delivery(job));
+    struct block *block = (struct block *)job;
 
-    if (client == NULL || ((struct block *)job)->capacity > RETAINED_BLOCK_MAX) {
-        free(job);
+    if (block == NULL)
+        return;
+    disq_deliveries_remove(&block->delivery);
+
+    if (client == NULL || client->spare_job_bytes + block->capacity > SPARE_BYTES_MAX) {
+        free(block);
         return;
     }
+
     assert(job != client->spare_jobs); /* detect a double free */
     job->next = client->spare_jobs;
     client->spare_jobs = job;
+    client->spare_job_bytes += block->capacity;
 }
 
 void disq_job_list_free(struct disq *client, struct disq_job *jobs)

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests asynchronous calls, events and callbacks. See also tests/client_scripts/calls.txt. */
+#include "client/state/call.h"
 #include "mockd/lab.h"
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
+#include <malloc.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -274,6 +276,79 @@ TEST(error_text_tracks_latest_call, struct client_fixture *f)
     disq_wait(client);
     assert_int_equal(disq_finish(client), 0);
     assert_string_equal(disq_error_text(client), "");
+}
+
+/* ---- Memory ---- */
+
+/* Returns the memory that the pending calls hold, apart from the connections' output buffers. */
+static size_t get_pending_call_bytes(const struct disq *client)
+{
+    size_t bytes = 0;
+
+    for (const struct disq_call *call = client->calls; call != NULL; call = call->next)
+        bytes += sizeof(*call) + call->arena.size + sizeof(*call->requests) + call->requests->writer.capacity;
+    return bytes;
+}
+
+/* The small calls reuse the memory of calls that had large commands and large replies. */
+TEST(backlog_of_small_calls_does_not_keep_large_buffers)
+{
+    enum { CALLS = 500, LARGE = 4000, SMALL = 100 };
+    static const char body[LARGE];
+    struct mockd_lab *lab = mockd_lab_new(NULL);
+    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+    const struct disq_bytes ping[] = {{"PING", 4}, {body, LARGE}};
+
+    for (int i = 0; i < CALLS; i++)
+        assert_int_equal(disq_command_start(client, ping, 2), 0);
+    assert_int_equal(disq_flush(client, 1000), 0);
+    for (int i = 0; i < CALLS; i++) {
+        assert_int_equal(disq_finish(client), 0);
+        assert_int_equal(disq_addjob_start(client, "q", body, SMALL, NULL), 0);
+    }
+
+    /* This is the bound documented for max_pending. */
+    assert_in_range(get_pending_call_bytes(client), CALLS * SMALL, CALLS * (1024 + 4 * SMALL));
+
+    assert_int_equal(disq_flush(client, 1000), 0);
+    for (int i = 0; i < CALLS; i++)
+        assert_int_equal(disq_finish(client), 0);
+    disq_free(client);
+    assert_int_equal(mockd_lab_free(lab), 0);
+}
+
+/* Adds `count` jobs with bodies of `size` bytes, and fetches them with a single GETJOB. */
+static struct disq_job *add_and_fetch_jobs(struct disq *client, int count, size_t size)
+{
+    char *body = calloc(1, size);
+    struct disq_job *jobs;
+
+    for (int i = 0; i < count; i++)
+        assert_int_equal(disq_addjob(client, "q", body, size, NULL, NULL), 0);
+    assert_int_equal(disq_getjob(client, "q", &(struct disq_getjob_options){.count = count}, &jobs), 0);
+    free(body);
+    return jobs;
+}
+
+TEST(memory_of_freed_jobs_is_bounded)
+{
+    struct mockd_lab *lab = mockd_lab_new(NULL);
+    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+    struct disq_job *small_job;
+    size_t spare_blocks = 0;
+
+    /* Each of these jobs takes a block of 32 KiB, so 32 of them fit in the documented 1 MiB. */
+    disq_job_list_free(client, add_and_fetch_jobs(client, 100, 30000));
+    for (const struct disq_job *job = client->spare_jobs; job != NULL; job = job->next)
+        spare_blocks++;
+    small_job = add_and_fetch_jobs(client, 1, 100);
+
+    assert_int_equal(spare_blocks, 32);
+    assert_in_range(malloc_usable_size(small_job), 100, 1024);
+
+    disq_job_free(client, small_job);
+    disq_free(client);
+    assert_int_equal(mockd_lab_free(lab), 0);
 }
 
 /* ---- Completion callbacks ---- */

@@ -337,7 +337,8 @@ struct disq_job {
     int64_t additional_deliveries; /* redeliveries not caused by NACK; requires the same options */
 };
 
-/* Frees a single job, ignoring job->next. The client may reuse the memory. Does nothing if `job` is NULL. */
+/* Frees a single job, ignoring job->next. The client keeps up to 1 MiB of freed jobs for reuse. Does nothing
+ * if `job` is NULL. */
 void disq_job_free(struct disq *client, struct disq_job *job);
 
 /* Frees an entire list of jobs. Does nothing if `jobs` is NULL. */
