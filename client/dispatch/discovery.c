@@ -70,8 +70,18 @@ static int set_home_node(struct disq *client, struct disq_node *node)
         disq_emit_event(client, DISQ_EVENT_MOVED, disq_node_address(from, false), node->conn->address,
                         client->discovery.reason);
     client->discovery.from = NULL;
+    client->discovery.failed_rounds = 0;
     client->discovery.is_active = false;
     return 0;
+}
+
+static void back_off(struct disq *client)
+{
+    struct disq_discovery *discovery = &client->discovery;
+
+    discovery->failed_rounds++;
+    discovery->pause_until_us =
+        client->now_us + disq_settings_backoff_us(&client->settings, discovery->failed_rounds);
 }
 
 /* Ends a round in which no node was reachable, and starts or schedules the next one. Returns 0, or an error
@@ -89,8 +99,7 @@ static int end_discovery_round(struct disq *client)
     }
     if (was_empty || discovery->failure == DISQ_NOAUTH || (attempts > 0 && discovery->rounds >= attempts))
         return discovery->failure;
-    discovery->pause_until_us =
-        client->now_us + disq_settings_backoff_us(&client->settings, discovery->rounds);
+    back_off(client);
     return 0;
 }
 
@@ -116,20 +125,46 @@ static int try_next_node(struct disq *client)
     return rc == DISQ_NO_MEMORY ? rc : 0;
 }
 
+static void start_search(struct disq *client)
+{
+    struct disq_discovery *discovery = &client->discovery;
+
+    discovery->is_active = true;
+    discovery->deadline_us = disq_deadline_from_ms(client, client->settings.options.connect_timeout_ms);
+    discovery->rounds = 0;
+    discovery->failure = DISQ_CANNOT_CONNECT;
+    discovery->node = NULL;
+
+    /* A worker follows each failed search with another, so its backoff must carry over. An application's call
+     * starts afresh, because a long delay could use up all of its time. */
+    if (client->worker_call_count == 0)
+        discovery->failed_rounds = 0;
+
+    start_discovery_round(client);
+}
+
+static void fail_search(struct disq *client, int rc)
+{
+    struct disq_discovery *discovery = &client->discovery;
+
+    discovery->is_active = false;
+    discovery->failure = rc;
+    discovery->failed_serial = client->call_serial;
+
+    /* A worker waits for the rest of the delay before it searches again. */
+    if (discovery->pause_until_us == 0)
+        back_off(client);
+}
+
 int disq_discovery_step(struct disq *client)
 {
     struct disq_discovery *discovery = &client->discovery;
     int rc = 0;
 
     assert(client->home == NULL);
-    if (!discovery->is_active) {
-        discovery->is_active = true;
-        discovery->deadline_us = disq_deadline_from_ms(client, client->settings.options.connect_timeout_ms);
-        discovery->rounds = 0;
-        discovery->failure = DISQ_CANNOT_CONNECT;
-        discovery->node = NULL;
-        start_discovery_round(client);
-    }
+    if (!discovery->is_active)
+        start_search(client);
+
     for (;;) {
         const struct disq_conn *conn = discovery->node != NULL ? discovery->node->conn : NULL;
 
@@ -141,9 +176,7 @@ int disq_discovery_step(struct disq *client)
         if (rc == 0 && client->now_us >= discovery->deadline_us)
             rc = discovery->failure;
         if (rc != 0) {
-            discovery->is_active = false;
-            discovery->failure = rc;
-            discovery->failed_serial = client->call_serial;
+            fail_search(client, rc);
             return rc;
         }
         if (client->now_us < discovery->pause_until_us)

@@ -41,7 +41,8 @@
 struct disq_discovery {
     bool is_active;
     int64_t deadline_us;
-    int64_t pause_until_us; /* end of the backoff delay between rounds, or 0 if none */
+    int64_t pause_until_us; /* end of the backoff delay after a round, or 0 during a round */
+    unsigned failed_rounds; /* consecutive failed rounds, which determine that delay */
     uint64_t round;         /* round counter across all searches; a round tries each node once */
     unsigned rounds;        /* number of rounds completed in the current search */
     uint64_t choice;        /* random value for breaking ties between nodes in this round */

@@ -142,10 +142,10 @@ static bool is_permanent_error(int rc)
     return rc == DISQ_NOAUTH || rc == DISQ_INVALID || rc == DISQ_SERVER_ERROR || rc == DISQ_BADID;
 }
 
-/* Returns true if a call failed without getting an answer from the node. */
+/* Returns true if a call failed without getting an answer, although the cluster may be reachable. */
 static bool is_transport_error(int rc)
 {
-    return rc == DISQ_TIMEOUT || rc == DISQ_CLOSED || rc == DISQ_CANNOT_CONNECT || rc == DISQ_NO_MEMORY;
+    return rc == DISQ_TIMEOUT || rc == DISQ_CLOSED || rc == DISQ_NO_MEMORY;
 }
 
 /* Updates the backoff state after a call. A failure pauses new calls, and a success ends the pause. */
@@ -162,7 +162,13 @@ static void update_backoff(struct disq_worker *worker, int rc)
     if (is_permanent_error(rc))
         worker->rc = rc; /* stops the worker */
     worker->failures++;
-    worker->pause_until_us = client->now_us + disq_settings_backoff_us(&client->settings, worker->failures);
+
+    /* Discovery has its own backoff, and a second one would add to it. */
+    if (rc == DISQ_CANNOT_CONNECT)
+        worker->pause_until_us = client->discovery.pause_until_us;
+    else
+        worker->pause_until_us =
+            client->now_us + disq_settings_backoff_us(&client->settings, worker->failures);
 }
 
 /* Returns an empty slot that is not in any heap. Released slots are reused before untouched ones. */
@@ -279,8 +285,10 @@ static void finish_heartbeat(struct disq_worker *worker, struct held *held, int 
     if (was_postponed) {
         held->has_retry = true;
         held->heartbeat_at_us = client->now_us + retry_s * SECOND_US / 2;
+    } else if (rc == DISQ_CANNOT_CONNECT) {
+        held->heartbeat_at_us = client->discovery.pause_until_us;
     } else if (is_transport_error(rc)) {
-        /* The retry timer keeps running, so always try again after the shortest backoff. */
+        /* The retry timer keeps running, so try again after the shortest backoff. */
         held->heartbeat_at_us = client->now_us + disq_settings_backoff_us(&client->settings, 1);
     } else {
         held->heartbeat_at_us = DISQ_NEVER;

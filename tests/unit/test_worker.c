@@ -586,6 +586,61 @@ TEST(worker_backs_off_while_disconnected, struct client_fixture *f)
     assert_int_equal(fixture_elapsed_ms(f), 700 + 800 + 100);
 }
 
+/* Steps the worker at each of its deadlines until the fixture's clock reaches `elapsed_ms`. */
+static void run_until(struct client_fixture *f, int64_t elapsed_ms)
+{
+    const struct disq_env *env = scripted_env(f->net);
+    int64_t end_us = SCRIPTED_START_US + elapsed_ms * MILLISECONDS;
+
+    while (scripted_now_us(f->net) < end_us) {
+        struct disq_ready ready[3];
+        int64_t deadline_us;
+
+        assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
+        deadline_us = disq_worker_next_deadline(f->worker);
+        env->wait(env->ctx, ready, disq_poll_handles(f->client, ready, 3),
+                  deadline_us < end_us ? deadline_us : end_us);
+    }
+}
+
+/* Each GETJOB gives up after the 5 s connect timeout, but the delay keeps doubling until it reaches 10 s. */
+TEST(reconnect_backoff_spans_calls_until_connected, struct client_fixture *f)
+{
+    struct handler handler = {0};
+
+    scripted_set_node_list(f->a, "a a 1 1");
+    scripted_refuse(f->a, false);
+    setup_worker(f, fixture_client(f, (struct disq_options){0}), &handler, (struct disq_worker_options){0});
+    run_until(f, 40000);
+    assert_string_equal(scripted_dials(f->net), "0.000 a:1|0.100 a:1|0.300 a:1|0.700 a:1|1.500 a:1|3.100 a:1|"
+                                                "6.300 a:1|12.700 a:1|22.700 a:1|32.700 a:1|");
+
+    /* The lost GETJOB is followed by one backoff delay, and then by a search that starts over. */
+    scripted_accept(f->a);
+    scripted_reply(f->a, "*-1\r\n");
+    run_until(f, 43000);
+    scripted_refuse(f->a, false);
+    run_until(f, 43500);
+    assert_contains(scripted_dials(f->net), "|32.700 a:1|42.700 a:1|43.100 a:1|43.200 a:1|43.400 a:1|");
+}
+
+/* The worker is full, so only WORKING makes it connect. Each WORKING tries the delivering node first. */
+TEST(heartbeats_respect_reconnect_backoff, struct client_fixture *f)
+{
+    struct handler handler = {.outcomes = {DISQ_JOB_PENDING}};
+
+    scripted_set_node_list(f->a, "a a 1 1");
+    setup_worker(f, fixture_connected_client(f, (struct disq_options){.connect_attempts = 1}), &handler,
+                 (struct disq_worker_options){.max_in_flight = 1});
+    scripted_reply_job(f->a, 'a', 1);
+    run_until(f, 100);
+    scripted_refuse(f->a, false);
+    run_until(f, 30000);
+
+    /* The first is due at 0.5 s, and the others follow after 0.1, 0.2, 0.4, 0.8, 1.6, 3.2, 6.4 and 10 s. */
+    assert_int_equal(disq_worker_get_counts(f->worker).heartbeats, 9);
+}
+
 TEST(only_permanent_errors_stop_worker, struct client_fixture *f)
 {
     static const struct {

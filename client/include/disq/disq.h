@@ -225,7 +225,8 @@ struct disq_options {
     int64_t connect_timeout_ms; /* total time allowed for connecting, including retries. Default: 5000 */
     int64_t backoff_initial_ms; /* delay before retrying when no node is reachable. Default: 100 */
     int64_t backoff_max_ms;     /* upper limit for that delay, which doubles on each retry and is then
-                                 * randomly shortened by up to half. Default: 10000 */
+                                 * randomly shortened by up to half. It starts over with each call, except
+                                 * for a worker's calls. Default: 10000 */
     int64_t connect_attempts;   /* maximum passes over the node list. Default: until connect_timeout_ms */
     int64_t hello_interval_ms;  /* interval for refreshing the node list with HELLO. Default: 30000 */
 
@@ -774,8 +775,9 @@ void disq_cancel(struct disq *client);
  *     disq_worker_free(worker);
  *
  * Jobs are fetched and acknowledged in batches, and the acknowledgments for one batch are pipelined with the
- * request for the next. If a node fails, the worker fails over to another. Processing is at-least-once: a job
- * is acknowledged only after it has been handled, so it may be handled twice but is never dropped.
+ * request for the next. If a node fails, the worker fails over to another. While no node is reachable, the
+ * delay between attempts grows to the client's backoff_max_ms. Processing is at-least-once: a job is
+ * acknowledged only after it has been handled, so it may be handled twice but is never dropped.
  *
  * Disque can redeliver an acknowledged job if another node had imported it. The worker therefore remembers
  * most of the last 8192 jobs that it finished. If one of them is redelivered, the worker acknowledges it on
