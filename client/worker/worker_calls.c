@@ -20,10 +20,48 @@
  * how long ago the job was queued. Later heartbeats use the retry time from the WORKING reply. */
 #define FIRST_HEARTBEAT_US INT64_C(500000)
 
-/* Returns the slot at the top of a `by_state` heap, or NULL if the heap is empty. */
-static struct held *peek_held_job(struct disq_heap *heap)
+/* Returns the slot at the top of the `retrying` heap, or NULL if no retry is being delayed. */
+static struct held *peek_delayed_job(const struct disq_worker *worker)
 {
-    return heap != NULL ? DISQ_HEAP_ENTRY(heap, struct held, by_state) : NULL;
+    return worker->retrying != NULL ? DISQ_HEAP_ENTRY(worker->retrying, struct held, by_delay) : NULL;
+}
+
+/* Removes a slot from its list, if any. */
+static void unlink_slot(struct held *held)
+{
+    struct held_list *list = held->list;
+
+    if (list == NULL)
+        return;
+
+    if (held->previous != NULL)
+        held->previous->next = held->next;
+    else
+        list->first = held->next;
+
+    if (held->next != NULL)
+        held->next->previous = held->previous;
+    else
+        list->last = held->previous;
+
+    held->list = NULL;
+}
+
+/* Moves a slot to the end of `list`. A slot that is already in the list keeps its place. */
+static void move_slot(struct held *held, struct held_list *list)
+{
+    if (held->list == list)
+        return;
+    unlink_slot(held);
+
+    held->list = list;
+    held->previous = list->last;
+    held->next = NULL;
+    if (list->last != NULL)
+        list->last->next = held;
+    else
+        list->first = held;
+    list->last = held;
 }
 
 /* Returns true if the job's NACK is being delayed at the request of disq_worker_retry. */
@@ -32,21 +70,22 @@ static bool has_delayed_nack(const struct held *held)
     return held->state == HELD_PENDING && held->nack_at_us > 0;
 }
 
-/* Moves the job to `sent`, `retrying` or `in_state`. In each heap, the smallest key is on top. */
-static void update_state_heap(struct disq_worker *worker, struct held *held)
+/* Moves the job to `sent`, `retrying` or `in_state`. */
+static void update_state_index(struct disq_worker *worker, struct held *held)
 {
+    disq_heap_remove(&held->by_delay);
+
     if (held->call != 0) {
-        /* Calls finish in the order of their serial numbers. */
-        disq_heap_move(&worker->sent, &held->by_state, (int64_t)held->call);
+        move_slot(held, &worker->sent);
     } else if (has_delayed_nack(held)) {
         /* The top job is the next to be evicted. Negating the time puts the longest delay first, and 0 puts
          * last the jobs that Disque might never redeliver. */
         int64_t eviction_order = held->has_retry ? -held->nack_at_us : 0;
 
-        disq_heap_move(&worker->retrying, &held->by_state, eviction_order);
+        unlink_slot(held);
+        disq_heap_insert(&worker->retrying, &held->by_delay, eviction_order);
     } else {
-        /* Equal keys keep the jobs in slot order. */
-        disq_heap_move(&worker->in_state[held->state], &held->by_state, 0);
+        move_slot(held, &worker->in_state[held->state]);
     }
 }
 
@@ -77,7 +116,7 @@ static void update_timer_heap(struct disq_worker *worker, struct held *held)
 void disq_worker_set_job_state(struct disq_worker *worker, struct held *held, enum held_state state)
 {
     held->state = state;
-    update_state_heap(worker, held);
+    update_state_index(worker, held);
     update_timer_heap(worker, held);
 }
 
@@ -171,17 +210,17 @@ static void update_backoff(struct disq_worker *worker, int rc)
             client->now_us + disq_settings_backoff_us(&client->settings, worker->failures);
 }
 
-/* Returns an empty slot that is not in any heap. Released slots are reused before untouched ones. */
+/* Returns an empty slot that is not in any list. Released slots are reused before untouched ones. */
 static struct held *allocate_slot(struct disq_worker *worker)
 {
-    struct held *released = peek_held_job(worker->in_state[HELD_FREE]);
+    struct held *released = worker->in_state[HELD_FREE].last;
 
     assert(worker->held_count < worker->held_size);
     worker->held_count++;
 
     if (released == NULL)
         return &worker->held[worker->held_end++];
-    disq_heap_remove(&released->by_state);
+    unlink_slot(released);
     return released;
 }
 
@@ -310,14 +349,9 @@ static void finish_job_call(struct disq_worker *worker)
     if (heartbeat_job != NULL && heartbeat_job->heartbeat == call)
         finish_heartbeat(worker, heartbeat_job, rc, call->number);
 
-    /* The jobs that this call reported are at the top of `sent`. */
-    while (worker->sent != NULL) {
-        struct held *held = peek_held_job(worker->sent);
-
-        if (held->call != call->serial)
-            break;
-        on_job_result_reply(worker, held, rc);
-    }
+    /* The jobs that this call reported are at the front of `sent`. */
+    while (worker->sent.first != NULL && worker->sent.first->call == call->serial)
+        on_job_result_reply(worker, worker->sent.first, rc);
 }
 
 void disq_worker_finish_calls(struct disq_worker *worker)
@@ -338,13 +372,13 @@ void disq_worker_finish_calls(struct disq_worker *worker)
 
 struct held *disq_worker_next_job(struct disq_worker *worker)
 {
-    return peek_held_job(worker->in_state[HELD_FETCHED]);
+    return worker->in_state[HELD_FETCHED].first;
 }
 
 bool disq_worker_has_unsent_results(const struct disq_worker *worker)
 {
-    return worker->in_state[HELD_TO_ADD] != NULL || worker->in_state[HELD_TO_ACK] != NULL ||
-           worker->in_state[HELD_TO_NACK] != NULL;
+    return worker->in_state[HELD_TO_ADD].first != NULL || worker->in_state[HELD_TO_ACK].first != NULL ||
+           worker->in_state[HELD_TO_NACK].first != NULL;
 }
 
 static void count_started_call(struct disq_worker *worker)
@@ -389,7 +423,7 @@ void disq_worker_start_heartbeats(struct disq_worker *worker)
 
     /* A stopping worker does not wait for retry delays to expire. */
     while (worker->retrying != NULL && worker->is_stopping)
-        end_retry_delay(worker, peek_held_job(worker->retrying));
+        end_retry_delay(worker, peek_delayed_job(worker));
 
     /* Both branches reschedule the job, which brings the next timer to the top. */
     while (worker->timers != NULL && worker->timers->key <= client->now_us) {
@@ -408,31 +442,24 @@ typedef int start_ids_fn(struct disq *client, const char *const *ids, size_t cou
  * and tries again later, because a job with RETRY 0 would otherwise be lost. */
 static void start_batch(struct disq_worker *worker, enum held_state state, start_ids_fn *start)
 {
-    struct disq_heap *batch = NULL;
+    const struct held_list *batch = &worker->in_state[state];
     size_t count = 0;
     int rc;
 
-    /* A heap cannot be iterated, so collect the IDs while moving the jobs to a temporary one. */
-    while (worker->in_state[state] != NULL) {
-        struct held *held = peek_held_job(worker->in_state[state]);
-
+    for (const struct held *held = batch->first; held != NULL; held = held->next)
         worker->ids[count++] = held->job->id;
-        disq_heap_move(&batch, &held->by_state, 0);
-    }
     if (count == 0)
         return;
 
     rc = start(worker->client, worker->ids, count);
     if (rc != 0) {
         update_backoff(worker, rc);
-        while (batch != NULL) /* move the jobs back to in_state */
-            disq_worker_set_job_state(worker, peek_held_job(batch), state);
         return;
     }
     count_started_call(worker);
 
-    while (batch != NULL) {
-        struct held *held = peek_held_job(batch);
+    while (batch->first != NULL) {
+        struct held *held = batch->first;
 
         /* A WORKING that is resent after the NACK would dequeue the job again. */
         if (state == HELD_TO_NACK && held->heartbeat != NULL)
@@ -481,8 +508,8 @@ static void send_dead_letters(struct disq_worker *worker)
     if (options.replicate == 0)
         options.replicate = get_dead_letter_replicas(worker);
 
-    while (worker->in_state[HELD_TO_ADD] != NULL) {
-        struct held *held = peek_held_job(worker->in_state[HELD_TO_ADD]);
+    while (worker->in_state[HELD_TO_ADD].first != NULL) {
+        struct held *held = worker->in_state[HELD_TO_ADD].first;
         const struct disq_job *job = held->job;
         int rc =
             disq_addjob_start(worker->client, worker->dead_queue->data, job->body, job->body_size, &options);
@@ -500,8 +527,8 @@ static void send_dead_letters(struct disq_worker *worker)
 static void drop_unsent_results(struct disq_worker *worker)
 {
     for (int state = HELD_TO_ADD; state <= HELD_TO_NACK; state++) {
-        while (worker->in_state[state] != NULL)
-            abandon_job(worker, peek_held_job(worker->in_state[state]));
+        while (worker->in_state[state].first != NULL)
+            abandon_job(worker, worker->in_state[state].first);
     }
 }
 
@@ -556,14 +583,14 @@ static int64_t get_getjob_timeout_ms(const struct disq_worker *worker)
  * would starve newer jobs, because Disque delivers the oldest job first. */
 static void evict_delayed_job(struct disq_worker *worker)
 {
-    struct held *longest_delayed = peek_held_job(worker->retrying);
+    struct held *longest_delayed = peek_delayed_job(worker);
     bool has_room = count_in_flight(worker) < worker->options.max_in_flight;
 
     if (longest_delayed == NULL || has_room || worker->is_stopping)
         return;
 
     /* Any other job will make room by itself once its outcome is sent. */
-    if (worker->in_state[HELD_PENDING] != NULL || disq_worker_has_unsent_results(worker))
+    if (worker->in_state[HELD_PENDING].first != NULL || disq_worker_has_unsent_results(worker))
         return;
 
     /* Releasing a job loses it, unless Disque is known to redeliver it. */
@@ -612,7 +639,7 @@ void disq_worker_start_calls(struct disq_worker *worker)
 
     /* This also expires retry delays, which can leave more jobs to NACK. */
     disq_worker_start_heartbeats(worker);
-    if (worker->in_state[HELD_TO_NACK] != NULL)
+    if (worker->in_state[HELD_TO_NACK].first != NULL)
         start_batch(worker, HELD_TO_NACK, disq_nack_start);
 
     if (should_drop_unsent_results(worker, DISQ_OK))

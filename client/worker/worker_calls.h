@@ -22,6 +22,12 @@ enum held_state {
     HELD_STATE_COUNT,
 };
 
+/* A doubly linked list of slots, in the order in which they were added. */
+struct held_list {
+    struct held *first;
+    struct held *last;
+};
+
 /* A slot for a job that the worker holds. */
 struct held {
     enum held_state state;
@@ -32,7 +38,10 @@ struct held {
     int64_t nack_at_us;          /* time of the NACK scheduled by disq_worker_retry, or 0 */
     bool has_retry;              /* true if WORKING confirmed that the job has a nonzero retry time */
 
-    struct disq_heap by_state; /* node in the worker's in_state, sent or retrying heap */
+    struct held_list *list; /* the worker's in_state or sent list that contains the slot, or NULL */
+    struct held *next;
+    struct held *previous;
+    struct disq_heap by_delay; /* node in the retrying heap, while the job's NACK is delayed */
     struct disq_heap by_time;  /* node in the timers or untimed heap, until the job's outcome is sent */
     struct held *next_in_bucket;
 };
@@ -50,10 +59,10 @@ struct disq_worker {
     size_t held_count; /* number of slots in use */
     size_t held_end;   /* index of the first slot that has never been used */
 
-    /* Indexes that avoid a linear scan of `held`. The heaps are maintained by disq_worker_set_job_state, and
-     * ties are broken by slot order. */
-    struct disq_heap *in_state[HELD_STATE_COUNT]; /* slots not in `sent` or `retrying`, by state */
-    struct disq_heap *sent;                       /* jobs whose outcome is in flight, oldest first */
+    /* Indexes that avoid a linear scan of `held`. The lists and heaps are maintained by
+     * disq_worker_set_job_state, and the heaps break ties by slot order. */
+    struct held_list in_state[HELD_STATE_COUNT]; /* slots not in `sent` or `retrying`, by state */
+    struct held_list sent; /* jobs whose outcome is in flight, in the order in which their calls finish */
     struct disq_heap *retrying; /* delayed retries, latest first; jobs without has_retry come last */
     struct disq_heap *timers;   /* jobs ordered by the time of their next WORKING or NACK */
     struct disq_heap *untimed;  /* jobs with no WORKING or NACK scheduled */
@@ -93,7 +102,7 @@ bool disq_worker_has_finished_job(const struct disq_worker *worker, const struct
 /* Returns true if the job has exceeded max_deliveries and must be moved to dead_queue. */
 bool disq_worker_should_dead_letter(const struct disq_worker *worker, const struct disq_job *job);
 
-/* Sets the slot's state and updates the worker's heaps. Call this after modifying any field of `held`. */
+/* Sets the slot's state and updates the worker's indexes. Call this after modifying any field of `held`. */
 void disq_worker_set_job_state(struct disq_worker *worker, struct held *held, enum held_state state);
 
 /* Returns the hash table link that points to the job's slot. The link is NULL if the job is not held. */
