@@ -27,6 +27,7 @@ add_library(disq STATIC
     commands/queue_commands.c
     commands/results.c
     commands/scan.c
+    worker/shutdown.c
     worker/worker.c
     worker/worker_calls.c
     disq.c

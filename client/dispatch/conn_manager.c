@@ -342,6 +342,24 @@ void disq_conns_drop(struct disq *client, struct disq_conn *conn, int reason)
     disq_conn_close(conn, disq_get_env(client));
 }
 
+void disq_conns_drop_unresponsive(struct disq *client, int64_t avoid_until_us)
+{
+    struct disq_conn *next;
+
+    for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
+        struct disq_node *node = conn->node;
+
+        next = conn->next; /* `conn` may be freed below */
+        if (conn->expected == NULL)
+            continue;
+
+        node->connect_deadline_us = client->now_us; /* leaves no time for the node's other addresses */
+        disq_conns_drop(client, conn, DISQ_TIMEOUT);
+        node->priority = DISQ_PRIORITY_UNHEALTHY;
+        node->retry_at_us = avoid_until_us;
+    }
+}
+
 /* ---- HELLO replies ---- */
 
 /* Reassigns a connection to `node` after HELLO reveals that the address belongs to a different node. */

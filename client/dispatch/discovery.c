@@ -187,6 +187,12 @@ int disq_discovery_step(struct disq *client)
     }
 }
 
+void disq_discovery_reset(struct disq *client)
+{
+    client->discovery.is_active = false;
+    client->discovery.failed_rounds = 0;
+}
+
 int64_t disq_discovery_deadline(const struct disq *client)
 {
     const struct disq_discovery *discovery = &client->discovery;

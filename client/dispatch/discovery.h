@@ -12,6 +12,9 @@
  * still in progress. Fails with DISQ_CANNOT_CONNECT, DISQ_NOAUTH or DISQ_NO_MEMORY. */
 int disq_discovery_step(struct disq *client);
 
+/* Abandons the current search and its backoff. Any request that still needs a node starts a new search. */
+void disq_discovery_reset(struct disq *client);
+
 /* Returns the time at which disq_discovery_step must run even without I/O, or DISQ_NEVER. */
 int64_t disq_discovery_deadline(const struct disq *client);
 

@@ -102,6 +102,13 @@ void disq_cancel(struct disq *client)
         fail_calls(client, DISQ_CANCELLED);
 }
 
+void disq_scheduler_cancel_unsent(struct disq_request *request)
+{
+    assert(request->state == DISQ_REQUEST_WAITING);
+    disq_heap_remove(&request->unsent);
+    disq_request_complete(request, DISQ_CANCELLED);
+}
+
 /* ---- Waiting ---- */
 
 size_t disq_poll_handles(const struct disq *client, struct disq_ready *ready, size_t size)

@@ -18,6 +18,9 @@
 /* Sends all requests that can be sent, oldest first. */
 void disq_scheduler_step(struct disq *client);
 
+/* Fails a request that is waiting for a connection with DISQ_CANCELLED. Other requests are not affected. */
+void disq_scheduler_cancel_unsent(struct disq_request *request);
+
 /* Blocks until a connection is ready or the deadline expires. Call disq_process afterward. Returns a
  * non-negative value on success, or the error from the environment's wait callback. */
 int disq_scheduler_poll(struct disq *client, int64_t deadline_us);

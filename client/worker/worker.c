@@ -5,6 +5,7 @@
 #include "client/commands/queue_commands.h"
 #include "client/dispatch/scheduler.h"
 #include "client/state/invariants.h"
+#include "client/worker/shutdown.h"
 #include "client/worker/worker_calls.h"
 
 #include <assert.h>
@@ -198,7 +199,7 @@ static void handle_next_job(struct disq_worker *worker)
         disq_worker_set_job_state(worker, held, HELD_TO_ADD);
         return;
     }
-    assert(worker->fetch == 0); /* ensures that the slot is not reused while the handler runs */
+    assert(worker->fetch == NULL); /* ensures that the slot is not reused while the handler runs */
     disq_worker_set_job_state(worker, held, HELD_PENDING);
     /* set_outcome does nothing if the handler returns DISQ_JOB_PENDING or has called disq_worker_done. */
     set_outcome(worker, held, options->handler(options->ctx, worker, held->job));
@@ -219,56 +220,59 @@ static __attribute__((unused)) bool counters_are_consistent(const struct disq_wo
            worker->call_count <= disq_pending(worker->client);
 }
 
-/* Cancels an unsent GETJOB if that call is the only thing preventing the worker from stopping. */
-static void cancel_unsent_fetch(struct disq_worker *worker)
-{
-    const struct disq_call *call = worker->client->calls;
-
-    if (worker->is_stopping && worker->fetch != 0 && worker->held_count == 0 && worker->call_count == 1 &&
-        !call->is_done && call->requests->state == DISQ_REQUEST_WAITING)
-        disq_cancel(worker->client);
-}
-
 int disq_worker_step(struct disq_worker *worker)
 {
     if (worker == NULL)
         return DISQ_INVALID;
     disq_process(worker->client);
-    cancel_unsent_fetch(worker);
     disq_worker_finish_calls(worker);
     if (worker->rc != 0)
         return worker->rc;
     handle_next_job(worker);
     disq_read_clock(worker->client); /* the handler may have run for a long time */
+    disq_shutdown_step(worker);
     disq_worker_start_calls(worker);
     disq_scheduler_step(worker->client);
     assert(worker->held_end > DISQ_CHECKED_MAX || counters_are_consistent(worker));
     return worker->is_stopping && worker->held_count == 0 && worker->call_count == 0 ? 0 : DISQ_AGAIN;
 }
 
-/* Caps the wait at poll_ms, because disq_worker_stop cannot wake a blocked worker. While a GETJOB is in
- * flight, its TIMEOUT argument enforces the same limit. */
+/* Returns true if the next step can make progress without waiting. */
+static bool has_work(struct disq_worker *worker, bool is_paused)
+{
+    if (worker->call_count > 0 && disq_is_done(worker->client))
+        return true;
+    if (disq_worker_next_job(worker) != NULL)
+        return true;
+    if (is_paused)
+        return false;
+    return disq_worker_can_fetch(worker) || disq_worker_has_unsent_results(worker);
+}
+
 int64_t disq_worker_next_deadline(struct disq_worker *worker)
 {
-    const struct disq *client = worker != NULL ? worker->client : NULL;
-    int64_t deadline_us = disq_next_deadline(client);
-    bool is_paused, is_waiting;
+    const struct disq *client;
+    int64_t deadline_us;
+    bool is_paused;
 
-    if (client == NULL)
-        return deadline_us;
-    is_waiting = client->discovery.is_active || worker->retrying != NULL;
+    if (worker == NULL)
+        return DISQ_NEVER;
+    client = worker->client;
     is_paused = worker->pause_until_us > client->now_us;
-    if ((worker->call_count > 0 && disq_is_done(client)) || (!is_paused && disq_worker_can_fetch(worker)))
+    if (has_work(worker, is_paused))
         return client->now_us;
-    if (disq_worker_next_job(worker) != NULL || (!is_paused && disq_worker_has_unsent_results(worker)))
-        return client->now_us;
+
+    deadline_us = disq_min(disq_next_deadline(client), disq_shutdown_deadline(worker));
     if (worker->timers != NULL)
         deadline_us = disq_min(deadline_us, worker->timers->key);
     if (is_paused)
         deadline_us = disq_min(deadline_us, worker->pause_until_us);
-    if (worker->fetch == 0 && worker->fetch_at_us > client->now_us)
+    if (worker->fetch == NULL && worker->fetch_at_us > client->now_us)
         deadline_us = disq_min(deadline_us, worker->fetch_at_us);
-    if (is_paused || is_waiting)
+
+    /* disq_worker_stop cannot wake a blocked worker, so check for it every poll_ms. That is unnecessary if
+     * the worker is waiting only for the application, which steps it after reporting an outcome. */
+    if (is_paused || worker->call_count > 0 || worker->retrying != NULL)
         deadline_us = disq_min(deadline_us, client->now_us + worker->options.poll_ms * 1000);
     return deadline_us;
 }

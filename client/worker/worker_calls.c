@@ -243,12 +243,16 @@ static void finish_fetch(struct disq_worker *worker)
     struct disq_job *jobs = NULL;
     int rc = disq_finish_jobs(worker->client, &jobs);
 
-    worker->fetch = 0;
+    worker->fetch = NULL;
     update_backoff(worker, rc);
 
     /* MIN_FETCH_INTERVAL_US applies only after an empty reply. After a failure, the backoff applies. */
     if (rc != 0 || jobs != NULL)
         worker->fetch_at_us = 0;
+
+    /* A stopping worker must handle these jobs before it can drain. */
+    if (jobs != NULL)
+        worker->drain = DRAIN_NOT_STARTED;
 
     while (jobs != NULL) {
         struct disq_job *job = jobs;
@@ -260,17 +264,6 @@ static void finish_fetch(struct disq_worker *worker)
         else /* the server sent more jobs than requested */
             disq_job_free(worker->client, job);
     }
-}
-
-/* Returns true if a stopping worker should abandon its unsent outcomes, because no node is reachable or too
- * many calls have failed. Disque redelivers those jobs after their retry time. */
-static bool should_drop_unsent_results(const struct disq_worker *worker, int rc)
-{
-    enum { MAX_SHUTDOWN_FAILURES = 3 };
-
-    if (!worker->is_stopping)
-        return false;
-    return rc == DISQ_CANNOT_CONNECT || worker->failures > MAX_SHUTDOWN_FAILURES;
 }
 
 /* Releases a job whose outcome could not be reported, leaving its redelivery to Disque. */
@@ -293,7 +286,7 @@ static void on_job_result_reply(struct disq_worker *worker, struct held *held, i
     worker->sent_count--;
 
     if (rc != 0) {
-        if (held->state == HELD_TO_ACK && !should_drop_unsent_results(worker, rc))
+        if (held->state == HELD_TO_ACK)
             disq_worker_set_job_state(worker, held, HELD_TO_ACK);
         else
             abandon_job(worker, held);
@@ -360,7 +353,7 @@ void disq_worker_finish_calls(struct disq_worker *worker)
 
     while (worker->call_count > 0 && disq_is_done(client)) {
         client->worker_call_count--;
-        if (client->calls->serial == worker->fetch)
+        if (client->calls == worker->fetch)
             finish_fetch(worker);
         else
             finish_job_call(worker);
@@ -523,8 +516,7 @@ static void send_dead_letters(struct disq_worker *worker)
     }
 }
 
-/* Gives up on the jobs whose ADDJOB, ACKJOB or NACK failed to start. */
-static void drop_unsent_results(struct disq_worker *worker)
+void disq_worker_drop_unsent_results(struct disq_worker *worker)
 {
     for (int state = HELD_TO_ADD; state <= HELD_TO_NACK; state++) {
         while (worker->in_state[state].first != NULL)
@@ -550,7 +542,7 @@ static int64_t get_getjob_batch_size(const struct disq_worker *worker)
 
 bool disq_worker_can_fetch(const struct disq_worker *worker)
 {
-    bool is_fetching = worker->fetch != 0;
+    bool is_fetching = worker->fetch != NULL;
 
     if (is_fetching || worker->is_stopping)
         return false;
@@ -616,7 +608,7 @@ static void start_fetch(struct disq_worker *worker)
     }
     count_started_call(worker);
 
-    worker->fetch = client->call_serial;
+    worker->fetch = client->calls_last;
     worker->fetch_at_us =
         client->now_us + disq_min(getjob.timeout_ms * MILLISECOND_US, MIN_FETCH_INTERVAL_US);
 }
@@ -641,9 +633,6 @@ void disq_worker_start_calls(struct disq_worker *worker)
     disq_worker_start_heartbeats(worker);
     if (worker->in_state[HELD_TO_NACK].first != NULL)
         start_batch(worker, HELD_TO_NACK, disq_nack_start);
-
-    if (should_drop_unsent_results(worker, DISQ_OK))
-        drop_unsent_results(worker);
 
     evict_delayed_job(worker);
     if (disq_worker_can_fetch(worker))

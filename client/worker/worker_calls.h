@@ -22,6 +22,13 @@ enum held_state {
     HELD_STATE_COUNT,
 };
 
+/* Progress of a stopping worker whose jobs all have an outcome; see shutdown.h. */
+enum drain_phase {
+    DRAIN_NOT_STARTED,
+    DRAIN_WAITING,
+    DRAIN_FAILED_OVER,
+};
+
 /* A doubly linked list of slots, in the order in which they were added. */
 struct held_list {
     struct held *first;
@@ -75,14 +82,17 @@ struct disq_worker {
     size_t sent_count; /* number of jobs whose outcome is in flight */
     const char **ids;  /* scratch array for the job IDs of one call */
 
-    size_t call_count;      /* number of pending calls */
-    uint64_t fetch;         /* serial number of the pending GETJOB, or 0 */
-    int64_t fetch_at_us;    /* earliest time for the next GETJOB */
-    unsigned failures;      /* number of consecutive failed calls */
-    int64_t pause_until_us; /* end of the backoff period after a failure */
-    int rc;                 /* error that stopped the worker, or 0 */
-    atomic_bool is_stopping;
+    size_t call_count;       /* number of pending calls */
+    struct disq_call *fetch; /* the pending GETJOB, or NULL */
+    int64_t fetch_at_us;     /* earliest time for the next GETJOB */
+    unsigned failures;       /* number of consecutive failed calls */
+    int64_t pause_until_us;  /* end of the backoff period after a failure */
+    int rc;                  /* error that stopped the worker, or 0 */
     struct disq_worker_counts counts;
+
+    atomic_bool is_stopping;
+    enum drain_phase drain;
+    int64_t stop_by_us; /* deadline for draining */
 };
 
 /* Collects and processes the results of all completed calls. */
@@ -112,6 +122,9 @@ void disq_worker_release_job(struct disq_worker *worker, struct held *held);
 
 /* Returns true if any job has an outcome that has not been sent yet. */
 bool disq_worker_has_unsent_results(const struct disq_worker *worker);
+
+/* Releases those jobs, leaving their redelivery to Disque. */
+void disq_worker_drop_unsent_results(struct disq_worker *worker);
 
 /* Returns true if the worker has room for more jobs and can start a GETJOB now. */
 bool disq_worker_can_fetch(const struct disq_worker *worker);

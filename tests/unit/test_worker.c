@@ -22,6 +22,7 @@ struct handler {
     int stop_after;       /* number of jobs to handle before stopping, or 0 for no limit */
     char bodies[512];
     const struct disq_job *job;
+    char id[DISQ_ID_LEN + 1]; /* copy of job->id */
 };
 
 static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const struct disq_job *job)
@@ -32,6 +33,7 @@ static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const str
 
     handler->count++;
     handler->job = job;
+    strcpy(handler->id, job->id);
     snprintf(handler->bodies + used, sizeof(handler->bodies) - used, "%s|", job->body);
     for (int64_t us = 0; us < handler->duration_us; us += 100 * MILLISECONDS) {
         mockd_advance(handler->lab->cluster, 100 * MILLISECONDS);
@@ -442,6 +444,86 @@ TEST_WITH(worker_fetches_from_multiple_queues, setup, teardown, struct fixture *
     assert_string_equal(f->handler.bodies, "x|y|z|");
 }
 
+/* Freezes a node at the moment when the worker, which reads from A, reports the outcome of a job from
+ * `origin`. Stops the worker `delay_ms` later, and returns the milliseconds that stopping takes. */
+static int64_t measure_stop_with_frozen_node(struct fixture *f, const char *origin, const char *freeze,
+                                             enum disq_outcome outcome, int64_t delay_ms)
+{
+    struct disq *producer = disq_new(&(struct disq_options){.nodes = origin, .env = &f->lab->env});
+    struct mockd *cluster = f->lab->cluster;
+    int64_t stop_at_us = DISQ_NEVER;
+
+    assert_int_equal(disq_addjob(producer, "mail", "x", 1, NULL, NULL), 0);
+    disq_free(producer);
+    f->handler.outcomes[0] = DISQ_JOB_PENDING;
+    f->handler.last = 1;
+    new_worker(f, (struct disq_worker_options){.dead_queue = "dead", .max_in_flight = 1});
+
+    while (disq_worker_step(f->worker) == DISQ_AGAIN) {
+        struct disq_ready ready[2];
+
+        assert_true(mockd_now_us(cluster) < MOCKD_EPOCH_US + 60 * SECONDS);
+        if (f->handler.count == 1 && stop_at_us == DISQ_NEVER) {
+            assert_int_equal(mockd_step(cluster, freeze, NULL), 0);
+            assert_int_equal(disq_worker_done(f->worker, f->handler.job, outcome), 0);
+            stop_at_us = mockd_now_us(cluster) + delay_ms * MILLISECONDS;
+        }
+
+        /* Like a request from another thread, this one does not interrupt the wait. */
+        f->lab->env.wait(f->lab->env.ctx, ready, disq_poll_handles(f->client, ready, 2),
+                         disq_worker_next_deadline(f->worker));
+        if (mockd_now_us(cluster) >= stop_at_us)
+            disq_worker_stop(f->worker);
+    }
+    return (mockd_now_us(cluster) - stop_at_us) / MILLISECONDS;
+}
+
+TEST_NO_FIXTURE(worker_stops_on_time_with_frozen_nodes)
+{
+    static const char *const origins[] = {"A", "B"};
+    static const char *const freezes[] = {"freeze A", "freeze B", "freeze A B"};
+    static const int64_t delays_ms[] = {0, 1, 1400, 2600, 5100};
+
+    for (size_t i = 0; i < ARRAY_LEN(origins); i++)
+        for (size_t j = 0; j < ARRAY_LEN(freezes); j++)
+            for (size_t k = 0; k < ARRAY_LEN(delays_ms); k++)
+                for (enum disq_outcome outcome = DISQ_JOB_DONE; outcome <= DISQ_JOB_DEAD; outcome++) {
+                    void *f;
+
+                    setup(&f);
+                    assert_in_range(
+                        measure_stop_with_frozen_node(f, origins[i], freezes[j], outcome, delays_ms[k]), 0,
+                        2500);
+                    teardown(&f);
+                }
+}
+
+/* The job was created and delivered by A, so no ACKJOB goes to B until the worker gives up on A. */
+TEST_WITH(stopping_worker_acks_on_another_node, setup, teardown, struct fixture *f)
+{
+    struct disq_show_result show;
+
+    assert_int_equal(measure_stop_with_frozen_node(f, "A", "freeze A", DISQ_JOB_DONE, 0), 1000 + 750);
+
+    assert_string_equal(disq_home_node_id(f->client), mockd_node_id(f->lab->cluster, 1));
+    assert_int_equal(disq_show(f->client, f->handler.id, &show), 0);
+    assert_string_equal(show.state, "acked");
+}
+
+/* The deadline for stopping must not cut short the application's own work. */
+TEST_WITH(stopping_worker_waits_for_slow_handler, setup, teardown, struct fixture *f)
+{
+    add_job(f, "x", (struct disq_addjob_options){.retry_s = 2});
+    f->handler.duration_us = 10 * SECONDS;
+    assert_int_equal(disq_worker_step(new_worker(f, (struct disq_worker_options){0})), DISQ_AGAIN);
+    disq_worker_stop(f->worker);
+
+    assert_int_equal(disq_worker_run(f->worker), 0);
+    assert_int_equal(f->handler.count, 1);
+    assert_int_equal(f->requeues, 0);
+    assert_int_equal(registered_jobs(f), 0);
+}
+
 /* ---- Scripted servers ---- */
 
 static struct disq_worker *setup_worker(struct client_fixture *f, struct disq *client,
@@ -767,17 +849,16 @@ TEST(stopping_worker_abandons_failing_acks, struct client_fixture *f)
         scripted_reply(f->a, "-MISCONF Errors writing to the AOF file: full\r\n");
 
     assert_int_equal(disq_worker_run(worker), 0);
-    assert_int_equal(fixture_elapsed_ms(f), 100 + 200 + 400);
+    assert_int_equal(fixture_elapsed_ms(f), 1000 + 1500);
     assert_int_equal(disq_worker_get_counts(worker).done, 1);
     assert_int_equal(disq_worker_get_counts(worker).unacked, 0);
 }
 
 /* The first ACKJOB gets no reply, and all nodes are unreachable from then on. */
-TEST(stopping_worker_attempts_discovery_once, struct client_fixture *f)
+TEST(worker_stops_on_time_if_all_nodes_freeze, struct client_fixture *f)
 {
     struct handler handler = {.stop_after = 1};
-    struct disq *client = fixture_connected_client(
-        f, (struct disq_options){.call_timeout_ms = 1000, .connect_timeout_ms = 2000});
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct disq_worker *worker = setup_worker(f, client, &handler, (struct disq_worker_options){0});
 
     scripted_reply_job(f->a, 'a', 1);
@@ -788,7 +869,7 @@ TEST(stopping_worker_attempts_discovery_once, struct client_fixture *f)
     scripted_freeze(f->c);
 
     assert_int_equal(disq_worker_run(worker), 0);
-    assert_in_range(fixture_elapsed_ms(f), 3000, 1000 + 1500 + 2000 + 100);
+    assert_int_equal(fixture_elapsed_ms(f), 1000 + 1500);
 }
 
 TEST(stopping_worker_acks_job_after_outage, struct client_fixture *f)
@@ -882,7 +963,7 @@ TEST(stopping_worker_handles_in_flight_jobs, struct client_fixture *f)
 
 TEST(endless_reply_does_not_block_stop, struct client_fixture *f)
 {
-    static const int64_t reply_ms = 100 + 1500; /* GETJOB timeout plus grace period */
+    static const int64_t reply_ms = 100 + 750; /* GETJOB timeout plus half of the grace period */
     struct handler handler = {0};
     struct disq_worker *worker = setup_worker(f, fixture_connected_client(f, (struct disq_options){0}),
                                               &handler, (struct disq_worker_options){.poll_ms = 100});

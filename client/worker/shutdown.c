@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: MIT */
+#include "client/worker/shutdown.h"
+#include "client/dispatch/conn_manager.h"
+#include "client/dispatch/discovery.h"
+#include "client/dispatch/scheduler.h"
+#include "client/state/call.h"
+
+/* Time before the deadline at which the worker gives up on the nodes that have not replied. */
+#define FAILOVER_US (DISQ_GRACE_US / 2)
+
+/* Returns true if the application has yet to report the outcome of a job. */
+static bool is_waiting_for_outcomes(const struct disq_worker *worker)
+{
+    return worker->in_state[HELD_FETCHED].first != NULL || worker->in_state[HELD_PENDING].first != NULL;
+}
+
+/* Ends any delay that earlier failures have built up, because it could outlast the deadline. */
+static void reset_backoff(struct disq_worker *worker)
+{
+    worker->failures = 0;
+    worker->pause_until_us = 0;
+    disq_discovery_reset(worker->client);
+}
+
+/* Withdraws a GETJOB that is still waiting for a connection. One that was sent may be about to return jobs.
+ */
+static void cancel_unsent_fetch(struct disq_worker *worker)
+{
+    if (worker->fetch == NULL || worker->fetch->is_done)
+        return;
+    if (worker->fetch->requests->state != DISQ_REQUEST_WAITING)
+        return;
+
+    disq_scheduler_cancel_unsent(worker->fetch->requests);
+    disq_worker_finish_calls(worker);
+    reset_backoff(worker);
+}
+
+static void start_draining(struct disq_worker *worker)
+{
+    int64_t earliest_us = worker->client->now_us + DISQ_GRACE_US;
+
+    worker->drain = DRAIN_WAITING;
+    if (worker->stop_by_us < earliest_us)
+        worker->stop_by_us = earliest_us;
+    reset_backoff(worker);
+}
+
+static void fail_over(struct disq_worker *worker)
+{
+    worker->drain = DRAIN_FAILED_OVER;
+    disq_conns_drop_unresponsive(worker->client, worker->stop_by_us);
+    disq_scheduler_step(worker->client); /* completes the calls that a second node has acknowledged */
+    disq_worker_finish_calls(worker);
+    reset_backoff(worker);
+}
+
+static void give_up(struct disq_worker *worker)
+{
+    disq_cancel(worker->client);
+    disq_worker_finish_calls(worker);
+    disq_worker_drop_unsent_results(worker);
+}
+
+/* Returns the time at which the current phase of draining ends. */
+static int64_t get_phase_end_us(const struct disq_worker *worker)
+{
+    if (worker->drain == DRAIN_NOT_STARTED)
+        return worker->client->now_us;
+    if (worker->drain == DRAIN_WAITING)
+        return worker->stop_by_us - FAILOVER_US;
+    return worker->stop_by_us;
+}
+
+void disq_shutdown_step(struct disq_worker *worker)
+{
+    const struct disq *client = worker->client;
+
+    /* disq_worker_stop cannot read the clock, because it may run in a signal handler or another thread. The
+     * deadline therefore counts from the last step before the request. */
+    if (!worker->is_stopping) {
+        worker->stop_by_us = client->now_us + worker->options.poll_ms * 1000 + DISQ_GRACE_US;
+        return;
+    }
+
+    cancel_unsent_fetch(worker);
+    if (is_waiting_for_outcomes(worker) || client->now_us < get_phase_end_us(worker))
+        return;
+
+    if (worker->drain == DRAIN_NOT_STARTED)
+        start_draining(worker);
+    else if (worker->drain == DRAIN_WAITING)
+        fail_over(worker);
+    else
+        give_up(worker);
+}
+
+int64_t disq_shutdown_deadline(const struct disq_worker *worker)
+{
+    if (!worker->is_stopping || is_waiting_for_outcomes(worker))
+        return DISQ_NEVER;
+    return get_phase_end_us(worker);
+}
