@@ -13,9 +13,13 @@
  * all later types are stored as int64_t. */
 enum kind { TEXT, YES_NO, NO_YES, NUMBER, DURATION };
 
+/* The meaning of -1 in a numeric field, where 0 selects the default. */
+enum minus_one { IS_INVALID, IS_ZERO, IS_FOREVER };
+
 struct option {
     const char *name;
     enum kind kind;
+    enum minus_one minus_one;
     struct disq_number field; /* the range and default apply only to numeric options */
 };
 
@@ -23,39 +27,42 @@ struct option {
 
 /* clang-format off */
 static const struct option table[] = {
-    {"nodes",            TEXT,     {AT(nodes), 0, 0, 0}},
-    {"password",         TEXT,     {AT(password), 0, 0, 0}},
-    {"name",             TEXT,     {AT(name), 0, 0, 0}},
-    {"call_timeout",     DURATION, {AT(call_timeout_ms), 0, DISQ_TIMEOUT_MAX_MS, 5000}},
-    {"connect_timeout",  DURATION, {AT(connect_timeout_ms), 0, DISQ_TIMEOUT_MAX_MS, 5000}},
-    {"backoff_initial",  DURATION, {AT(backoff_initial_ms), 0, DISQ_TIMEOUT_MAX_MS, 100}},
-    {"backoff_max",      DURATION, {AT(backoff_max_ms), 0, DISQ_TIMEOUT_MAX_MS, 10000}},
-    {"connect_attempts", NUMBER,   {AT(connect_attempts), 0, INT32_MAX, 0}},
-    {"max_pending",      NUMBER,   {AT(max_pending), 0, INT64_MAX, 100000}},
-    {"hello_interval",   DURATION, {AT(hello_interval_ms), 0, DISQ_TIMEOUT_MAX_MS, 30000}},
-    {"max_reply_bytes",        NUMBER,   {AT(max_reply_bytes), 0, INT64_MAX, 1 << 30}},
-    {"max_reply_elements",     NUMBER,   {AT(max_reply_elements), 0, INT64_MAX, 1 << 22}},
-    {"count_origins",    YES_NO,   {AT(count_origins), 0, 0, 0}},
-    {"origin_window",    DURATION, {AT(origin_window_ms), 0, INT32_MAX, 5000}},
-    {"move_margin_percent",      NUMBER,   {AT(move_margin_percent), -1, INT16_MAX, 20}},
-    {"move_min_jobs",    NUMBER,   {AT(move_min_jobs), 0, INT32_MAX, 5}},
-    {"move_dwell",       DURATION, {AT(move_dwell_ms), -1, DISQ_TIMEOUT_MAX_MS, 1000}},
-    {"ack_origin",       NO_YES,   {AT(no_ack_origin), 0, 0, 0}},
+    {"nodes",               TEXT,     IS_INVALID, {AT(nodes), 0, 0, 0}},
+    {"password",            TEXT,     IS_INVALID, {AT(password), 0, 0, 0}},
+    {"name",                TEXT,     IS_INVALID, {AT(name), 0, 0, 0}},
+    {"call_timeout",        DURATION, IS_FOREVER, {AT(call_timeout_ms), -1, DISQ_TIMEOUT_MAX_MS, 5000}},
+    {"connect_timeout",     DURATION, IS_FOREVER, {AT(connect_timeout_ms), -1, DISQ_TIMEOUT_MAX_MS, 5000}},
+    {"backoff_initial",     DURATION, IS_INVALID, {AT(backoff_initial_ms), 0, DISQ_TIMEOUT_MAX_MS, 100}},
+    {"backoff_max",         DURATION, IS_INVALID, {AT(backoff_max_ms), 0, DISQ_TIMEOUT_MAX_MS, 10000}},
+    {"connect_attempts",    NUMBER,   IS_INVALID, {AT(connect_attempts), 0, INT32_MAX, 0}},
+    {"max_pending",         NUMBER,   IS_INVALID, {AT(max_pending), 0, INT64_MAX, 100000}},
+    {"hello_interval",      DURATION, IS_INVALID, {AT(hello_interval_ms), 0, DISQ_TIMEOUT_MAX_MS, 30000}},
+    {"max_reply_bytes",     NUMBER,   IS_INVALID, {AT(max_reply_bytes), 0, INT64_MAX, 1 << 30}},
+    {"max_reply_elements",  NUMBER,   IS_INVALID, {AT(max_reply_elements), 0, INT64_MAX, 1 << 22}},
+    {"count_origins",       YES_NO,   IS_INVALID, {AT(count_origins), 0, 0, 0}},
+    {"origin_window",       DURATION, IS_INVALID, {AT(origin_window_ms), 0, INT32_MAX, 5000}},
+    {"move_margin_percent", NUMBER,   IS_ZERO,    {AT(move_margin_percent), -1, INT16_MAX, 20}},
+    {"move_min_jobs",       NUMBER,   IS_INVALID, {AT(move_min_jobs), 0, INT32_MAX, 5}},
+    {"move_dwell",          DURATION, IS_ZERO,    {AT(move_dwell_ms), -1, DISQ_TIMEOUT_MAX_MS, 1000}},
+    {"ack_origin",          NO_YES,   IS_INVALID, {AT(no_ack_origin), 0, 0, 0}},
 };
 /* clang-format on */
 
 #define OPTION_COUNT (sizeof(table) / sizeof(table[0]))
 
+static int64_t *get_number_field(const struct disq_number *number, void *options)
+{
+    return (int64_t *)(void *)((char *)options + number->offset);
+}
+
 bool disq_normalize_number_option(const struct disq_number *number, void *options, char *error)
 {
-    int64_t *value = (int64_t *)(void *)((char *)options + number->offset);
+    int64_t *value = get_number_field(number, options);
 
     if (!disq_check_number(error, number->name, *value, number->min, number->max))
         return false;
     if (*value == 0)
         *value = number->default_value;
-    else if (*value < 0)
-        *value = 0;
     return true;
 }
 
@@ -78,6 +85,11 @@ static int parse_number(const struct option *option, const char *value, int64_t 
     const char *digits = value[0] == '-' ? value + 1 : value;
     int64_t parsed, unit;
     char *end;
+
+    if (option->minus_one == IS_FOREVER && strcmp(value, "none") == 0) {
+        *number = DISQ_NO_TIMEOUT;
+        return 0;
+    }
 
     if (!isdigit((unsigned char)digits[0])) /* reject leading spaces and "+", which strtoll accepts */
         return DISQ_INVALID;
@@ -119,9 +131,19 @@ int disq_options_set(struct disq_options *options, const char *name, const char 
 /* Applies the defaults to all numeric options. Returns false if any value is out of range. */
 static bool normalize_numbers(struct disq_options *options, char *error)
 {
-    for (size_t i = 0; i < OPTION_COUNT; i++)
-        if (table[i].kind >= NUMBER && !disq_normalize_number_option(&table[i].field, options, error))
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        const struct option *option = &table[i];
+        int64_t *value;
+
+        if (option->kind < NUMBER)
+            continue;
+        if (!disq_normalize_number_option(&option->field, options, error))
             return false;
+
+        value = get_number_field(&option->field, options);
+        if (*value == -1 && option->minus_one == IS_ZERO)
+            *value = 0;
+    }
     return true;
 }
 

@@ -42,7 +42,7 @@ struct disq_number {
     int64_t default_value; /* value used if the field is 0 */
 };
 
-/* Replaces 0 with the default and -1 with 0. Returns false and sets `error` if the value is out of range. */
+/* Replaces 0 with the default. Returns false and sets `error` if the value is out of range. */
 bool disq_normalize_number_option(const struct disq_number *number, void *options, char *error);
 
 /* Returns `number` doubled `times` times, capped at `max`. */

@@ -112,7 +112,8 @@ bool disq_getjob_is_valid(const char *queue, const struct disq_getjob_options *o
     for (size_t i = 0; i < options->queue_count; i++)
         if (options->queues == NULL || (options->queues[i].data == NULL && options->queues[i].size > 0))
             return disq_format_error(error, DISQ_INVALID, "entry %zu of .queues is NULL", i + 1) == 0;
-    return disq_check_number(error, "timeout_ms", options->timeout_ms, 0, DISQ_TIMEOUT_MAX_MS) &&
+    return disq_check_number(error, "timeout_ms", options->timeout_ms, DISQ_NO_TIMEOUT,
+                             DISQ_TIMEOUT_MAX_MS) &&
            disq_check_number(error, "count", options->count, 0, INT32_MAX);
 }
 

@@ -103,11 +103,22 @@ static int end_discovery_round(struct disq *client)
     return 0;
 }
 
+/* Returns the deadline for connecting to one of the `candidates` that remain in this round. */
+static int64_t get_attempt_deadline(const struct disq *client, size_t candidates)
+{
+    enum { UNLIMITED_SEARCH_ATTEMPT_MS = 5000 };
+    int64_t deadline_us = client->discovery.deadline_us;
+
+    /* Even a search without a timeout must move on from an unresponsive node. */
+    if (deadline_us == DISQ_NEVER)
+        return disq_deadline_from_ms(client, UNLIMITED_SEARCH_ATTEMPT_MS);
+    return client->now_us + (deadline_us - client->now_us) / (int64_t)candidates;
+}
+
 /* Starts connecting to the next candidate node. Returns 0, or an error if discovery should stop. */
 static int try_next_node(struct disq *client)
 {
     struct disq_discovery *discovery = &client->discovery;
-    int64_t remaining_us = discovery->deadline_us - client->now_us;
     size_t candidates;
     struct disq_node *node = pick_node(client, &candidates);
     int rc = 0;
@@ -117,7 +128,7 @@ static int try_next_node(struct disq *client)
     node->tried_round = discovery->round;
     discovery->tried++;
     if (!disq_conns_check_ready(client, node) && node->conn == NULL)
-        rc = disq_conns_connect(client, node, client->now_us + remaining_us / (int64_t)candidates);
+        rc = disq_conns_connect(client, node, get_attempt_deadline(client, candidates));
     if (rc == 0)
         discovery->node = node;
     else if (rc == DISQ_AGAIN) /* the host name lookup is pending, so restart the round shortly */

@@ -39,9 +39,7 @@ static struct disq_node *pick_probe_node(const struct disq *client)
 
 static void start_probe(struct disq *client)
 {
-    int64_t timeout_us = disq_min(DISQ_GRACE_US, client->settings.options.connect_timeout_ms * 1000);
-
-    client->suspicion.until_us = client->now_us + timeout_us;
+    client->suspicion.until_us = disq_get_grace_deadline(client);
     for (struct disq_node *node = client->nodes; node != NULL; node = node->next)
         node->was_probed = false;
 }

@@ -97,7 +97,6 @@ static bool advance_request(struct disq_request *request)
 {
     struct disq *client = request->call->client;
     struct disq_node *node = get_destination(request);
-    int64_t limit_us;
 
     assert(request->state == DISQ_REQUEST_WAITING && !request->call->is_done);
     if (node == NULL) {
@@ -120,9 +119,8 @@ static bool advance_request(struct disq_request *request)
         return false;
     if (get_destination(request) != node) /* the connection was dead, so the destination has changed */
         return true;
-    limit_us = disq_deadline_from_ms(client, client->settings.options.connect_timeout_ms);
     if (node->retry_at_us <= client->now_us && /* skip a node that is still in backoff */
-        disq_conns_connect(client, node, disq_min(limit_us, client->now_us + DISQ_GRACE_US)) == 0)
+        disq_conns_connect(client, node, disq_get_grace_deadline(client)) == 0)
         return true;
     if (can_read_from_any_node(request))
         client->origins.target = NULL;

@@ -148,6 +148,14 @@ static inline int64_t disq_deadline_from_ms(const struct disq *client, int64_t m
     return ms >= 0 ? client->now_us + ms * 1000 : DISQ_NEVER;
 }
 
+/* Returns the deadline for reaching a node that the client can do without. */
+static inline int64_t disq_get_grace_deadline(const struct disq *client)
+{
+    int64_t limit_us = disq_deadline_from_ms(client, client->settings.options.connect_timeout_ms);
+
+    return disq_min(limit_us, client->now_us + DISQ_GRACE_US);
+}
+
 /* Reports a connection event to options.on_event, if set. `from` and `to` may be NULL. */
 static inline void disq_emit_event(const struct disq *client, enum disq_event_kind kind, const char *from,
                                    const char *to, int error)

@@ -202,7 +202,7 @@ TEST(error_text_identifies_invalid_argument, struct client_fixture *f)
     REJECTS(ADDJOB(.at_most_once = true, .replicate = 2), "1, got 2");
     REJECTS(disq_getjob(client, NULL, NULL, NULL), "one queue");
     REJECTS(GETJOB(.queues = two, .queue_count = 2), "2 of .queues");
-    REJECTS(GETJOB(.timeout_ms = -1), "timeout_ms must be from 0 to 1000000000000, got -1");
+    REJECTS(GETJOB(.timeout_ms = -2), "timeout_ms must be from -1 to 1000000000000, got -2");
     REJECTS(GETJOB(.count = -4), "count must be from 0 to 2147483647, got -4");
     REJECTS(ACKJOB("D-x"), "\"D-x\"");
     REJECTS(ACKJOB(NULL), "job ID 2 is NULL");
@@ -227,6 +227,29 @@ TEST(error_text_identifies_invalid_argument, struct client_fixture *f)
     assert_string_equal(disq_error_text(client), "");
     assert_int_equal(disq_ping_start(client), 0);
     REJECTS(disq_finish_id(client, NULL), "PING");
+}
+
+TEST(calls_wait_forever_with_no_timeout, struct client_fixture *f)
+{
+    const int64_t hour_us = 3600 * SECONDS;
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
+
+    scripted_reply_after(f->a, hour_us, "*-1\r\n");
+    assert_int_equal(
+        disq_getjob(client, "q", &(struct disq_getjob_options){.timeout_ms = DISQ_NO_TIMEOUT}, NULL), 0);
+
+    assert_int_equal(disq_set_timeout(client, 0), DISQ_INVALID);
+    assert_int_equal(disq_set_timeout(client, DISQ_NO_TIMEOUT), 0);
+    scripted_reply_after(f->a, hour_us, "+PONG\r\n");
+    assert_int_equal(disq_ping(client), 0);
+    assert_string_equal(scripted_requests(f->a), "GETJOB FROM q|HELLO|PING|");
+
+    /* ADDJOB's replication timeout defaults to the call timeout, and Disque spells "none" as 0. */
+    client = fixture_connected_client(f, (struct disq_options){.call_timeout_ms = DISQ_NO_TIMEOUT});
+    scripted_reply_after(f->a, hour_us, "+" ID "\r\n");
+    assert_int_equal(disq_addjob(client, "q", "x", 1, NULL, NULL), 0);
+    assert_string_equal(scripted_requests(f->a), "ADDJOB q x 0|");
+    assert_int_equal(fixture_elapsed_ms(f), 3 * hour_us / MILLISECONDS);
 }
 
 TEST(header_version_matches_library)
@@ -353,7 +376,7 @@ TEST(option_validation_rejects_invalid_values)
         {.nodes = "disque://a:1/?call_timeout=%zz"},
         {.nodes = "disque://:%00@a:1"},
         {.nodes = "disque://:p%4xy@a:1"},
-        {.call_timeout_ms = -1},
+        {.call_timeout_ms = -2},
         {.connect_timeout_ms = INT64_MAX},
         {.backoff_initial_ms = -1},
         {.backoff_max_ms = -1},
@@ -386,7 +409,7 @@ TEST(option_validation_describes_error)
         struct disq_options options;
         const char *message;
     } rows[] = {
-        {{.call_timeout_ms = -1}, "call_timeout_ms must be from 0 to 1000000000000, got -1"},
+        {{.call_timeout_ms = -2}, "call_timeout_ms must be from -1 to 1000000000000, got -2"},
         {{.move_margin_percent = -2}, "move_margin_percent must be from -1 to 32767, got -2"},
         {{.nodes = "a:1,b:,c:1"}, "nodes: expected host, host:port, [ipv6]:port or unix:/path, got \"b:\""},
         {{.nodes = "a:1;b:2"}, "nodes: expected host, host:port, [ipv6]:port or unix:/path, got \"a:1;b:2\""},

@@ -55,7 +55,10 @@ extern "C" {
 #define DISQ_PREFIX_LEN   8         /* length of the node ID prefix embedded in a job ID */
 #define DISQ_ADDRESS_SIZE 256       /* buffer size for an address, including the NUL */
 #define DISQ_NEVER        INT64_MAX /* a deadline that never expires */
-#define DISQ_NO_TIMEOUT   (-1)      /* disables a timeout for which 0 selects the default */
+
+/* Waits forever. Every option and argument whose name ends in timeout_ms accepts this value. Intervals and
+ * delays do not, and neither does a worker's poll_ms, which bounds the time that the worker takes to stop. */
+#define DISQ_NO_TIMEOUT (-1)
 
 /* ---- Errors ---- */
 
@@ -222,7 +225,8 @@ struct disq_options {
     const struct disq_env *env; /* I/O callbacks, copied by disq_new. Default: disq_env_default */
 
     int64_t call_timeout_ms;    /* reply timeout; see "Blocking calls". Default: 5000 */
-    int64_t connect_timeout_ms; /* total time allowed for connecting, including retries. Default: 5000 */
+    int64_t connect_timeout_ms; /* total time allowed for connecting, including retries. With
+                                 * DISQ_NO_TIMEOUT, each attempt is limited to 5 s. Default: 5000 */
     int64_t backoff_initial_ms; /* delay before retrying when no node is reachable. Default: 100 */
     int64_t backoff_max_ms;     /* upper limit for that delay, which doubles on each retry and is then
                                  * randomly shortened by up to half. It starts over with each call, except
@@ -289,7 +293,8 @@ struct disq;
  * describes the problem. Free the client with disq_free. */
 struct disq *disq_new(const struct disq_options *options);
 
-/* Sets the reply timeout for subsequent calls. Returns 0, or DISQ_INVALID if the value is out of range. */
+/* Sets the reply timeout for subsequent calls to a positive value or DISQ_NO_TIMEOUT. Returns 0, or
+ * DISQ_INVALID if the value is out of range. */
 int disq_set_timeout(struct disq *client, int64_t call_timeout_ms);
 
 /* Closes all connections and frees the client. Free its jobs, scans and workers first. Calls in progress are
@@ -385,8 +390,8 @@ struct disq_getjob_options {
     size_t queue_size;
     const struct disq_bytes *queues; /* additional queues; if set, the `queue` argument may be NULL */
     size_t queue_count;
-    int64_t timeout_ms; /* time to wait for a job; the client allows 1500 ms more for the reply. If 0, waits
-                           indefinitely, even on a partitioned node (see disq_move) */
+    int64_t timeout_ms; /* time to wait for a job; the client allows 1500 ms more for the reply. If 0 or
+                           DISQ_NO_TIMEOUT, waits forever, even on a partitioned node (see disq_move) */
     int64_t count;      /* maximum number of jobs to return. Default: 1 */
     bool nohang;        /* return immediately if no job is available */
     bool withcounters;  /* fill in each job's `nacks` and `additional_deliveries` */
