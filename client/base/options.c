@@ -42,7 +42,7 @@ static const struct option table[] = {
     {"count_origins",       YES_NO,   IS_INVALID, {AT(count_origins), 0, 0, 0}},
     {"origin_window",       DURATION, IS_INVALID, {AT(origin_window_ms), 0, INT32_MAX, 5000}},
     {"move_margin_percent", NUMBER,   IS_ZERO,    {AT(move_margin_percent), -1, INT16_MAX, 20}},
-    {"move_min_jobs",       NUMBER,   IS_INVALID, {AT(move_min_jobs), 0, INT32_MAX, 5}},
+    {"move_min_jobs",       NUMBER,   IS_ZERO,    {AT(move_min_jobs), -1, INT32_MAX, 5}},
     {"move_dwell",          DURATION, IS_ZERO,    {AT(move_dwell_ms), -1, DISQ_TIMEOUT_MAX_MS, 1000}},
     {"ack_origin",          NO_YES,   IS_INVALID, {AT(no_ack_origin), 0, 0, 0}},
 };
@@ -72,7 +72,7 @@ static int64_t duration_unit_to_ms(const char *unit)
     static const struct {
         const char *name;
         int64_t ms;
-    } units[] = {{"", 1}, {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
+    } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
 
     for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
         if (strcmp(units[i].name, unit) == 0)
@@ -80,26 +80,46 @@ static int64_t duration_unit_to_ms(const char *unit)
     return 0;
 }
 
-static int parse_number(const struct option *option, const char *value, int64_t *number)
+/* Parses a non-negative integer, followed by a unit if the option is a duration. Zero needs no unit. */
+static int parse_amount(const struct option *option, const char *text, int64_t *amount)
 {
-    const char *digits = value[0] == '-' ? value + 1 : value;
-    int64_t parsed, unit;
-    char *end;
+    int64_t number;
+    int64_t unit = 1;
+    char *suffix;
 
-    if (option->minus_one == IS_FOREVER && strcmp(value, "none") == 0) {
-        *number = DISQ_NO_TIMEOUT;
-        return 0;
-    }
-
-    if (!isdigit((unsigned char)digits[0])) /* reject leading spaces and "+", which strtoll accepts */
+    if (!isdigit((unsigned char)text[0])) /* reject leading spaces and signs, which strtoll accepts */
         return DISQ_INVALID;
     errno = 0;
-    parsed = strtoll(value, &end, 10);
-    unit = option->kind == DURATION ? duration_unit_to_ms(end) : *end == '\0';
-    if (errno != 0 || unit == 0 || !disq_in_range(parsed, INT64_MIN / unit, INT64_MAX / unit) ||
-        !disq_in_range(parsed * unit, option->field.min, option->field.max))
+    number = strtoll(text, &suffix, 10);
+    if (errno != 0)
         return DISQ_INVALID;
-    *number = parsed * unit;
+
+    if (option->kind == DURATION && strcmp(text, "0") != 0)
+        unit = duration_unit_to_ms(suffix);
+    else if (*suffix != '\0')
+        return DISQ_INVALID;
+
+    if (unit == 0 || number > option->field.max / unit)
+        return DISQ_INVALID;
+    *amount = number * unit;
+    return 0;
+}
+
+static int set_number(const struct option *option, const char *text, int64_t *field)
+{
+    int64_t amount;
+
+    if (option->minus_one == IS_FOREVER && strcmp(text, "none") == 0) {
+        *field = DISQ_NO_TIMEOUT;
+        return 0;
+    }
+    if (parse_amount(option, text, &amount) != 0)
+        return DISQ_INVALID;
+
+    /* Storing 0 would silently select the default. */
+    if (amount == 0 && option->minus_one != IS_ZERO)
+        return DISQ_INVALID;
+    *field = amount == 0 ? -1 : amount;
     return 0;
 }
 
@@ -109,7 +129,7 @@ static int set_field(struct disq_options *options, const struct option *option, 
     bool is_yes = strcmp(value, "yes") == 0 || strcmp(value, "1") == 0;
 
     if (option->kind >= NUMBER)
-        return parse_number(option, value, field);
+        return set_number(option, value, field);
     if (option->kind == TEXT) {
         *(const char **)field = value;
         return 0;
@@ -120,12 +140,35 @@ static int set_field(struct disq_options *options, const struct option *option, 
     return 0;
 }
 
-int disq_options_set(struct disq_options *options, const char *name, const char *value)
+static const struct option *find_option(const char *name)
 {
     for (size_t i = 0; i < OPTION_COUNT; i++)
         if (strcmp(table[i].name, name) == 0)
-            return value != NULL ? set_field(options, &table[i], value) : DISQ_INVALID;
-    return DISQ_UNKNOWN_OPTION;
+            return &table[i];
+    return NULL;
+}
+
+/* Returns a description of the values that an option accepts, for error messages. */
+static const char *describe_values(const struct option *option)
+{
+    bool accepts_zero = option->minus_one == IS_ZERO;
+
+    if (option->minus_one == IS_FOREVER)
+        return "a positive duration such as 500ms or 10s, or none";
+    if (option->kind == DURATION)
+        return accepts_zero ? "a duration such as 500ms or 10s" : "a positive duration such as 500ms or 10s";
+    if (option->kind == NUMBER)
+        return accepts_zero ? "a non-negative integer" : "a positive integer";
+    return option->kind == TEXT ? "a percent-encoded string" : "yes or no";
+}
+
+int disq_options_set(struct disq_options *options, const char *name, const char *value)
+{
+    const struct option *option = find_option(name);
+
+    if (option == NULL)
+        return DISQ_UNKNOWN_OPTION;
+    return value != NULL ? set_field(options, option, value) : DISQ_INVALID;
 }
 
 /* Applies the defaults to all numeric options. Returns false if any value is out of range. */
@@ -211,13 +254,18 @@ static int parse_query(struct disq_options *options, char *query, char *error)
     while (query != NULL && *query != '\0') {
         char *name = strsep(&query, "&");
         char *value = strchr(name, '=');
+        const struct option *option;
 
         if (value == NULL || strncmp(name, "nodes=", 6) == 0 || strncmp(name, "password=", 9) == 0)
             return DISQ_INVALID;
         *value++ = '\0';
-        if (decode_percent(value) != 0 || disq_options_set(options, name, value) != 0)
-            return disq_format_error(error, DISQ_INVALID,
-                                     "nodes: unknown option or invalid value in URL: %s=%s", name, value);
+
+        option = find_option(name);
+        if (option == NULL)
+            return disq_format_error(error, DISQ_INVALID, "nodes: unknown option in URL: %s=%s", name, value);
+        if (decode_percent(value) != 0 || set_field(options, option, value) != 0)
+            return disq_format_error(error, DISQ_INVALID, "nodes: invalid value in URL: %s=%s; expected %s",
+                                     name, value, describe_values(option));
     }
     return 0;
 }

@@ -303,7 +303,7 @@ TEST(options_are_set_by_name)
         {"nodes", "A:1"},
         {"password", "x"},
         {"call_timeout", "2s"},
-        {"connect_timeout", "100"},
+        {"connect_timeout", "100ms"},
         {"backoff_initial", "5ms"},
         {"backoff_max", "1m"},
         {"connect_attempts", "3"},
@@ -313,7 +313,7 @@ TEST(options_are_set_by_name)
         {"origin_window", "1d"},
         {"move_margin_percent", "10"},
         {"move_min_jobs", "2"},
-        {"move_dwell", "7"},
+        {"move_dwell", "7ms"},
         {"ack_origin", "no"},
         {"max_reply_elements", "100"},
     };
@@ -383,7 +383,7 @@ TEST(option_validation_rejects_invalid_values)
         {.connect_attempts = -1},
         {.hello_interval_ms = -1},
         {.origin_window_ms = -1},
-        {.move_min_jobs = -1},
+        {.move_min_jobs = -2},
         {.move_margin_percent = 40000},
         {.move_dwell_ms = -2},
         {.name = "two words"},
@@ -415,6 +415,8 @@ TEST(option_validation_describes_error)
         {{.nodes = "a:1;b:2"}, "nodes: expected host, host:port, [ipv6]:port or unix:/path, got \"a:1;b:2\""},
         {{.nodes = "a:1,"}, "missing address"},
         {{.nodes = "disque://a:1/?call_timeout=5x"}, "call_timeout=5x"},
+        {{.nodes = "disque://a:1/?call_timeout=5"}, "duration such as 500ms"},
+        {{.nodes = "disque://a:1/?max_pending=0"}, "positive integer"},
         {{.nodes = "disque://a:1/?move_dwell=1s&colour=red"}, "colour=red"},
         {{.nodes = "disque://me:secret@a:1/"}, "disque://:password@"},
         {{.env = &(struct disq_env){0}}, "env: "},
@@ -516,8 +518,6 @@ TEST(numeric_options_are_parsed_strictly)
         assert_int_equal(disq_options_set(&options, "call_timeout", invalid[i]), DISQ_INVALID);
     assert_int_equal(disq_options_set(&options, "connect_attempts", "1s"),
                      DISQ_INVALID); /* a count does not accept a time unit */
-    assert_int_equal(disq_options_set(&options, "move_dwell", "-1"), 0);
-    assert_int_equal(options.move_dwell_ms, -1);
     assert_int_equal(disq_options_set(&options, "count_origins", "0"), 0);
     assert_false(options.count_origins);
     assert_int_equal(disq_options_set(&options, "count_origins", "1"), 0);
@@ -533,8 +533,7 @@ TEST(duration_options_accept_units)
     static const struct {
         const char *text;
         int64_t ms;
-    } rows[] = {{"500", 500},   {"500ms", 500},  {"10s", 10000},
-                {"5m", 300000}, {"1h", 3600000}, {"1d", 86400000}};
+    } rows[] = {{"500ms", 500}, {"10s", 10000}, {"5m", 300000}, {"1h", 3600000}, {"1d", 86400000}};
     struct disq_options options = {0};
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
@@ -543,23 +542,50 @@ TEST(duration_options_accept_units)
     }
 }
 
+TEST(text_options_are_never_reinterpreted)
+{
+    static const char *const rejected[][2] = {
+        {"call_timeout", "5"},         {"move_dwell", "5"},      {"call_timeout", "0"},
+        {"connect_timeout", "0s"},     {"backoff_initial", "0"}, {"max_pending", "0"},
+        {"connect_attempts", "0"},     {"move_dwell", "-1ms"},   {"move_margin_percent", "-1"},
+        {"move_margin_percent", "0s"}, {"move_dwell", "0x"},     {"move_dwell", "none"},
+        {"hello_interval", "none"},
+    };
+    struct disq_options options = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(rejected); i++)
+        if (disq_options_set(&options, rejected[i][0], rejected[i][1]) != DISQ_INVALID)
+            fail_msg("%s should reject %s", rejected[i][0], rejected[i][1]);
+
+    /* In the struct, 0 selects the default, so zero is stored as -1. */
+    assert_int_equal(disq_options_set(&options, "move_margin_percent", "0"), 0);
+    assert_int_equal(disq_options_set(&options, "move_min_jobs", "0"), 0);
+    assert_int_equal(disq_options_set(&options, "move_dwell", "0s"), 0);
+    assert_int_equal(disq_options_set(&options, "call_timeout", "none"), 0);
+    assert_int_equal(options.move_margin_percent, -1);
+    assert_int_equal(options.move_min_jobs, -1);
+    assert_int_equal(options.move_dwell_ms, -1);
+    assert_int_equal(options.call_timeout_ms, DISQ_NO_TIMEOUT);
+    assert_int_equal(disq_options_check(&options, NULL, 0), 0);
+}
+
 TEST(numeric_options_enforce_maximum)
 {
     static const struct {
         const char *name, *largest, *too_large;
     } rows[] = {
-        {"call_timeout", "1000000000000", "1000000000001"},
+        {"call_timeout", "1000000000000ms", "1000000000001ms"},
         {"connect_timeout", "1000000000s", "1000000001s"},
-        {"backoff_initial", "1000000000000", "1000000000001"},
-        {"backoff_max", "1000000000000", "1000000000001"},
+        {"backoff_initial", "1000000000000ms", "1000000000001ms"},
+        {"backoff_max", "1000000000000ms", "1000000000001ms"},
         {"connect_attempts", "2147483647", "2147483648"},
-        {"hello_interval", "1000000000000", "1000000000001"},
+        {"hello_interval", "1000000000000ms", "1000000000001ms"},
         {"max_reply_bytes", "9223372036854775807", "9223372036854775808"},
         {"max_reply_elements", "9223372036854775807", "9223372036854775810"},
-        {"origin_window", "2147483647", "2147483648"},
+        {"origin_window", "2147483647ms", "2147483648ms"},
         {"move_margin_percent", "32767", "32768"},
         {"move_min_jobs", "2147483647", "2147483648"},
-        {"move_dwell", "1000000000000", "1000000000001"},
+        {"move_dwell", "1000000000000ms", "1000000000001ms"},
     };
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {

@@ -241,7 +241,7 @@ struct disq_options {
     bool count_origins;          /* fetch from the node that creates the most jobs; see "Origins" */
     int64_t origin_window_ms;    /* length of the sliding window for counting jobs. Default: 5000 */
     int64_t move_margin_percent; /* margin required to switch nodes, or -1 for none. Default: 20 */
-    int64_t move_min_jobs;       /* minimum job count required to switch nodes. Default: 5 */
+    int64_t move_min_jobs;       /* minimum job count to switch nodes, or -1 for none. Default: 5 */
     int64_t move_dwell_ms;       /* minimum time between switches, or -1 for none. Default: 1000 */
 
     /* If true, acknowledgments go only to the node that delivered the job. By default they also go to the
@@ -276,10 +276,14 @@ struct disq_options {
  *
  * - Strings: nodes, password and name.
  * - Durations: call_timeout, connect_timeout, backoff_initial, backoff_max, hello_interval, origin_window and
- *   move_dwell. Examples are 500ms, 10s, 5m, 1h and 1d. A number without a unit is in milliseconds.
+ *   move_dwell. A nonzero duration requires a unit, as in 500ms, 10s, 5m, 1h or 1d. The two timeouts also
+ *   accept "none", which means DISQ_NO_TIMEOUT.
  * - Integers: connect_attempts, max_reply_bytes, max_reply_elements, max_pending, move_margin_percent and
- * move_min_jobs.
- * - Booleans (yes, no, 1 or 0): count_origins and ack_origin, which is the inverse of .no_ack_origin. */
+ *   move_min_jobs.
+ * - Booleans (yes, no, 1 or 0): count_origins and ack_origin, which is the inverse of .no_ack_origin.
+ *
+ * Unlike a zero field, "0" never selects the default. It means zero for move_margin_percent, move_min_jobs
+ * and move_dwell. All other durations and integers must be positive. */
 int disq_options_set(struct disq_options *options, const char *name, const char *value);
 
 /* Validates `options` without creating a client. Returns 0, DISQ_INVALID or DISQ_NO_MEMORY. Unless `size` is
