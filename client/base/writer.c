@@ -52,14 +52,23 @@ void disq_writer_begin(struct disq_writer *writer)
         writer->begin = writer->end = HEADER_SIZE_MAX;
 }
 
+/* Inlining is disabled so that disq_writer_add does not have to save registers for this rare case. */
+static __attribute__((noinline)) void grow_and_add(struct disq_writer *writer, const void *bytes, size_t size)
+{
+    if (size <= SIZE_MAX / 8 && reserve_capacity(writer, size + ARG_OVERHEAD_MAX))
+        disq_writer_add(writer, bytes, size);
+    else
+        writer->has_failed = true;
+}
+
 void disq_writer_add(struct disq_writer *writer, const void *bytes, size_t size)
 {
     char *to;
 
     assert(writer->has_failed || writer->begin > 0); /* disq_writer_begin must be called first */
     assert(bytes != NULL || size == 0);
-    if (size > SIZE_MAX / 8 || !reserve_capacity(writer, size + ARG_OVERHEAD_MAX)) {
-        writer->has_failed = true;
+    if (size > SIZE_MAX / 8 || size + ARG_OVERHEAD_MAX > writer->capacity - writer->end) {
+        grow_and_add(writer, bytes, size);
         return;
     }
     to = writer->buffer + writer->end;
@@ -67,12 +76,12 @@ void disq_writer_add(struct disq_writer *writer, const void *bytes, size_t size)
     to = write_number(to, size);
     *to++ = '\r';
     *to++ = '\n';
-    if (size > 0)
-        memcpy(to, bytes, size);
     to[size] = '\r';
     to[size + 1] = '\n';
     writer->end = (size_t)(to + size + 2 - writer->buffer);
     writer->arg_count++;
+    if (size > 0)
+        memcpy(to, bytes, size); /* last, so that it compiles to a tail call */
 }
 
 void disq_writer_add_number(struct disq_writer *writer, int64_t number)
