@@ -20,10 +20,6 @@ RELEASE_PACKAGES = python3-pip python3-setuptools python3-wheel
 FIXTURE_PACKAGES = $(RELEASE_PACKAGES) python3-pytest python3-pytest-xdist python3-redis redis-tools npm \
 	$$(command -v node >/dev/null || echo nodejs) $$(command -v go >/dev/null || echo golang-go)
 
-# Installing Debian's redis-server package would start a service. The same binary ships as redis-check-rdb in redis-tools,
-# so tests/support/bin provides a redis-server symlink to it, which `make bench-mockd` uses as a yardstick.
-export PATH := $(PATH):$(CURDIR)/tests/support/bin
-
 .PHONY: help help-all deps deps-build deps-test demo mockd build test test-all wasm playground diagrams test-page test-playground test-fixtures test-npm test-determinism coverage bench bench-update overhead profile bench-client \
 	bench-mockd torture fuzz explore conformance guarantees test-why test-mutants static image-files npm release test-release test-dockerfile test-debian test-packages soak format clean
 
@@ -130,7 +126,9 @@ profile: deps-test ## list the hottest functions in WORKLOAD (default read_jobs_
 bench-client: deps-test
 	@cmake --preset release >/dev/null && build/release/tools/peers
 
-# Measure mockd's time and memory usage for comparison with a real Disque server.
+# Measure mockd's time and memory usage for comparison with a real Disque server. The timings are calibrated with redis-server.
+# Debian's package of it would start a service, so tests/support/bin links to the same binary in redis-tools.
+bench-mockd: export PATH := $(PATH):$(CURDIR)/tests/support/bin
 bench-mockd: deps-test
 	@cmake --preset release >/dev/null && cmake --build --preset release --target mockd-costs
 
