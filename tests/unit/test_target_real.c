@@ -464,6 +464,7 @@ TEST_NO_FIXTURE(spawn_starts_and_stops_cluster)
     assert_int_equal(cli_read_file(path, &content), 0);
     buffer_add_text(&content, ""); /* NUL-terminate the buffer */
     port = atoi(content.data + 2);
+    assert_in_range(port + 1 + 10000, 1024, 32767); /* even the last bus port is not an ephemeral port */
     snprintf(expected, sizeof(expected), "2 %d 2%d\nend\n", port, port);
     assert_string_equal(content.data, expected);
     fclose(captured);

@@ -3,6 +3,7 @@
 #include "mockd/base/reply.h"
 #include "mockd/base/resp.h"
 #include "scenarios/scn/runner/conn.h"
+#include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/target.h"
 
 #include <arpa/inet.h>
@@ -28,7 +29,10 @@
 
 enum {
     SHOWN_MAX = 200, /* maximum bytes shown of an unexpected reply */
-    PORT_MAX = 55535,
+    /* Spawned nodes and their bus ports stay below Linux's ephemeral ports, which start at 32768. Otherwise,
+     * any outgoing connection on the machine could take a port before the node binds it. */
+    PORT_RANGE_START = 12000,
+    PORT_RANGE_SIZE = 10000,
     BUS_PORT_OFFSET = 10000,
     PORT_TRIES_MAX = 1000,
 };
@@ -483,33 +487,32 @@ struct target *target_real_new(const char *addresses, struct buffer *error)
 
 /* ---- Spawned cluster (--spawn) ---- */
 
-/* Briefly binds `port`, or any free port if `port` is 0. Returns the port number, or -1 if unavailable. */
-static int try_port(int port)
+static bool is_port_free(int port)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
-    socklen_t size = sizeof(address);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    int got = -1;
+    bool is_free;
 
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
-    if (bind(fd, (struct sockaddr *)&address, size) == 0 &&
-        getsockname(fd, (struct sockaddr *)&address, &size) == 0)
-        got = ntohs(address.sin_port);
+    is_free = bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0;
     close(fd);
-    return got;
+    return is_free;
 }
 
 /* Finds `count` consecutive free ports whose cluster bus ports are also free. Returns the first, or -1. */
 static int find_ports(int count)
 {
-    for (int i = 0; i < PORT_TRIES_MAX; i++) {
-        int port = try_port(0), end = port;
+    /* The clock spreads concurrent scn processes over the range. */
+    int64_t offset = real_now_us();
 
-        while (port > 0 && end < port + count && end <= PORT_MAX && try_port(end) > 0 &&
-               try_port(end + BUS_PORT_OFFSET) > 0)
-            end++;
-        if (end == port + count)
-            return port;
+    for (int i = 0; i < PORT_TRIES_MAX; i++) {
+        int first = PORT_RANGE_START + (int)((offset + i) % PORT_RANGE_SIZE);
+        int port = first;
+
+        while (port < first + count && is_port_free(port) && is_port_free(port + BUS_PORT_OFFSET))
+            port++;
+        if (port == first + count)
+            return first;
     }
     return -1;
 }
