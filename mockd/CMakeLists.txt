@@ -53,6 +53,7 @@ set(core_sources
     command/info.c
     command/jobs.c
     command/queues.c
+    command/receipts.c
     command/scan.c
     command/server.c
     conn/client_fault.c
@@ -61,7 +62,7 @@ set(core_sources
     conn/session.c
     cluster/auto_clock.c
     cluster/cluster.c
-    cluster/delivery_check.c
+    cluster/ledger.c
     cluster/missing_replicas.c
     cluster/process.c
     cluster/recording.c

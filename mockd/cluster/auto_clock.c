@@ -2,6 +2,7 @@
 #include "mockd/cluster/auto_clock.h"
 
 #include "mockd/cluster/cluster.h"
+#include "mockd/cluster/ledger.h"
 #include "mockd/conn/client_fault.h"
 #include "mockd/conn/loop.h"
 #include "mockd/conn/session.h"
@@ -102,6 +103,55 @@ static void find_earliest_retry(struct auto_clock *auto_clock)
     }
 }
 
+static bool is_queued_anywhere(const struct mockd *cluster, const struct job_id *id)
+{
+    FOR_EACH_NODE_UP (node, cluster) {
+        const struct job *job = node_find_job(node, id);
+
+        if (job != NULL && job->state == JOB_QUEUED)
+            return true;
+    }
+    return false;
+}
+
+static bool is_drain_waiting_for(const struct mockd *cluster, const struct job_id *id)
+{
+    const struct ledger_job *job = ledger_find_open_job(cluster->ledger, id);
+    const struct ledger_queue *const *queues = (const void *)cluster->drained_queues.data;
+    size_t count = cluster->drained_queues.size / sizeof(*queues);
+
+    if (job == NULL || job->state != LEDGER_OUTSTANDING)
+        return false;
+
+    for (size_t i = 0; i < count; i++) {
+        if (queues[i] == job->queue)
+            return true;
+    }
+    return count == 0;
+}
+
+/* Returns the earliest time at which a job that a `drain` step is waiting for will be queued, or CLOCK_NEVER.
+ * A job that is already queued does not count, because it needs a worker rather than time. */
+static int64_t find_next_drained_enqueue_us(const struct mockd *cluster)
+{
+    int64_t first_us = CLOCK_NEVER;
+
+    if (cluster->drained_at_real_us == 0 || cluster->loop->real_us - cluster->drained_at_real_us >= DRAIN_US)
+        return CLOCK_NEVER;
+
+    FOR_EACH_NODE_UP (node, cluster) {
+        AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age) {
+            int64_t at_us = node_clock_us(node, job->qtime_ms);
+
+            if (job->state != JOB_ACTIVE || !job_can_be_queued(job) || at_us >= first_us)
+                continue;
+            if (is_drain_waiting_for(cluster, &job->id) && !is_queued_anywhere(cluster, &job->id))
+                first_us = at_us;
+        }
+    }
+    return first_us;
+}
+
 static void start_quiet_period(struct auto_clock *auto_clock, uint64_t wakes)
 {
     auto_clock->wakes = wakes;
@@ -115,15 +165,12 @@ static void start_quiet_period(struct auto_clock *auto_clock, uint64_t wakes)
 static void scan_pending_work(struct auto_clock *auto_clock, int64_t now_us, bool idle_timed_out)
 {
     const struct mockd *cluster = auto_clock->cluster;
-    /* Check whether a `drain` step is waiting for a job that is delayed or being processed. */
-    bool is_draining = cluster->drained_at_real_us != 0 && cluster->drain_next_us != CLOCK_NEVER &&
-                       cluster->loop->real_us - cluster->drained_at_real_us < DRAIN_US;
+    int64_t enqueue_us = find_next_drained_enqueue_us(cluster);
 
-    auto_clock->is_reply_pending = is_draining || has_pending_reply(cluster);
+    auto_clock->is_reply_pending = enqueue_us != CLOCK_NEVER || has_pending_reply(cluster);
     auto_clock->rescan_at_us = now_us + JUMP_US;
-    if (is_draining && cluster->drain_next_us < auto_clock->rescan_at_us)
-        auto_clock->rescan_at_us =
-            cluster->drain_next_us > now_us ? cluster->drain_next_us : now_us + STEP_US;
+    if (enqueue_us < auto_clock->rescan_at_us)
+        auto_clock->rescan_at_us = enqueue_us > now_us ? enqueue_us : now_us + STEP_US;
     auto_clock->retry_at_us = CLOCK_NEVER;
     if ((!auto_clock->is_reply_pending && cluster->loop->timed_faults == 0) || idle_timed_out)
         return;

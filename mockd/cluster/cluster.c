@@ -4,7 +4,7 @@
 #include "mockd/cluster/cluster.h"
 
 #include "mockd/cluster/auto_clock.h"
-#include "mockd/cluster/delivery_check.h"
+#include "mockd/cluster/ledger.h"
 #include "mockd/cluster/recording.h"
 #include "mockd/conn/client_fault.h"
 #include "mockd/conn/loop.h"
@@ -82,10 +82,8 @@ struct node *cluster_next_running_node(const struct mockd *cluster, const struct
     return i < cluster->process_count ? cluster->processes[i].node : NULL;
 }
 
-static bool is_fault_free_since(void *ctx, int64_t since_us)
+bool cluster_is_fault_free_since(const struct mockd *cluster, int64_t since_us)
 {
-    const struct mockd *cluster = ctx;
-
     for (int i = 0; i < cluster->process_count; i++) {
         const struct node *node = cluster->processes[i].node;
 
@@ -94,14 +92,6 @@ static bool is_fault_free_since(void *ctx, int64_t since_us)
             return false;
     }
     return link_faults_are_inactive_since(cluster->link_faults, since_us);
-}
-
-static bool any_node_holds_job(void *ctx, const struct job_id *id)
-{
-    FOR_EACH_NODE_UP (node, ctx)
-        if (node_find_job(node, id) != NULL)
-            return true;
-    return false;
 }
 
 static void start_nodes(struct mockd *cluster, struct disk *disks)
@@ -224,8 +214,7 @@ void cluster_init(struct mockd *cluster, const struct cluster_options *params)
     cluster->client_faults = client_faults_new(options->seed, &cluster->activities, cluster);
     init_loop(cluster, params);
     if (options->track_jobs)
-        cluster->delivery_check =
-            delivery_check_new(options->link_delay_us, is_fault_free_since, any_node_holds_job, cluster);
+        cluster->ledger = ledger_new(cluster);
     list_init(&cluster->background_clients);
     start_nodes(cluster, params->disks);
     if (options->record)
@@ -254,6 +243,8 @@ struct mockd *mockd_new(const struct mockd_options *options)
 /* Clients must be freed before nodes, because blocked clients refer to the nodes' jobs. */
 void cluster_fini(struct mockd *cluster)
 {
+    ledger_free(cluster->ledger);
+    cluster->ledger = NULL; /* the jobs that are freed below need no record */
     auto_clock_free(cluster->auto_clock);
     LIST_FOR_EACH_SAFE (struct deferred_step, step, &cluster->deferred_steps, in_list)
         step->free(step);
@@ -265,13 +256,14 @@ void cluster_fini(struct mockd *cluster)
         loop_free(cluster->loop);
     for (int i = 0; i < cluster->process_count; i++)
         process_fini(&cluster->processes[i]);
-    free(cluster->processes);
-    delivery_check_free(cluster->delivery_check);
     recording_free(cluster->recording);
     free(cluster->client_faults);
     link_faults_free(cluster->link_faults);
     activity_list_fini(&cluster->activities);
     bus_free(cluster->bus);
+    free(cluster->processes); /* undelivered messages report to the process that sent them */
+    free(cluster->failed_producer);
+    buffer_fini(&cluster->drained_queues);
     clock_free(cluster->clock);
     log_fini(&cluster->log);
     buffer_fini(&cluster->event_lines);

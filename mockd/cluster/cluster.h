@@ -10,7 +10,7 @@ struct auto_clock;
 struct bus;
 struct bus_transport;
 struct client_faults;
-struct delivery_check;
+struct ledger;
 struct link_faults;
 struct loop;
 struct node;
@@ -38,14 +38,15 @@ struct mockd {
     struct activity_list activities; /* faults and background clients */
     struct link_faults *link_faults;
     struct client_faults *client_faults;
-    struct list_node background_clients;   /* clients started by steps/background.c, oldest first */
-    int64_t drained_at_real_us;            /* real time of the last `drain` check, or 0 if none */
-    int64_t drain_next_us;                 /* next enqueue of a job that blocks `drain`, or CLOCK_NEVER */
-    struct auto_clock *auto_clock;         /* NULL unless the cluster is served with MOCKD_CLOCK_AUTO */
-    struct delivery_check *delivery_check; /* NULL unless options.track_jobs is set */
-    struct recording *recording;           /* NULL unless options.record is set */
-    struct list_node deferred_steps;       /* pending steps scheduled with `after` */
-    cluster_accepting_fn *on_accepting;    /* may be NULL */
+    struct list_node background_clients; /* clients started by steps/background.c, oldest first */
+    char *failed_producer; /* text of the first `produce` step that ended without adding a job, or NULL */
+    int64_t drained_at_real_us;   /* real time at which a `drain` last had to wait, or 0 if none is waiting */
+    struct buffer drained_queues; /* its queues, as an array of struct ledger_queue *; empty for all queues */
+    struct auto_clock *auto_clock;      /* NULL unless the cluster is served with MOCKD_CLOCK_AUTO */
+    struct ledger *ledger;              /* NULL unless options.track_jobs is set */
+    struct recording *recording;        /* NULL unless options.record is set */
+    struct list_node deferred_steps;    /* pending steps scheduled with `after` */
+    cluster_accepting_fn *on_accepting; /* may be NULL */
     void *accepting_ctx;
     struct process *processes;
     int process_count;
@@ -73,6 +74,9 @@ struct cluster_options {
 /* Creates a cluster from options that passed mockd_options_check. A node that fails to start remains down,
  * with the reason in process->error. Free the cluster with mockd_free. */
 struct mockd *cluster_new(const struct cluster_options *options);
+
+/* Returns true if no node or link fault has been in effect at or after `since_us`. */
+bool cluster_is_fault_free_since(const struct mockd *cluster, int64_t since_us);
 
 /* Frees the cluster. Called by mockd_free after the event log has been finalized. */
 void cluster_free(struct mockd *cluster);

@@ -2,7 +2,7 @@
 #include "mockd/cluster/process.h"
 
 #include "mockd/cluster/cluster.h"
-#include "mockd/cluster/delivery_check.h"
+#include "mockd/cluster/ledger.h"
 #include "mockd/cluster/missing_replicas.h"
 #include "mockd/command/command.h"
 #include "mockd/conn/loop.h"
@@ -27,16 +27,55 @@ static void on_node_exit(void *ctx, const char *error)
     clock_arm(clock, &process->exit_timer, clock_now_us(clock));
 }
 
-static void on_node_event(void *ctx, enum node_event event, const struct job_id *id)
+static void on_node_event(void *ctx, enum node_event event, const struct job_id *id, struct job *replica)
 {
     const struct process *process = ctx;
     struct mockd *cluster = process->cluster;
 
     if (event == REPLICATION_ABORTED)
         log_missing_replicas(cluster, process->node, id);
-    if (cluster->delivery_check != NULL)
-        delivery_check_on_event(cluster->delivery_check, clock_now_us(cluster->clock), process->index, event,
-                                id);
+    if (cluster->ledger != NULL)
+        ledger_record(cluster->ledger, process->index, event, id, replica);
+}
+
+struct saved_job {
+    struct job_id id;
+    uint32_t etime_s;
+};
+
+/* Tells the ledger which jobs survive in the append-only file of a node that is going down. */
+static void report_saved_jobs(struct process *process)
+{
+    AGE_LIST_FOR_EACH (struct job, job, &process->node->jobs_by_age, by_age) {
+        struct saved_job saved = {job->id, job->etime_s};
+
+        if ((job->flags & JOB_COUNTED) == 0 || (job->flags & JOB_IN_FILE) == 0)
+            continue;
+        /* A job with RETRY 0 is loaded, but never queued again. */
+        if (job->retry_s == 0)
+            continue;
+        buffer_add(&process->saved_jobs, &saved, sizeof(saved));
+        job_emit_event(job, LEFT_IN_FILE);
+    }
+}
+
+/* Connects a node that has just started to the ledger. This has to wait until the append-only file has been
+ * replayed, because the replay also adds and deletes every job that was finished long ago. */
+static void start_reporting_jobs(struct process *process)
+{
+    struct node *node = process->node;
+    const struct saved_job *saved = (const void *)process->saved_jobs.data;
+
+    node->events_end = EVENT_COUNT;
+    AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
+        job_emit_event(job, ADDED_FROM_FILE);
+
+    for (size_t i = 0; i < process->saved_jobs.size / sizeof(*saved); i++) {
+        bool has_expired = saved[i].etime_s <= node_now_s(node);
+
+        node_event(node, has_expired ? GONE_FROM_FILE_TTL : GONE_FROM_FILE, &saved[i].id);
+    }
+    buffer_fini(&process->saved_jobs);
 }
 
 static void report_accepting_state(const struct process *process, bool is_accepting)
@@ -62,7 +101,7 @@ static void start_node(struct process *process)
             .config_overrides = cluster->config_overrides,
             .on_exit = on_node_exit,
             .on_event = on_node_event,
-            .events_end = cluster->delivery_check != NULL ? EVENT_COUNT : REPLICATION_ABORTED + 1,
+            .events_end = REPLICATION_ABORTED + 1,
             .ctx = process,
             .command_counts = process->command_counts,
             .announced = cluster->announced,
@@ -74,8 +113,11 @@ static void start_node(struct process *process)
     log_begin_cause(&cluster->log, "", bytes_of("appendonly"), 0);
     process->error = node_load(process->node);
     log_end_cause(&cluster->log);
-    if (process->error == NULL)
+    if (process->error == NULL) {
+        if (cluster->ledger != NULL)
+            start_reporting_jobs(process);
         return;
+    }
     process->id = process->node->self->id;
     node_free(process->node);
     process->node = NULL;
@@ -160,6 +202,7 @@ void process_stop(struct process *process, bool is_crash)
     nodes_conf_save(node);
     peers_disconnect(node);
     loop_close_sessions(process->cluster->loop, node, is_crash);
+    report_saved_jobs(process);
     node_free(node);
     process->node = NULL;
     report_accepting_state(process, false);
@@ -198,6 +241,7 @@ void process_fini(struct process *process)
     node_free(process->node);
     disk_fini(&process->own_disk);
     free(process->command_counts);
+    buffer_fini(&process->saved_jobs);
 }
 
 struct mockd_conn *process_open_connection(struct process *process, const char *name)

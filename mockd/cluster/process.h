@@ -16,6 +16,7 @@ struct process {
     const char *error; /* reason the node failed to start or exited, or NULL */
     struct disk *disk; /* points to own_disk or to a disk owned by the cluster's creator */
     struct disk own_disk;
+    struct buffer saved_jobs; /* while the node is down, the jobs reported as LEFT_IN_FILE */
     struct node_id id;        /* cached node ID; use process_get_node_id to read it */
     int64_t skew_us;          /* the node's clock skew, preserved across restarts */
     uint64_t runs;            /* number of times the node has been started */

@@ -121,9 +121,10 @@ static struct job *create_job(struct client *client, const struct addjob *add, s
     return job;
 }
 
-static void reply_with_job_id(struct client *client, const struct job *job)
+static void reply_with_job_id(struct client *client, struct job *job)
 {
     job_emit_event(job, ADDJOB_REPLIED);
+    receipts_add(&client->receipts, job, ADDJOB_REPLY_SENT);
     reply_status_bytes(&client->out, job_id_bytes(&job->id));
 }
 
@@ -134,6 +135,7 @@ static void add_job_nonblocking(struct client *client, struct job *job, size_t r
         reply_with_job_id(client, job);
         replication_send(job, remote_count, MSG_NOREPLY);
         replication_hand_off(job, &job->holders);
+        job_emit_event(job, GONE_HANDED_OFF);
         job_free(job);
         return;
     }

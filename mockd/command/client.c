@@ -107,6 +107,7 @@ void client_fini(struct client *client)
         age_list_remove(&node->clients, &client->by_age);
     }
     waiter_fini(&client->job_waiter);
+    receipts_fini(&client->receipts, node);
     buffer_fini(&client->out);
     buffer_fini(&client->name);
 }
@@ -143,6 +144,7 @@ void client_count_output_bytes(struct client *client, size_t size)
 {
     if (size == 0 || client->node == NULL)
         return;
+    receipts_advance(&client->receipts, client->node, size);
     client->node->stats.output_bytes += size;
     client->active_at_ms = node_now_ms(client->node);
 }

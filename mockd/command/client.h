@@ -2,6 +2,7 @@
 #ifndef MOCKD_COMMAND_CLIENT_H
 #define MOCKD_COMMAND_CLIENT_H
 
+#include "mockd/command/receipts.h"
 #include "mockd/node/node.h"
 #include "mockd/node/queue.h"
 
@@ -24,11 +25,12 @@ struct wait_kind {
 /* Per-client state used by the command handlers. Each client is embedded in a session (conn/session.h), which
  * passes requests to the client and sends its replies. */
 struct client {
-    struct node *node; /* NULL for control port clients, which are exempt from node limits */
-    uint64_t number;   /* client ID, 1-based and unique within the node */
-    char *label;       /* name in the event log, e.g. "A.worker"; NULL if logging is disabled */
-    struct buffer out; /* replies waiting to be sent */
-    bool is_closing;   /* stop processing requests and close the connection after flushing `out` */
+    struct node *node;        /* NULL for control port clients, which are exempt from node limits */
+    uint64_t number;          /* client ID, 1-based and unique within the node */
+    char *label;              /* name in the event log, e.g. "A.worker"; NULL if logging is disabled */
+    struct buffer out;        /* replies waiting to be sent */
+    struct receipts receipts; /* jobs and job IDs in `out` */
+    bool is_closing;          /* stop processing requests and close the connection after flushing `out` */
 
     /* Called when another client, a cluster message or a timer appends to `out`, sets is_closing or unblocks
      * this client. The callback must only schedule work and must not run commands itself. */
@@ -87,7 +89,8 @@ void client_cancel_wait(struct client *client);
 
 bool client_is_blocked_on(const struct client *client, struct bytes queue);
 
-/* These functions add `size` bytes to the node's traffic statistics and reset the client's idle time. */
+/* These functions add `size` bytes to the node's traffic statistics and reset the client's idle time. Output
+ * must be counted as it is sent, because that is what settles the client's receipts. */
 void client_count_input_bytes(struct client *client, size_t size);
 void client_count_output_bytes(struct client *client, size_t size);
 

@@ -31,13 +31,22 @@ struct client_faults {
     struct list_node list; /* all faults, newest first */
 };
 
+/* Keeps only the first `size` bytes of the reply that starts at offset `start`. */
+static void cut_reply(struct session *session, size_t start, size_t size)
+{
+    struct client *client = &session->client;
+
+    if (client->out.size - start <= size)
+        return;
+    client->out.size = start + size;
+    receipts_discard_unsealed(&client->receipts, client->node);
+}
+
 /* Replaces the reply with the rule's bytes, which are empty for `no-reply`. */
 static void inject_reply(struct session *session, struct client_fault *fault, size_t start)
 {
-    struct buffer *out = &session->client.out;
-
-    out->size = start;
-    buffer_add_bytes(out, fault->rule.bytes);
+    cut_reply(session, start, 0);
+    buffer_add_bytes(&session->client.out, fault->rule.bytes);
 }
 
 static void inject_reset(struct session *session, struct client_fault *fault, size_t start)
@@ -47,17 +56,14 @@ static void inject_reset(struct session *session, struct client_fault *fault, si
 
 static void inject_hang(struct session *session, struct client_fault *fault, size_t start)
 {
-    session->client.out.size = start;
+    cut_reply(session, start, 0);
     session->end = SESSION_HUNG;
 }
 
 /* Truncates the reply to `count` bytes (0 for `close`) and closes the connection. */
 static void inject_truncation(struct session *session, struct client_fault *fault, size_t start)
 {
-    struct buffer *out = &session->client.out;
-
-    if (out->size - start > fault->rule.count)
-        out->size = start + fault->rule.count;
+    cut_reply(session, start, fault->rule.count);
     session->client.is_closing = true;
 }
 

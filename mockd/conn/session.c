@@ -337,6 +337,7 @@ static void finish_reply(struct session *session)
     if (reply.size == 0)
         return;
     session->finished += reply.size;
+    receipts_seal(&client->receipts, get_unsent_size(session));
     if (session->observer != NULL)
         session->observer->on_output(session->observer->ctx, session, reply);
     log_reply(session, reply);

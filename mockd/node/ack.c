@@ -26,6 +26,7 @@ static void mark_job_acked(struct job *job)
     aof_log_job_deleted(job);
     job_dequeue(job);
     job_set_state(job, JOB_ACKED);
+    job_emit_event(job, MARKED_ACKED);
     schedule_gc(job);
 }
 
@@ -106,8 +107,8 @@ bool ack_job_fast(struct node *node, const struct job_id *id)
 {
     struct job *job = node_find_job(node, id);
 
+    node_event(node, FASTACKED_BY_CLIENT, id);
     if (job == NULL) {
-        node_event(node, GONE_FASTACK, id);
         message_broadcast(node, message_new_for_job(MSG_DELJOB, id, 0, 0));
         return false;
     }

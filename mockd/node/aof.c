@@ -13,7 +13,7 @@ enum { REWRITE_MARGIN_BYTES = 64 << 20 };
 
 static const char write_error[] = "its append-only file cannot be written";
 
-static void write_loadjob(struct buffer *file, const struct job *job)
+static void write_loadjob(struct buffer *file, struct job *job)
 {
     struct buffer record = {0};
 
@@ -21,6 +21,7 @@ static void write_loadjob(struct buffer *file, const struct job *job)
     wire_write_job(&record, job, job->etime_s);
     reply_bulk_array(file, (struct bytes[]){bytes_of("LOADJOB"), buffer_bytes(&record)}, 2);
     buffer_fini(&record);
+    job->flags |= JOB_IN_FILE;
 }
 
 /* Rewrites the append-only file from the active and queued jobs. Returns 0 or an errno value. */
@@ -29,7 +30,7 @@ static int rewrite_file(struct node *node)
     struct buffer file = {0};
     int rc;
 
-    AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age)
+    AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
         if (job->state == JOB_ACTIVE || job->state == JOB_QUEUED)
             write_loadjob(&file, job);
     rc = disk_replace_file(node->disk, DISK_JOBS, buffer_bytes(&file));
@@ -38,17 +39,19 @@ static int rewrite_file(struct node *node)
     return rc;
 }
 
-void aof_log_job_added(const struct job *job)
+void aof_log_job_added(struct job *job)
 {
     if (job_node(job)->aof.is_on)
         write_loadjob(disk_get_append_buffer(job_node(job)->disk, DISK_JOBS), job);
 }
 
-void aof_log_job_deleted(const struct job *job)
+void aof_log_job_deleted(struct job *job)
 {
-    if (job_node(job)->aof.is_on)
-        reply_bulk_array(disk_get_append_buffer(job_node(job)->disk, DISK_JOBS),
-                         (struct bytes[]){bytes_of("DELJOB"), job_id_bytes(&job->id)}, 2);
+    if (!job_node(job)->aof.is_on)
+        return;
+    reply_bulk_array(disk_get_append_buffer(job_node(job)->disk, DISK_JOBS),
+                     (struct bytes[]){bytes_of("DELJOB"), job_id_bytes(&job->id)}, 2);
+    job->flags &= (uint8_t)~JOB_IN_FILE;
 }
 
 void aof_flush(struct node *node)
@@ -138,6 +141,7 @@ const char *aof_start(struct node *node)
     node->jitter_rng = jitter;
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
         if (job->state == JOB_ACTIVE) {
+            job->flags |= JOB_IN_FILE;
             job_schedule_replica(job);
             job_rearm_timer(job);
         }

@@ -15,8 +15,8 @@ struct aof {
 };
 
 /* These functions buffer a LOADJOB or DELJOB command for aof_flush if the AOF is enabled. */
-void aof_log_job_added(const struct job *job);
-void aof_log_job_deleted(const struct job *job);
+void aof_log_job_added(struct job *job);
+void aof_log_job_deleted(struct job *job);
 
 /* Writes buffered commands to the AOF. Called after each command and message, before any reply is sent. The
  * node exits if the write fails. */

@@ -132,7 +132,7 @@ void federation_handle_needjobs(struct node *node, struct peer *sender, const st
         remaining = queue->jobs.count / 2;
     for (remaining = remaining > 0 ? remaining : 1; remaining > 0 && (job = queue_fetch(queue)) != NULL;
          remaining--) {
-        wire_add_job_to_message(reply, job);
+        message_add_job(reply, job);
         if (job->retry_s == 0)
             node_drop_job(job, GONE_HANDED_OFF);
     }

@@ -26,7 +26,10 @@ enum job_flag {
      * and sends QUEUED to the other holders. Corresponds to Disque's BCAST_QUEUED. */
     JOB_WAS_QUEUED = 1,
     JOB_BCAST_WILLQUEUE = 2, /* send WILLQUEUE to the other holders before requeueing */
-    JOB_DELIVERED = 4,       /* fetched from this node by a client or a peer; flag is never serialized */
+    JOB_DELIVERED = 4,       /* fetched from this node by a client or a peer */
+    JOB_IN_FILE = 8,  /* the node's append-only file has a LOADJOB for the job, and no DELJOB after it */
+    JOB_COUNTED = 16, /* owned by the on_event callback: the cluster's ledger counts this replica as a copy */
+    JOB_LOCAL_FLAGS = JOB_DELIVERED | JOB_IN_FILE | JOB_COUNTED, /* flags that are never serialized */
 };
 
 /* Time between sending WILLQUEUE and requeueing the job. */

@@ -7,6 +7,7 @@
 #include "mockd/node/node.h"
 #include "mockd/node/queue.h"
 #include "mockd/node/replication.h"
+#include "mockd/node/wire.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -31,10 +32,21 @@ int message_find(struct bytes name)
     return -1;
 }
 
+static void report_jobs_gone(const struct message *message)
+{
+    struct bytes jobs = buffer_bytes(&message->data);
+    struct job_id id;
+
+    while (wire_read_job_id(&jobs, &id))
+        message->on_event(message->event_ctx, GONE_FROM_MESSAGE, &id, NULL);
+}
+
 static void message_free(struct bus_message *base)
 {
     struct message *message = container_of(base, struct message, base);
 
+    if (message->on_event != NULL)
+        report_jobs_gone(message);
     buffer_fini(&message->data);
     free(message->gossip);
     free(message);
@@ -72,11 +84,25 @@ struct message *message_new_for_queue(enum message_type type, struct bytes queue
     return message;
 }
 
+void message_add_job(struct message *message, struct job *job)
+{
+    const struct node *node = job_node(job);
+
+    wire_add_job_to_message(message, job);
+    if (!node_reports_event(node, ADDED_TO_MESSAGE))
+        return;
+
+    message->on_event = node->on_event;
+    message->event_ctx = node->ctx;
+    job_emit_event(job, ADDED_TO_MESSAGE);
+}
+
 struct message *message_clone(const struct message *message)
 {
     struct message *clone = message_new(message->type);
     struct bus_message base = clone->base;
 
+    assert(message->on_event == NULL); /* the jobs would be reported gone twice */
     *clone = *message;
     clone->base = base;
     clone->data = (struct buffer){0};

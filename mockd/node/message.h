@@ -79,6 +79,9 @@ struct message {
     struct buffer data;    /* REPLJOB, YOURJOBS: serialized jobs; NEEDJOBS, PAUSE: queue name */
     struct gossip *gossip; /* heartbeats: the sender's view of other nodes */
     size_t gossip_count;
+    /* The sender's callback for GONE_FROM_MESSAGE, or NULL. A message can outlive the node that sent it. */
+    node_event_fn *on_event;
+    void *event_ctx;
 };
 
 /* Looks up a message type by name, ignoring case. Returns -1 if there is no such type. */
@@ -88,6 +91,10 @@ struct message *message_new(enum message_type type);
 struct message *message_new_for_job(enum message_type type, const struct job_id *id, unsigned flags,
                                     uint32_t number);
 struct message *message_new_for_queue(enum message_type type, struct bytes queue, uint32_t number);
+
+/* Adds a copy of the job to a REPLJOB or YOURJOBS message, and reports when that copy appears and disappears.
+ */
+void message_add_job(struct message *message, struct job *job);
 
 static inline bool message_is_heartbeat(const struct message *message)
 {

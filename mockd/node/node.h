@@ -26,9 +26,6 @@ struct node_stats {
  * freeing the node, because the current command is still using it. */
 typedef void node_exit_fn(void *ctx, const char *error);
 
-/* Called for each node event. `id` is the ID of the affected job, or NULL. */
-typedef void node_event_fn(void *ctx, enum node_event event, const struct job_id *id);
-
 /* A single Disque node. It has no sockets: client commands arrive through conn/, and messages from other
  * nodes arrive through the bus. */
 struct node {
@@ -178,16 +175,24 @@ static inline struct node *job_node(const struct job *job)
     return container_of(job->timer.group, struct node, group);
 }
 
-/* Passes an event to the node's on_event callback, unless that event type is disabled. */
-static inline void node_event(const struct node *node, enum node_event event, const struct job_id *id)
+static inline bool node_reports_event(const struct node *node, enum node_event event)
 {
-    if (event < node->events_end)
-        node->on_event(node->ctx, event, id);
+    return event < node->events_end;
 }
 
-static inline void job_emit_event(const struct job *job, enum node_event event)
+/* These functions pass an event to the node's on_event callback, unless that event type is disabled. */
+static inline void node_event(const struct node *node, enum node_event event, const struct job_id *id)
 {
-    node_event(job_node(job), event, &job->id);
+    if (node_reports_event(node, event))
+        node->on_event(node->ctx, event, id, NULL);
+}
+
+static inline void job_emit_event(struct job *job, enum node_event event)
+{
+    const struct node *node = job_node(job);
+
+    if (node_reports_event(node, event))
+        node->on_event(node->ctx, event, &job->id, job);
 }
 
 /* Implements DEBUG FLUSHALL: deletes all jobs and queues, and replies to blocked clients (§2.4). */

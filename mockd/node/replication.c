@@ -47,7 +47,7 @@ size_t replication_send(struct job *job, size_t max_new, unsigned flags)
             continue;
         message = message_new(MSG_REPLJOB);
         message->flags = has_confirmed ? MSG_NOREPLY : flags;
-        wire_add_job_to_message(message, job);
+        message_add_job(message, job);
         message_send(node, node->peers[index], message);
     }
     return added;

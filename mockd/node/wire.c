@@ -97,7 +97,7 @@ void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_
     size_t start = out->size;
     uint32_t size = 0; /* placeholder, filled in after the job is encoded */
 
-    fields.flags &= (uint8_t)~JOB_DELIVERED;
+    fields.flags &= (uint8_t)~JOB_LOCAL_FLAGS;
     fields.etime_s = expires_s;
     LITTLE(&wire, 4, size);
     encode_or_decode_job_fields(&wire, &fields);
@@ -175,6 +175,7 @@ struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s)
         return NULL;
     job = job_new(node, &(struct job_id){0}, JOB_ACTIVE, parts.queue, parts.body);
     encode_or_decode_job_fields(&(struct wire){.in = parts.fields}, job);
+    job->flags &= (uint8_t)~JOB_LOCAL_FLAGS;
     job->etime_s += (uint32_t)since_s;
     for (size_t at = 0; at < parts.holders.size; at += NODE_ID_SIZE) {
         const struct peer *peer = peer_find_established(node, parts.holders.data + at);
@@ -183,6 +184,16 @@ struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s)
             node_set_add(&job->holders, peer->index);
     }
     return job;
+}
+
+bool wire_read_job_id(struct bytes *in, struct job_id *id)
+{
+    struct job_parts parts;
+
+    if (!parse_job(in, &parts))
+        return false;
+    memcpy(id->text, parts.fields.data, JOB_ID_SIZE);
+    return true;
 }
 
 /* ---- Messages ---- */

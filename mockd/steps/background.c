@@ -48,9 +48,18 @@ struct background_client {
     struct list_node in_list;
 };
 
+static bool is_producer_without_jobs(const struct background_client *client)
+{
+    return !client->config.is_consumer && client->entry->hits == 0;
+}
+
 static void stop_client(void *owner)
 {
     struct background_client *client = owner;
+    const char *text = client->entry->text;
+
+    if (is_producer_without_jobs(client) && client->cluster->failed_producer == NULL)
+        client->cluster->failed_producer = xmemdup(text, strlen(text) + 1);
 
     client->entry->unfinished = NULL;
     activity_end(client->entry);
@@ -242,12 +251,44 @@ const char *background_find_producer(const struct mockd *cluster, const char *co
     return NULL;
 }
 
-bool background_has_consumer(const struct mockd *cluster, struct bytes queue)
+const struct background_client *background_next_consumer(const struct mockd *cluster,
+                                                         const struct background_client *after)
 {
-    LIST_FOR_EACH (struct background_client, client, &cluster->background_clients, in_list)
-        if (client->config.is_consumer && bytes_equal_text(queue, client->config.queue))
-            return true;
-    return false;
+    const struct list_node *head = &cluster->background_clients;
+    const struct list_node *next = after != NULL ? after->in_list.next : head->next;
+
+    for (; next != head; next = next->next) {
+        const struct background_client *client = container_of(next, const struct background_client, in_list);
+
+        if (client->config.is_consumer)
+            return client;
+    }
+    return NULL;
+}
+
+struct bytes background_get_queue(const struct background_client *client)
+{
+    return bytes_of(client->config.queue);
+}
+
+int background_check_finished_producers(const struct mockd *cluster, struct step_outcome *outcome)
+{
+    if (cluster->failed_producer == NULL)
+        return 0;
+
+    step_set_actual(outcome, "no ADDJOB that returned a job ID");
+    return step_fail(outcome, MOCKD_FAILED, "a job to be added by `%s`", cluster->failed_producer);
+}
+
+int background_check_all_producers(const struct mockd *cluster, struct step_outcome *outcome)
+{
+    LIST_FOR_EACH (const struct background_client, client, &cluster->background_clients, in_list) {
+        if (is_producer_without_jobs(client)) {
+            step_set_actual(outcome, "none so far");
+            return step_fail(outcome, MOCKD_FAILED, "a job to be added by `%s`", client->entry->text);
+        }
+    }
+    return background_check_finished_producers(cluster, outcome);
 }
 
 /* ---- Parsing ---- */

@@ -9,6 +9,9 @@
 #include "mockd/base/bytes.h"
 #include "mockd/mockd.h"
 
+struct background_client;
+struct step_outcome;
+
 /* Returns the step text of the oldest running client with a job limit, or NULL if there is none. */
 const char *background_find_unfinished(const struct mockd *cluster);
 
@@ -16,7 +19,19 @@ const char *background_find_unfinished(const struct mockd *cluster);
  * `count` is 0. Returns NULL if there is none. */
 const char *background_find_producer(const struct mockd *cluster, const char *const *queues, int count);
 
-bool background_has_consumer(const struct mockd *cluster, struct bytes queue);
+/* Returns the next running consumer after `after` (the first if `after` is NULL), or NULL if there is none.
+ */
+const struct background_client *background_next_consumer(const struct mockd *cluster,
+                                                         const struct background_client *after);
+
+struct bytes background_get_queue(const struct background_client *client);
+
+/* Fails a step if a producer has ended without receiving a job ID, because the scenario then did not test
+ * what it meant to. Returns 0, or MOCKD_FAILED with the reason in `outcome`. */
+int background_check_finished_producers(const struct mockd *cluster, struct step_outcome *outcome);
+
+/* Like background_check_finished_producers, but also fails if a running producer has yet to receive an ID. */
+int background_check_all_producers(const struct mockd *cluster, struct step_outcome *outcome);
 
 void background_stop_endless_clients(struct mockd *cluster);
 

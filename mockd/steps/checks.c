@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The `check` step, which verifies the state and history of the cluster. */
-#include "mockd/cluster/delivery_check.h"
+#include "mockd/cluster/ledger.h"
+#include "mockd/steps/background.h"
 #include "mockd/steps/step.h"
 #include "mockd/why/why.h"
 
@@ -10,72 +11,105 @@
 struct check_step {
     step_run_fn *run;
     /* Allowed number of occurrences of each finding, for `check guarantees`. */
-    struct range allowed[DELIVERY_FINDING_COUNT];
+    struct range allowed[FINDING_COUNT];
     const char *diagnosis; /* diagnosis expected by `check why`, in event log format */
 };
 
-/* ---- check guarantees: verifies Disque's delivery guarantees ---- */
+/* ---- check guarantees: verifies that the cluster kept Disque's delivery guarantees ----
+ *
+ * The guarantees are weak, so this says nothing about whether the jobs were processed. That is what `drain`
+ * checks. */
 
 static const struct {
     const char *name;
     uint64_t max; /* number of occurrences allowed by default */
-} findings[] = {
-#define FINDING(finding, word, max) {word, max},
-    DELIVERY_FINDINGS(FINDING)
-#undef FINDING
+} findings[FINDING_COUNT] = {
+    [FINDING_LOST] = {"lost", 0},
+    [FINDING_UNEXPECTED] = {"unexpected", 0},
+    [FINDING_AT_MOST_ONCE] = {"at-most-once", 0},
+    [FINDING_RESURRECTED] = {"resurrected", 0},
+    [FINDING_IMPORTED_ACK_LOST] = {"imported-ack-lost", UINT64_MAX},
+    [FINDING_DUPLICATE] = {"duplicates", UINT64_MAX},
 };
 
-static bool parse_delivery_check(struct args *args, struct range *allowed)
+static bool parse_guarantees_check(struct args *args, struct range *allowed)
 {
-    for (int i = 0; i < DELIVERY_FINDING_COUNT; i++)
+    for (int i = 0; i < FINDING_COUNT; i++)
         allowed[i].max = findings[i].max;
+
     while (args_peek(args) != NULL) {
         int i = 0;
 
-        while (i < DELIVERY_FINDING_COUNT && !args_consume_key(args, findings[i].name))
+        while (i < FINDING_COUNT && !args_consume_key(args, findings[i].name))
             i++;
-        if (i == DELIVERY_FINDING_COUNT)
-            return args_fail_expected(args, "FINDING=N, where FINDING is one of" DELIVERY_WORDS);
+        if (i == FINDING_COUNT)
+            return args_fail_expected(args, "FINDING=N, where FINDING is one of " GUARANTEE_FINDINGS);
         if (!args_parse_range(args, &allowed[i]))
             return false;
     }
     return true;
 }
 
-static int fail_delivery(const struct delivery_report *report, int finding, const struct range *allowed,
-                         struct step_outcome *outcome)
+static void report_finding(const struct ledger *ledger, int finding, const struct range *allowed,
+                           struct step_outcome *outcome)
 {
-    uint64_t found = report->found[finding];
+    const char *name = findings[finding].name;
+    uint64_t found = ledger->findings[finding];
 
-    snprintf(outcome->message, sizeof(outcome->message), "%s=%" PRIu64, findings[finding].name, allowed->min);
-    if (allowed->max != allowed->min)
-        snprintf(outcome->message, sizeof(outcome->message), "%s=%" PRIu64 "..%" PRIu64,
-                 findings[finding].name, allowed->min, allowed->max);
-    snprintf(outcome->actual, sizeof(outcome->actual), "%" PRIu64 "%s%.40s", found,
-             found > 0 ? ", first " : "", report->first[finding].text);
-    return MOCKD_FAILED;
+    if (allowed->min == allowed->max)
+        step_set_expected(outcome, "%s=%" PRIu64, name, allowed->min);
+    else
+        step_set_expected(outcome, "%s=%" PRIu64 "..%" PRIu64, name, allowed->min, allowed->max);
+
+    if (found == 0)
+        step_set_actual(outcome, "0");
+    else
+        step_set_actual(outcome, "%" PRIu64 ", first %.*s", found,
+                        BYTES_ARG(job_id_bytes(&ledger->first_finding[finding])));
 }
 
-static int run_delivery_check(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
+static void summarize_ledger(const struct ledger *ledger, struct step_outcome *outcome)
 {
-    const struct range *allowed = ((const struct check_step *)step->data)->allowed;
-    struct delivery_report report;
+    const struct ledger_totals *totals = &ledger->totals;
     struct buffer summary = {0};
 
-    if (cluster->delivery_check == NULL)
-        return step_fail(outcome, MOCKD_INVALID, "check guarantees requires a cluster with track_jobs=yes");
-    delivery_check_get_report(cluster->delivery_check, mockd_now_us(cluster), &report);
-    for (int i = 0; i < DELIVERY_FINDING_COUNT; i++)
-        if (report.found[i] < allowed[i].min || report.found[i] > allowed[i].max)
-            return fail_delivery(&report, i, &allowed[i], outcome);
-    buffer_printf(&summary, "%" PRIu64 " added, %" PRIu64 " delivered", report.added, report.delivered);
-    if (report.maybe_added > 0)
-        buffer_printf(&summary, ", %" PRIu64 " maybe added", report.maybe_added);
-    for (int i = 0; i < DELIVERY_FINDING_COUNT; i++)
-        if (report.found[i] > 0)
-            buffer_printf(&summary, ", %s=%" PRIu64, findings[i].name, report.found[i]);
+    buffer_printf(&summary, "%" PRIu64 " added, %" PRIu64 " delivered", totals->id_returned,
+                  totals->reached_client);
+    if (totals->created > totals->id_returned)
+        buffer_printf(&summary, ", %" PRIu64 " maybe added", totals->created - totals->id_returned);
+    for (int i = 0; i < FINDING_COUNT; i++) {
+        if (ledger->findings[i] > 0)
+            buffer_printf(&summary, ", %s=%" PRIu64, findings[i].name, ledger->findings[i]);
+    }
+
     step_set_output(outcome, "%s", summary.data);
     buffer_fini(&summary);
+}
+
+static int run_guarantees_check(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
+{
+    const struct range *allowed = ((const struct check_step *)step->data)->allowed;
+    const struct ledger *ledger = cluster->ledger;
+
+    if (ledger == NULL)
+        return step_fail(outcome, MOCKD_INVALID, "check guarantees requires a cluster with track_jobs=yes");
+
+    for (int i = 0; i < FINDING_COUNT; i++) {
+        if (ledger->findings[i] < allowed[i].min || ledger->findings[i] > allowed[i].max) {
+            report_finding(ledger, i, &allowed[i], outcome);
+            return MOCKD_FAILED;
+        }
+    }
+
+    /* A cluster without jobs keeps every guarantee, so passing would mean nothing. */
+    if (background_check_all_producers(cluster, outcome) != 0)
+        return MOCKD_FAILED;
+    if (ledger_count_added(&ledger->totals) == 0) {
+        step_set_actual(outcome, "none");
+        return step_fail(outcome, MOCKD_FAILED, "an earlier ADDJOB");
+    }
+
+    summarize_ledger(ledger, outcome);
     return 0;
 }
 
@@ -134,8 +168,8 @@ bool step_parse_check(struct args *args, struct mockd_step *step)
     struct check_step *data = step_alloc_data(step, sizeof(*data));
 
     if (args_consume_keyword(args, "guarantees")) {
-        data->run = run_delivery_check;
-        return parse_delivery_check(args, data->allowed);
+        data->run = run_guarantees_check;
+        return parse_guarantees_check(args, data->allowed);
     }
     if (args_consume_keyword(args, "converged")) {
         data->run = step_run_converged;

@@ -240,6 +240,7 @@ static const struct control_command {
     {"steps", "steps", NULL, cmd_help}, /* alias, because redis-cli intercepts `help` */
     {"nodes", "nodes", query_nodes, NULL},
     {"jobs", "jobs", query_jobs, NULL},
+    {"totals", "totals", query_totals, NULL},
     {"faults", "faults", query_faults, NULL},
     {"log", "log [COUNT]", query_log, NULL},
     {"why", "why [JOB | events]", query_why, NULL},

@@ -203,7 +203,7 @@ int step_run_settle(struct mockd *cluster, struct mockd_step *step, struct step_
     background_stop_endless_clients(cluster);
     if (chaos != NULL)
         chaos->unfinished = NULL;
-    return 0;
+    return background_check_finished_producers(cluster, outcome);
 }
 
 /* ---- The `wait` step ---- */

@@ -3,7 +3,6 @@
 #include "mockd/steps/step.h"
 
 #include "mockd/base/words.h"
-#include "mockd/cluster/delivery_check.h"
 #include "mockd/cluster/recording.h"
 #include "mockd/conn/loop.h"
 #include "mockd/steps/background.h"
@@ -62,12 +61,12 @@ static const struct step_kind kinds[] = {
     {"after", "after D STEP, where STEP is a node or link step", step_parse_after, step_run_after, 0},
     {"wait", "wait D", step_parse_wait, step_run_wait, UNRECORDED},
     {"settle", "settle [within D]", NULL, step_run_settle, WAITS_BY_DEFAULT},
-    {"drain", "drain [QUEUE ...] [within D]", step_parse_drain, step_run_drain,
+    {"drain", "drain [QUEUE ...] [lost=N[..M]] [within D]", step_parse_drain, step_run_drain,
      WAITS_BY_DEFAULT | NEEDS_CLIENTS | IN_REAL_TIME},
     {"expect", "expect NODE|any COMMAND [ARG ...] [xN] [within D]", step_parse_expect, step_run_expect,
      CAN_WAIT | NEEDS_CLIENTS},
     {"check", "check converged [within D]; check why JOB KIND DIAGNOSIS; check guarantees [FINDING=N[..M] ...]\n"
-     "    or check finished [within D]; FINDING is one of" DELIVERY_WORDS,
+     "    or check finished [within D]; FINDING is one of " GUARANTEE_FINDINGS,
      step_parse_check, step_run_check, CAN_WAIT},
     {"hits", "hits NAME [N [within D]]", step_parse_hits, step_run_hits, CAN_WAIT | NEEDS_CLIENTS},
     /* clang-format on */

@@ -141,7 +141,8 @@ step_run_fn step_run_after;
 step_parse_fn step_parse_expect;
 step_run_fn step_run_expect;
 
-/* The `check` step (checks.c). */
+/* The `check` step (checks.c). GUARANTEE_FINDINGS lists the keywords of `check guarantees`. */
+#define GUARANTEE_FINDINGS "lost unexpected at-most-once resurrected imported-ack-lost duplicates"
 step_parse_fn step_parse_check;
 step_run_fn step_run_check;
 
@@ -154,8 +155,8 @@ query_fn query_nodes, query_faults, query_requests, query_log, query_why, query_
 /* Appends the diagnostic report for a failed test to `out`. See mockd_server_report. */
 void write_diagnostic_report(struct mockd *cluster, struct buffer *out);
 
-/* The `jobs` query and the `drain` step (jobs.c). */
-query_fn query_jobs;
+/* The `jobs` and `totals` queries and the `drain` step (jobs.c). */
+query_fn query_jobs, query_totals;
 step_parse_fn step_parse_drain;
 step_run_fn step_run_drain;
 

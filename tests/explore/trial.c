@@ -94,6 +94,10 @@ static void classify_failure(const struct run *run, struct scenario_result *resu
     const char *message = failure->error[0] != '\0' ? failure->error : failure->expected;
     char name[sizeof(result->name)];
 
+    /* Random faults can leave a run without jobs. The checks reject such a run only after all else passed. */
+    if (strstr(message, "a job to be added by") != NULL || strstr(message, "an earlier ADDJOB") != NULL)
+        return;
+
     for (size_t i = 0; i < ARRAY_LEN(signatures); i++) {
         if (!bytes_has_prefix(source, signatures[i].step) || strstr(message, signatures[i].keyword) == NULL)
             continue;

@@ -260,10 +260,10 @@ TEST(drain_step_waits_for_workers_in_real_time, struct daemon_fixture *f)
     send_text(worker, "ADDJOB q body 0\r\n");
     read_until(worker, "\r\n", reply, sizeof(reply));
     snprintf(ack, sizeof(ack), "ACKJOB %.40s\r\n", reply + 1);
-    assert_error(control, "drain within 10ms", "FAILED", "queued by A; first job: the job is queued on A");
+    assert_error(control, "drain within 10ms", "FAILED", "(on A); first job: the job is queued on A");
     send_text(worker, "GETJOB FROM q\r\n");
     read_until(worker, "body\r\n", reply, sizeof(reply));
-    assert_error(control, "drain within 10ms", "FAILED", "delivered by A");
+    assert_error(control, "drain within 10ms", "FAILED", "1 outstanding");
     assert_error(control, "drain other within 1h", "FAILED", "other");
 
     send_text(control, "drain q within 1h\r\n");
@@ -287,7 +287,7 @@ TEST(drain_step_advances_auto_clock_for_delayed_job, struct daemon_fixture *f)
         read_until(client, "\r\n", reply, sizeof(reply));
         /* Retry, because a loaded machine may not schedule the daemon within 500 ms. */
         for (int tries = 0; tries < 20 && (tries == 0 || strcmp(reply, rows[i].length) != 0); tries++) {
-            assert_error(control, "drain within 500ms", "FAILED", "queued by A");
+            assert_error(control, "drain within 500ms", "FAILED", "1 outstanding");
             send_text(client, "QLEN q\r\n");
             read_until(client, "\r\n", reply, sizeof(reply));
         }

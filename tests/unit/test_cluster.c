@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/cluster/cluster.h"
-#include "mockd/cluster/delivery_check.h"
 #include "mockd/node/membership.h"
 #include "mockd/node/node.h"
 #include "tests/support/test.h"
@@ -123,20 +122,19 @@ TEST(cluster_tracks_when_last_fault_ended)
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .track_jobs = true});
-        const struct delivery_check *check = cluster->delivery_check;
         int64_t now_us;
 
         assert_int_equal(mockd_advance(cluster, SECONDS), 0);
-        assert_true(check->had_no_fault(check->ctx, MOCKD_EPOCH_US + 1));
+        assert_true(cluster_is_fault_free_since(cluster, MOCKD_EPOCH_US + 1));
         assert_int_equal(mockd_step(cluster, cases[i].start, NULL), 0);
         assert_int_equal(mockd_advance(cluster, SECONDS), 0);
-        assert_int_equal(check->had_no_fault(check->ctx, mockd_now_us(cluster)), !cases[i].is_fault);
+        assert_int_equal(cluster_is_fault_free_since(cluster, mockd_now_us(cluster)), !cases[i].is_fault);
         assert_int_equal(mockd_step(cluster, cases[i].end, NULL), 0);
         now_us = mockd_now_us(cluster);
-        assert_int_equal(check->had_no_fault(check->ctx, now_us), !cases[i].is_fault);
+        assert_int_equal(cluster_is_fault_free_since(cluster, now_us), !cases[i].is_fault);
         assert_int_equal(mockd_advance(cluster, SECONDS), 0);
-        assert_int_equal(check->had_no_fault(check->ctx, now_us), !cases[i].is_fault);
-        assert_true(check->had_no_fault(check->ctx, now_us + 1));
+        assert_int_equal(cluster_is_fault_free_since(cluster, now_us), !cases[i].is_fault);
+        assert_true(cluster_is_fault_free_since(cluster, now_us + 1));
         mockd_free(cluster);
     }
 }

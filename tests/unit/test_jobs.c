@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests how the `jobs` control command, the `drain` step and the failure report describe job states. */
+/* Tests how the `jobs` control command, the `drain` step and the failure report describe job states, and the
+ * ledger behind them. */
 #include "mockd/base/value.h"
+#include "mockd/cluster/ledger.h"
 #include "mockd/mockd.h"
+#include "mockd/node/node.h"
 #include "mockd/steps/control.h"
 #include "mockd/steps/step.h"
 #include "tests/support/test.h"
@@ -15,9 +18,11 @@
 #define ADD         "A> ADDJOB q body 0 REPLICATE 2 RETRY 5"
 #define ADD_ONE     "A> ADDJOB q body 0 REPLICATE 1 RETRY 5"
 #define ADD_ONCE    "A> ADDJOB q body 0 REPLICATE 1 RETRY 0"
+#define GET         "A> GETJOB FROM q"
+#define AOF_ON      "A> CONFIG SET appendonly yes"
 #define ADD_DELAYED "A> ADDJOB q body 0 REPLICATE 1 RETRY 5 DELAY 60"
 
-enum { LINES_MAX = 7, ID_SIZE = 40 };
+enum { LINES_MAX = 8, ID_SIZE = 40 };
 
 static const struct mockd_options two_nodes = {.nodes = 2, .no_jitter = true, .track_jobs = true};
 
@@ -67,66 +72,104 @@ TEST_NO_FIXTURE(jobs_command_reports_job_state)
 {
     static const struct {
         const char *lines[LINES_MAX];
-        const char *state, *node; /* NULL if no job should be listed */
+        const char *state, *node;
         int deliveries, nacks;
     } rows[] = {
-        {{ADD}, "queued", "A", 0, 0},
-        {{ADD_DELAYED}, "queued", "A", 0, 0},
-        {{ADD, "A> GETJOB FROM q"}, "delivered", "A", 1, 0},
-        {{ADD, "A> GETJOB FROM q", "A> ACKJOB $"}, "acknowledged", "A", 1, 0},
+        {{ADD}, "outstanding", "A", 0, 0},
+        {{ADD_DELAYED}, "outstanding", "A", 0, 0},
+        {{ADD, GET}, "outstanding", "A", 1, 0},
+        {{ADD, GET, "A> NACK $"}, "outstanding", "A", 1, 1},
+        {{ADD, GET, "6", GET}, "outstanding", "A", 2, 0},
+        {{ADD, "A> DEQUEUE $"}, "outstanding", "A", 0, 0},
+        {{ADD, GET, "A> ACKJOB $"}, "completed", "A", 1, 0},
+        {{ADD_ONE, "B> FASTACK $"}, "completed", "A", 0, 0},
+
+        /* DELJOB affects only the node that receives it, and counts only if it removes the last copy. */
+        {{ADD, "A> DELJOB $"}, "outstanding", "A", 0, 0},
         {{ADD, "A> DELJOB $", "B> DELJOB $"}, "deleted", "A", 0, 0},
-        {{ADD, "A> GETJOB FROM q", "A> NACK $"}, "queued", "A", 1, 1},
-        {{ADD, "A> GETJOB FROM q", "6", "A> GETJOB FROM q"}, "delivered", "A", 2, 0},
+        {{ADD, "A> DELJOB $", "crash B"}, "lost", "A", 0, 0},
+        {{ADD, "crash B", "A> DELJOB $"}, "deleted", "A", 0, 0},
 
         /* Node B queues its replica after A crashes. */
-        {{ADD, "A> GETJOB FROM q", "crash A", "6"}, "queued", "B", 1, 0},
-        {{ADD, "crash A", "6", "B> GETJOB FROM q"}, "delivered", "B", 1, 0},
+        {{ADD, GET, "crash A", "6"}, "outstanding", "B", 1, 0},
+        {{ADD, "crash A", "6", "B> GETJOB FROM q"}, "outstanding", "B", 1, 0},
 
         /* If both nodes have queued the job, the node that queued it last is reported. */
-        {{"A> ADDJOB q body 0 RETRY 5", "partition A | B", "6"}, "queued", "B", 0, 0},
-        {{"B> ADDJOB q body 0 RETRY 5", "partition A | B", "6"}, "queued", "A", 0, 0},
+        {{"A> ADDJOB q body 0 RETRY 5", "partition A | B", "6"}, "outstanding", "B", 0, 0},
+        {{"B> ADDJOB q body 0 RETRY 5", "partition A | B", "6"}, "outstanding", "A", 0, 0},
 
-        /* The job is lost when its only holder crashes. */
+        /* Node B misses the acknowledgment. The job is completed only until B requeues it, and again once the
+         * acknowledgment arrives. */
+        {{ADD, GET, "partition A | B", "A> ACKJOB $"}, "completed", "A", 1, 0},
+        {{ADD, GET, "partition A | B", "A> ACKJOB $", "crash B"}, "completed", "A", 1, 0},
+        {{ADD, GET, "partition A | B", "A> ACKJOB $", "6"}, "outstanding", "B", 1, 0},
+        {{ADD, GET, "partition A | B", "A> ACKJOB $", "6", "heal", "1"}, "completed", "B", 1, 0},
+        {{ADD, GET, "partition A | B", "A> FASTACK $", "6", "heal", "1"}, "completed", "B", 1, 0},
+
+        /* The job is lost with its only replica, unless the worker that has it goes on to acknowledge it. */
         {{ADD_ONE, "crash A"}, "lost", "A", 0, 0},
-        {{ADD_ONE, "A> GETJOB FROM q", "crash A"}, "lost", "A", 1, 0},
+        {{ADD_ONE, "A> DEBUG FLUSHALL"}, "lost", "A", 0, 0},
+        {{ADD_ONE, GET, "crash A"}, "lost", "A", 1, 0},
+        {{ADD_ONE, GET, "crash A", "B> ACKJOB $"}, "completed", "A", 1, 0},
+        {{ADD_ONE, "crash A", "B> ACKJOB $"}, "lost", "A", 0, 0},
 
-        /* A job with RETRY 0 is complete as soon as it is delivered. */
-        {{ADD_ONCE, "A> GETJOB FROM q"}, "delivered", "A", 1, 0},
-        {{ADD_ONCE, "A> GETJOB FROM q", "crash A"}, "delivered", "A", 1, 0},
+        /* A copy in an append-only file counts until a restart fails to load it. */
+        {{AOF_ON, ADD_ONE, "crash A"}, "outstanding", "A", 0, 0},
+        {{ADD_ONE, AOF_ON, "crash A"}, "outstanding", "A", 0, 0},
+        {{AOF_ON, ADD_ONE, "crash A", "restart A"}, "lost", "A", 0, 0},
+        {{AOF_ON, ADD_ONCE, "crash A"}, "lost", "A", 0, 0},
+
+        /* So does a copy in a message, until the message is dropped. */
+        {{"hold A->B only=REPLJOB", ADD " ASYNC", "crash A"}, "outstanding", "A", 0, 0},
+        {{"hold A->B only=REPLJOB", ADD " ASYNC", "crash A", "crash B"}, "lost", "A", 0, 0},
+
+        /* A job with RETRY 0 is completed once the whole GETJOB reply has been sent. */
+        {{ADD_ONCE, GET}, "completed", "A", 1, 0},
+        {{ADD_ONCE, GET, "crash A"}, "completed", "A", 1, 0},
         {{ADD_ONCE, "crash A"}, "lost", "A", 0, 0},
+        {{ADD_ONCE, "fault A on GETJOB : truncate 1000", GET}, "completed", "A", 1, 0},
+        {{ADD_ONCE, "fault A on GETJOB : dribble 30 every 10ms", GET}, "completed", "A", 1, 0},
+        {{ADD_ONCE, "fault A on GETJOB : dribble 30 every 1s", GET}, "lost", "A", 1, 0},
+        {{ADD_ONCE, "fault A on GETJOB : truncate 60", GET}, "lost", "A", 1, 0},
+        {{ADD_ONCE, "fault A on GETJOB : execute-then reset", GET}, "lost", "A", 1, 0},
+        {{ADD_ONCE, "fault A on GETJOB : execute-then hang", GET}, "lost", "A", 1, 0},
+        {{ADD_ONCE, "fault A on GETJOB : execute-then no-reply", GET}, "lost", "A", 1, 0},
+        {{ADD_ONCE, "fault A on GETJOB : execute-then crash here", GET}, "lost", "A", 1, 0},
+        {{ADD_ONCE, "fault A on GETJOB : reset", GET}, "outstanding", "A", 0, 0},
+        {{ADD_ONCE, "drop A->B YOURJOBS", "B> GETJOB FROM q"}, "lost", "A", 0, 0},
 
         /* The job's TTL expires. */
         {{"A> ADDJOB q body 0 REPLICATE 1 TTL 2 RETRY 1", "4"}, "lost", "A", 0, 0},
-        {{"A> ADDJOB q body 0 TTL 9 RETRY 8", "A> GETJOB FROM q", "12"}, "deleted", "A", 1, 0},
+        {{"A> ADDJOB q body 0 TTL 9 RETRY 8", GET, "12"}, "lost", "A", 1, 0},
 
         /* The client disconnects before ADDJOB replies. Node A deletes the job, but B keeps its replica
          * because the DELJOB message is dropped. */
-        {{"link B->A loss=100%", "drop A->B DELJOB", ADD}, "queued", "A", 0, 0},
-        {{"link B->A loss=100%", "drop A->B DELJOB", ADD, "6", "B> GETJOB FROM q"}, "delivered", "B", 1, 0},
+        {{"link B->A loss=100%", "drop A->B DELJOB", ADD}, "outstanding", "A", 0, 0},
         {{"link B->A loss=100%", "drop A->B DELJOB", ADD, "6", "B> GETJOB FROM q", "crash B"},
          "lost",
          "B",
          1,
          0},
-        {{"link B->A loss=100%", "drop A->B DELJOB", ADD, "crash B"}, NULL, NULL, 0, 0},
-        {{"link B->A loss=100%", "drop A->B DELJOB", ADD " TTL 7", "9"}, "deleted", "B", 0, 0},
+        {{"link B->A loss=100%", "drop A->B DELJOB", ADD, "crash B"}, "not-added", "A", 0, 0},
+        {{"link B->A loss=100%", "drop A->B DELJOB", ADD " TTL 7", "9"}, "not-added", "B", 0, 0},
 
-        /* A job is not listed if its ADDJOB failed. */
-        {{"freeze B", "A> ADDJOB q body 50 REPLICATE 2"}, NULL, NULL, 0, 0},
+        /* ADDJOB times out, or its reply is destroyed. */
+        {{"link B->A loss=100%", "A> ADDJOB q body 1 REPLICATE 2", "1"}, "not-added", "A", 0, 0},
+        {{"fault A on ADDJOB : execute-then reset", ADD_ONE}, "outstanding", "A", 0, 0},
+        {{"fault A on ADDJOB : execute-then crash here", ADD_ONE}, "not-added", "A", 0, 0},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct mockd *cluster = run_lines(&two_nodes, rows[i].lines);
         struct control *control = control_new(cluster, &two_nodes, NULL);
         struct mockd_conn *conn = control_connect(control);
-        char actual[1024] = "", expected[300] = "[]";
+        char actual[1024] = "", expected[300];
         struct buffer output = {0};
 
-        if (rows[i].state != NULL)
-            snprintf(expected, sizeof(expected),
-                     "[[\"id\", \"$\", \"queue\", \"q\", \"body\", \"body\", \"state\", \"%s\", "
-                     "\"node\", \"%s\", \"deliveries\", %d, \"nacks\", %d]]",
-                     rows[i].state, rows[i].node, rows[i].deliveries, rows[i].nacks);
+        snprintf(expected, sizeof(expected),
+                 "[[\"id\", \"$\", \"queue\", \"q\", \"body\", \"body\", \"state\", \"%s\", "
+                 "\"node\", \"%s\", \"deliveries\", %d, \"nacks\", %d]]",
+                 rows[i].state, rows[i].node, rows[i].deliveries, rows[i].nacks);
         mockd_send(conn, "jobs\r\n", 6);
         assert_int_equal(mockd_advance(cluster, 0), 0);
         assert_true(mockd_recv(conn, actual, sizeof(actual) - 1) > 0);
@@ -145,7 +188,7 @@ static void ignore_event(void *ctx, const char *line)
 {
 }
 
-/* A lost job can never complete, so `drain` fails immediately instead of waiting. */
+/* `drain` fails immediately if waiting cannot help. */
 TEST_NO_FIXTURE(drain_waits_and_reports_unfinished_jobs)
 {
     struct mockd_outcome outcome;
@@ -156,26 +199,40 @@ TEST_NO_FIXTURE(drain_waits_and_reports_unfinished_jobs)
     } rows[] = {
         {{"1"}, "drain within 9s", "none", 0},
         {{ADD}, "drain other within 9s", "none", 0},
-        {{ADD}, "drain within 9s", "$ queued by A; first job: the job is queued on A", 9},
-        {{ADD, "A> GETJOB FROM q"}, "drain q within 2s", "$ delivered by A", 2},
+        {{"fault A on ADDJOB : execute-then crash here", ADD_ONE}, "drain q within 9s", "none", 0},
+        {{ADD}, "drain within 9s", "1 outstanding: $ (on A); first job: the job is queued on A", 9},
+        {{ADD, GET}, "drain q q within 2s", "1 outstanding: $ (on A)", 2},
         {{ADD, ADD, ADD, ADD},
          "drain within 1s",
-         "$ queued by A, $ queued by A, $ queued by A; first job: ",
+         "4 outstanding: $ (on A), $ (on A), $ (on A); first job: ",
          1},
-        {{ADD_ONE, "crash A"}, "drain within 9s", "$ lost; first job: the only replica was on A", 0},
-        {{"B> ADDJOB q body 0 REPLICATE 1", ADD, "crash B"}, "drain within 9s", "$ lost; first job: ", 0},
+        {{ADD_DELAYED}, "drain within 9s", "1 outstanding: ", 9},
+        {{ADD, GET, "A> DELJOB $"}, "drain within 1s", "1 outstanding: ", 1},
         {{ADD, "A> ADDJOB p body 0", "A> DELJOB $", "B> DELJOB $"}, "drain p within 9s", NULL, 0},
-        {{ADD_ONCE, "A> GETJOB FROM q"}, "drain within 9s", NULL, 0},
-        {{ADD, "A> GETJOB FROM q", "freeze B", "A> ACKJOB $"}, "drain within 9s", NULL, 0},
-        {{ADD_DELAYED}, "drain within 9s", "$ queued by A; first job: ", 9},
-        {{ADD_ONE, "B> ADDJOB q body 0 REPLICATE 1", "B> ADDJOB q body 0 REPLICATE 1", "crash B"},
-         "drain within 9s",
-         "$ lost, $ lost; first job: the only replica was on B",
-         0},
         {{"A> ADDJOB p body 0", "A> DELJOB $", "B> DELJOB $", ADD},
          "drain p q within 9s",
-         "$ queued by A; first job: ",
+         "1 outstanding: ",
          9},
+        {{ADD_ONCE, GET}, "drain within 9s", NULL, 0},
+        {{ADD, GET, "freeze B", "A> ACKJOB $"}, "drain within 9s", NULL, 0},
+
+        {{ADD_ONE, "crash A"},
+         "drain within 9s",
+         "1 lost: $ (discarded); first job: the only replica was on A",
+         0},
+        {{"B> ADDJOB q body 0 REPLICATE 1", ADD, "crash B"}, "drain within 9s", "1 lost: ", 0},
+        {{"A> ADDJOB q body 0 REPLICATE 1 TTL 2", "4"}, "drain within 9s", "1 lost: $ (expired)", 0},
+        {{ADD_ONCE, "fault A on GETJOB : truncate 3", GET}, "drain", "1 lost: $ (reply-destroyed)", 0},
+        {{ADD_ONCE, "drop A->B YOURJOBS", "B> GETJOB FROM q"}, "drain", "1 lost: $ (in-transit)", 0},
+        /* The worker could still acknowledge this job. */
+        {{ADD_ONE, GET, "crash A"}, "drain within 9s", "1 lost: ", 9},
+
+        {{ADD_ONE, "crash A"}, "drain q lost=1 within 9s", NULL, 0},
+        {{ADD_ONE, GET, "crash A"}, "drain lost=1 within 9s", NULL, 0},
+        {{ADD_ONCE, GET}, "drain lost=0..1 within 9s", NULL, 0},
+        {{ADD_ONCE, GET}, "drain lost=1 within 9s", "0 lost", 0},
+        {{ADD_ONE, ADD_ONE, "crash A"}, "drain lost=1 within 9s", "2 lost: ", 0},
+        {{ADD_ONE, ADD, "crash A"}, "drain lost=1 within 9s", "1 outstanding: ", 9},
     };
     struct mockd_options options = two_nodes;
 
@@ -193,6 +250,124 @@ TEST_NO_FIXTURE(drain_waits_and_reports_unfinished_jobs)
         if (rows[i].actual != NULL && strncmp(actual, rows[i].actual, strlen(rows[i].actual)) != 0)
             fail_msg("expected %s, got %s", rows[i].actual, actual);
         mockd_free(cluster);
+    }
+}
+
+/* Returns the reply to `totals`, formatted as in a scenario and with job IDs masked. The caller frees it. */
+static char *query_masked_totals(struct mockd *cluster)
+{
+    struct buffer reply = {0};
+    struct buffer text = {0};
+
+    assert_true(query_totals(cluster, &reply, NULL));
+    reply_print(buffer_bytes(&reply), NULL, &text);
+    mask_job_ids(text.data);
+    buffer_fini(&reply);
+    return text.data;
+}
+
+TEST_NO_FIXTURE(totals_do_not_depend_on_pruning)
+{
+    static const char *const lines[] = {"produce A queue=q count=7 ttl=2s replicate=1", "wait 5s",
+                                        "produce A queue=q count=20", "consume B queue=q count=20",
+                                        "drain lost=7"};
+    char *totals[2];
+
+    for (int is_pruned = 0; is_pruned <= 1; is_pruned++) {
+        struct mockd *cluster = mockd_new(&two_nodes);
+        size_t records = 0;
+
+        cluster->ledger->closed_jobs_max = is_pruned ? 0 : SIZE_MAX;
+        for (size_t i = 0; i < ARRAY_LEN(lines); i++)
+            assert_int_equal(mockd_step(cluster, lines[i], NULL), 0);
+        assert_int_equal(mockd_advance(cluster, SECONDS), 0);
+
+        LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list)
+            records++;
+        assert_int_equal(records, is_pruned ? LEDGER_LOST_JOBS_KEPT : 27);
+        totals[is_pruned] = query_masked_totals(cluster);
+        mockd_free(cluster);
+    }
+
+    assert_string_equal(totals[0], totals[1]);
+    assert_non_null(strstr(totals[0], "\"created\", 27, \"id-returned\", 27, \"added\", 27, "
+                                      "\"reached-client\", 20, \"outstanding\", 0, \"completed\", 20, "
+                                      "\"deleted\", 0, \"not-added\", 0, \"lost\", 7"));
+    assert_non_null(strstr(totals[0], "\"body\", \"5\", \"reason\", \"expired\", \"reached-client\", 0]]"));
+    free(totals[0]);
+    free(totals[1]);
+}
+
+/* Adds three bodies to a queue, fetches the first job and returns the queue's digests. */
+static void get_digests(const char *bodies, uint64_t *added, uint64_t *reached)
+{
+    char adds[3][32];
+    const char *lines[] = {adds[0], adds[1], adds[2], GET, NULL};
+    const struct ledger_queue *queue;
+    struct mockd *cluster;
+
+    for (int i = 0; i < 3; i++)
+        snprintf(adds[i], sizeof(adds[i]), "A> ADDJOB q %c 0", bodies[i]);
+    cluster = run_lines(&two_nodes, lines);
+
+    queue = ledger_find_queue(cluster->ledger, bytes_of("q"));
+    *added = queue->added_digest;
+    *reached = queue->reached_digest;
+    mockd_free(cluster);
+}
+
+TEST_NO_FIXTURE(digests_depend_on_bodies_but_not_on_order)
+{
+    static const char *const bodies[] = {"123", "321", "222", "113"};
+    uint64_t added[4];
+    uint64_t reached[4];
+
+    for (int i = 0; i < 4; i++)
+        get_digests(bodies[i], &added[i], &reached[i]);
+
+    assert_int_equal(added[0], added[1]);
+    assert_int_not_equal(added[0], added[2]);
+    assert_int_not_equal(added[0], added[3]);
+    assert_int_not_equal(reached[0], reached[1]);
+    assert_int_equal(reached[0], reached[3]);
+}
+
+/* A correct node never delivers these jobs, so the test has to fake the events. */
+TEST_NO_FIXTURE(ledger_flags_impossible_deliveries)
+{
+    struct mockd *cluster = run_lines(&two_nodes, (const char *[]){ADD_ONCE, GET, NULL});
+    struct ledger *ledger = cluster->ledger;
+    const struct ledger_job *added = container_of(ledger->jobs.next, struct ledger_job, in_list);
+    struct job *replica = node_find_job(cluster->processes[0].node, &added->id);
+    struct job *unknown =
+        job_new(job_node(replica), &(struct job_id){"D-"}, JOB_ACTIVE, bytes_of("q"), bytes_of("x"));
+
+    job_emit_event(replica, DELIVERED_TO_CLIENT);
+    assert_int_equal(ledger->findings[FINDING_AT_MOST_ONCE], 1);
+    assert_int_equal(ledger->findings[FINDING_UNEXPECTED], 0);
+
+    job_emit_event(unknown, DELIVERED_TO_CLIENT);
+    assert_int_equal(ledger->findings[FINDING_UNEXPECTED], 1);
+    job_free(unknown);
+    mockd_free(cluster);
+}
+
+/* Two nodes reject every ADDJOB with REPLICATE 3. */
+TEST_NO_FIXTURE(produce_that_added_nothing_fails_later_checks)
+{
+    static const char *const checks[] = {"drain q", "settle", "check guarantees"};
+
+    for (size_t i = 0; i < ARRAY_LEN(checks); i++) {
+        for (int replicate = 2; replicate <= 3; replicate++) {
+            char produce[64];
+            const char *lines[] = {ADD_ONCE, GET, produce, "consume B queue=p", "1", NULL};
+            struct mockd *cluster;
+
+            snprintf(produce, sizeof(produce), "produce A queue=p count=3 replicate=%d", replicate);
+            cluster = run_lines(&two_nodes, lines);
+            assert_int_equal(mockd_step(cluster, checks[i], NULL), replicate == 2 ? 0 : MOCKD_FAILED);
+            mockd_free(cluster);
+        }
     }
 }
 

@@ -14,7 +14,7 @@ enum { DRAIN_TRIES_MAX = 1000 }; /* limit on consecutive drain iterations that d
 
 static const struct bytes rest_queue = {"rest_queue", 10}; /* queue variable of the drain steps */
 
-/* The state of a job as observed by clients. This can differ from the nodes' view (see delivery_check.h),
+/* The state of a job as observed by clients. This can differ from the nodes' view (see ledger.h),
  * because a reply can be lost and a client can be killed after it receives a job. */
 struct seen_job {
     char id[DISQ_ID_LEN + 1];

@@ -27,6 +27,7 @@ static int64_t count_jobs(const struct value *jobs, struct bytes queue, bool und
 
     for (size_t i = 0; i < jobs->count; i++)
         count += bytes_equal(value_get_field(&jobs->items[i], "queue")->text, queue) &&
+                 !bytes_equal_text(value_get_field(&jobs->items[i], "state")->text, "not-added") &&
                  (!undelivered_only || value_get_field(&jobs->items[i], "deliveries")->integer == 0);
     return count;
 }

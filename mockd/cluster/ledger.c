@@ -1,0 +1,521 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/cluster/ledger.h"
+
+#include "mockd/cluster/cluster.h"
+#include "mockd/node/node.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* ---- Rules ---- */
+
+static enum ledger_state derive_state(const struct ledger_job *job)
+{
+    bool is_known_to_client = job->was_id_returned || job->has_reached_client;
+
+    if (job->is_acknowledged)
+        return LEDGER_COMPLETED;
+    if (job->is_at_most_once && job->has_reached_client)
+        return LEDGER_COMPLETED;
+
+    if (job->copies > 0 || job->unsent_replies > 0)
+        return LEDGER_OUTSTANDING;
+
+    /* The acknowledgment caught up with a copy that had been requeued, or it came from another process. */
+    if (job->removal == REMOVAL_ACKNOWLEDGED)
+        return LEDGER_COMPLETED;
+    if (job->removal == REMOVAL_DELETED)
+        return LEDGER_DELETED;
+    if (job->origin == ORIGIN_ADDJOB && !is_known_to_client)
+        return LEDGER_NOT_ADDED;
+    return LEDGER_LOST;
+}
+
+/* A worker cannot tell that the job it is processing has lost its last copy, and acknowledges it as usual. */
+static bool is_awaiting_late_ack(const struct ledger_job *job)
+{
+    return job->state == LEDGER_LOST && job->has_reached_client;
+}
+
+/* Disque promises to deliver a job whose ID it returned, unless the job has RETRY 0, is withdrawn or loses as
+ * many replicas as its replication factor. */
+static bool is_loss_a_violation(const struct ledger_job *job)
+{
+    if (!job->was_id_returned || job->deliveries > 0)
+        return false;
+    if (job->is_at_most_once || job->was_withdrawn)
+        return false;
+    return job->destroyed_replicas < job->repl;
+}
+
+/* Returns true if every node should know about the job's ACKJOB by now. */
+static bool should_ack_have_spread(const struct ledger *ledger, const struct ledger_job *job)
+{
+    const struct mockd *cluster = ledger->cluster;
+
+    if (job->acked_at_us == 0 || job->destroyed_replicas > 0)
+        return false;
+    if (mockd_now_us(cluster) - job->acked_at_us <= cluster->options.link_delay_us)
+        return false;
+    return cluster_is_fault_free_since(cluster, job->added_at_us);
+}
+
+static enum ledger_finding classify_redelivery(const struct ledger *ledger, const struct ledger_job *job)
+{
+    if (job->is_at_most_once)
+        return FINDING_AT_MOST_ONCE;
+    if (!should_ack_have_spread(ledger, job))
+        return FINDING_DUPLICATE;
+    return job->was_imported ? FINDING_IMPORTED_ACK_LOST : FINDING_RESURRECTED;
+}
+
+/* ---- Totals ---- */
+
+/* FNV-1a, followed by the finalizer of SplitMix64. Without it, the hashes of similar bodies differ by similar
+ * amounts, so that different sets of bodies would often have the same sum. */
+static uint64_t hash_body(struct bytes body)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+
+    for (size_t i = 0; i < body.size; i++)
+        hash = (hash ^ (unsigned char)body.data[i]) * UINT64_C(0x100000001b3);
+
+    hash = (hash ^ (hash >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
+    hash = (hash ^ (hash >> 27)) * UINT64_C(0x94d049bb133111eb);
+    return hash ^ (hash >> 31);
+}
+
+/* Adds the job's current state to its queue's totals. */
+static void enter_state(struct ledger *ledger, struct ledger_job *job)
+{
+    struct ledger_queue *queue = job->queue;
+
+    queue->totals.in_state[job->state]++;
+    ledger->totals.in_state[job->state]++;
+    if (job->state != LEDGER_NOT_ADDED)
+        queue->added_digest += job->body_hash;
+    if (job->state == LEDGER_LOST)
+        list_append(&queue->lost_jobs, &job->in_lost);
+    if (is_awaiting_late_ack(job)) {
+        queue->totals.awaiting_late_ack++;
+        ledger->totals.awaiting_late_ack++;
+    }
+}
+
+/* Undoes enter_state. */
+static void leave_state(struct ledger *ledger, struct ledger_job *job)
+{
+    struct ledger_queue *queue = job->queue;
+
+    queue->totals.in_state[job->state]--;
+    ledger->totals.in_state[job->state]--;
+    if (job->state != LEDGER_NOT_ADDED)
+        queue->added_digest -= job->body_hash;
+    if (job->state == LEDGER_LOST)
+        list_remove(&job->in_lost);
+    if (is_awaiting_late_ack(job)) {
+        queue->totals.awaiting_late_ack--;
+        ledger->totals.awaiting_late_ack--;
+    }
+}
+
+static void count_finding(struct ledger *ledger, enum ledger_finding finding, const struct ledger_job *job)
+{
+    if (ledger->findings[finding] == 0)
+        ledger->first_finding[finding] = job->id;
+    ledger->findings[finding]++;
+}
+
+/* ---- Records ---- */
+
+static struct ledger_queue *find_or_create_queue(struct ledger *ledger, struct bytes name)
+{
+    struct ledger_queue *queue = ledger_find_queue(ledger, name);
+
+    if (queue != NULL)
+        return queue;
+
+    queue = xcalloc(1, sizeof(*queue));
+    buffer_add_bytes(&queue->name, name);
+    list_init(&queue->lost_jobs);
+    map_add(&ledger->queues_by_name, queue);
+    list_append(&ledger->queues, &queue->in_list);
+    return queue;
+}
+
+static struct ledger_job *open_record(struct ledger *ledger, int node, const struct job *replica)
+{
+    struct bytes body = job_body(replica);
+    struct ledger_job *job = xmalloc(sizeof(*job) + body.size);
+
+    *job = (struct ledger_job){
+        .id = replica->id,
+        .queue = find_or_create_queue(ledger, job_queue_name(replica)),
+        .state = LEDGER_OUTSTANDING,
+        .origin = ORIGIN_PEER,
+        .repl = replica->repl,
+        .is_at_most_once = replica->retry_s == 0,
+        .node = node,
+        .added_at_us = mockd_now_us(ledger->cluster),
+        .body_hash = hash_body(body),
+        .body_size = body.size,
+    };
+    memcpy(job->body, body.data, body.size);
+    list_init(&job->in_lost);
+
+    map_add(&ledger->open_jobs, job);
+    list_append(&ledger->jobs, &job->in_list);
+    enter_state(ledger, job);
+    return job;
+}
+
+static void prune_closed_records(struct ledger *ledger)
+{
+    LIST_FOR_EACH_SAFE (struct ledger_job, job, &ledger->closed_jobs, in_closed) {
+        if (ledger->closed_job_count <= ledger->closed_jobs_max)
+            break;
+        list_remove(&job->in_closed);
+        list_remove(&job->in_lost);
+        list_remove(&job->in_list);
+        ledger->closed_job_count--;
+        free(job);
+    }
+}
+
+/* Closes a record whose state is final. May free it. */
+static void close_record(struct ledger *ledger, struct ledger_job *job)
+{
+    map_remove(&ledger->open_jobs, job);
+
+    if (job->state == LEDGER_LOST && is_loss_a_violation(job))
+        count_finding(ledger, FINDING_LOST, job);
+    if (job->state == LEDGER_LOST && job->queue->lost_jobs_kept < LEDGER_LOST_JOBS_KEPT) {
+        job->queue->lost_jobs_kept++;
+        return;
+    }
+
+    list_append(&ledger->closed_jobs, &job->in_closed);
+    ledger->closed_job_count++;
+    prune_closed_records(ledger);
+}
+
+/* Brings the job's state and the totals up to date with the facts. May free the record. */
+static void update_record(struct ledger *ledger, struct ledger_job *job)
+{
+    enum ledger_state state = derive_state(job);
+
+    if (state != job->state) {
+        leave_state(ledger, job);
+        job->state = state;
+        enter_state(ledger, job);
+    }
+
+    if (job->copies == 0 && job->unsent_replies == 0 && !is_awaiting_late_ack(job))
+        close_record(ledger, job);
+}
+
+/* ---- Facts ---- */
+
+/* Returns true if the node may yet deliver a replica that it has just added or imported. */
+static bool is_deliverable(const struct job *replica)
+{
+    return replica->state != JOB_ACKED && job_can_be_queued(replica);
+}
+
+static void count_replica(struct ledger_job *job, struct job *replica)
+{
+    if ((replica->flags & JOB_COUNTED) != 0)
+        return;
+    replica->flags |= JOB_COUNTED;
+    job->copies++;
+}
+
+static void remove_replica(struct ledger_job *job, struct job *replica, enum ledger_removal removal)
+{
+    if (removal == REMOVAL_EVICTED || removal == REMOVAL_DISCARDED)
+        job->destroyed_replicas++;
+    if (removal == REMOVAL_DELETED || removal == REMOVAL_EXPIRED)
+        job->was_withdrawn = true;
+
+    /* A replica that could no longer be delivered has no bearing on the job's state. */
+    if ((replica->flags & JOB_COUNTED) == 0)
+        return;
+    assert(job->copies > 0);
+    replica->flags &= (uint8_t)~JOB_COUNTED;
+    job->copies--;
+    job->removal = removal;
+}
+
+/* A peer sends DELJOB after an acknowledgment, or when ADDJOB fails, in which case it returns no ID. */
+static enum ledger_removal classify_peer_deletion(const struct ledger_job *job)
+{
+    if (job->origin != ORIGIN_ADDJOB || job->has_addjob_succeeded || job->was_ever_acknowledged)
+        return REMOVAL_ACKNOWLEDGED;
+    return REMOVAL_ABORTED;
+}
+
+static void record_delivery(struct ledger *ledger, struct ledger_job *job, struct job *replica)
+{
+    /* The record of a job with RETRY 0 is closed after one delivery, but the replica remembers its client. */
+    if (job->deliveries > 0 || replica->client != 0)
+        count_finding(ledger, classify_redelivery(ledger, job), job);
+    else if (job->origin == ORIGIN_PEER)
+        count_finding(ledger, FINDING_UNEXPECTED, job);
+
+    job->deliveries++;
+    job->unsent_replies++;
+    job->is_acknowledged = false;
+    if (job->is_at_most_once)
+        remove_replica(job, replica, REMOVAL_FETCHED);
+}
+
+static void record_reached_client(struct ledger *ledger, struct ledger_job *job)
+{
+    if (job->has_reached_client)
+        return;
+    job->has_reached_client = true;
+    job->queue->reached_digest += job->body_hash;
+    job->queue->totals.reached_client++;
+    ledger->totals.reached_client++;
+}
+
+static void record_fact(struct ledger *ledger, struct ledger_job *job, int node, enum node_event event,
+                        struct job *replica)
+{
+    switch (event) {
+    case ADDED_BY_CLIENT:
+        job->origin = ORIGIN_ADDJOB;
+        job->queue->totals.created++;
+        ledger->totals.created++;
+        count_replica(job, replica);
+        break;
+    case ADDED_FROM_FILE:
+        if (job->origin == ORIGIN_PEER)
+            job->origin = ORIGIN_FILE;
+        if (job->destroyed_replicas > 0)
+            job->destroyed_replicas--;
+        if (is_deliverable(replica))
+            count_replica(job, replica);
+        break;
+    case ADDED_IMPORT:
+    case ADDED_REPLICA:
+        if (event == ADDED_IMPORT)
+            job->was_imported = true;
+        if (is_deliverable(replica))
+            count_replica(job, replica);
+        break;
+
+    case QUEUED_BY_DELAY:
+    case QUEUED_BY_RETRY:
+    case QUEUED_BY_NACK:
+    case QUEUED_BY_REQUEST:
+        if (event == QUEUED_BY_NACK)
+            job->nacks++;
+        job->node = node;
+        job->is_acknowledged = false;
+        count_replica(job, replica);
+        break;
+    case DELIVERED_TO_CLIENT:
+        job->node = node;
+        record_delivery(ledger, job, replica);
+        break;
+    case ACKED_BY_CLIENT:
+    case FASTACKED_BY_CLIENT:
+        if (event == ACKED_BY_CLIENT && job->acked_at_us == 0)
+            job->acked_at_us = mockd_now_us(ledger->cluster);
+        job->is_acknowledged = true;
+        job->was_ever_acknowledged = true;
+        job->was_withdrawn = true;
+        break;
+
+    case ADDJOB_REPLIED:
+        job->has_addjob_succeeded = true;
+        job->unsent_replies++;
+        break;
+    case ADDJOB_REPLY_SENT:
+        job->unsent_replies--;
+        job->was_id_returned = true;
+        job->queue->totals.id_returned++;
+        ledger->totals.id_returned++;
+        break;
+    case GETJOB_REPLY_SENT:
+        job->unsent_replies--;
+        record_reached_client(ledger, job);
+        break;
+    case REPLY_DESTROYED:
+        job->unsent_replies--;
+        break;
+
+    case ADDED_TO_MESSAGE:
+    case LEFT_IN_FILE:
+        job->copies++;
+        break;
+    case GONE_FROM_MESSAGE:
+        /* Messages are often redundant, so what happened to the last replica remains the reason. */
+        job->copies--;
+        break;
+    case GONE_FROM_FILE:
+        job->copies--;
+        job->removal = REMOVAL_DISCARDED;
+        break;
+    case GONE_FROM_FILE_TTL:
+        job->copies--;
+        job->removal = REMOVAL_EXPIRED;
+        job->was_withdrawn = true;
+        break;
+
+    case MARKED_ACKED:
+    case GONE_ACKED:
+    case GONE_FASTACK:
+        remove_replica(job, replica, REMOVAL_ACKNOWLEDGED);
+        break;
+    case GONE_BY_PEER:
+        remove_replica(job, replica, classify_peer_deletion(job));
+        break;
+    case GONE_DELJOB:
+        remove_replica(job, replica, REMOVAL_DELETED);
+        break;
+    case GONE_HANDED_OFF:
+        remove_replica(job, replica, REMOVAL_HANDED_OFF);
+        break;
+    case GONE_REPL_TIMEOUT:
+        remove_replica(job, replica, REMOVAL_ABORTED);
+        break;
+    case GONE_TTL:
+        remove_replica(job, replica, REMOVAL_EXPIRED);
+        break;
+    case GONE_EVICTED:
+        remove_replica(job, replica, REMOVAL_EVICTED);
+        break;
+    case GONE_DISCARDED:
+        remove_replica(job, replica, REMOVAL_DISCARDED);
+        break;
+
+    case REPLICATION_ABORTED:
+    case ADDED_DUMMY_ACK:
+    case EVENT_COUNT:
+        break;
+    }
+}
+
+/* Returns true if the event shows that a job can be delivered, so that it needs a record if it has none. */
+static bool needs_record(enum node_event event, const struct job *replica)
+{
+    switch (event) {
+    case ADDED_REPLICA:
+    case ADDED_FROM_FILE:
+    case ADDED_IMPORT:
+        return is_deliverable(replica);
+    case ADDED_BY_CLIENT:
+    case QUEUED_BY_DELAY:
+    case QUEUED_BY_RETRY:
+    case QUEUED_BY_NACK:
+    case QUEUED_BY_REQUEST:
+    case DELIVERED_TO_CLIENT:
+    case ADDED_TO_MESSAGE:
+        return true;
+    default:
+        return false;
+    }
+}
+
+void ledger_record(struct ledger *ledger, int node, enum node_event event, const struct job_id *id,
+                   struct job *replica)
+{
+    struct ledger_job *job = ledger_find_open_job(ledger, id);
+
+    if (job == NULL && needs_record(event, replica))
+        job = open_record(ledger, node, replica);
+    if (job == NULL)
+        return;
+
+    record_fact(ledger, job, node, event, replica);
+    update_record(ledger, job);
+}
+
+/* ---- Lifecycle and queries ---- */
+
+static struct bytes job_key(const void *entry)
+{
+    return job_id_bytes(&((const struct ledger_job *)entry)->id);
+}
+
+static struct bytes queue_key(const void *entry)
+{
+    return buffer_bytes(&((const struct ledger_queue *)entry)->name);
+}
+
+struct ledger *ledger_new(const struct mockd *cluster)
+{
+    struct ledger *ledger = xcalloc(1, sizeof(*ledger));
+
+    ledger->cluster = cluster;
+    ledger->closed_jobs_max = LEDGER_CLOSED_JOBS_MAX;
+    list_init(&ledger->queues);
+    map_init(&ledger->queues_by_name, queue_key, offsetof(struct ledger_queue, by_name));
+    list_init(&ledger->jobs);
+    map_init(&ledger->open_jobs, job_key, offsetof(struct ledger_job, by_id));
+    list_init(&ledger->closed_jobs);
+    return ledger;
+}
+
+void ledger_free(struct ledger *ledger)
+{
+    if (ledger == NULL)
+        return;
+
+    map_fini(&ledger->open_jobs);
+    LIST_FOR_EACH_SAFE (struct ledger_job, job, &ledger->jobs, in_list)
+        free(job);
+
+    map_fini(&ledger->queues_by_name);
+    LIST_FOR_EACH_SAFE (struct ledger_queue, queue, &ledger->queues, in_list) {
+        buffer_fini(&queue->name);
+        free(queue);
+    }
+    free(ledger);
+}
+
+struct ledger_job *ledger_find_open_job(const struct ledger *ledger, const struct job_id *id)
+{
+    return map_get(&ledger->open_jobs, job_id_bytes(id));
+}
+
+struct ledger_queue *ledger_find_queue(const struct ledger *ledger, struct bytes name)
+{
+    return map_get(&ledger->queues_by_name, name);
+}
+
+uint64_t ledger_count_added(const struct ledger_totals *totals)
+{
+    uint64_t count = 0;
+
+    for (int state = 0; state < LEDGER_STATE_COUNT; state++) {
+        if (state != LEDGER_NOT_ADDED)
+            count += totals->in_state[state];
+    }
+    return count;
+}
+
+const char *ledger_state_name(enum ledger_state state)
+{
+    static const char *const names[] = {
+        [LEDGER_OUTSTANDING] = "outstanding", [LEDGER_COMPLETED] = "completed", [LEDGER_DELETED] = "deleted",
+        [LEDGER_NOT_ADDED] = "not-added",     [LEDGER_LOST] = "lost",
+    };
+
+    assert(state < LEDGER_STATE_COUNT);
+    return names[state];
+}
+
+const char *ledger_get_loss_reason(const struct ledger_job *job)
+{
+    static const char *const reasons[] = {
+        [REMOVAL_HANDED_OFF] = "in-transit", [REMOVAL_ABORTED] = "aborted",
+        [REMOVAL_EXPIRED] = "expired",       [REMOVAL_EVICTED] = "evicted",
+        [REMOVAL_DISCARDED] = "discarded",   [REMOVAL_FETCHED] = "reply-destroyed",
+    };
+
+    assert(job->state == LEDGER_LOST && reasons[job->removal] != NULL);
+    return reasons[job->removal];
+}

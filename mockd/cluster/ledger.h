@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_CLUSTER_LEDGER_H
+#define MOCKD_CLUSTER_LEDGER_H
+
+/* The job ledger, which is the cluster's only record of what happened to each job. Nodes report events, the
+ * ledger turns them into facts, and checks such as `drain` are rules over those facts. The ledger does not
+ * use the event log, which may be disabled or truncated.
+ *
+ * The central fact is the number of copies from which a job can still be delivered. A copy is one of:
+ *
+ * - a replica on a running node, unless it is acknowledged or is a RETRY 0 replica that will never be queued;
+ * - a replica in the append-only file of a node that is down;
+ * - a REPLJOB or YOURJOBS message that has been neither handled nor dropped.
+ *
+ * A job's record is closed once no event can change it: no copy is left, no reply about the job is waiting to
+ * be sent, and no worker can still complete it with a late ACKJOB. Only closed records are pruned, and the
+ * totals are updated whenever a fact changes, so pruning cannot affect a verdict.
+ *
+ * Nodes in other processes report nothing. A job that moves to one is therefore lost as far as the ledger can
+ * tell, unless its acknowledgment reaches a local replica. */
+
+#include "mockd/base/list.h"
+#include "mockd/base/map.h"
+#include "mockd/node/event.h"
+#include "mockd/node/job_id.h"
+
+struct job;
+struct mockd;
+
+enum {
+    LEDGER_CLOSED_JOBS_MAX = 4096, /* default for ledger->closed_jobs_max */
+    LEDGER_LOST_JOBS_KEPT = 5,     /* number of closed records of lost jobs that each queue never prunes */
+};
+
+/* The state of a job in the cluster as a whole, as opposed to the state of one replica. */
+enum ledger_state {
+    LEDGER_OUTSTANDING, /* not completed, and can still be delivered */
+    LEDGER_COMPLETED,   /* acknowledged and not requeued since; with RETRY 0, sent to a client */
+    LEDGER_DELETED,     /* DELJOB removed the last copy */
+    LEDGER_NOT_ADDED,   /* disappeared before any client was sent its ID */
+    LEDGER_LOST,        /* can no longer be delivered for any other reason */
+    LEDGER_STATE_COUNT,
+};
+
+/* Where a job first appeared. */
+enum ledger_origin {
+    ORIGIN_ADDJOB,
+    ORIGIN_FILE, /* an append-only file, such as one left by an earlier run */
+    ORIGIN_PEER, /* a node in another process */
+};
+
+/* Why a node stopped holding a copy. */
+enum ledger_removal {
+    REMOVAL_HANDED_OFF, /* sent to another node; if that was the last copy, it was lost in transit */
+    REMOVAL_ACKNOWLEDGED,
+    REMOVAL_DELETED,
+    REMOVAL_ABORTED, /* ADDJOB failed during replication */
+    REMOVAL_EXPIRED,
+    REMOVAL_EVICTED,
+    REMOVAL_DISCARDED, /* the node went down or was flushed */
+    REMOVAL_FETCHED,   /* GETJOB took a job with RETRY 0 */
+};
+
+/* What `check guarantees` counts. The first four violate Disque's guarantees. Each delivery and each lost job
+ * is counted in the first category that applies, if any. */
+enum ledger_finding {
+    FINDING_LOST,              /* lost undelivered, although fewer than REPLICATE replicas were destroyed */
+    FINDING_UNEXPECTED,        /* delivered, but never added */
+    FINDING_AT_MOST_ONCE,      /* redelivered despite RETRY 0 */
+    FINDING_RESURRECTED,       /* redelivered after ACKJOB in a fault-free cluster */
+    FINDING_IMPORTED_ACK_LOST, /* the same for an imported job, which Disque itself does (S-05, S-31) */
+    FINDING_DUPLICATE,         /* any other redelivery */
+    FINDING_COUNT,
+};
+
+/* Totals for the whole run, for one queue or for all of them. */
+struct ledger_totals {
+    uint64_t created;                      /* jobs that an ADDJOB created */
+    uint64_t id_returned;                  /* jobs whose ADDJOB reply was sent in full */
+    uint64_t reached_client;               /* jobs for which a GETJOB reply was sent in full */
+    uint64_t in_state[LEDGER_STATE_COUNT]; /* includes jobs that did not originate in an ADDJOB */
+    uint64_t awaiting_late_ack; /* lost jobs that a worker has received and may still acknowledge */
+};
+
+struct ledger_queue {
+    struct buffer name;
+    struct ledger_totals totals;
+
+    /* A digest is the sum of a hash of each job's body, so it does not depend on the order of the jobs. */
+    uint64_t added_digest;   /* digest of the jobs in any state but LEDGER_NOT_ADDED */
+    uint64_t reached_digest; /* digest of the jobs that reached a client */
+
+    struct list_node lost_jobs; /* unpruned records of lost jobs, in the order in which they were lost */
+    unsigned lost_jobs_kept;    /* number of those that are closed but exempt from pruning */
+    struct map_link by_name;
+    struct list_node in_list;
+};
+
+struct ledger_job {
+    struct job_id id;
+    struct ledger_queue *queue;
+    enum ledger_state state; /* derived from the facts below */
+
+    enum ledger_origin origin;
+    enum ledger_removal removal; /* why a node last stopped holding a copy */
+    unsigned copies;
+    unsigned unsent_replies;     /* ADDJOB and GETJOB replies that have been neither sent nor destroyed */
+    unsigned repl;               /* replication factor */
+    unsigned destroyed_replicas; /* replicas that were evicted or discarded */
+    bool is_at_most_once;
+    bool has_addjob_succeeded; /* true even if the reply was then destroyed */
+    bool was_id_returned;
+    bool has_reached_client;
+    bool is_acknowledged; /* true if the job was acknowledged and has not been queued or fetched since */
+    bool was_ever_acknowledged;
+    bool was_imported;
+    bool was_withdrawn;  /* true if any replica was acknowledged, deleted or expired */
+    int node;            /* index of the node that last queued or delivered the job */
+    uint64_t deliveries; /* number of times GETJOB fetched the job, even if a fault destroyed the reply */
+    uint64_t nacks;
+    int64_t added_at_us;
+    int64_t acked_at_us; /* time of the first ACKJOB, or 0 if there was none */
+
+    struct map_link by_id;      /* entry in ledger->open_jobs until the record is closed */
+    struct list_node in_list;   /* entry in ledger->jobs */
+    struct list_node in_lost;   /* entry in queue->lost_jobs */
+    struct list_node in_closed; /* entry in ledger->closed_jobs */
+    uint64_t body_hash;
+    size_t body_size;
+    char body[];
+};
+
+/* Other modules may read every field, but may change only closed_jobs_max. */
+struct ledger {
+    const struct mockd *cluster;
+    struct ledger_totals totals; /* all queues combined */
+    uint64_t findings[FINDING_COUNT];
+    struct job_id first_finding[FINDING_COUNT]; /* valid if findings[i] > 0 */
+
+    struct list_node queues; /* every queue that ever had a job, oldest first */
+    struct map queues_by_name;
+
+    struct list_node jobs; /* all records that have not been pruned, oldest first */
+    struct map open_jobs;
+    struct list_node closed_jobs; /* records that may be pruned, in the order in which they were closed */
+    size_t closed_job_count;
+    size_t closed_jobs_max; /* number of closed records to keep; SIZE_MAX disables pruning */
+};
+
+/* Creates an empty ledger. `cluster` is borrowed. */
+struct ledger *ledger_new(const struct mockd *cluster);
+
+/* Frees the ledger. Does nothing if `ledger` is NULL. */
+void ledger_free(struct ledger *ledger);
+
+/* Records an event of the node with the given index. See node_event_fn for `id` and `replica`. */
+void ledger_record(struct ledger *ledger, int node, enum node_event event, const struct job_id *id,
+                   struct job *replica);
+
+/* Returns the job's record, or NULL if it is closed or never existed. An outstanding job's record is open. */
+struct ledger_job *ledger_find_open_job(const struct ledger *ledger, const struct job_id *id);
+
+/* Returns the queue, or NULL if it never had a job. The pointer is valid until the ledger is freed. */
+struct ledger_queue *ledger_find_queue(const struct ledger *ledger, struct bytes name);
+
+/* Returns the number of jobs in any state but LEDGER_NOT_ADDED. */
+uint64_t ledger_count_added(const struct ledger_totals *totals);
+
+/* Returns the name that the `jobs` query uses for a state, such as "not-added". */
+const char *ledger_state_name(enum ledger_state state);
+
+/* Returns one word for the reason why a lost job's last copy disappeared, such as "expired". */
+const char *ledger_get_loss_reason(const struct ledger_job *job);
+
+static inline struct bytes ledger_job_body(const struct ledger_job *job)
+{
+    return (struct bytes){job->body, job->body_size};
+}
+
+#endif

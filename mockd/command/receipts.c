@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/command/receipts.h"
+
+struct receipt {
+    struct job_id id;
+    enum node_event sent_event;
+    uint64_t reply_end; /* position in the output stream; set when the receipt is sealed */
+};
+
+static size_t count_receipts(const struct receipts *receipts)
+{
+    return receipts->items.size / sizeof(struct receipt);
+}
+
+static struct receipt *get_receipt(const struct receipts *receipts, size_t index)
+{
+    return (struct receipt *)(void *)receipts->items.data + index;
+}
+
+void receipts_add(struct receipts *receipts, const struct job *job, enum node_event sent_event)
+{
+    if (node_reports_event(job_node(job), sent_event)) {
+        struct receipt receipt = {.id = job->id, .sent_event = sent_event};
+
+        buffer_add(&receipts->items, &receipt, sizeof(receipt));
+    }
+}
+
+void receipts_seal(struct receipts *receipts, size_t unsent_bytes)
+{
+    for (; receipts->sealed_count < count_receipts(receipts); receipts->sealed_count++)
+        get_receipt(receipts, receipts->sealed_count)->reply_end = receipts->sent_bytes + unsent_bytes;
+}
+
+void receipts_discard_unsealed(struct receipts *receipts, const struct node *node)
+{
+    for (size_t i = receipts->sealed_count; i < count_receipts(receipts); i++)
+        node_event(node, REPLY_DESTROYED, &get_receipt(receipts, i)->id);
+    receipts->items.size = receipts->sealed_count * sizeof(struct receipt);
+}
+
+void receipts_advance(struct receipts *receipts, const struct node *node, size_t size)
+{
+    receipts->sent_bytes += size;
+    if (receipts->sealed_count == 0)
+        return;
+
+    for (; receipts->sent_count < receipts->sealed_count; receipts->sent_count++) {
+        const struct receipt *receipt = get_receipt(receipts, receipts->sent_count);
+
+        if (receipt->reply_end > receipts->sent_bytes)
+            break;
+        node_event(node, receipt->sent_event, &receipt->id);
+    }
+
+    /* Compacting only once half of the receipts are done keeps the cost per receipt constant. */
+    if (2 * receipts->sent_count >= count_receipts(receipts)) {
+        buffer_consume(&receipts->items, receipts->sent_count * sizeof(struct receipt));
+        receipts->sealed_count -= receipts->sent_count;
+        receipts->sent_count = 0;
+    }
+}
+
+void receipts_fini(struct receipts *receipts, const struct node *node)
+{
+    for (size_t i = receipts->sent_count; i < count_receipts(receipts); i++)
+        node_event(node, REPLY_DESTROYED, &get_receipt(receipts, i)->id);
+
+    buffer_fini(&receipts->items);
+    *receipts = (struct receipts){0};
+}
