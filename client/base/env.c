@@ -248,21 +248,38 @@ static int start_lookup(const char *address)
     return DISQ_NO_MEMORY;
 }
 
+/* Waits briefly for the result of a lookup, and returns like recv.
+ *
+ * A real clock has always advanced by the time recv times out. If it has not, the program runs in virtual
+ * time, which would skip to the next timer as soon as we returned. We then wait for as long as the lookup
+ * takes, so that the outcome does not depend on the speed of the resolver thread. */
+static ssize_t receive_lookup(int fd, struct lookup *lookup)
+{
+    int64_t start_us = now_us(NULL);
+
+    for (;;) {
+        ssize_t n = recv(fd, lookup, sizeof(*lookup), 0);
+        bool is_pending = n < 0 && (errno == EAGAIN || errno == EINTR);
+
+        if (!is_pending || now_us(NULL) != start_us)
+            return n;
+    }
+}
+
 int disq_env_resolve_async(int *pending, const char *address, char (*found)[DISQ_ADDRESS_SIZE])
 {
     int rc = resolve_with_flags(address, AI_NUMERICHOST, found, DISQ_HOSTS_MAX);
     struct lookup lookup;
-    int64_t start_us;
     ssize_t n;
 
     if (rc != DISQ_REFUSED) /* only host names need a resolver thread */
         return rc;
-    if (*pending < 0 && (*pending = start_lookup(address)) < 0)
+    if (*pending < 0)
+        *pending = start_lookup(address);
+    if (*pending < 0)
         return *pending;
-    start_us = now_us(NULL);
-    do /* a virtual clock stands still, so wait for the result instead of letting it jump */
-        n = recv(*pending, &lookup, sizeof(lookup), 0);
-    while (n < 0 && errno == EAGAIN && now_us(NULL) == start_us);
+
+    n = receive_lookup(*pending, &lookup);
     if (n < 0)
         return DISQ_AGAIN;
     disq_env_cancel_lookup(*pending);
