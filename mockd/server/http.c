@@ -6,6 +6,7 @@
 #include "mockd/server/http_rules.h"
 #include "mockd/server/listener.h"
 
+#include <errno.h>
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <event2/event.h>
@@ -163,6 +164,22 @@ static void on_request(struct evhttp_request *request, void *ctx)
     http_dispatch_request(&server->site, &parsed, server, request);
 }
 
+static void resume_accepting(evutil_socket_t fd, short what, void *socket)
+{
+    evconnlistener_enable(socket);
+}
+
+/* Pauses the socket as a listener would. libevent owns the socket and replaces `ctx`, so we cannot keep the
+ * timer. It needs no canceling, because the server is freed only after the loop has stopped. */
+static void on_accept_error(struct evconnlistener *socket, void *ctx)
+{
+    const struct timeval pause = {.tv_usec = LISTENER_RETRY_US};
+
+    listener_report_accept_error(errno);
+    evconnlistener_disable(socket);
+    event_base_once(evconnlistener_get_base(socket), -1, EV_TIMEOUT, resume_accepting, socket, &pause);
+}
+
 struct http_server *http_server_new(struct loop *loop, const char *hosts, int port,
                                     const struct http_site *site, char *error, size_t error_size)
 {
@@ -182,6 +199,7 @@ struct http_server *http_server_new(struct loop *loop, const char *hosts, int po
     evhttp_set_gencb(server->http, on_request, server);
     while ((socket = listener_detach_socket(listener)) != NULL) {
         evhttp_bind_listener(server->http, socket);
+        evconnlistener_set_error_cb(socket, on_accept_error);
         evconnlistener_enable(socket);
     }
     listener_free(listener);

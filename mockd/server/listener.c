@@ -6,11 +6,14 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <event2/event.h>
 #include <event2/listener.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -105,13 +108,58 @@ static void on_accept(struct evconnlistener *socket, int fd, struct sockaddr *ad
     listener->serve(listener->loop, listener->ctx, fd);
 }
 
+void listener_report_accept_error(int error)
+{
+    static atomic_flag has_reported = ATOMIC_FLAG_INIT;
+    int saved_errno = errno;
+    struct rlimit limit;
+
+    if (atomic_flag_test_and_set(&has_reported))
+        return;
+
+    if (error == EMFILE && getrlimit(RLIMIT_NOFILE, &limit) == 0)
+        fprintf(stderr,
+                "mockd: cannot accept a connection: the process has reached its limit of %llu open files; "
+                "raise it with `ulimit -n`\n",
+                (unsigned long long)limit.rlim_cur);
+    else
+        fprintf(stderr, "mockd: cannot accept a connection: %s\n", strerror(error));
+    errno = saved_errno;
+}
+
+static void resume_accepting(evutil_socket_t fd, short what, void *ctx)
+{
+    struct listener *listener = ctx;
+
+    if (listener->ctx == NULL) /* closed during the pause */
+        return;
+    for (size_t i = 0; i < listener->socket_count; i++)
+        evconnlistener_enable(listener->sockets[i]);
+}
+
+/* Pauses the socket, because the connection stays in its queue and would fail again immediately. */
+static void on_accept_error(struct evconnlistener *socket, void *ctx)
+{
+    struct listener *listener = ctx;
+
+    listener_report_accept_error(errno);
+    evconnlistener_disable(socket);
+
+    if (listener->retry == NULL)
+        listener->retry = evtimer_new(host_get_event_base(listener->loop), resume_accepting, listener);
+    evtimer_add(listener->retry, &(struct timeval){.tv_usec = LISTENER_RETRY_US});
+}
+
 /* ---- Binding ---- */
 
 static void add_socket(struct listener *listener, int fd)
 {
-    listener->sockets[listener->socket_count++] =
+    struct evconnlistener *socket =
         evconnlistener_new(host_get_event_base(listener->loop), on_accept, listener,
                            LEV_OPT_CLOSE_ON_EXEC | LEV_OPT_CLOSE_ON_FREE | LEV_OPT_DISABLED, 0, fd);
+
+    evconnlistener_set_error_cb(socket, on_accept_error);
+    listener->sockets[listener->socket_count++] = socket;
 }
 
 int listener_add_host(struct listener *listener, const char *host, int port, const char **reason)
@@ -169,7 +217,13 @@ int listener_add_path(struct listener *listener, const char *path)
 
 struct evconnlistener *listener_detach_socket(struct listener *listener)
 {
-    return listener->socket_count > 0 ? listener->sockets[--listener->socket_count] : NULL;
+    if (listener->socket_count == 0)
+        return NULL;
+
+    struct evconnlistener *socket = listener->sockets[--listener->socket_count];
+
+    evconnlistener_set_error_cb(socket, NULL);
+    return socket;
 }
 
 void listener_close(struct listener *listener)
@@ -206,6 +260,19 @@ bool listener_is_bound_to(const struct listener *listener, const char *host)
                     (is_wildcard_address(local_host) || strcmp(local_host, probed_host) == 0);
     }
     return is_bound;
+}
+
+bool listener_has_family(const struct listener *listener, int family)
+{
+    for (size_t i = 0; i < listener->socket_count; i++) {
+        struct sockaddr_storage local;
+        char host[LISTENER_HOST_SIZE];
+
+        get_local_address(evconnlistener_get_fd(listener->sockets[i]), &local, host);
+        if (local.ss_family == family)
+            return true;
+    }
+    return false;
 }
 
 /* Opens or closes the Unix socket. Reopening creates a new socket, since listen(2) fails after
@@ -299,5 +366,7 @@ void listener_free(struct listener *listener)
     if (listener == NULL)
         return;
     listener_close(listener);
+    if (listener->retry != NULL)
+        event_free(listener->retry);
     free(listener);
 }

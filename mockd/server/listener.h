@@ -6,11 +6,13 @@
 #include <stddef.h>
 
 struct evconnlistener;
+struct event;
 struct loop;
 
 enum {
     LISTENER_HOST_SIZE = 256,
-    LISTENER_HOSTS_MAX = 16, /* same limit as in Disque */
+    LISTENER_HOSTS_MAX = 16,    /* same limit as in Disque */
+    LISTENER_RETRY_US = 100000, /* pause after accept(2) fails, usually because no descriptor is free */
 };
 
 /* Callback for an accepted connection. Takes ownership of `fd`. */
@@ -24,11 +26,12 @@ struct listener {
     void *ctx;                     /* context passed to `serve`; NULL while the listener is closed */
     char host[LISTENER_HOST_SIZE]; /* IP address that local clients should connect to */
     int port;
+    bool is_ignoring; /* true if connection attempts are being dropped; see listener_drop_new_connections */
 
     /* The remaining fields are private to listener.c. */
-    const char *path;  /* path of the Unix socket, or NULL */
-    bool is_path_open; /* true if the Unix socket is listening; it is then the last entry in `sockets` */
-    bool is_ignoring;  /* true if connection attempts are being dropped; see listener_drop_new_connections */
+    const char *path;    /* path of the Unix socket, or NULL */
+    bool is_path_open;   /* true if the Unix socket is listening; it is then the last entry in `sockets` */
+    struct event *retry; /* timer that resumes accepting after an error; NULL until the first error */
     size_t socket_count;
     struct evconnlistener *sockets[LISTENER_HOSTS_MAX];
 };
@@ -47,6 +50,13 @@ struct evconnlistener *listener_detach_socket(struct listener *listener);
 
 /* Returns true if the listener is bound to the local IP address `host`, either directly or by wildcard. */
 bool listener_is_bound_to(const struct listener *listener, const char *host);
+
+/* Returns true if the listener is bound to an address of `family`, such as AF_INET6. */
+bool listener_has_family(const struct listener *listener, int family);
+
+/* Reports on stderr that a connection could not be accepted because of the errno value `error`. Only the
+ * first call prints anything, because descriptors run out for the whole process. Preserves errno. */
+void listener_report_accept_error(int error);
 
 /* Starts accepting connections and passes them to `serve` with `ctx`. A NULL `ctx` closes the listener, which
  * keeps the port bound but refuses connections. A new listener is initially closed. */

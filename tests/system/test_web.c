@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -404,6 +405,28 @@ TEST(event_stream_reports_events_lost_to_overflow, struct daemon_fixture *f)
     assert_events(f, "check converged", " cluster 1\n**", 10000);
     assert_events(f, "thaw A", " cluster 1\n**", 10001);
     assert_events(f, "accept A", " cluster 1\n# 1 *missing*\n**", 10002);
+    assert_clean_shutdown(f, SIGTERM);
+}
+
+TEST(request_waits_until_descriptor_is_free, struct daemon_fixture *f)
+{
+    static char response[1 << 18];
+    struct rlimit saved;
+    char error[1000];
+
+    START(f, "--port", "0", "--web", "0");
+
+    assert_int_equal(prlimit(f->pid, RLIMIT_NOFILE, NULL, &saved), 0);
+    assert_int_equal(prlimit(f->pid, RLIMIT_NOFILE, &(struct rlimit){3, saved.rlim_max}, NULL), 0);
+
+    int browser = send_request(f, "GET /", LOCAL, "");
+
+    read_until(f->err, "\n", error, sizeof(error));
+    assert_contains(error, " 3 open files");
+
+    assert_int_equal(prlimit(f->pid, RLIMIT_NOFILE, &saved, NULL), 0);
+    read_until(browser, NULL, response, sizeof(response));
+    assert_contains(response, "HTTP/1.1 200 ");
     assert_clean_shutdown(f, SIGTERM);
 }
 

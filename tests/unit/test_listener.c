@@ -6,6 +6,7 @@
 #include "mockd/base/bytes.h"
 #include "mockd/conn/loop.h"
 #include "mockd/server/host.h"
+#include "tests/support/capture.h"
 #include "tests/support/test.h"
 
 #include <arpa/inet.h>
@@ -15,6 +16,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -269,6 +271,45 @@ TEST(connect_uses_first_address_of_same_family, struct fixture *f)
         listener_free(other);
         listener_free(listener);
     }
+}
+
+/* ---- Running out of descriptors ---- */
+
+static int is_waiting_for_input(const struct event_base *base, const struct event *event, void *ctx)
+{
+    return event_pending(event, EV_READ, NULL);
+}
+
+TEST(listener_pauses_until_descriptor_is_free, struct fixture *f)
+{
+    struct event_base *base = host_get_event_base(f->loop);
+    struct listener *listener = listen_on(f, "127.0.0.1", 0);
+    struct accepted accepted = {0};
+    struct rlimit saved;
+    char text[1000];
+    int pauses = 0;
+
+    listener_open(listener, &accepted);
+
+    int fd = connect_to("127.0.0.1", listener->port);
+    struct capture capture = capture_start();
+
+    /* The iterations alternate between a failed accept and the end of the pause. */
+    getrlimit(RLIMIT_NOFILE, &saved);
+    setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, saved.rlim_max});
+    for (int i = 0; i < 4; i++) {
+        event_base_loop(base, EVLOOP_ONCE);
+        if (event_base_foreach_event(base, is_waiting_for_input, NULL) == 0)
+            pauses++;
+    }
+    setrlimit(RLIMIT_NOFILE, &saved);
+
+    assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
+    assert_contains(text, " 3 open files");
+    assert_int_equal(pauses, 2);
+    accept_all(f, &accepted, 1);
+    close(fd);
+    listener_free(listener);
 }
 
 RUN_TESTS
