@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: MIT */
-/* The libc functions that libmockd-clock overrides. These definitions take precedence because both the
- * dynamic and the static linker search the program and its libraries before libc. */
+/* The time and entropy functions that libmockd-clock overrides; clock_sockets.c has the socket functions.
+ * These definitions take precedence because both the dynamic and the static linker search the program and its
+ * libraries before libc. */
 #include "mockd/clock.h"
 
+#include "mockd/clock_sockets.h"
+
 #include <errno.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
-#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/timerfd.h>
@@ -28,11 +29,40 @@ static _Thread_local struct {
 
 void mockd_set_clock(int64_t now_us, uint64_t seed)
 {
-    if (state.now_us == 0) {
+    if (now_us == 0) {
+        clock_sockets_stop();
+    } else if (state.now_us == 0) {
         state.random = seed;
         state.has_warned = false;
+        clock_sockets_start();
     }
     state.now_us = now_us;
+}
+
+static int poll_in_kernel(struct pollfd *fds, nfds_t count, int timeout_ms)
+{
+    struct timespec timeout = {.tv_sec = timeout_ms / 1000, .tv_nsec = timeout_ms % 1000 * 1000000L};
+
+    return (int)syscall(SYS_ppoll, fds, count, timeout_ms >= 0 ? &timeout : NULL, NULL, 0);
+}
+
+/* Returns true if `fds` is not empty and contains nothing but connections to the cluster. */
+static bool waits_only_for_cluster(const struct pollfd *fds, nfds_t count)
+{
+    for (nfds_t i = 0; i < count; i++)
+        if (!clock_sockets_is_connection(fds[i].fd))
+            return false;
+    return count > 0;
+}
+
+static void warn_about_blocking_call(void)
+{
+    if (state.has_warned)
+        return;
+    state.has_warned = true;
+    fputs("mockd-clock: a blocking call cannot get a reply because the cluster runs on the same thread; "
+          "use non-blocking calls such as disq_addjob_start\n",
+          stderr);
 }
 
 #pragma GCC visibility push(default)
@@ -85,38 +115,27 @@ int timerfd_settime(int fd, int flags, const struct itimerspec *time, struct iti
  * the cluster runs on this thread and could not reply. */
 int poll(struct pollfd *fds, nfds_t count, int timeout_ms)
 {
-    const int64_t timeout_us = (int64_t)timeout_ms * 1000;
-    const bool is_virtual = state.now_us != 0 && timeout_ms > 0;
-    struct timespec timeout = {.tv_sec = is_virtual ? 0 : timeout_us / 1000000,
-                               .tv_nsec = is_virtual ? 0 : timeout_us % 1000000 * 1000};
-    int ready = (int)syscall(SYS_ppoll, fds, count, timeout_ms >= 0 ? &timeout : NULL, NULL, 0);
+    if (state.now_us == 0 || timeout_ms == 0)
+        return poll_in_kernel(fds, count, timeout_ms);
 
-    if (ready != 0 || !is_virtual)
+    int ready = poll_in_kernel(fds, count, 0);
+
+    if (ready != 0)
         return ready;
-    state.now_us += timeout_us;
-    if (count > 0 && !state.has_warned)
-        fputs("mockd-clock: a blocking call cannot get a reply because the cluster runs on the same thread; "
-              "use non-blocking calls such as disq_addjob_start\n",
-              stderr);
-    state.has_warned |= count > 0;
-    return 0;
-}
 
-/* With _GNU_SOURCE, glibc declares the address as a union, so define the symbol under another C name. */
-int override_connect(int fd, const struct sockaddr *address, socklen_t size) __asm__("connect");
-int override_connect(int fd, const struct sockaddr *address, socklen_t size)
-{
-    if (state.now_us == 0)
-        return (int)syscall(SYS_connect, fd, address, size);
-    return mockd_clock_connect(fd, address, size);
-}
+    if (timeout_ms > 0) {
+        if (count > 0)
+            warn_about_blocking_call();
+        state.now_us += (int64_t)timeout_ms * 1000;
+        return 0;
+    }
 
-/* Ignores TCP options on the Unix sockets that mockd_clock_connect substitutes for TCP sockets. */
-int setsockopt(int fd, int level, int name, const void *value, socklen_t size)
-{
-    int rc = (int)syscall(SYS_setsockopt, fd, level, name, value, size);
-
-    return rc != 0 && errno == EOPNOTSUPP && level == IPPROTO_TCP && state.now_us != 0 ? 0 : rc;
+    /* Without a timeout, only another thread or process can end the wait. */
+    if (!waits_only_for_cluster(fds, count))
+        return poll_in_kernel(fds, count, timeout_ms);
+    warn_about_blocking_call();
+    errno = EDEADLK;
+    return -1;
 }
 
 ssize_t getrandom(void *bytes, size_t size, unsigned flags)

@@ -66,6 +66,11 @@ static void on_tick(struct timer *timer)
 
 /* ---- Client lifecycle ---- */
 
+int client_get_synthetic_port(const struct client *client)
+{
+    return FIRST_PORT + (int)(client->number % PORT_COUNT);
+}
+
 void client_init(struct client *client, struct node *node, void (*on_wake)(struct client *client))
 {
     *client = (struct client){.node = node, .on_wake = on_wake};
@@ -73,8 +78,7 @@ void client_init(struct client *client, struct node *node, void (*on_wake)(struc
         return;
     client->number = ++node->client_count;
     client->connected_at_ms = client->active_at_ms = node_now_ms(node);
-    snprintf(client->address, sizeof(client->address), "127.0.0.1:%" PRIu64,
-             FIRST_PORT + client->number % PORT_COUNT);
+    snprintf(client->address, sizeof(client->address), "127.0.0.1:%d", client_get_synthetic_port(client));
     age_list_add(&node->clients, &client->by_age);
     if (config_get_number(&node->config, CONFIG_TIMEOUT) != 0)
         clients_arm_timer(node);

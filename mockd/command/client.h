@@ -62,6 +62,9 @@ void client_init(struct client *client, struct node *node, void (*on_wake)(struc
 /* Cancels any blocked request and releases the client's resources. Call when the connection closes. */
 void client_fini(struct client *client);
 
+/* Returns the port in the address of a client that does not use a TCP socket. */
+int client_get_synthetic_port(const struct client *client);
+
 /* Returns true if the client is blocked on a request. Pipelined requests wait until it is unblocked. */
 static inline bool client_is_blocked(const struct client *client)
 {

@@ -9,7 +9,6 @@
 #include <assert.h>
 #include <event2/event.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -178,7 +177,7 @@ static int open_echo_socket(void)
 
 /* Waits until pending loopback traffic has been delivered, by sending ourselves a datagram that queues behind
  * it. Linux normally delivers packets inside send(2), but kernels before 6.5 defer delivery to another thread
- * under load. */
+ * under load. Connections to the nodes do not need this, but the program's other sockets do. */
 static void flush_loopback(struct host *host)
 {
     char byte = 0;
@@ -250,12 +249,6 @@ static const char *start_virtual_clock(struct host *host, host_set_clock *set_cl
         return "set_clock: libevent still uses real time; call mockd_serve before running the event base, "
                "and do not hide the clock_gettime of -lmockd-clock from libevent";
     return NULL;
-}
-
-void host_set_quickack(struct loop *loop, int fd)
-{
-    if (get_or_create_host(loop)->set_clock != NULL)
-        setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
 }
 
 /* ---- Starting and stopping ---- */

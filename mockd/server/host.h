@@ -25,11 +25,6 @@ void host_stop(struct loop *loop);
  * virtual clock (see serve.h). Returns NULL on success, or an error message. */
 const char *host_attach(struct loop *loop, struct event_base *base, host_set_clock *set_clock, uint64_t seed);
 
-/* Disables delayed ACKs on `fd` when running in virtual time. Call this after each read. Otherwise, a client
- * without TCP_NODELAY may hold back data for up to 40 ms, and the virtual clock could jump in the
- * meantime. */
-void host_set_quickack(struct loop *loop, int fd);
-
 /* Advances the cluster's clock to the current time and schedules the cluster to be served after the other
  * pending callbacks. Call this at the start of every libevent callback. */
 void host_begin_callback(struct loop *loop);

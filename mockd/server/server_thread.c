@@ -37,6 +37,7 @@ struct mockd_server {
     struct listen_options listen_options;
     struct loop *loop;
     struct node_ports *ports;
+    struct virtual_net *virtual_net; /* NULL unless the program shares the virtual clock */
     struct mockd *cluster;
     pthread_t thread; /* server thread; assigned while holding the mutex */
     bool has_thread;
@@ -304,7 +305,7 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
     server->cluster = cluster_new(&config);
     node_ports_open(server->ports, server->cluster);
     if (server->options.set_clock != NULL)
-        virtual_net_start(server->ports);
+        server->virtual_net = virtual_net_new(server->ports);
     if (server->options.base != NULL)
         return true;
     rc = pipe2(server->request_pipe, O_CLOEXEC) == 0 ? start_thread(server) : errno;
@@ -353,9 +354,9 @@ int mockd_server_free(struct mockd_server *server)
         pthread_mutex_unlock(&server->mutex);
     }
     rc = mockd_free(server->cluster);
-    virtual_net_stop(server->ports);
     node_ports_free(server->ports);
     loop_free(server->loop);
+    virtual_net_free(server->virtual_net);
     close(server->request_pipe[0]);
     close(server->request_pipe[1]);
     pthread_cond_destroy(&server->changed);

@@ -6,7 +6,6 @@
 #include "mockd/conn/session.h"
 #include "mockd/serve.h"
 #include "mockd/server/host.h"
-#include "mockd/server/virtual_net.h"
 
 #include <errno.h>
 #include <event2/event.h>
@@ -24,6 +23,9 @@ struct socket {
     struct event *readable;
     struct event *writable;
     bool is_reading; /* true if the `readable` event is enabled */
+
+    socket_close_fn *on_close; /* closes `fd` on our behalf, or NULL */
+    void *close_ctx;
 };
 
 static void set_read_enabled(struct socket *socket, bool is_reading)
@@ -50,7 +52,6 @@ static void on_readable(evutil_socket_t fd, short what, void *ctx)
 
     host_begin_callback(socket->session.loop); /* requests are executed after this callback returns */
     size = recv(fd, bytes, sizeof(bytes), 0);
-    host_set_quickack(socket->session.loop, fd);
     if (size > 0) {
         session_feed(&socket->session, bytes, (size_t)size);
         set_read_enabled(socket, session_accepts_input(&socket->session));
@@ -90,23 +91,50 @@ static void socket_send(struct session *session)
         set_read_enabled(socket, !session->has_input_ended && session_accepts_input(session));
 }
 
-/* Closes the socket. Unless a reset is intended, unread input is drained first, because otherwise the kernel
- * would reset the connection and the client could lose the last replies. */
+/* Discards unread input, which would make the kernel reset the connection on close. The client could then
+ * lose the last replies. */
+static void discard_input(int fd)
+{
+    char bytes[READ_SIZE];
+
+    for (int i = 0; i < DRAIN_READS_MAX; i++)
+        if (recv(fd, bytes, sizeof(bytes), MSG_DONTWAIT) <= 0)
+            break;
+}
+
+/* Ends the connection and closes `fd`. close(2) alone would leave the connection open for as long as a forked
+ * child of the program has a copy of the descriptor. */
+static void close_connection(int fd, bool is_reset)
+{
+    const struct sockaddr no_address = {.sa_family = AF_UNSPEC};
+    int family = AF_UNSPEC;
+
+    getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &family, &(socklen_t){sizeof(family)});
+    if (is_reset && family != AF_UNIX) {
+        /* shutdown(2) would send a FIN, whereas connecting to no address sends a reset. On kernels that do
+         * not support this, SO_LINGER makes close(2) send it. */
+        (void)connect(fd, &no_address, sizeof(no_address));
+        setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
+    } else {
+        shutdown(fd, SHUT_RDWR);
+    }
+    close(fd);
+}
+
 static void socket_free(struct session *session)
 {
     struct socket *socket = container_of(session, struct socket, session);
-    int fd = socket->fd, reads = 0;
-    char bytes[READ_SIZE];
+    bool is_reset = session->end == SESSION_RESET;
 
     event_free(socket->readable);
     event_free(socket->writable);
-    if (session->end == SESSION_RESET)
-        setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
+
+    if (!is_reset)
+        discard_input(socket->fd);
+    if (socket->on_close != NULL)
+        socket->on_close(socket->close_ctx, is_reset);
     else
-        while (reads < DRAIN_READS_MAX && recv(fd, bytes, sizeof(bytes), MSG_DONTWAIT) > 0)
-            reads++;
-    if (!virtual_net_close(fd, session->end == SESSION_RESET))
-        close(fd);
+        close_connection(socket->fd, is_reset);
     free(socket);
 }
 
@@ -139,6 +167,14 @@ struct session *socket_start_session(struct loop *loop, struct node *node, int f
         set_peer_address(&socket->session.client, fd);
     set_read_enabled(socket, true);
     return &socket->session;
+}
+
+void socket_set_close_callback(struct session *session, socket_close_fn *on_close, void *ctx)
+{
+    struct socket *socket = container_of(session, struct socket, session);
+
+    socket->on_close = on_close;
+    socket->close_ctx = ctx;
 }
 
 int mockd_connect_fd(struct mockd *cluster, const char *name)

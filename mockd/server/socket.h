@@ -5,6 +5,8 @@
 /* A client session on a stream socket. Replies are written once per loop iteration. This module avoids
  * libevent's bufferevents because they would double the number of system calls. */
 
+#include <stdbool.h>
+
 struct loop;
 struct node;
 struct session;
@@ -12,5 +14,12 @@ struct session;
 /* Starts a session on a connected socket. Takes ownership of `fd` and makes it non-blocking. `node` may be
  * NULL (see session_init). The loop owns the returned session. */
 struct session *socket_start_session(struct loop *loop, struct node *node, int fd, const char *name);
+
+/* Called when a session ends. `is_reset` is true if the client should see a reset instead of EOF. */
+typedef void socket_close_fn(void *ctx, bool is_reset);
+
+/* Makes a session from socket_start_session call `on_close` instead of closing its descriptor. The callback
+ * takes ownership of the descriptor. */
+void socket_set_close_callback(struct session *session, socket_close_fn *on_close, void *ctx);
 
 #endif

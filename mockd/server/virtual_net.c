@@ -3,66 +3,46 @@
 
 #include "mockd/base/bytes.h"
 #include "mockd/base/list.h"
-#include "mockd/clock.h"
+#include "mockd/conn/session.h"
 #include "mockd/server/host.h"
 #include "mockd/server/listener.h"
 #include "mockd/server/node_ports.h"
+#include "mockd/server/socket.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <event2/event.h>
 #include <fcntl.h>
-#include <linux/filter.h>
-#include <netinet/in.h>
-#include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
-enum { SEND_BUFFER_SIZE = 212992 }; /* the largest size that Linux has always allowed by default */
+/* The buffer size decides where a large write is split, and therefore the order of events, so it must be the
+ * same on every host. This is the largest size that a default Linux configuration allows. */
+enum { SEND_BUFFER_BYTES = 212992 };
 
-struct pair {
-    struct list_node in_pairs;
-    int fd; /* the node's end */
-    int client_fd;
-    ino_t client_inode;  /* detects that the program has closed and reused client_fd */
-    struct event *final; /* pending after the node has closed the connection */
+struct virtual_net {
+    const struct node_ports *ports;
+    struct list_node pairs;
 };
 
-/* Per-thread state. It must be global because connect(2) takes no context argument. */
-static _Thread_local struct node_ports *cluster_ports;
-static _Thread_local struct list_node pairs;
+/* A socket pair whose node's end is still open. */
+struct pair {
+    struct list_node in_net;
+    int node_fd;
+    int client_fd;            /* owned by the program, which may close it at any time */
+    ino_t client_inode;       /* identifies the program's end, in case client_fd has been reused */
+    struct event *late_input; /* pending from the end of the session until the client writes or closes */
+};
 
-/* Discards any input and closes the node's end, so that the client's next write fails with EPIPE. */
-static void free_pair(evutil_socket_t fd, short is_readable, void *ctx)
-{
-    struct pair *pair = ctx;
-    char bytes[4096];
+/* This must be global because connect(2) takes no context argument. */
+static _Thread_local struct virtual_net *thread_net;
 
-    while (is_readable && recv(fd, bytes, sizeof(bytes), MSG_DONTWAIT) > 0)
-        continue;
-    event_free(pair->final);
-    close(fd);
-    list_remove(&pair->in_pairs);
-    free(pair);
-}
+/* ---- Closing ---- */
 
-void virtual_net_start(struct node_ports *ports)
-{
-    cluster_ports = ports;
-    list_init(&pairs);
-}
-
-void virtual_net_stop(const struct node_ports *ports)
-{
-    if (ports == NULL || ports != cluster_ports)
-        return;
-    LIST_FOR_EACH_SAFE (struct pair, pair, &pairs, in_pairs)
-        free_pair(pair->fd, true, pair);
-    cluster_ports = NULL;
-}
-
+/* Returns the inode number of an open file, or 0 if `fd` is closed. */
 static ino_t get_inode(int fd)
 {
     struct stat status;
@@ -70,105 +50,156 @@ static ino_t get_inode(int fd)
     return fstat(fd, &status) == 0 ? status.st_ino : 0;
 }
 
-bool virtual_net_close(int fd, bool is_reset)
+/* Closes the node's end. If it has unread input, the kernel reports a reset to the client. */
+static void pair_free(struct pair *pair)
 {
-    if (cluster_ports == NULL)
-        return false;
-    LIST_FOR_EACH (struct pair, pair, &pairs, in_pairs) {
-        if (pair->fd != fd)
-            continue;
-        if (is_reset) { /* closing a Unix socket that has unread input resets the connection */
-            if (get_inode(pair->client_fd) == pair->client_inode)
-                send(pair->client_fd, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
-            free_pair(fd, false, pair);
-        } else { /* as with TCP, the client reads EOF, but its first write still succeeds */
-            shutdown(fd, SHUT_WR);
-            event_add(pair->final, NULL);
-        }
-        return true;
-    }
-    return false;
+    event_free(pair->late_input);
+    shutdown(pair->node_fd, SHUT_RDWR); /* a forked child may hold the socket open */
+    close(pair->node_fd);
+    list_remove(&pair->in_net);
+    free(pair);
 }
 
-/* Replaces the TCP socket `fd` with a connection to the listener's node. Returns like connect(2). */
-static int connect_pair(struct listener *listener, int fd)
+/* Closes the node's end without a reset. The client reads EOF, and its next write fails with EPIPE. */
+static void pair_drain_and_free(struct pair *pair)
 {
-    struct event_base *base = host_get_event_base(listener->loop);
-    int flags = fcntl(fd, F_GETFL), ends[2];
-    struct pair *pair;
+    char bytes[4096];
+
+    while (recv(pair->node_fd, bytes, sizeof(bytes), MSG_DONTWAIT) > 0)
+        continue;
+    pair_free(pair);
+}
+
+static void on_late_input(evutil_socket_t fd, short what, void *pair)
+{
+    pair_drain_and_free(pair);
+}
+
+static void on_session_closed(void *ctx, bool is_reset)
+{
+    struct pair *pair = ctx;
+
+    if (is_reset) {
+        /* Unix sockets ignore SO_LINGER, so cause the reset by leaving a byte of input unread. */
+        if (get_inode(pair->client_fd) == pair->client_inode)
+            send(pair->client_fd, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+        pair_free(pair);
+        return;
+    }
+
+    /* With TCP, the first write to a closed peer succeeds, whereas a Unix socket would raise SIGPIPE. Send
+     * EOF now, but stay open for that write. */
+    shutdown(pair->node_fd, SHUT_WR);
+    event_add(pair->late_input, NULL);
+}
+
+/* ---- Connecting ---- */
+
+/* Replaces the socket `fd` with one end of a new socket pair. Returns the other end, or -1 with errno set. */
+static int replace_with_socket_pair(int fd)
+{
+    const int buffer_bytes = SEND_BUFFER_BYTES;
+    int ends[2];
 
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
         return -1;
     for (int i = 0; i < 2; i++)
-        setsockopt(ends[i], SOL_SOCKET, SO_SNDBUF, &(int){SEND_BUFFER_SIZE}, sizeof(int));
-    dup3(ends[0], fd, fcntl(fd, F_GETFD) & FD_CLOEXEC ? O_CLOEXEC : 0);
-    close(ends[0]);
-    fcntl(fd, F_SETFL, flags);
-    pair = xcalloc(1, sizeof(*pair));
-    *pair = (struct pair){.fd = ends[1], .client_fd = fd, .client_inode = get_inode(fd)};
-    list_append(&pairs, &pair->in_pairs);
+        setsockopt(ends[i], SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof(buffer_bytes));
 
-    /* If the program already watches `fd`, changing its events makes libevent register the new socket. */
-    pair->final = event_new(base, fd, EV_CLOSED, free_pair, pair);
-    event_add(pair->final, NULL);
-    event_del(pair->final);
-    event_assign(pair->final, base, pair->fd, EV_READ, free_pair, pair);
+    bool is_close_on_exec = (fcntl(fd, F_GETFD) & FD_CLOEXEC) != 0;
+
+    fcntl(ends[0], F_SETFL, fcntl(fd, F_GETFL));
+    dup3(ends[0], fd, is_close_on_exec ? O_CLOEXEC : 0);
+    close(ends[0]);
+    return ends[1];
+}
+
+/* epoll forgets a socket when it is replaced, which would silence events that the program added before it
+ * connected. libevent registers the descriptor again whenever its set of events changes, so we briefly add
+ * an event of a kind that clients do not use. The event never fires. */
+static void register_replaced_socket(struct event_base *base, int fd)
+{
+    struct event *event = event_new(base, fd, EV_CLOSED, NULL, NULL);
+
+    event_add(event, NULL);
+    event_free(event);
+}
+
+/* Starts a session on a socket pair that replaces `client_fd`. Returns NULL with errno set on failure. */
+static struct session *start_session(struct virtual_net *net, const struct listener *listener, int client_fd)
+{
+    struct event_base *base = host_get_event_base(listener->loop);
+    int node_fd = replace_with_socket_pair(client_fd);
+
+    if (node_fd < 0)
+        return NULL;
+    register_replaced_socket(base, client_fd);
+
+    struct pair *pair = xcalloc(1, sizeof(*pair));
+
+    pair->node_fd = node_fd;
+    pair->client_fd = client_fd;
+    pair->client_inode = get_inode(client_fd);
+    pair->late_input = event_new(base, node_fd, EV_READ, on_late_input, pair);
+    list_append(&net->pairs, &pair->in_net);
 
     host_begin_callback(listener->loop);
-    listener->serve(listener->loop, listener->ctx, pair->fd);
-    errno = EINPROGRESS;
-    return flags & O_NONBLOCK ? -1 : 0;
+
+    struct node *node = listener->ctx;
+    struct session *session = socket_start_session(listener->loop, node, node_fd, "");
+
+    socket_set_close_callback(session, on_session_closed, pair);
+    return session;
 }
 
-/* Waits up to `seconds` of real time for `fd` to become writable or fail, and returns its poll events. */
-static int wait_until_writable(int fd, int seconds)
+enum virtual_net_result mockd_internal_connect(int fd, int family, int port, int *local_port)
 {
-    struct pollfd entry = {.fd = fd, .events = POLLOUT};
-    struct timespec timeout = {.tv_sec = seconds};
+    if (thread_net == NULL)
+        return VIRTUAL_NET_UNKNOWN_PORT;
 
-    while (ppoll(&entry, 1, &timeout, NULL) < 0 && errno == EINTR)
-        continue;
-    return entry.revents;
-}
+    const struct listener *listener = node_ports_find(thread_net->ports, port);
 
-/* Returns the listener at `address` if `fd` is a TCP socket that has not started connecting, or NULL. */
-static struct listener *find_listener(int fd, const struct sockaddr *address, socklen_t size)
-{
-    const struct sockaddr_in *v4 = (const void *)address;
-    const struct sockaddr_in6 *v6 = (const void *)address;
-    int port = 0, protocol = 0;
+    if (listener == NULL || !listener_has_family(listener, family))
+        return VIRTUAL_NET_UNKNOWN_PORT;
+    if (listener->ctx == NULL)
+        return listener->is_ignoring ? VIRTUAL_NET_IGNORED : VIRTUAL_NET_REFUSED;
 
-    if (size >= sizeof(*v4) && v4->sin_family == AF_INET && v4->sin_addr.s_addr == htonl(INADDR_LOOPBACK))
-        port = ntohs(v4->sin_port);
-    if (size >= sizeof(*v6) && v6->sin6_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr))
-        port = ntohs(v6->sin6_port);
-    getsockopt(fd, SOL_SOCKET, SO_PROTOCOL, &protocol, &(socklen_t){sizeof(protocol)});
-    if (cluster_ports == NULL || protocol != IPPROTO_TCP || wait_until_writable(fd, 0) != (POLLOUT | POLLHUP))
-        return NULL;
-    return node_ports_find(cluster_ports, port);
-}
+    struct session *session = start_session(thread_net, listener, fd);
 
-int mockd_clock_connect(int fd, const struct sockaddr *address, unsigned size)
-{
-    static struct sock_filter drop_all = BPF_STMT(BPF_RET | BPF_K, 0);
-    struct listener *listener = find_listener(fd, address, size);
-    int rc, domain = 0;
-
-    if (listener != NULL && listener->ctx != NULL)
-        return connect_pair(listener, fd);
-    getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &domain, &(socklen_t){sizeof(domain)});
-    if (domain == AF_UNIX && size >= sizeof(*address) &&
-        (address->sa_family == AF_INET || address->sa_family == AF_INET6))
-        return 0; /* hiredis repeats the call to find out whether the connection is established */
-    /* An ignored attempt must stay unanswered, or a SYN retransmission would complete it in real time. */
-    if (listener != NULL && listener->is_ignoring)
-        setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &(struct sock_fprog){1, &drop_all},
-                   sizeof(struct sock_fprog));
-    rc = (int)syscall(SYS_connect, fd, address, size);
-    /* A SYN that meets a socket in TIME_WAIT is refused only after it has been retransmitted. */
-    if (rc != 0 && errno == EINPROGRESS && listener != NULL && !listener->is_ignoring) {
-        wait_until_writable(fd, 5);
-        errno = EINPROGRESS;
+    if (session == NULL) {
+        listener_report_accept_error(errno);
+        return VIRTUAL_NET_ERROR;
     }
-    return rc;
+
+    struct client *client = &session->client;
+
+    *local_port = client_get_synthetic_port(client);
+    if (family == AF_INET6) /* the synthetic address is IPv4 */
+        snprintf(client->address, sizeof(client->address), "[::1]:%d", *local_port);
+    return VIRTUAL_NET_CONNECTED;
+}
+
+/* ---- Construction and destruction ---- */
+
+struct virtual_net *virtual_net_new(const struct node_ports *ports)
+{
+    struct virtual_net *net = xcalloc(1, sizeof(*net));
+
+    assert(thread_net == NULL);
+    net->ports = ports;
+    list_init(&net->pairs);
+    thread_net = net;
+    return net;
+}
+
+void virtual_net_free(struct virtual_net *net)
+{
+    if (net == NULL)
+        return;
+
+    assert(net == thread_net);
+    LIST_FOR_EACH_SAFE (struct pair, pair, &net->pairs, in_net)
+        pair_drain_and_free(pair);
+    thread_net = NULL;
+    free(net);
 }

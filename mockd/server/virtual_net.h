@@ -2,22 +2,41 @@
 #ifndef MOCKD_SERVER_VIRTUAL_NET_H
 #define MOCKD_SERVER_VIRTUAL_NET_H
 
-/* Connections from the program to a cluster that shares its virtual clock. TCP uses timers that run in real
- * time, so libmockd-clock passes the thread's connect(2) calls to mockd_clock_connect, which replaces the TCP
- * socket with one end of a Unix socket pair. A socket pair has no timers and delivers data inside send(2), so
- * nothing is ever in flight. Only attempts that the node refuses or ignores still use TCP. */
-
-#include <stdbool.h>
+/* Connections from a program to a cluster that shares its virtual clock.
+ *
+ * TCP cannot be deterministic in virtual time, because retransmissions, delayed ACKs and window updates
+ * follow the kernel's real timers, and the virtual clock may jump while they are pending. A Unix socket pair
+ * has no timers and delivers data inside send(2), so nothing is ever in flight when the event loop is idle.
+ *
+ * libmockd-clock therefore intercepts connect(2) and calls mockd_internal_connect, which replaces the
+ * program's TCP socket with one end of a socket pair and starts a session on the other end. This module makes
+ * the node's end close like a TCP socket, and mockd/clock_sockets.c makes the program's end look like one. */
 
 struct node_ports;
+struct virtual_net;
 
-/* Starts handling the calling thread's connections to `ports`. */
-void virtual_net_start(struct node_ports *ports);
+/* Starts handling the calling thread's connections to `ports`, which it borrows. A thread can have only one
+ * virtual network at a time. */
+struct virtual_net *virtual_net_new(const struct node_ports *ports);
 
-/* Undoes virtual_net_start. Does nothing if it was not called for `ports`. */
-void virtual_net_stop(const struct node_ports *ports);
+/* Closes the sockets that have outlived their sessions and frees `net`, which may be NULL. Call this on the
+ * thread that created `net`, after all sessions have been closed. */
+void virtual_net_free(struct virtual_net *net);
 
-/* Returns true if `fd` is a node's end of a socket pair, and then closes it the way TCP would. */
-bool virtual_net_close(int fd, bool is_reset);
+enum virtual_net_result {
+    VIRTUAL_NET_CONNECTED,
+    VIRTUAL_NET_REFUSED,      /* the node is down or refuses connections */
+    VIRTUAL_NET_IGNORED,      /* the node drops connection attempts */
+    VIRTUAL_NET_UNKNOWN_PORT, /* no node of this thread's cluster has the port */
+    VIRTUAL_NET_ERROR,        /* the socket pair could not be created; errno is set */
+};
+
+/* Connects `fd` to the node that listens on `port` of the loopback address of `family`. On success, `fd`
+ * refers to a Unix socket with the same file flags, and `*local_port` is the port that CLIENT LIST shows for
+ * the connection. Otherwise, `fd` is unchanged.
+ *
+ * This function is exported only so that libmockd-clock can call it, and is not part of the API. */
+__attribute__((visibility("default"))) enum virtual_net_result
+mockd_internal_connect(int fd, int family, int port, int *local_port);
 
 #endif

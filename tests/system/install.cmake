@@ -18,8 +18,13 @@ run("the installed documentation has dead links" ${PYTHON} ${SOURCE}/tests/syste
 file(GLOB_RECURSE library ${prefix}/libdisq.so)
 cmake_path(GET library PARENT_PATH libraries)
 
+# Exports that no header declares: the libc functions that libmockd-clock overrides, and the function in libmockd that it calls.
+set(undeclared_exports clock_gettime gettimeofday time timespec_get timerfd_settime getentropy getrandom poll connect
+    getsockname getpeername getsockopt setsockopt write writev send sendto sendmsg mockd_internal_connect)
+list(JOIN undeclared_exports "|" undeclared_exports)
+
 # Checks that `file` exports exactly the functions declared in `headers`. Sanitizer and coverage symbols (those with a
-# leading underscore, and gcov's mangle_path) are ignored, as are the libc functions that libmockd-clock overrides.
+# leading underscore, and gcov's mangle_path) are ignored, as are the undeclared exports above.
 function(check_symbols file headers)
     set(text "")
     foreach(header ${headers})
@@ -31,7 +36,7 @@ function(check_symbols file headers)
     string(REGEX MATCHALL "[TDBR] [a-zA-Z0-9_]+" symbols "${output}")
     foreach(symbol ${symbols})
         string(SUBSTRING ${symbol} 2 -1 symbol)
-        if(NOT symbol MATCHES "^_|^mangle_path$|^(clock_gettime|gettimeofday|time|timespec_get|timerfd_settime|poll|getentropy|getrandom)$" AND NOT text MATCHES "[^a-z0-9_]${symbol}\\(")
+        if(NOT symbol MATCHES "^_|^mangle_path$|^(${undeclared_exports})$" AND NOT text MATCHES "[^a-z0-9_]${symbol}\\(")
             message(SEND_ERROR "${file} exports ${symbol}, which is not declared in ${headers}")
         endif()
     endforeach()

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests -lmockd-clock, which lets a cluster, libevent and clients share one virtual clock. */
 #include "mockd/clock.h"
+#include "tests/support/capture.h"
 #include "tests/support/test.h"
 
 #include <event2/event.h>
@@ -377,8 +378,8 @@ static int connect_to_node(const struct fixture *f)
     return fd;
 }
 
-/* Without TCP_NODELAY, the kernel delays the second write until the first is acknowledged. The virtual clock
- * must not jump during that delay. */
+/* Without TCP_NODELAY, TCP would delay the second write until the first is acknowledged, and the virtual
+ * clock would jump in the meantime. */
 TEST(fragmented_request_takes_no_virtual_time, struct fixture *f)
 {
     bool is_readable = false;
@@ -404,20 +405,18 @@ TEST(fragmented_request_takes_no_virtual_time, struct fixture *f)
 
 TEST(blocking_poll_times_out_with_warning, struct fixture *f)
 {
-    int fd = connect_to_node(f), saved_stderr = dup(STDERR_FILENO), pipe_fds[2];
+    int fd = connect_to_node(f);
     struct pollfd polled = {.fd = fd, .events = POLLIN};
     char text[300] = "";
 
     assert_int_equal(write(fd, "PING\r\n", 6), 6);
-    assert_int_equal(pipe(pipe_fds), 0);
-    dup2(pipe_fds[1], STDERR_FILENO);
-    assert_int_equal(poll(&polled, 1, 5000), 0);
-    dup2(saved_stderr, STDERR_FILENO);
-    close(pipe_fds[1]);
-    assert_true(read(pipe_fds[0], text, sizeof(text) - 1) > 0);
-    assert_non_null(strstr(text, "same thread"));
-    close(saved_stderr);
-    close(pipe_fds[0]);
+
+    struct capture capture = capture_start();
+    int ready = poll(&polled, 1, 5000);
+
+    assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
+    assert_contains(text, "same thread");
+    assert_int_equal(ready, 0);
     assert_int_equal(elapsed_us(), 5 * SECOND);
     assert_int_equal(mockd_server_run(f->server, SECOND, NULL, NULL), 0);
     assert_int_equal(poll(&polled, 1, 5000), 1);

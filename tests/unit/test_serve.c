@@ -2,6 +2,7 @@
 /* Tests mockd_serve, which runs a cluster on a background thread or in the caller's event loop. */
 #include "disq/disq.h"
 #include "mockd/serve.h"
+#include "tests/support/idle_child.h"
 #include "tests/support/test.h"
 
 #include <event2/event.h>
@@ -11,6 +12,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <arpa/inet.h>
+#include <errno.h>
 #include <math.h>
 #include <pthread.h>
 #include <signal.h>
@@ -470,6 +473,43 @@ static void rejects_invalid_options(void **state)
     mockd_server_free(NULL);
 }
 
+/* Returns a blocking TCP connection that node A has accepted. Reads time out after a minute. */
+static int open_tcp_connection(const struct mockd_server *server)
+{
+    const struct sockaddr_in address = {.sin_family = AF_INET,
+                                        .sin_port = htons((uint16_t)mockd_server_port(server, 0)),
+                                        .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    const struct timeval timeout = {.tv_sec = 60};
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    char reply[7];
+
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout)), 0);
+    assert_int_equal(connect(fd, (const struct sockaddr *)&address, sizeof(address)), 0);
+    assert_int_equal(write(fd, "PING\r\n", 6), 6);
+    assert_int_equal(recv(fd, reply, sizeof(reply), MSG_WAITALL), sizeof(reply));
+    return fd;
+}
+
+static void forked_child_does_not_keep_connections_open(void **state)
+{
+    int reset_fd = open_tcp_connection(*state);
+    int closed_fd = open_tcp_connection(*state);
+    struct idle_child child = idle_child_start();
+    char byte;
+
+    assert_int_equal(mockd_server_step(*state, "fault any on PING : reset", NULL), 0);
+    assert_int_equal(write(reset_fd, "PING\r\n", 6), 6);
+    assert_int_equal(read(reset_fd, &byte, 1), -1);
+    assert_int_equal(errno, ECONNRESET);
+
+    assert_int_equal(mockd_server_step(*state, "crash A", NULL), 0);
+    assert_int_equal(read(closed_fd, &byte, 1), 0);
+
+    idle_child_stop(&child);
+    close(reset_fd);
+    close(closed_fd);
+}
+
 int main(void)
 {
 #define WALL_CLOCK(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -489,6 +529,7 @@ int main(void)
         cmocka_unit_test(busy_event_loop_prevents_clock_jump),
         WALL_CLOCK(server_thread_rejects_reentrant_calls),
         WALL_CLOCK(rejects_invalid_options),
+        WALL_CLOCK(forked_child_does_not_keep_connections_open),
         cmocka_unit_test(cluster_runs_in_external_event_loop),
         cmocka_unit_test(callbacks_cannot_reenter_server_in_external_loop),
         cmocka_unit_test(freeing_server_aborts_pending_step),

@@ -15,14 +15,29 @@
  * are deterministic. If the loop is never idle, for example because a client polls with GETJOB NOHANG, time
  * advances at roughly the rate that it would on a real machine.
  *
- * The library overrides clock_gettime, gettimeofday, time, timespec_get, poll, connect, setsockopt,
- * getentropy, getrandom and timerfd_settime for the whole process, including shared libraries, so link it
- * only into tests. These functions behave normally on other threads and when no such server exists.
+ * The library overrides the following functions for the whole process, including shared libraries, so link it
+ * only into tests: clock_gettime, gettimeofday, time, timespec_get, timerfd_settime, getentropy, getrandom,
+ * poll, connect, getsockname, getpeername, getsockopt, setsockopt, write, writev, send, sendto and sendmsg.
+ * On other threads and when no such server exists, they behave normally but are not cancellation points.
  *
- * Limitations:
- * - Connecting to a node replaces the TCP socket with a Unix socket, which buffers about 400 KiB. Options set
- *   before connect are lost, TCP options are ignored and cannot be read, and getpeername reports AF_UNIX.
+ * TCP's timers run in real time, so connect replaces the socket with a Unix socket when it connects to a
+ * node. Clients still see TCP's addresses, errors and resets, with these differences:
+ * - A connection buffers about 400 KiB in each direction, where TCP buffers several megabytes. A blocking
+ *   write that does not fit could never complete, so it prints a warning and returns a short count, or fails
+ *   with EDEADLK if nothing fits. With SO_SNDTIMEO, it times out as usual.
+ * - TCP and IP options can be set but have no effect. Of these, only TCP_NODELAY, TCP_KEEPIDLE,
+ *   TCP_KEEPINTVL, TCP_KEEPCNT and TCP_USER_TIMEOUT can be read back. Of the socket options set before
+ *   connect, only SO_KEEPALIVE, SO_LINGER, SO_RCVTIMEO, SO_SNDTIMEO and SO_REUSEADDR are kept.
+ * - Local ports are sequential on each node, even if the socket was bound. getsockname agrees with CLIENT
+ *   LIST.
+ * - On other threads, the socket reports Unix addresses and rejects TCP options. A duplicate of the
+ *   descriptor that was made before connect stays unconnected.
  * - A connection attempt made during `ignore` is never answered, even after `accept`.
+ * - Each connection uses two of the process's descriptors. When none are left, connect fails with EMFILE, and
+ *   a message that names the limit is printed once.
+ * - While a forked child holds copies of the descriptors, a reset is seen as an ordinary close.
+ *
+ * Other limitations:
  * - The clock waits for disq's host name lookups, but not for other asynchronous resolvers.
  * - The cluster always has a pending event, so event_base_loop with EVLOOP_NONBLOCK and event_base_dispatch
  *   never return unless a callback calls event_base_loopbreak. Use EVLOOP_ONCE or mockd_server_run instead.
@@ -32,7 +47,7 @@
  *   aborts the program with an error message, because the timer would never fire in virtual time.
  * - A blocking call such as disq_getjob never receives a reply, because the cluster runs on the same thread.
  *   The call times out, and a warning is printed to stderr. hiredis' redisCommand has no timeout by default,
- *   so it hangs.
+ *   so it hangs. If poll waits only for nodes and has no timeout, it fails with EDEADLK.
  * - sleep, usleep and nanosleep do not advance virtual time. Use a libevent timer instead.
  * - Each thread can have only one such server at a time. mockd_serve refuses to create a second one. */
 
@@ -48,10 +63,6 @@ extern "C" {
  * `now_us` is 0. CPU-time clocks and kernel timers are not affected. When virtual time starts, getentropy and
  * getrandom are seeded with `seed`. Pass this function as mockd_serve_options.set_clock. */
 void mockd_set_clock(int64_t now_us, uint64_t seed);
-
-/* For internal use: libmockd's implementation of connect(2) in virtual time. */
-struct sockaddr;
-int mockd_clock_connect(int fd, const struct sockaddr *address, unsigned size);
 
 #pragma GCC visibility pop
 

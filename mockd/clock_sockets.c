@@ -1,0 +1,474 @@
+/* SPDX-License-Identifier: MIT */
+
+/* With _GNU_SOURCE, glibc declares socket addresses as unions, which would conflict with our definitions. */
+#undef _GNU_SOURCE
+#define _DEFAULT_SOURCE 1
+
+#include "mockd/clock_sockets.h"
+
+#include "mockd/server/virtual_net.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/time.h>
+#include <sys/uio.h>
+#include <time.h>
+#include <unistd.h>
+
+#define ARRAY_LEN(array) (sizeof(array) / sizeof((array)[0]))
+
+enum { REFUSAL_WAIT_S = 5 }; /* long enough for two SYN retransmissions */
+
+/* Options that a Unix socket supports. They are copied from the TCP socket that it replaces. */
+static const int copied_options[] = {SO_KEEPALIVE, SO_LINGER, SO_RCVTIMEO, SO_SNDTIMEO, SO_REUSEADDR};
+
+/* Integer options that a Unix socket lacks or reports differently. We store them, but they have no effect. */
+static const struct {
+    int level;
+    int name;
+} emulated_options[] = {
+    {SOL_SOCKET, SO_DOMAIN},         {SOL_SOCKET, SO_PROTOCOL},    {IPPROTO_TCP, TCP_NODELAY},
+    {IPPROTO_TCP, TCP_KEEPIDLE},     {IPPROTO_TCP, TCP_KEEPINTVL}, {IPPROTO_TCP, TCP_KEEPCNT},
+    {IPPROTO_TCP, TCP_USER_TIMEOUT},
+};
+
+/* The values of a TCP socket's options, in the order of the tables above. */
+struct options {
+    struct {
+        struct timeval value; /* the largest type that any of these options has */
+        socklen_t size;
+    } copied[ARRAY_LEN(copied_options)];
+    int emulated[ARRAY_LEN(emulated_options)];
+};
+
+union address {
+    struct sockaddr any;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+};
+
+/* What the program would observe about its end of a socket pair if that were a TCP socket. */
+struct connection {
+    int fd;      /* descriptor that was passed to connect; it may have been closed since */
+    ino_t inode; /* identifies the socket, even through a duplicate of `fd` */
+    union address local;
+    union address peer;
+    struct options options;
+    bool is_in_progress; /* connect has reported EINPROGRESS, but not yet success */
+};
+
+/* Per-thread state. It must be global because the libc functions take no context argument. */
+static _Thread_local struct {
+    bool is_started;
+    bool has_warned; /* true once the warning about blocking writes has been printed */
+    struct connection *connections;
+    size_t count;
+} state;
+
+/* ---- Connection table ---- */
+
+void clock_sockets_start(void)
+{
+    state.is_started = true;
+}
+
+void clock_sockets_stop(void)
+{
+    struct connection *connections = state.connections;
+
+    memset(&state, 0, sizeof(state));
+    free(connections);
+}
+
+/* Returns the inode number of a socket, or 0 if `fd` is not a socket. */
+static ino_t get_socket_inode(int fd)
+{
+    struct stat status;
+
+    return fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? status.st_ino : 0;
+}
+
+/* Returns the connection that `fd` refers to, or NULL. */
+static struct connection *find_connection(int fd)
+{
+    if (state.count == 0)
+        return NULL;
+
+    ino_t inode = get_socket_inode(fd);
+
+    for (size_t i = 0; inode != 0 && i < state.count; i++)
+        if (state.connections[i].inode == inode)
+            return &state.connections[i];
+    return NULL;
+}
+
+bool clock_sockets_is_connection(int fd)
+{
+    return find_connection(fd) != NULL;
+}
+
+/* Adds a copy of `connection` to the table. We do not intercept close, so an entry stays in the table until
+ * another connection uses the same descriptor. */
+static void add_connection(const struct connection *connection)
+{
+    size_t i = 0;
+
+    while (i < state.count && state.connections[i].fd != connection->fd)
+        i++;
+    if (i == state.count) {
+        state.connections = realloc(state.connections, (state.count + 1) * sizeof(*connection));
+        if (state.connections == NULL) {
+            fputs("mockd-clock: out of memory\n", stderr);
+            abort();
+        }
+        state.count++;
+    }
+    state.connections[i] = *connection;
+}
+
+/* ---- Options ---- */
+
+static void save_options(int fd, struct options *options)
+{
+    for (size_t i = 0; i < ARRAY_LEN(copied_options); i++) {
+        options->copied[i].size = sizeof(options->copied[i].value);
+        getsockopt(fd, SOL_SOCKET, copied_options[i], &options->copied[i].value, &options->copied[i].size);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(emulated_options); i++) {
+        socklen_t size = sizeof(int);
+
+        getsockopt(fd, emulated_options[i].level, emulated_options[i].name, &options->emulated[i], &size);
+    }
+}
+
+static void restore_copied_options(int fd, const struct options *options)
+{
+    for (size_t i = 0; i < ARRAY_LEN(copied_options); i++)
+        setsockopt(fd, SOL_SOCKET, copied_options[i], &options->copied[i].value, options->copied[i].size);
+}
+
+/* Returns the stored value of an option, or NULL if it is not emulated or `fd` is not a connection. */
+static int *find_emulated_option(int fd, int level, int name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(emulated_options); i++) {
+        if (emulated_options[i].level == level && emulated_options[i].name == name) {
+            struct connection *connection = find_connection(fd);
+
+            return connection != NULL ? &connection->options.emulated[i] : NULL;
+        }
+    }
+    return NULL;
+}
+
+/* ---- Addresses ---- */
+
+/* Copies `address` to `peer`, and returns true if it leads to 127.0.0.1 or ::1. As in the kernel, a wildcard
+ * address stands for the loopback address. */
+static bool parse_loopback_address(const struct sockaddr *address, socklen_t size, union address *peer)
+{
+    if (size >= sizeof(peer->v4) && address->sa_family == AF_INET) {
+        memcpy(&peer->v4, address, sizeof(peer->v4));
+        if (peer->v4.sin_addr.s_addr == htonl(INADDR_ANY))
+            peer->v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+        return peer->v4.sin_addr.s_addr == htonl(INADDR_LOOPBACK);
+    }
+
+    if (size >= sizeof(peer->v6) && address->sa_family == AF_INET6) {
+        static const unsigned char mapped_loopback[16] = {[10] = 0xff, 0xff, 127, 0, 0, 1};
+        struct in6_addr *host = &peer->v6.sin6_addr;
+
+        memcpy(&peer->v6, address, sizeof(peer->v6));
+        if (IN6_IS_ADDR_UNSPECIFIED(host))
+            *host = in6addr_loopback;
+        return IN6_IS_ADDR_LOOPBACK(host) || memcmp(host, mapped_loopback, sizeof(*host)) == 0;
+    }
+    return false;
+}
+
+/* Returns the family of the packets sent to `address`, which is AF_INET for an IPv4-mapped address. */
+static int get_packet_family(const union address *address)
+{
+    if (address->any.sa_family == AF_INET6 && !IN6_IS_ADDR_V4MAPPED(&address->v6.sin6_addr))
+        return AF_INET6;
+    return AF_INET;
+}
+
+static in_port_t *address_port_ptr(union address *address)
+{
+    return address->any.sa_family == AF_INET ? &address->v4.sin_port : &address->v6.sin6_port;
+}
+
+/* Stores an address the way getsockname does: it is truncated to fit, and `*size` becomes its full size. */
+static void copy_address(const union address *from, struct sockaddr *to, socklen_t *size)
+{
+    socklen_t full_size = from->any.sa_family == AF_INET ? sizeof(from->v4) : sizeof(from->v6);
+
+    memcpy(to, from, *size < full_size ? *size : full_size);
+    *size = full_size;
+}
+
+/* ---- Connecting ---- */
+
+static bool is_blocking(int fd)
+{
+    return (fcntl(fd, F_GETFL) & O_NONBLOCK) == 0;
+}
+
+/* Waits up to `timeout_s` of real time for `fd` to become writable or fail, and returns its poll events. */
+static int wait_until_writable(int fd, int timeout_s)
+{
+    struct pollfd entry = {.fd = fd, .events = POLLOUT};
+    struct timespec timeout = {.tv_sec = timeout_s};
+
+    while (syscall(SYS_ppoll, &entry, 1, &timeout, NULL, 0) < 0 && errno == EINTR)
+        continue;
+    return entry.revents;
+}
+
+/* Returns true if `fd` is a TCP socket that has not started connecting. */
+static bool is_unconnected_tcp_socket(int fd)
+{
+    int protocol = 0;
+    socklen_t size = sizeof(protocol);
+
+    if (getsockopt(fd, SOL_SOCKET, SO_PROTOCOL, &protocol, &size) != 0 || protocol != IPPROTO_TCP)
+        return false;
+    return wait_until_writable(fd, 0) == (POLLOUT | POLLHUP);
+}
+
+static int connect_in_kernel(int fd, const struct sockaddr *address, socklen_t size)
+{
+    return (int)syscall(SYS_connect, fd, address, size);
+}
+
+/* Lets the kernel refuse the connection, and waits until it has. That is normally immediate, but a SYN that
+ * meets a socket in TIME_WAIT is refused only after it has been retransmitted. */
+static int connect_refused(int fd, const struct sockaddr *address, socklen_t size)
+{
+    int rc = connect_in_kernel(fd, address, size);
+
+    if (rc != 0 && errno == EINPROGRESS) {
+        wait_until_writable(fd, REFUSAL_WAIT_S);
+        errno = EINPROGRESS;
+    }
+    return rc;
+}
+
+/* Starts an attempt that is never answered. The kernel retransmits the SYN in real time, and the node may be
+ * accepting again by then, so the socket discards all replies by demanding a TTL that they do not have. */
+static int connect_ignored(int fd, const struct sockaddr *address, socklen_t size)
+{
+    const int min_ttl = 255;
+
+    setsockopt(fd, IPPROTO_IP, IP_MINTTL, &min_ttl, sizeof(min_ttl));
+    if (address->sa_family == AF_INET6)
+        setsockopt(fd, IPPROTO_IPV6, IPV6_MINHOPCOUNT, &min_ttl, sizeof(min_ttl));
+    return connect_in_kernel(fd, address, size);
+}
+
+/* Records a socket that has just been connected to a node, and returns the result of connect. */
+static int finish_connect(struct connection *connection, int local_port)
+{
+    connection->inode = get_socket_inode(connection->fd);
+    connection->local = connection->peer;
+    *address_port_ptr(&connection->local) = htons((uint16_t)local_port);
+    connection->is_in_progress = !is_blocking(connection->fd);
+    restore_copied_options(connection->fd, &connection->options);
+    add_connection(connection);
+
+    /* A non-blocking TCP connect never succeeds immediately, and clients rely on that. */
+    if (connection->is_in_progress) {
+        errno = EINPROGRESS;
+        return -1;
+    }
+    return 0;
+}
+
+/* Handles connect on a connected socket, which hiredis 1.x calls to learn the result of the first call. */
+static int connect_again(struct connection *connection)
+{
+    if (connection->is_in_progress) {
+        connection->is_in_progress = false;
+        return 0;
+    }
+    errno = EISCONN;
+    return -1;
+}
+
+/* ---- Writing ---- */
+
+/* Returns true if `fd` is a connection on which a write with `flags` blocks forever once the buffer is full.
+ * Only the node can empty the buffer, and it runs on the thread that would be blocked. */
+static bool can_deadlock(int fd, int flags)
+{
+    struct timeval timeout = {0};
+    socklen_t size = sizeof(timeout);
+
+    if (state.count == 0 || (flags & MSG_DONTWAIT) != 0)
+        return false;
+    if (!is_blocking(fd) || find_connection(fd) == NULL)
+        return false;
+
+    getsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, &size);
+    return !timerisset(&timeout);
+}
+
+/* Sends as much of `message` as fits in the buffer, and warns if that is not all of it. Returns like sendmsg,
+ * but fails with EDEADLK if nothing fits, because a caller might retry forever after EAGAIN. */
+static ssize_t send_without_deadlock(int fd, const struct msghdr *message, int flags)
+{
+    ssize_t sent = syscall(SYS_sendmsg, fd, message, flags | MSG_DONTWAIT);
+    size_t size = 0;
+
+    if (sent < 0 && errno != EAGAIN)
+        return -1;
+
+    for (size_t i = 0; i < (size_t)message->msg_iovlen; i++)
+        size += message->msg_iov[i].iov_len;
+    if (sent == (ssize_t)size)
+        return sent;
+
+    if (!state.has_warned)
+        fprintf(stderr,
+                "mockd-clock: a blocking write of %zu bytes can never complete because the socket buffer is "
+                "full and the cluster runs on the same thread; use a non-blocking socket\n",
+                size);
+    state.has_warned = true;
+    if (sent < 0)
+        errno = EDEADLK;
+    return sent;
+}
+
+/* ---- Overrides ---- */
+
+#pragma GCC visibility push(default)
+
+int connect(int fd, const struct sockaddr *address, socklen_t size)
+{
+    struct connection connection = {.fd = fd};
+
+    if (!state.is_started || !parse_loopback_address(address, size, &connection.peer))
+        return connect_in_kernel(fd, address, size);
+
+    struct connection *existing = find_connection(fd);
+
+    if (existing != NULL)
+        return connect_again(existing);
+    if (!is_unconnected_tcp_socket(fd))
+        return connect_in_kernel(fd, address, size);
+
+    int family = get_packet_family(&connection.peer);
+    int port = ntohs(*address_port_ptr(&connection.peer));
+    int local_port = 0;
+
+    save_options(fd, &connection.options);
+    switch (mockd_internal_connect(fd, family, port, &local_port)) {
+    case VIRTUAL_NET_CONNECTED:
+        return finish_connect(&connection, local_port);
+    case VIRTUAL_NET_REFUSED:
+        return connect_refused(fd, address, size);
+    case VIRTUAL_NET_IGNORED:
+        return connect_ignored(fd, address, size);
+    case VIRTUAL_NET_UNKNOWN_PORT:
+        return connect_in_kernel(fd, address, size);
+    case VIRTUAL_NET_ERROR:
+        break;
+    }
+    return -1;
+}
+
+int getsockname(int fd, struct sockaddr *restrict address, socklen_t *restrict size)
+{
+    const struct connection *connection = find_connection(fd);
+
+    if (connection == NULL)
+        return (int)syscall(SYS_getsockname, fd, address, size);
+    copy_address(&connection->local, address, size);
+    return 0;
+}
+
+int getpeername(int fd, struct sockaddr *restrict address, socklen_t *restrict size)
+{
+    const struct connection *connection = find_connection(fd);
+
+    if (connection == NULL)
+        return (int)syscall(SYS_getpeername, fd, address, size);
+    copy_address(&connection->peer, address, size);
+    return 0;
+}
+
+int getsockopt(int fd, int level, int name, void *restrict value, socklen_t *restrict size)
+{
+    const int *stored = find_emulated_option(fd, level, name);
+
+    if (stored == NULL)
+        return (int)syscall(SYS_getsockopt, fd, level, name, value, size);
+    if (*size > sizeof(*stored))
+        *size = sizeof(*stored);
+    memcpy(value, stored, *size);
+    return 0;
+}
+
+/* Accepts every TCP and IP option on a connection, because clients give up if they cannot set one. */
+int setsockopt(int fd, int level, int name, const void *value, socklen_t size)
+{
+    if (level == SOL_SOCKET || find_connection(fd) == NULL)
+        return (int)syscall(SYS_setsockopt, fd, level, name, value, size);
+
+    int *stored = find_emulated_option(fd, level, name);
+
+    if (stored != NULL && size >= sizeof(*stored))
+        memcpy(stored, value, sizeof(*stored));
+    return 0;
+}
+
+ssize_t sendmsg(int fd, const struct msghdr *message, int flags)
+{
+    if (can_deadlock(fd, flags))
+        return send_without_deadlock(fd, message, flags);
+    return syscall(SYS_sendmsg, fd, message, flags);
+}
+
+ssize_t sendto(int fd, const void *bytes, size_t size, int flags, const struct sockaddr *to,
+               socklen_t to_size)
+{
+    struct iovec part = {.iov_base = (void *)bytes, .iov_len = size};
+
+    if (can_deadlock(fd, flags))
+        return send_without_deadlock(fd, &(struct msghdr){.msg_iov = &part, .msg_iovlen = 1}, flags);
+    return syscall(SYS_sendto, fd, bytes, size, flags, to, to_size);
+}
+
+ssize_t send(int fd, const void *bytes, size_t size, int flags)
+{
+    return sendto(fd, bytes, size, flags, NULL, 0);
+}
+
+ssize_t write(int fd, const void *bytes, size_t size)
+{
+    if (can_deadlock(fd, 0))
+        return send(fd, bytes, size, 0);
+    return syscall(SYS_write, fd, bytes, size);
+}
+
+ssize_t writev(int fd, const struct iovec *parts, int count)
+{
+    /* msg_iovlen is signed in musl and unsigned in glibc. uint16_t converts to both, and exceeds IOV_MAX. */
+    const struct msghdr message = {.msg_iov = (struct iovec *)parts, .msg_iovlen = (uint16_t)count};
+
+    if (can_deadlock(fd, 0))
+        return send_without_deadlock(fd, &message, 0);
+    return syscall(SYS_writev, fd, parts, count);
+}
+
+#pragma GCC visibility pop

@@ -1,0 +1,407 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests what a client observes on a connection in virtual time. Unless a test says otherwise, the expected
+ * results are those of a TCP socket on Linux. */
+#include "mockd/clock.h"
+#include "tests/support/capture.h"
+#include "tests/support/idle_child.h"
+#include "tests/support/test.h"
+
+#include <event2/event.h>
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+#define assert_fails(call, error)                                                                            \
+    do {                                                                                                     \
+        assert_int_equal(call, -1);                                                                          \
+        assert_int_equal(errno, error);                                                                      \
+    } while (0)
+
+enum { TEXT_SIZE = 1000, OVERSIZED_BYTES = 1 << 20 };
+
+struct fixture {
+    struct event_base *base;
+    struct mockd_server *server;
+    struct sockaddr_in node;
+    int fd; /* a non-blocking TCP socket, not yet connected */
+};
+
+static int set_up(void **state)
+{
+    struct fixture *f = calloc(1, sizeof(*f));
+
+    f->base = event_base_new();
+    f->server =
+        mockd_serve(&(struct mockd_serve_options){.base = f->base, .set_clock = mockd_set_clock}, NULL, 0);
+    assert_non_null(f->server);
+    f->node.sin_family = AF_INET;
+    f->node.sin_port = htons((uint16_t)mockd_server_port(f->server, 0));
+    f->node.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    f->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    *state = f;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct fixture *f = *state;
+    int rc = mockd_server_free(f->server);
+
+    close(f->fd);
+    event_base_free(f->base);
+    free(f);
+    return rc;
+}
+
+static void step(struct fixture *f, const char *script)
+{
+    assert_int_equal(mockd_server_step(f->server, script, NULL), 0);
+}
+
+static int connect_to_node(const struct fixture *f, int fd)
+{
+    return connect(fd, (const struct sockaddr *)&f->node, sizeof(f->node));
+}
+
+static void open_connection(struct fixture *f)
+{
+    assert_fails(connect_to_node(f, f->fd), EINPROGRESS);
+    step(f, "wait 1ms");
+}
+
+static ssize_t send_text(const struct fixture *f, const char *text)
+{
+    return send(f->fd, text, strlen(text), MSG_NOSIGNAL);
+}
+
+/* Lets the node run, and then reads its reply into `text`. Returns like recv. */
+static ssize_t receive_text(struct fixture *f, char text[TEXT_SIZE])
+{
+    step(f, "wait 1ms");
+    memset(text, 0, TEXT_SIZE);
+    return recv(f->fd, text, TEXT_SIZE - 1, MSG_DONTWAIT);
+}
+
+static void set_option(int fd, int level, int name, int value)
+{
+    assert_int_equal(setsockopt(fd, level, name, &value, sizeof(value)), 0);
+}
+
+static int get_option(int fd, int level, int name)
+{
+    int value = -1;
+    socklen_t size = sizeof(value);
+
+    assert_int_equal(getsockopt(fd, level, name, &value, &size), 0);
+    return value;
+}
+
+#define SET_UP    set_up
+#define TEAR_DOWN tear_down
+
+/* ---- Connecting ---- */
+
+TEST(repeated_connect_reports_progress, struct fixture *f)
+{
+    assert_fails(connect_to_node(f, f->fd), EINPROGRESS);
+    assert_int_equal(get_option(f->fd, SOL_SOCKET, SO_ERROR), 0);
+    assert_int_equal(connect_to_node(f, f->fd), 0);
+    assert_fails(connect_to_node(f, f->fd), EISCONN);
+}
+
+TEST(connect_keeps_descriptor_flags, struct fixture *f)
+{
+    int blocking_fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    open_connection(f);
+    assert_int_equal(fcntl(f->fd, F_GETFL) & O_NONBLOCK, O_NONBLOCK);
+    assert_int_equal(fcntl(f->fd, F_GETFD), 0);
+
+    assert_int_equal(connect_to_node(f, blocking_fd), 0);
+    assert_int_equal(fcntl(blocking_fd, F_GETFL) & O_NONBLOCK, 0);
+    assert_int_equal(fcntl(blocking_fd, F_GETFD), FD_CLOEXEC);
+    close(blocking_fd);
+}
+
+static void set_flag(evutil_socket_t fd, short what, void *flag)
+{
+    *(bool *)flag = true;
+}
+
+TEST(event_added_before_connect_fires, struct fixture *f)
+{
+    bool is_writable = false;
+    struct event *event = event_new(f->base, f->fd, EV_WRITE, set_flag, &is_writable);
+
+    event_add(event, NULL);
+    open_connection(f);
+    assert_true(is_writable);
+    event_free(event);
+}
+
+TEST(crashed_node_refuses_connection, struct fixture *f)
+{
+    step(f, "crash A");
+    assert_fails(connect_to_node(f, f->fd), EINPROGRESS);
+    assert_int_equal(get_option(f->fd, SOL_SOCKET, SO_ERROR), ECONNREFUSED);
+}
+
+TEST(ignored_attempt_stays_in_progress, struct fixture *f)
+{
+    step(f, "ignore A");
+    open_connection(f);
+    step(f, "accept A\nwait 1m");
+    assert_fails(connect_to_node(f, f->fd), EALREADY);
+}
+
+TEST(udp_socket_is_not_replaced, struct fixture *f)
+{
+    int fd = socket(AF_INET, SOCK_DGRAM, 0);
+
+    assert_int_equal(connect_to_node(f, fd), 0);
+    assert_int_equal(get_option(fd, SOL_SOCKET, SO_TYPE), SOCK_DGRAM);
+    close(fd);
+}
+
+TEST(descriptor_limit_is_reported_once, struct fixture *f)
+{
+    struct capture capture = capture_start();
+    struct rlimit saved;
+    char text[TEXT_SIZE];
+    int errors[2];
+
+    /* The limit must leave no descriptor free. */
+    getrlimit(RLIMIT_NOFILE, &saved);
+    setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, saved.rlim_max});
+    for (size_t i = 0; i < ARRAY_LEN(errors); i++)
+        errors[i] = connect_to_node(f, f->fd) == 0 ? 0 : errno;
+    setrlimit(RLIMIT_NOFILE, &saved);
+
+    assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
+    assert_contains(text, " 3 open files");
+    assert_int_equal(errors[0], EMFILE);
+    assert_int_equal(errors[1], EMFILE);
+    open_connection(f);
+}
+
+/* ---- Options and addresses ---- */
+
+TEST(options_can_be_set_before_and_after_connect, struct fixture *f)
+{
+    struct timeval timeout = {.tv_sec = 7};
+    socklen_t size = sizeof(timeout);
+
+    set_option(f->fd, IPPROTO_TCP, TCP_NODELAY, 1);
+    set_option(f->fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+    assert_int_equal(setsockopt(f->fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, size), 0);
+    open_connection(f);
+    set_option(f->fd, IPPROTO_TCP, TCP_KEEPIDLE, 15);
+    set_option(f->fd, IPPROTO_IP, IP_TOS, 0x10);
+
+    assert_int_equal(get_option(f->fd, IPPROTO_TCP, TCP_NODELAY), 1);
+    assert_int_equal(get_option(f->fd, SOL_SOCKET, SO_KEEPALIVE), 1);
+    assert_int_equal(get_option(f->fd, IPPROTO_TCP, TCP_KEEPIDLE), 15);
+    assert_int_equal(get_option(f->fd, SOL_SOCKET, SO_DOMAIN), AF_INET);
+    assert_int_equal(getsockopt(f->fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, &size), 0);
+    assert_int_equal(timeout.tv_sec, 7);
+}
+
+/* The Unix socket gets the descriptor of a closed connection, which must not be mistaken for it. */
+TEST(other_unix_sockets_are_not_disguised, struct fixture *f)
+{
+    struct sockaddr_storage address;
+    socklen_t size = sizeof(address);
+    int unix_fd = socket(AF_UNIX, SOCK_STREAM, 0);
+
+    open_connection(f);
+    dup2(unix_fd, f->fd);
+    close(unix_fd);
+
+    assert_int_equal(getsockname(f->fd, (struct sockaddr *)&address, &size), 0);
+    assert_int_equal(address.ss_family, AF_UNIX);
+    assert_fails(setsockopt(f->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)), EOPNOTSUPP);
+}
+
+/* Asserts that CLIENT LIST shows the connection as coming from `host` and `port`. */
+static void assert_listed_as(struct fixture *f, const char *host, in_port_t port)
+{
+    char expected[100];
+    char text[TEXT_SIZE];
+
+    snprintf(expected, sizeof(expected), " addr=%s:%d ", host, ntohs(port));
+    send_text(f, "CLIENT LIST\r\n");
+    receive_text(f, text);
+    assert_contains(text, expected);
+}
+
+TEST(addresses_match_node_and_client_list, struct fixture *f)
+{
+    struct sockaddr_in address;
+    socklen_t size = sizeof(address);
+
+    open_connection(f);
+    assert_int_equal(getpeername(f->fd, (struct sockaddr *)&address, &size), 0);
+    assert_int_equal(size, sizeof(address));
+    assert_memory_equal(&address, &f->node, size);
+
+    assert_int_equal(getsockname(f->fd, (struct sockaddr *)&address, &size), 0);
+    assert_int_equal(address.sin_addr.s_addr, htonl(INADDR_LOOPBACK));
+    assert_listed_as(f, "127.0.0.1", address.sin_port);
+}
+
+TEST(ipv6_addresses_reach_node, struct fixture *f)
+{
+    static const struct {
+        const char *host;
+        const char *listed_host;
+    } rows[] = {{"::1", "[::1]"}, {"::", "[::1]"}, {"::ffff:127.0.0.1", "127.0.0.1"}};
+    struct sockaddr_in6 address = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
+    socklen_t size = sizeof(address);
+
+    close(f->fd);
+    f->fd = socket(AF_INET6, SOCK_STREAM, 0);
+    if (bind(f->fd, (struct sockaddr *)&address, size) != 0)
+        skip();
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        close(f->fd);
+        f->fd = socket(AF_INET6, SOCK_STREAM, 0);
+        address.sin6_port = f->node.sin_port;
+        inet_pton(AF_INET6, rows[i].host, &address.sin6_addr);
+        assert_int_equal(connect(f->fd, (struct sockaddr *)&address, size), 0);
+
+        /* Unlike TCP's, the local ports are sequential. */
+        assert_int_equal(getsockname(f->fd, (struct sockaddr *)&address, &size), 0);
+        assert_int_equal(ntohs(address.sin6_port), 40001 + i);
+        assert_listed_as(f, rows[i].listed_host, address.sin6_port);
+    }
+}
+
+/* ---- Closing ---- */
+
+TEST(reset_fails_next_read_and_write, struct fixture *f)
+{
+    char text[TEXT_SIZE];
+
+    open_connection(f);
+    step(f, "fault any : reset");
+    send_text(f, "PING\r\n");
+    assert_fails(receive_text(f, text), ECONNRESET);
+    assert_fails(send_text(f, "PING\r\n"), EPIPE);
+}
+
+TEST(truncated_reply_is_followed_by_eof, struct fixture *f)
+{
+    char text[TEXT_SIZE];
+
+    open_connection(f);
+    step(f, "fault any : truncate 3");
+    send_text(f, "PING\r\n");
+    receive_text(f, text);
+    assert_string_equal(text, "+PO");
+    assert_int_equal(receive_text(f, text), 0);
+}
+
+TEST(only_first_write_after_crash_succeeds, struct fixture *f)
+{
+    char text[TEXT_SIZE];
+
+    open_connection(f);
+    step(f, "crash A\nwait 1ms");
+    assert_int_equal(send_text(f, "PING\r\n"), 6);
+    assert_int_equal(receive_text(f, text), 0);
+    assert_fails(send_text(f, "PING\r\n"), EPIPE);
+}
+
+TEST(forked_child_does_not_hide_crash, struct fixture *f)
+{
+    char text[TEXT_SIZE];
+
+    open_connection(f);
+
+    struct idle_child child = idle_child_start();
+
+    step(f, "crash A");
+    assert_int_equal(receive_text(f, text), 0);
+    idle_child_stop(&child);
+}
+
+/* With TCP, the read would fail with ECONNRESET. */
+TEST(forked_child_turns_reset_into_eof, struct fixture *f)
+{
+    char text[TEXT_SIZE];
+
+    open_connection(f);
+
+    struct idle_child child = idle_child_start();
+
+    step(f, "fault any : reset");
+    send_text(f, "PING\r\n");
+    assert_int_equal(receive_text(f, text), 0);
+    idle_child_stop(&child);
+}
+
+/* ---- Calls that would block forever ---- */
+
+static char oversized[OVERSIZED_BYTES];
+
+/* With TCP, these writes would hang once its larger buffer is full. */
+TEST(blocking_write_fails_with_one_warning, struct fixture *f)
+{
+    struct iovec part = {.iov_base = oversized, .iov_len = sizeof(oversized)};
+    char text[TEXT_SIZE];
+
+    open_connection(f);
+    fcntl(f->fd, F_SETFL, 0);
+
+    struct capture capture = capture_start();
+    ssize_t sent = write(f->fd, oversized, sizeof(oversized));
+    ssize_t sent_again = write(f->fd, oversized, sizeof(oversized));
+
+    assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
+    assert_contains(text, "blocking write");
+    assert_in_range(sent, 400 * 1024, 500 * 1024);
+    assert_int_equal(sent_again, -1);
+    assert_fails(send(f->fd, oversized, sizeof(oversized), 0), EDEADLK);
+    assert_fails(writev(f->fd, &part, 1), EDEADLK);
+    assert_fails(sendmsg(f->fd, &(struct msghdr){.msg_iov = &part, .msg_iovlen = 1}, 0), EDEADLK);
+}
+
+TEST(write_that_cannot_hang_fails_with_eagain, struct fixture *f)
+{
+    const struct timeval timeout = {.tv_usec = 1};
+
+    open_connection(f);
+    assert_true(write(f->fd, oversized, sizeof(oversized)) > 0);
+    assert_fails(write(f->fd, oversized, sizeof(oversized)), EAGAIN);
+
+    fcntl(f->fd, F_SETFL, 0);
+    assert_fails(send(f->fd, oversized, sizeof(oversized), MSG_DONTWAIT), EAGAIN);
+    assert_int_equal(setsockopt(f->fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)), 0);
+    assert_fails(write(f->fd, oversized, sizeof(oversized)), EAGAIN);
+}
+
+TEST(poll_without_timeout_fails_with_warning, struct fixture *f)
+{
+    struct pollfd entry = {.fd = f->fd, .events = POLLOUT};
+    char text[TEXT_SIZE];
+
+    open_connection(f);
+    assert_true(write(f->fd, oversized, sizeof(oversized)) > 0);
+
+    struct capture capture = capture_start();
+    int error = poll(&entry, 1, -1) < 0 ? errno : 0;
+
+    assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
+    assert_contains(text, "same thread");
+    assert_int_equal(error, EDEADLK);
+}
+
+RUN_TESTS
