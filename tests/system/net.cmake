@@ -27,3 +27,9 @@ foreach(name test_daemon_control test_disque_server test_save test_busy_session)
     target_compile_definitions(${name} PRIVATE "SCN=\"'$<TARGET_FILE:scn>'\"") # quoted for use in shell commands
     add_dependencies(${name} scn)
 endforeach()
+
+# Compares the logs of repeated runs of programs that share the cluster's virtual clock.
+add_system_test(test_same_seed clock mockd disq PkgConfig::EVENT PkgConfig::HIREDIS)
+add_test(NAME system/test_same_seed_all COMMAND test_same_seed --slow)
+label_test(system/test_same_seed_all system)
+mark_slow(system/test_same_seed_all)
