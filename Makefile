@@ -104,9 +104,10 @@ test-determinism:
 	@scripts/deps $(BUILD_PACKAGES) clang && cmake -DSOURCE="$(CURDIR)" -DBINARY="$(CURDIR)/build" -DSEEDS=$(SEEDS) \
 		"-DBUILDS=gcc -O0;gcc -O2;clang -O0;clang -O2" -P tests/system/seeds.cmake
 
+# The report is written even if a test fails.
 coverage: ## report line, function and branch coverage; fail if it is below coverage/floor
 	@scripts/deps $(TEST_PACKAGES) lcov libjson-xs-perl && cmake --preset coverage >/dev/null && scripts/build build/coverage
-	@ctest --preset coverage && cmake --build --preset report
+	@ctest --preset coverage; status=$$?; cmake --build --preset report && exit $$status
 
 bench: deps-test ## verify the origin counter, benchmark the client, and compare with the baseline
 	@cmake --preset release >/dev/null && scripts/build build/release --target lockstep-ours
@@ -192,7 +193,8 @@ test-release: ## install and test the release artifacts, including arm64; as roo
 test-dockerfile:
 	@/usr/bin/python3 tests/release/test_dockerfile.py $(TARGET)
 
-# Build and test on another Debian release (RELEASE, default trixie), including the WebAssembly and static builds. Requires root.
+# Run `make demo test coverage` and the WebAssembly and static builds on another Debian release (RELEASE, default trixie).
+# Requires root.
 test-debian:
 	@tests/debian.sh $(RELEASE)
 

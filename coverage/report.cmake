@@ -1,23 +1,21 @@
 # Collects coverage data, writes the HTML report and prints a summary. Fails if coverage is below the limits in coverage/floor.
-# Tests and system headers are excluded, but test objects are scanned because some inline functions are compiled only there.
 set(source_dirs mockd client scenarios)
 
 include(${SOURCE}/tests/support/run.cmake)
 
+# Test objects are scanned because some inline functions are compiled only there. The tests' own sources must be filtered out
+# while capturing rather than afterward: TEST() defines several functions on one line, which lcov 2 rejects.
 set(lcov ${LCOV} --config-file ${SOURCE}/coverage/lcovrc)
+set(capture ${lcov} --capture --directory ${BINARY}/tests)
 foreach(dir ${source_dirs})
-    list(APPEND capture_args --directory ${BINARY}/${dir})
-    list(APPEND source_patterns ${SOURCE}/${dir}/*)
+    list(APPEND capture --directory ${BINARY}/${dir} --include ${SOURCE}/${dir}/*)
 endforeach()
-list(APPEND capture_args --directory ${BINARY}/tests)
 
 # Capture a zero-coverage baseline first, so that files that no test executes are reported as uncovered.
-run("lcov failed to capture the baseline" ${lcov} --capture --initial ${capture_args} --output-file ${BINARY}/lines.info)
-run("lcov failed to capture coverage data" ${lcov} --capture ${capture_args} --output-file ${BINARY}/counts.info)
+run("lcov failed to capture the baseline" ${capture} --initial --output-file ${BINARY}/lines.info)
+run("lcov failed to capture coverage data" ${capture} --output-file ${BINARY}/counts.info)
 run("lcov failed to merge the tracefiles" ${lcov} --add-tracefile ${BINARY}/lines.info
-    --add-tracefile ${BINARY}/counts.info --output-file ${BINARY}/all.info)
-run("lcov failed to extract the project's sources" ${lcov} --extract ${BINARY}/all.info ${source_patterns}
-    --output-file ${BINARY}/coverage.info)
+    --add-tracefile ${BINARY}/counts.info --output-file ${BINARY}/coverage.info)
 run("genhtml failed" ${GENHTML} --config-file ${SOURCE}/coverage/lcovrc --title disque-mockd
     --prefix ${SOURCE} --output-directory ${BINARY}/html ${BINARY}/coverage.info)
 run("lcov failed to summarize coverage" ${lcov} --summary ${BINARY}/coverage.info)

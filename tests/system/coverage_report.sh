@@ -1,0 +1,48 @@
+#!/bin/sh
+# Runs the report script of `make coverage` on a miniature source tree, so that `make test` notices an incompatible lcov.
+set -eu
+command -v lcov >/dev/null || { echo "skipped: lcov is not installed"; exit 77; }
+source=$PWD
+dir=$(realpath "$(mktemp -d)")
+trap 'rm -rf "$dir"' EXIT
+cd "$dir"
+mkdir -p mockd client scenarios tests/support
+cp -r "$source/coverage" .
+cp "$source/tests/support/run.cmake" "$source/tests/support/test.h" tests/support
+
+# Three of the four lines run, including an inline function that only the test compiles.
+echo 'int serve(int n) { if (n > 0) return n; return -1; }' >mockd/serve.c
+echo 'int fetch(void) { return 1; }' >client/fetch.c
+echo 'static inline int adapt(void) { return 1; }' >client/adapt.h
+echo 'int unused(void) { return 1; }' >scenarios/unused.c
+cat >tests/test.c <<'END'
+#include "client/adapt.h"
+#include "tests/support/test.h"
+int serve(int n);
+int fetch(void);
+TEST_NO_FIXTURE(sum)
+{
+    assert_int_equal(serve(1) + fetch() + adapt(), 3);
+}
+RUN_TESTS
+END
+for file in mockd/serve client/fetch scenarios/unused tests/test; do
+    mkdir -p "build/${file%/*}"
+    # shellcheck disable=SC2046 # word splitting is intended
+    gcc --coverage -fprofile-abs-path -I"$dir" $(pkg-config --cflags cmocka) -c "$dir/$file.c" -o "build/$file.o"
+done
+# shellcheck disable=SC2046
+gcc --coverage build/*/*.o $(pkg-config --libs cmocka) -o build/test
+build/test
+
+# The report must be complete even though it misses the floor.
+echo 'lines 76' >coverage/floor
+status=0
+cmake -DSOURCE="$dir" -DBINARY="$dir/build" -DLCOV=lcov -DGENHTML=genhtml -P coverage/report.cmake >log 2>&1 || status=$?
+cat log
+set -x
+test $status -ne 0
+grep -F '(3 of 4 lines)' log
+grep -F '(1 of 2 branches)' log
+grep 'at least 76%' log
+test -f build/html/index.html
