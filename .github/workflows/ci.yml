@@ -1,4 +1,4 @@
-# Reports test results, counter overhead and coverage as described in docs/ci.md. Use .ci/run for the full test suite.
+# Reports test results, counter overhead and coverage as described in docs/ci.md. The full test suite is in full.yml.
 name: ci
 on: [push, pull_request]
 
@@ -8,18 +8,44 @@ permissions:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {compiler: gcc, packages: gcc}
+          - {compiler: clang, packages: clang libclang-rt-dev}
     runs-on: ubuntu-latest
     container: debian:bookworm
     timeout-minutes: 30
+    env:
+      CC: ${{ matrix.compiler }}
     steps:
       - uses: actions/checkout@v4
       - run: |
-          apt-get update && apt-get install --yes make
+          apt-get update && apt-get install --yes make ${{ matrix.packages }}
           make test
       - uses: mikepenz/action-junit-report@v5
         if: always()
         with:
+          check_name: tests (${{ matrix.compiler }})
           report_paths: build/dev/tests.xml
+
+  # The README's commands, as an ordinary user on the current Debian release, which has newer versions of gcc, hiredis and lcov.
+  readme:
+    runs-on: ubuntu-latest
+    container: debian:trixie
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+      - name: Create a user
+        run: |
+          apt-get update && apt-get install --yes make sudo
+          useradd --create-home user
+          echo 'user ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/user
+          chown -R user .
+      - run: sudo -u user make demo
+      - run: sudo -u user make test
+      - run: sudo -u user make coverage
 
   overhead:
     runs-on: ubuntu-latest
@@ -35,7 +61,6 @@ jobs:
           {
             echo '### Counter overhead for a client that stays on one node'
             echo '```'
-            cc --version | head -n 1
             build/release/bin/scn bench --transport libevent --compare count_origins=yes scenarios/bench/read-jobs.scn
             echo '```'
           } >>"$GITHUB_STEP_SUMMARY"
@@ -49,7 +74,9 @@ jobs:
       - run: |
           apt-get update && apt-get install --yes make
           make coverage
-          lcov --config-file coverage/lcovrc --summary build/coverage/coverage.info >>"$GITHUB_STEP_SUMMARY"
+      - name: Write the totals to the job summary
+        if: always()
+        run: lcov --config-file coverage/lcovrc --summary build/coverage/coverage.info >>"$GITHUB_STEP_SUMMARY"
       - uses: mikepenz/action-junit-report@v5
         if: always()
         with:
