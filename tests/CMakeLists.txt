@@ -115,8 +115,22 @@ add_shell_test(coverage_recipe)
 add_shell_test(coverage_report)
 set(instrumented $<OR:$<BOOL:${MOCKD_SANITIZE}>,$<BOOL:${MOCKD_COVERAGE}>>)
 add_script_test(scn_bench -DSCN=$<TARGET_FILE:scn> -DINSTRUMENTED=${instrumented} -DQUICK=ON)
-add_script_test(scn_bench_all -DSCN=$<TARGET_FILE:scn> -DINSTRUMENTED=${instrumented} -DCC=${CMAKE_C_COMPILER})
-set_tests_properties(system/scn_bench_all PROPERTIES SKIP_REGULAR_EXPRESSION "^skipped: ")
+
+# Measuring requires an uninstrumented scn. An instrumented build creates one for the tests that require the `release_scn` fixture.
+set(release_scn $<TARGET_FILE:scn>)
+if(MOCKD_SANITIZE OR MOCKD_COVERAGE)
+    set(release_scn ${PROJECT_BINARY_DIR}/release_scn/bin/scn)
+    add_test(NAME system/build_release_scn
+             COMMAND ${CMAKE_CTEST_COMMAND} --build-and-test ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR}/release_scn
+                     --build-generator Ninja --build-target scn --build-noclean
+                     --build-options -DCMAKE_BUILD_TYPE=RelWithDebInfo -DMOCKD_TESTS=OFF -DCMAKE_C_COMPILER=${CMAKE_C_COMPILER})
+    label_test(system/build_release_scn system)
+    mark_slow(system/build_release_scn)
+    set_tests_properties(system/build_release_scn PROPERTIES FIXTURES_SETUP release_scn)
+endif()
+add_script_test(scn_bench_all -DSCN=${release_scn})
+set_tests_properties(system/scn_bench_all PROPERTIES SKIP_REGULAR_EXPRESSION "^skipped: " FIXTURES_REQUIRED release_scn)
+
 add_shell_test(manuals $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
 add_shell_test(survive $<TARGET_FILE:scn> --quick)
 add_shell_test(survive_all $<TARGET_FILE:scn>)

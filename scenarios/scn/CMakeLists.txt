@@ -80,8 +80,19 @@ add_library(scn_sweep STATIC
 target_link_libraries(scn_sweep PUBLIC scn_runner PRIVATE project_options page)
 
 # Scenario benchmarks (`scn bench`).
-add_library(scn_bench STATIC bench/bench.c bench/measure.c)
-target_link_libraries(scn_bench PUBLIC scn_runner PRIVATE project_options)
+add_library(scn_bench STATIC bench/bench.c bench/listing.c bench/measure.c)
+target_link_libraries(scn_bench PUBLIC scn_runner PRIVATE project_options PkgConfig::HIREDIS)
+
+# Instruction counts depend on how the client was compiled, so `scn bench` prints that with each result.
+string(TOLOWER "${CMAKE_C_COMPILER_ID}" compiler)
+string(REPLACE gnu gcc compiler "${compiler}")
+string(TOUPPER "${CMAKE_BUILD_TYPE}" build_type)
+string(REGEX MATCHALL "-O[0-9a-z]*" optimization "${CMAKE_C_FLAGS} ${CMAKE_C_FLAGS_${build_type}}")
+list(JOIN optimization " " optimization)
+list(JOIN lto_flags " " lto)
+target_compile_definitions(scn_bench PRIVATE
+    SCN_COMPILER="${compiler} ${CMAKE_C_COMPILER_VERSION} ${optimization}$<$<BOOL:${lto}>: -flto>"
+    SCN_PROCESSOR="${CMAKE_SYSTEM_PROCESSOR}")
 
 add_executable(scn runner/main.c)
 target_compile_definitions(scn PRIVATE SCN_VERSION="${PROJECT_VERSION}")

@@ -1,10 +1,8 @@
 # Tests `scn bench`. With QUICK, checks only the errors that do not require valgrind. The full test takes measurements,
-# so it first builds an uninstrumented scn if INSTRUMENTED is set.
+# so its SCN must be uninstrumented. The arithmetic is tested in tests/unit/test_bench.c.
 set(dir ${BINARY}/scn_bench${QUICK})
 file(REMOVE_RECURSE ${dir})
 file(MAKE_DIRECTORY "${dir}/a much longer path")
-
-include(${SOURCE}/tests/support/run.cmake)
 
 # Runs `scn bench` with the variables in `environment`, checks its exit status and output, and sets `output`.
 function(expect status pattern)
@@ -35,16 +33,20 @@ if(QUICK)
     expect(2 "invalid\\.scn:2:1: " invalid.scn)
     expect(1 "failing\\.scn:3: .*cannot measure failing\\.scn" failing.scn)
     expect(2 "raw\\.scn: .*`client` step" raw.scn)
-    expect(2 "--compare: .*\"colour=red\"" --compare colour=red jobs.scn)
-    expect(2 "--compare: .*\"count_origins\"" --compare=count_origins jobs.scn)
-    expect(2 "--compare: .*yes or no.*\"count_origins=true\"" --compare count_origins=true jobs.scn)
-    expect(2 "--compare: .*only one.*\"count_origins=no\"" --compare count_origins=yes --compare count_origins=no jobs.scn)
+    expect(2 "--compare: unknown .*\"colour\"" --compare colour=red jobs.scn)
+    expect(2 "--compare: expected OPTION=VALUE.*\"count_origins\"" --compare=count_origins jobs.scn)
+    expect(2 "--compare: invalid value for count_origins: \"true\".*yes or no" --compare count_origins=true jobs.scn)
+    expect(2 "--compare: .*only once.*\"count_origins=no\"" --compare count_origins=yes --compare count_origins=no jobs.scn)
+    foreach(limit many 70% nan)
+        expect(2 "--limit: .*\"${limit}\"" --limit ${limit} jobs.scn)
+    endforeach()
     expect(2 "--profile: missing value" --profile --compare count_origins=yes jobs.scn)
     if(EXISTS ${dir}/--compare)
         message(SEND_ERROR "scn bench used an option as the name of the profile")
     endif()
     expect(2 "--transport: .*\"tcp\"" --transport tcp jobs.scn)
-    expect(2 "--profile: .*\"raw\\.scn\"" --profile raw.scn jobs.scn)
+    expect(2 "--profile: .*\"raw\\.scn\".*not a profile" --profile raw.scn jobs.scn)
+    expect(2 "--profile: .*\"missing/out\".*No such file or directory" --profile missing/out jobs.scn)
 
     # This scenario passes only on socket pairs, which report a reset as a close.
     file(WRITE ${dir}/reset.scn "cluster 1\nclient w nodes=A\nfault A on PING : reset\nA> PING\n  closed\n")
@@ -62,13 +64,6 @@ find_program(VALGRIND valgrind)
 if(NOT VALGRIND)
     message("skipped: valgrind is not installed")
     return()
-endif()
-if(INSTRUMENTED)
-    set(build ${BINARY}/scn_bench_build)
-    run("cannot configure" ${CMAKE_COMMAND} -S ${SOURCE} -B ${build} -G Ninja -DCMAKE_BUILD_TYPE=RelWithDebInfo
-        -DMOCKD_TESTS=OFF -DCMAKE_C_COMPILER=${CC})
-    run("cannot build" ${CMAKE_COMMAND} --build ${build} --target scn)
-    set(SCN ${build}/bin/scn)
 endif()
 
 # Instruction counts must not depend on the path or the environment. Line 4 has no count because it bypasses the library.
@@ -97,6 +92,31 @@ expect(0 "\\+[1-9][0-9.]* +client w.* 0\\.040 s of cluster time off, 0\\.010 s o
 
 file(WRITE ${dir}/stays.scn "cluster 1\nclient w nodes=A\nA> ADDJOB q hello 0\nw: getjob q\nw? origins\n  []\n")
 expect(1 "stays\\.scn:5: .*failed with count_origins=yes" --compare count_origins=yes stays.scn)
+
+# An option that is given its default value changes nothing, although the client spends a few instructions on it.
+expect(2 "changes nothing" --compare call_timeout=5s jobs.scn)
+
+# The producer pays the same for an ADDJOB whether or not it wakes a blocked consumer, apart from one-time allocations.
+file(WRITE ${dir}/blocked.scn [[
+cluster 1
+client p nodes=A
+client w nodes=A
+p: addjob r hello
+repeat 20
+w: getjob q
+  blocked
+p: addjob q hello
+w<
+  _
+p: addjob r hello
+end
+]])
+expect(0 "Per job" blocked.scn)
+string(REGEX MATCH " 20 +([0-9]+) [^\n]* p: addjob q.* 20 +([0-9]+) [^\n]* p: addjob r" lines "${output}")
+math(EXPR percent "100 * (${CMAKE_MATCH_1} - ${CMAKE_MATCH_2}) / ${CMAKE_MATCH_2}")
+if(percent GREATER 10)
+    message(SEND_ERROR "the producer is charged for the consumer's work:\n${output}")
+endif()
 
 set(environment PATH=${dir})
 expect(2 "valgrind: No such file.*PATH" jobs.scn)

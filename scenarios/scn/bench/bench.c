@@ -1,46 +1,69 @@
 /* SPDX-License-Identifier: MIT */
 /* Implements `scn bench`, which reports the client library's instruction count for each scenario line. */
 #include "mockd/server/output_file.h"
+#include "scenarios/scn/bench/listing.h"
 #include "scenarios/scn/bench/measure.h"
+#include "scenarios/scn/runner/client_steps.h"
 #include "scenarios/scn/runner/scenario_files.h"
+#include "scenarios/scn/runner/steps.h"
 
-#include <inttypes.h>
+#include <math.h>
 #include <stdlib.h>
 
+struct compare_option {
+    const char *text;  /* NAME=VALUE, or NULL without --compare */
+    const char *extra; /* argument of a second --compare, which is an error, or NULL */
+};
+
+struct limit_option {
+    bool is_set;
+    double per_job; /* in instructions; a negative limit requires --compare to show a saving */
+};
+
 struct bench_options {
-    const char *compare; /* NAME=VALUE argument of --compare, or NULL */
+    struct compare_option compare;
+    struct limit_option limit;
     struct measure_options measure;
     bool show_help;
 };
 
-static bool parse_client_option(const char *value, void *field)
-{
-    bool is_first = *(const char **)field == NULL;
+/* ---- Command line ---- */
 
-    return is_first && cli_parse_string(value, field) &&
-           run_set_client_option(&(struct disq_options){0}, value);
+static bool parse_compare(const char *value, void *field)
+{
+    struct compare_option *compare = field;
+
+    if (compare->text == NULL)
+        compare->text = value;
+    else
+        compare->extra = value;
+    return value[0] != '=' && strchr(value, '=') != NULL;
 }
 
-static bool parse_profile_path(const char *value, void *field)
+static bool parse_limit(const char *value, void *field)
 {
-    static const struct output_kind profile = {"^# callgrind format\n", "file exists and is not a profile"};
+    struct limit_option *limit = field;
+    char *end;
 
-    return cli_parse_string(value, field) && output_check(value, &profile) == NULL;
+    limit->is_set = true;
+    limit->per_job = strtod(value, &end);
+    return end != value && *end == '\0' && isfinite(limit->per_job);
 }
 
 /* clang-format off */
 static const struct cli_option table[] = {
-    {"--compare",  "OPTION=VALUE", "a `client` option with a valid value, such as count_origins=yes (only one --compare is allowed; booleans are yes or no; see docs/scenarios.md)", "measure again with this option set on every client, and show the difference", parse_client_option, offsetof(struct bench_options, compare)},
-    {"--profile",  "FILE",         "a new file or an existing callgrind profile", "save the profile of the last run, for callgrind_annotate or KCachegrind", parse_profile_path, offsetof(struct bench_options, measure.profile)},
-    {"--transport", "NAME",        "memory or libevent", OPTION_TRANSPORT_HELP, option_parse_transport, offsetof(struct bench_options, measure.uses_libevent)},
-    {"--help",     NULL,           NULL,     "print this help", NULL, offsetof(struct bench_options, show_help)},
+    {"--compare",   "OPTION=VALUE", "OPTION=VALUE, such as count_origins=yes", "measure again with this option set on every client, and show the difference", parse_compare, offsetof(struct bench_options, compare)},
+    {"--limit",     "N",            "a number of instructions per job",        "fail if a job costs more than N instructions or, with --compare, if the difference per job exceeds N", parse_limit, offsetof(struct bench_options, limit)},
+    {"--profile",   "FILE",         "a file",                                  "save the profile of the last run, for callgrind_annotate or KCachegrind", cli_parse_string, offsetof(struct bench_options, measure.profile)},
+    {"--transport", "NAME",         "memory or libevent",                      OPTION_TRANSPORT_HELP, option_parse_transport, offsetof(struct bench_options, measure.uses_libevent)},
+    {"--help",      NULL,           NULL,                                      "print this help", NULL, offsetof(struct bench_options, show_help)},
     {0},
 };
 /* clang-format on */
 
 static const struct cli cli = {"scn", table, CLI_OPERANDS};
 
-static int print_help(void)
+static void print_help(void)
 {
     puts("usage: scn bench [OPTION ...] FILE ...\n"
          "\n"
@@ -48,123 +71,241 @@ static int print_help(void)
          "scenario. The cluster, the transport and scn itself are not counted. The same\n"
          "build gives the same counts on every run. Requires valgrind.\n"
          "\n"
-         "Exit status: 0 on success; 1 if a scenario failed; 2 if it cannot be measured.\n"
+         "Exit status: 0 on success; 1 if a scenario failed or exceeded --limit; 2 if it\n"
+         "cannot be measured, or if --compare changes nothing.\n"
          "\n"
          "Options:\n");
     cli_print_options(&cli, stdout);
-    return EXIT_PASSED;
 }
 
-static double compute_ratio(int64_t a, int64_t b)
+/* Splits NAME=VALUE. Returns the name, and stores the value in `value`. */
+static struct bytes split_option(const char *option, const char **value)
 {
-    return (double)a / (double)b;
+    size_t name_size = strcspn(option, "=");
+
+    *value = option + name_size + 1;
+    return (struct bytes){option, name_size};
 }
 
-/* Prints the numeric columns of one row. `after` points to the count with --compare applied, or is NULL. */
-static void print_counts(int64_t hits, int64_t count, const int64_t *after, int64_t total)
+static bool check_compare(const struct compare_option *compare)
 {
-    printf(" %6" PRId64, hits);
-    if (count == 0 && (after == NULL || *after == 0))
-        printf("%*s", after == NULL ? 30 : 42, "");
-    else if (after == NULL)
-        printf(" %12" PRId64 " %9.1f %6.1f", count, compute_ratio(count, hits),
-               100 * compute_ratio(count, total));
+    struct bytes name;
+    const char *value;
+    int rc;
+
+    if (compare->text == NULL)
+        return true;
+    if (compare->extra != NULL) {
+        fprintf(stderr, "scn: --compare: can be given only once, got \"%s\" and \"%s\"\n", compare->text,
+                compare->extra);
+        return false;
+    }
+
+    rc = run_set_client_option(&(struct disq_options){0}, compare->text);
+    if (rc == 0)
+        return true;
+    name = split_option(compare->text, &value);
+    if (rc == DISQ_UNKNOWN_OPTION)
+        fprintf(stderr,
+                "scn: --compare: unknown client option \"%.*s\"; docs/scenarios.md lists the options\n",
+                BYTES_ARG(name));
     else
-        printf(" %10" PRId64 " %10" PRId64 " %+10" PRId64 " %+8.1f", count, *after, *after - count,
-               compute_ratio(*after - count, hits));
+        fprintf(stderr,
+                "scn: --compare: invalid value for %.*s: \"%s\"; a boolean is yes or no, a duration needs a "
+                "unit, and docs/scenarios.md gives each option's type\n",
+                BYTES_ARG(name), value);
+    return false;
 }
 
-static void print_table(const struct scenario *scenario, const struct measurement *base,
-                        const struct measurement *compared)
+static bool check_profile(const char *path)
 {
-    int last_line = scenario->steps[scenario->step_count - 1].line;
-    struct bytes source = scenario->source;
+    static const struct output_kind profile = {"^# callgrind format\n", "file exists and is not a profile"};
+    const char *error = output_check(path, &profile);
 
-    printf("Line   Hits %s  Line contents\n",
-           compared == NULL ? "Instructions   Per hit      %" : "       Off         On Difference  Per hit");
-    for (int line = 1; source.size > 0; line++) {
-        struct bytes text = bytes_next_token(&source, '\n');
-
-        printf("%4d", line);
-        if (line <= last_line && base->lines[line].hits > 0)
-            print_counts(base->lines[line].hits, base->lines[line].instructions,
-                         compared != NULL ? &compared->lines[line].instructions : NULL, base->instructions);
-        else if (text.size > 0)
-            printf("%*s", compared == NULL ? 37 : 49, "");
-        fputs(text.size > 0 ? "  " : "", stdout);
-        text_print(text, stdout);
-        putchar('\n');
-    }
+    if (error != NULL)
+        fprintf(stderr, "scn: --profile: cannot write \"%s\": %s\n", path, error);
+    return error == NULL;
 }
 
-static void print_totals(const struct measurement *base, const struct measurement *compared)
+/* ---- Measuring ---- */
+
+/* `per_job` is the cost or the difference that --limit applies to, and `what` names it. */
+static int check_limit(const struct scenario *scenario, double limit, const char *what, double per_job)
 {
-    int64_t off = base->instructions, on = compared != NULL ? compared->instructions : 0;
-    struct buffer time = {0};
-
-    printf("\nTotal:   %" PRId64 " instructions", off);
-    if (compared != NULL)
-        printf(" off, %" PRId64 " on, %+" PRId64 " (%+.2f %%)", on, on - off,
-               100 * compute_ratio(on - off, off));
-    if (base->jobs > 0)
-        printf("\nPer job: %.1f instructions", compute_ratio(off, base->jobs));
-    if (base->jobs > 0 && compared != NULL && compared->jobs > 0)
-        printf(" off, %.1f on, %+.1f", compute_ratio(on, compared->jobs),
-               compute_ratio(on, compared->jobs) - compute_ratio(off, base->jobs));
-    if (base->jobs > 0)
-        printf(" (%" PRId64 " job%s)", base->jobs, base->jobs == 1 ? "" : "s");
-    text_add_duration(&time, base->cluster_us);
-    buffer_add_text(&time, " of cluster time");
-    if (compared != NULL) {
-        buffer_add_text(&time, " off, ");
-        text_add_duration(&time, compared->cluster_us);
-        buffer_add_text(&time, " on");
-    }
-    printf("\nElapsed: %s\n\n", time.data);
-    buffer_fini(&time);
+    if (per_job <= limit)
+        return EXIT_PASSED;
+    fprintf(stderr, "scn: %s: the %s of %.10g instructions per job exceeds the limit of %.10g\n",
+            scenario->path, what, per_job, limit);
+    return EXIT_FAILED;
 }
 
-static int benchmark_scenario_file(const struct bench_options *options, const char *path)
+static int reject_limit_without_jobs(const struct scenario *scenario)
+{
+    fprintf(stderr, "scn: %s: --limit applies per job, but no client adds or receives a job\n",
+            scenario->path);
+    return EXIT_INVALID;
+}
+
+static int report_measurement(const struct bench_options *options, const struct scenario *scenario,
+                              const struct measurement *measurement)
+{
+    listing_print(scenario, measurement);
+    fflush(stdout); /* print the listing before any error message */
+
+    if (!options->limit.is_set)
+        return EXIT_PASSED;
+    if (measurement->jobs == 0)
+        return reject_limit_without_jobs(scenario);
+    return check_limit(scenario, options->limit.per_job, "cost", measurement_per_job(measurement));
+}
+
+/* Returns true if a `client` step gives the option the same value as NAME=VALUE does. */
+static bool step_sets_option(const struct step *step, const char *option)
+{
+    const char *value;
+    struct bytes name = split_option(option, &value);
+    bool is_set = false;
+
+    /* If the step repeats the option, the last value applies. */
+    for (size_t i = 0; i < step->words.count; i++)
+        if (bytes_equal(step->words.list[i].key, name))
+            is_set = word_equals(&step->words.list[i], value);
+    return is_set;
+}
+
+static bool every_client_sets_option(const struct scenario *scenario, const char *option)
+{
+    for (size_t i = 0; i < scenario->step_count; i++) {
+        const struct step *step = &scenario->steps[i];
+
+        if (step->kind->run == run_client_step && !step_sets_option(step, option))
+            return false;
+    }
+    return true;
+}
+
+/* `client` steps are ignored, because checking an option costs a few instructions even if it has no effect.
+ */
+static bool calls_cost_the_same(const struct scenario *scenario, const struct measurement *off,
+                                const struct measurement *on)
+{
+    for (size_t i = 0; i < scenario->step_count; i++) {
+        const struct step *step = &scenario->steps[i];
+
+        if (step->kind->run == run_client_step)
+            continue;
+        if (off->lines[step->line].instructions != on->lines[step->line].instructions)
+            return false;
+    }
+    return true;
+}
+
+static int report_comparison(const struct bench_options *options, const struct scenario *scenario,
+                             const struct measurement *off, const struct measurement *on)
+{
+    const char *option = options->compare.text;
+
+    /* A difference of 0 would suggest that the option is free, when in fact it was never exercised. */
+    if (calls_cost_the_same(scenario, off, on)) {
+        fprintf(
+            stderr,
+            "scn: %s: --compare %s changes nothing: every call executes the same instructions. Either this "
+            "value is already in effect, or the scenario does not exercise the option\n",
+            scenario->path, option);
+        return EXIT_INVALID;
+    }
+
+    listing_print_comparison(scenario, off, on, option);
+    fflush(stdout); /* print the listing before any error message */
+
+    if (!options->limit.is_set)
+        return EXIT_PASSED;
+    if (off->jobs == 0 || on->jobs == 0)
+        return reject_limit_without_jobs(scenario);
+    return check_limit(scenario, options->limit.per_job, "difference",
+                       measurement_per_job(on) - measurement_per_job(off));
+}
+
+/* Measures the scenario again with the option of --compare, and compares the result with `off`. */
+static int compare_scenario(const struct bench_options *options, const struct scenario *scenario,
+                            const struct measurement *off)
+{
+    struct measure_options with_option = options->measure;
+    struct measurement on = {0};
+    int code;
+
+    if (every_client_sets_option(scenario, options->compare.text)) {
+        fprintf(stderr,
+                "scn: %s: --compare %s changes nothing: the option is already set on every client; remove it "
+                "from the `client` steps\n",
+                scenario->path, options->compare.text);
+        return EXIT_INVALID;
+    }
+
+    with_option.client_option = options->compare.text;
+    code = measure_scenario(&on, scenario, &with_option);
+    if (code == EXIT_PASSED)
+        code = report_comparison(options, scenario, off, &on);
+    free(on.lines);
+    return code;
+}
+
+static int benchmark_file(const struct bench_options *options, const char *path)
 {
     struct scenario *scenario = load_scenario(path);
-    struct measurement base = {0}, second = {0}, *compared = options->compare != NULL ? &second : NULL;
-    struct measure_options compare_options = options->measure;
-    int code = measure_scenario(&base, scenario, &options->measure);
+    struct measurement as_written = {0};
+    int code = measure_scenario(&as_written, scenario, &options->measure);
 
-    compare_options.client_option = options->compare;
-    if (code == EXIT_PASSED && compared != NULL)
-        code = measure_scenario(compared, scenario, &compare_options);
     if (code == EXIT_PASSED) {
-        printf("File: %s\nUnit: instructions in the client library\n", path);
-        if (compared != NULL)
-            printf("Off:  as written\nOn:   with %s\n", options->compare);
-        putchar('\n');
-        print_table(scenario, &base, compared);
-        print_totals(&base, compared);
-        fflush(stdout);
+        if (options->compare.text != NULL)
+            code = compare_scenario(options, scenario, &as_written);
+        else
+            code = report_measurement(options, scenario, &as_written);
     }
-    free(base.lines);
-    free(second.lines);
+    free(as_written.lines);
     scenario_free(scenario);
     return code;
+}
+
+static bool is_child_invocation(char **args)
+{
+    if (args[0] == NULL || strcmp(args[0], MEASURE_CHILD) != 0)
+        return false;
+    return args[1] != NULL && args[2] != NULL;
 }
 
 int bench_main(char **argv)
 {
     struct bench_options options = {.measure = {.client_option = "", .profile = "/dev/null"}};
-    int count, code = EXIT_PASSED;
+    char **args = argv + 1;
+    int status = EXIT_PASSED;
+    int file_count;
 
-    if (argv[1] != NULL && strcmp(argv[1], MEASURE_CHILD) == 0 && argv[2] != NULL && argv[3] != NULL)
-        return measure_child_main(argv[2], argv[3]);
-    if ((count = cli_parse(&cli, &options, argv + 1, stderr)) < 0)
+    if (is_child_invocation(args))
+        return measure_child_main(args[1], args[2]);
+
+    file_count = cli_parse(&cli, &options, args, stderr);
+    if (file_count < 0)
         return EXIT_INVALID;
-    if (options.show_help)
-        return print_help();
-    if (count == 0) {
+    if (options.show_help) {
+        print_help();
+        return EXIT_PASSED;
+    }
+    if (!check_compare(&options.compare) || !check_profile(options.measure.profile))
+        return EXIT_INVALID;
+    if (file_count == 0) {
         fputs("scn: expected a scenario file; see scn bench --help\n", stderr);
         return EXIT_INVALID;
     }
-    for (int i = 0; i < count && code == EXIT_PASSED; i++)
-        code = benchmark_scenario_file(&options, argv[i + 1]);
-    return code;
+
+    /* Continue after a failure, so that one run reports every scenario that exceeds the limit. */
+    for (int i = 0; i < file_count; i++) {
+        int code = benchmark_file(&options, args[i]);
+
+        if (code == EXIT_INVALID)
+            return EXIT_INVALID;
+        if (code == EXIT_FAILED)
+            status = EXIT_FAILED;
+    }
+    return status;
 }

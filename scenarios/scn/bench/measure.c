@@ -9,6 +9,7 @@
 #include "scenarios/scn/runner/scenario_files.h"
 #include "scenarios/scn/runner/steps.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -21,48 +22,54 @@
 struct bench_run {
     struct run run; /* must be first, because on_step casts from struct run * */
     struct line_cost *lines;
-    int line; /* line number of the current step */
 };
 
-static void measure_step(struct run *run, const struct step *step)
+static void count_hit(struct run *run, const struct step *step)
 {
     struct bench_run *bench = (struct bench_run *)run;
 
-    meter_report(bench->line);
-    bench->line = step->line;
     bench->lines[step->line].hits++;
+}
+
+/* A job that the scenario both adds and receives counts once. */
+static int64_t count_jobs(const struct run *run)
+{
+    return run->jobs_received > run->jobs_added ? run->jobs_received : run->jobs_added;
 }
 
 /* Runs the scenario and fills in `result`, except for the instruction counts. Prints a report on failure. */
 static bool run_scenario_once(struct measurement *result, const struct scenario *scenario,
                               const struct measure_options *options)
 {
-    struct bench_run bench = {.run = {.on_step = measure_step, .client_option = options->client_option}};
+    struct bench_run bench = {.run = {.on_step = count_hit, .client_option = options->client_option}};
     struct report report = {.out = stdout, .is_quiet = true, .uses_libevent = options->uses_libevent};
     struct mockd_options cluster = scenario->cluster;
     struct buffer error = {0};
     struct target *target = NULL;
     bool passed = false;
 
-    cluster.seed = cluster.seed > 0 ? cluster.seed : 1;
+    if (cluster.seed == 0)
+        cluster.seed = 1;
     report_start(&report, scenario, cluster.seed);
     if (scenario->error.size == 0)
         target = target_mock_new(&cluster, options->uses_libevent, &error);
+
     if (target == NULL) {
         report_add(&report, scenario, NULL, RESULT_FAILED,
                    error.size > 0 ? error.data : scenario->error.data);
     } else {
-        bench.lines =
-            xcalloc((size_t)scenario->steps[scenario->step_count - 1].line + 1, sizeof(*bench.lines));
+        result->line_count = scenario->steps[scenario->step_count - 1].line + 1;
+        result->lines = xcalloc((size_t)result->line_count, sizeof(*result->lines));
+        bench.lines = result->lines;
         passed = run_scenario(&bench.run, scenario, target);
-        result->lines = bench.lines;
-        result->jobs =
-            bench.run.jobs_received > bench.run.jobs_added ? bench.run.jobs_received : bench.run.jobs_added;
+        meter_report();
+
+        result->jobs = count_jobs(&bench.run);
         result->cluster_us = run_now_us(&bench.run) - bench.run.start_us;
-        meter_report(bench.line);
         report_run(&report, &bench.run);
         run_fini(&bench.run);
     }
+
     target_free(target);
     buffer_fini(&report.hint);
     buffer_fini(&error);
@@ -77,9 +84,16 @@ int measure_child_main(const char *transport, const char *option)
     struct measurement unused;
 
     COUNTED((void)0); /* calibrate: report the cost of an empty COUNTED() as line 0 */
-    meter_report(0);
+    meter_report();
     snprintf(aligned_option, sizeof(aligned_option), "%s", option);
     return run_scenario_once(&unused, load_scenario("/dev/stdin"), &options) ? EXIT_PASSED : EXIT_FAILED;
+}
+
+/* Returns true for the only NAME=VALUE variables that scn and valgrind may need in order to start. */
+static bool is_inherited(const char *variable)
+{
+    return bytes_has_prefix(bytes_of(variable), "LD_LIBRARY_PATH=") ||
+           bytes_has_prefix(bytes_of(variable), "VALGRIND_LIB=");
 }
 
 /* Spawns this program under callgrind, redirecting its output to `log_fd`. Returns 0 or an errno value. */
@@ -89,15 +103,15 @@ static int spawn_child(pid_t *pid, const struct measure_options *options, char *
     /* Disable lazy symbol binding, and make glibc select the same string functions on every x86-64 CPU. */
     char *environment[5] = {"LD_BIND_NOW=1",
                             "GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2,-ERMS,-AVX_Fast_Unaligned_Load"};
+    size_t count = 2;
     posix_spawn_file_actions_t actions;
     struct buffer out_file = {0};
-    int count = 2, rc;
+    int rc;
 
-    /* Inherit only the variables that scn and valgrind may need in order to start. */
     for (char **variable = environ; *variable != NULL; variable++)
-        if (count < 4 && (bytes_has_prefix(bytes_of(*variable), "LD_LIBRARY_PATH=") ||
-                          bytes_has_prefix(bytes_of(*variable), "VALGRIND_LIB=")))
+        if (is_inherited(*variable) && count < ARRAY_LEN(environment) - 1)
             environment[count++] = *variable;
+
     buffer_printf(&out_file, "--callgrind-out-file=%s", options->profile);
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, source_fd, STDIN_FILENO);
@@ -114,25 +128,52 @@ static int spawn_child(pid_t *pid, const struct measure_options *options, char *
     return rc;
 }
 
-/* Parses the output of meter_report and subtracts the measurement overhead. Collects all output since the
- * last report in `tail`, for use in the error message if the child fails. */
-static void parse_valgrind_log(FILE *log, struct measurement *result, int last_line, struct buffer *tail)
+/* Parses the output of meter_report into the instruction counts. Collects all output since the last report in
+ * `tail`, for use in the error message if the child fails. */
+static void parse_valgrind_log(FILE *log, struct measurement *result, struct buffer *tail)
 {
     char text[1000];
     int line = 0;
-    int64_t probes = 0, probe_cost = 0, previous = 0, total;
+    int64_t probes = 0;
+    int64_t probe_cost = 0;
+    int64_t previous_total = 0;
 
     while (fgets(text, sizeof(text), log) != NULL) {
-        if (sscanf(text, "**%*d** line %d probes %" SCNd64, &line, &probes) == 2) {
+        int64_t total;
+        int64_t instructions;
+
+        if (sscanf(text, "**%*d** line %d probes %" SCNd64, &line, &probes) == 2)
             tail->size = 0;
-        } else if (sscanf(text, "events-1: %" SCNd64, &total) == 1 && line >= 0 && line <= last_line) {
-            probe_cost = line == 0 ? total : probe_cost;
-            result->lines[line].instructions += total - previous - probes * probe_cost;
-            result->instructions += total - previous - probes * probe_cost;
-            previous = total;
-        }
         buffer_add_text(tail, text);
+        if (sscanf(text, "events-1: %" SCNd64, &total) != 1)
+            continue;
+        if (line < 0 || line >= result->line_count)
+            continue;
+
+        /* Switching the count on and off takes a few instructions, which are counted too. Line 0 consists of
+         * a single probe with nothing inside. */
+        if (line == 0)
+            probe_cost = total;
+        instructions = total - previous_total - probes * probe_cost;
+        previous_total = total;
+
+        result->lines[line].instructions += instructions;
+        result->instructions += instructions;
     }
+}
+
+/* Returns a temporary file that holds the scenario's source, positioned at its start, or NULL on error. */
+static FILE *open_source(const struct scenario *scenario)
+{
+    FILE *file = tmpfile();
+
+    if (file == NULL)
+        return NULL;
+    if (fwrite(scenario->source.data, scenario->source.size, 1, file) != 1 || fseek(file, 0, SEEK_SET) != 0) {
+        fclose(file);
+        return NULL;
+    }
+    return file;
 }
 
 /* Runs the scenario under callgrind and fills in the instruction counts. Sets `error` on failure. */
@@ -140,18 +181,21 @@ static void count_instructions(struct measurement *result, const struct scenario
                                const struct measure_options *options, struct buffer *error)
 {
     char *self = realpath("/proc/self/exe", NULL);
-    FILE *source = tmpfile(), *log = NULL;
+    FILE *source = open_source(scenario);
+    FILE *log = NULL;
     struct buffer tail = {0};
-    int fds[2], rc, status = -1;
+    int status = -1;
+    int fds[2];
     pid_t pid;
+    int rc;
 
-    if (self == NULL || source == NULL ||
-        fwrite(scenario->source.data, scenario->source.size, 1, source) != 1 ||
-        fseek(source, 0, SEEK_SET) != 0 || pipe2(fds, O_CLOEXEC) != 0 ||
-        (log = fdopen(fds[0], "r")) == NULL) {
+    if (self != NULL && source != NULL && pipe2(fds, O_CLOEXEC) == 0)
+        log = fdopen(fds[0], "r");
+    if (log == NULL) {
         buffer_printf(error, "failed to prepare the run under valgrind: %s", strerror(errno));
         goto done;
     }
+
     rc = spawn_child(&pid, options, self, fileno(source), fds[1]);
     close(fds[1]);
     if (rc != 0) {
@@ -159,13 +203,15 @@ static void count_instructions(struct measurement *result, const struct scenario
                       strerror(rc));
         goto done;
     }
-    parse_valgrind_log(log, result, scenario->steps[scenario->step_count - 1].line, &tail);
+
+    parse_valgrind_log(log, result, &tail);
     waitpid(pid, &status, 0);
     if (status != 0 || result->instructions <= 0) {
         buffer_add_text(error,
                         status != 0 ? "the run under valgrind failed:\n" : "valgrind reported no counts:\n");
         text_add_lines(error, buffer_bytes(&tail), 10, "    ");
     }
+
 done:
     if (log != NULL)
         fclose(log);
@@ -189,15 +235,16 @@ int measure_scenario(struct measurement *result, const struct scenario *scenario
     struct buffer error = {0};
     int code = EXIT_INVALID;
 
-    if (scenario->error.size == 0 && !has_client_step(scenario)) {
-        buffer_add_text(
-            &error, "the scenario has no `client` step, and only calls into the client library are counted");
-    } else if (scenario->error.size > 0) {
+    if (scenario->error.size > 0) {
         run_scenario_once(result, scenario, options); /* only prints the error */
         buffer_add_text(&error, "the file cannot be read or parsed");
+    } else if (!has_client_step(scenario)) {
+        buffer_add_text(
+            &error, "the scenario has no `client` step, and only calls into the client library are counted");
     } else if (!run_scenario_once(result, scenario, options)) {
-        buffer_printf(&error, "the scenario failed%s%s", options->client_option[0] != '\0' ? " with " : "",
-                      options->client_option);
+        buffer_add_text(&error, "the scenario failed");
+        if (options->client_option[0] != '\0')
+            buffer_printf(&error, " with %s", options->client_option);
         code = EXIT_FAILED;
     } else if (meter_check_supported() != NULL) {
         buffer_add_text(&error, meter_check_supported());
@@ -206,8 +253,15 @@ int measure_scenario(struct measurement *result, const struct scenario *scenario
     }
     if (error.size == 0)
         return EXIT_PASSED;
+
     fflush(stdout); /* print the failure report before the error message */
     fprintf(stderr, "scn: cannot measure %s: %s\n", scenario->path, error.data);
     buffer_fini(&error);
     return code;
+}
+
+double measurement_per_job(const struct measurement *measurement)
+{
+    assert(measurement->jobs > 0);
+    return (double)measurement->instructions / (double)measurement->jobs;
 }

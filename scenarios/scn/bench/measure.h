@@ -13,6 +13,7 @@ struct line_cost {
 
 struct measurement {
     struct line_cost *lines; /* indexed by line number, up to the line of the last step */
+    int line_count;
     int64_t instructions;
     int64_t jobs;       /* jobs received or added through the library, whichever count is greater */
     int64_t cluster_us; /* elapsed cluster time */
@@ -28,6 +29,9 @@ struct measure_options {
  * exit_code. `result` must be zero-initialized; the caller frees result->lines, even on failure. */
 int measure_scenario(struct measurement *result, const struct scenario *scenario,
                      const struct measure_options *options);
+
+/* Returns the number of instructions per job. The measurement must include at least one job. */
+double measurement_per_job(const struct measurement *measurement);
 
 /* Entry point of the child process that measure_scenario runs under callgrind. The child is invoked as `scn
  * bench MEASURE_CHILD TRANSPORT OPTION` and reads the scenario from standard input. */

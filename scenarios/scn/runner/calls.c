@@ -367,10 +367,13 @@ static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const
     work->job = job;
     work->result = value_make_array(&work->arena, 1);
     work->result.items[0] = job_to_value(&work->arena, job);
-    work->done_at_us = run_now_us(work->run) + work->duration_us;
-    meter_set_enabled(was_on);
+    if (work->duration_us == 0)
+        work->is_done = true;
+    else
+        work->done_at_us = run_now_us(work->run) + work->duration_us;
     disq_worker_stop(worker);
-    return DISQ_JOB_PENDING;
+    meter_set_enabled(was_on);
+    return work->is_done ? DISQ_JOB_DONE : DISQ_JOB_PENDING;
 }
 
 static struct work *work_session_new(struct run *run, struct disq *client, struct bytes queue,
@@ -381,7 +384,10 @@ static struct work *work_session_new(struct run *run, struct disq *client, struc
         .queue = queue.data, .queue_size = queue.size, .max_batch = 1, .handler = handle_job, .ctx = work};
 
     *work = (struct work){.run = run, .duration_us = duration_us, .done_at_us = DISQ_NEVER, .rc = DISQ_AGAIN};
-    work->worker = COUNTED(disq_worker_new(client, &options));
+
+    /* An application creates one worker for all of its jobs, whereas a scenario needs a new one for each job.
+     * Creating and freeing the worker is therefore not counted. */
+    work->worker = disq_worker_new(client, &options);
     if (work->worker == NULL)
         work->rc = DISQ_NO_MEMORY;
     return work;
@@ -391,9 +397,21 @@ void work_session_free(struct work *work)
 {
     if (work == NULL)
         return;
-    COUNTED(disq_worker_free(work->worker));
+    disq_worker_free(work->worker);
     arena_fini(&work->arena);
     free(work);
+}
+
+/* Returns a NUL-terminated copy of `text` that starts on a cache line. The cost of libc's string functions
+ * depends on the address: for a job ID near the end of a page, strnlen takes 40 more instructions. */
+static struct bytes copy_aligned(struct arena *arena, struct bytes text)
+{
+    enum { ALIGNMENT = 64 };
+    char *block = arena_new(arena, text.size + ALIGNMENT + 1, 1);
+    char *copy = block + ALIGNMENT - (uintptr_t)block % ALIGNMENT;
+
+    memcpy(copy, text.data, text.size);
+    return (struct bytes){copy, text.size};
 }
 
 int call_start(struct run *run, const struct step *step, struct run_client *client)
@@ -407,14 +425,17 @@ int call_start(struct run *run, const struct step *step, struct run_client *clie
         return run_set_error(run, step, "%s", arena_move_buffer(&run->arena, &error).data);
     for (size_t i = 1; i < step->words.count; i++) {
         const struct word *word = &step->words.list[i];
+        struct bytes text = copy_aligned(&run->arena, run_expand_word(run, word));
 
-        if (!parse_argument(call, &args, word, run_expand_word(run, word), &error))
+        if (!parse_argument(call, &args, word, text, &error))
             return run_set_error(run, step, "%s", arena_move_buffer(&run->arena, &error).data);
     }
     if (args.count < call->min)
         return run_set_error(run, step, "too few arguments: %s takes at least %zu", call->name, call->min);
     work_session_free(client->work);
     client->work = NULL;
+    client->line = step->line;
+    meter_set_line(client->line);
     if (call->finish != NULL)
         rc = COUNTED(dispatch_call(call, client->handle, &args));
     else
@@ -427,6 +448,7 @@ void call_process_events(struct run_client *client)
 {
     struct work *work = client->work;
 
+    meter_set_line(client->line);
     if (work == NULL)
         COUNTED(disq_process(client->handle));
     if (work == NULL || work->rc != DISQ_AGAIN)
@@ -454,10 +476,11 @@ struct value call_finish(struct run *run, struct run_client *client)
     struct value result = {0};
     int rc;
 
+    meter_set_line(client->line);
     if (work == NULL) {
         rc = client->call->finish(client->handle, &run->arena, &result);
     } else {
-        COUNTED(disq_worker_free(work->worker));
+        disq_worker_free(work->worker);
         work->worker = NULL;
         result = work->result;
         rc = work->rc;

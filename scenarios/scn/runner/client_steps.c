@@ -75,10 +75,12 @@ bool run_client_step(struct run *run, const struct step *step)
                                  BYTES_ARG(word->key), text.data);
     }
     if (run->client_option != NULL) {
-        run_set_client_option(&options, run->client_option);
+        if (run->client_option[0] != '\0')
+            run_set_client_option(&options, run->client_option);
         options.env = &metered; /* safe because disq_new copies the environment */
     }
     client_close(client);
+    meter_set_line(step->line);
     client->handle = COUNTED(disq_new(&options));
     return disq_error_text(client->handle)[0] == '\0' ||
            run_set_error(run, step, "%s", disq_error_text(client->handle));
@@ -126,6 +128,7 @@ bool run_collect_step(struct run *run, const struct step *step)
     if (client->call == NULL)
         return run_set_error(run, step, "this client has no blocked call");
     client->blocked = NULL;
+    client->line = step->line;
     return collect_result(run, step);
 }
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/meter.h"
 
+#include <assert.h>
+
 #ifdef SCN_HAVE_VALGRIND
 #include <valgrind/callgrind.h>
 #else
@@ -10,6 +12,7 @@
 #endif
 
 static bool is_counting;
+static int current_line;
 static long switches; /* number of on/off transitions since the last report */
 
 const char *meter_check_supported(void)
@@ -43,13 +46,21 @@ void meter_restore_state(const bool *was_on)
 
 /* No valgrind client request returns the instruction count, so use the `status internal` monitor command, as
  * callgrind_control does. Dumping the counters after each step would split the profile into many files. */
-void meter_report(int line)
+void meter_report(void)
 {
     if (switches == 0)
         return;
-    VALGRIND_PRINTF("line %d probes %ld\n", line, switches / 2);
+    VALGRIND_PRINTF("line %d probes %ld\n", current_line, switches / 2);
     (void)VALGRIND_MONITOR_COMMAND("status internal");
     switches = 0;
+}
+
+void meter_set_line(int line)
+{
+    assert(!is_counting);
+    if (line != current_line)
+        meter_report();
+    current_line = line;
 }
 
 #define FORWARD(function, ...)                                                                               \

@@ -23,10 +23,14 @@ void meter_restore_state(const bool *was_on);
 /* Returns an error message if this build cannot measure, otherwise NULL. */
 const char *meter_check_supported(void);
 
+/* Charges the instructions counted from now on to a line of the scenario, after reporting those of the
+ * previous line. The initial line is 0. Counting must be off. */
+void meter_set_line(int line);
+
 /* Writes "line N probes P" to valgrind's log, followed by callgrind's status, whose "events-1: COUNT" line
- * gives the running instruction total. P is the number of probes (times that counting was switched on and off
- * again) since the last report. Writes nothing if P is 0. */
-void meter_report(int line);
+ * gives the running instruction total. N is the current line, and P is the number of probes (times that
+ * counting was switched on and off again) since the last report. Writes nothing if P is 0. */
+void meter_report(void);
 
 /* Returns an environment that forwards each call to `inner` with instruction counting disabled. */
 struct disq_env meter_wrap_env(const struct disq_env *inner);

@@ -8,6 +8,7 @@
 #include "scenarios/scn/runner/run_client.h"
 #include "scenarios/scn/runner/steps.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* Long waits are split into growing slices so that the real-time limit can be checked between them. Slice
@@ -156,13 +157,14 @@ struct bytes run_expand_word(struct run *run, const struct word *word)
     return word_to_string(word, &run->vars, &run->arena);
 }
 
-bool run_set_client_option(struct disq_options *options, const char *option)
+int run_set_client_option(struct disq_options *options, const char *option)
 {
     const char *value = strchr(option, '=');
     char name[64];
 
-    snprintf(name, sizeof(name), "%.*s", (int)strcspn(option, "="), option);
-    return value != NULL && disq_options_set(options, name, value + 1) == 0;
+    assert(value != NULL);
+    snprintf(name, sizeof(name), "%.*s", (int)(value - option), option);
+    return disq_options_set(options, name, value + 1);
 }
 
 static void process_clients(struct run *run)
@@ -193,6 +195,7 @@ static int wait_for_client_io(struct run *run, int64_t deadline_us)
             size_t more = disq_poll_handles(client->handle, NULL, 0);
 
             ready = xrealloc(ready, (count + more + clients - i) * sizeof(*ready));
+            meter_set_line(client->line);
             count += COUNTED(disq_poll_handles(client->handle, ready + count, more));
             deadline_us = min_time_us(deadline_us, call_next_deadline(client));
         } else if (client->conn.state == CONN_OPEN) {

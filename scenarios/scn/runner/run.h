@@ -33,6 +33,7 @@ struct run_client {
     struct disq *handle;     /* disq client, or NULL until the `client` step has run */
     const struct call *call; /* call in progress, or NULL */
     struct work *work;       /* state of the current or most recent `work` call */
+    int line; /* line of the disq client's latest step, to which `scn bench` charges the client's work */
 };
 
 /* A fault that must trigger, or a background client that must finish, before the scenario ends. */
@@ -120,7 +121,7 @@ const char *run_format_expectation(struct run *run, const struct step *step);
 /* Expands the variables in `word`. The result is NUL-terminated and valid until the next step. */
 struct bytes run_expand_word(struct run *run, const struct word *word);
 
-/* Applies a NAME=VALUE option. The string must outlive `options`. Returns false if the option is invalid. */
-bool run_set_client_option(struct disq_options *options, const char *option);
+/* Applies a NAME=VALUE option. The string must outlive `options`. Returns the result of disq_options_set. */
+int run_set_client_option(struct disq_options *options, const char *option);
 
 #endif

@@ -21,7 +21,10 @@ bool client_is_done(void *ctx)
 
     if (client->work != NULL)
         return client->work->rc != DISQ_AGAIN;
-    return client->handle != NULL ? COUNTED(disq_is_done(client->handle)) : conn_is_done(&client->conn);
+    if (client->handle == NULL)
+        return conn_is_done(&client->conn);
+    meter_set_line(client->line);
+    return COUNTED(disq_is_done(client->handle));
 }
 
 bool client_is_readable(void *client)

@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests the arithmetic and the verdicts of `scn bench`. A script stands in for valgrind and prints counts
+ * that the test chooses, so these tests also run with sanitizers. */
+#include "mockd/base/bytes.h"
+#include "scenarios/scn/bench/measure.h"
+#include "tests/support/test.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SET_UP    fixture_setup
+#define TEAR_DOWN fixture_teardown
+
+/* The text that meter_report makes valgrind print. `total` is a running total. */
+#define REPORT(line, probes, total)                                                                          \
+    "**99** line " #line " probes " #probes "\nthreads: 1\nevents-1: " #total "\n"
+
+static const char add_and_fetch[] = "cluster 1\n"
+                                    "client w nodes=A\n"
+                                    "repeat 4\n"
+                                    "w: addjob q hello\n"
+                                    "end\n"
+                                    "repeat 2\n"
+                                    "w: getjob q\n"
+                                    "end\n";
+
+/* A probe costs 10 instructions. Without the probes, line 2 costs 200, line 4 costs 300 + 100, and line 7
+ * costs 400. The option of --compare adds 20 to line 2 and 30 to line 7. */
+static const char log_off[] =
+    REPORT(0, 1, 10) REPORT(2, 1, 220) REPORT(4, 8, 600) REPORT(7, 6, 1060) REPORT(4, 2, 1180);
+static const char log_on[] =
+    REPORT(0, 1, 10) REPORT(2, 1, 240) REPORT(4, 8, 620) REPORT(7, 7, 1120) REPORT(4, 2, 1240);
+
+struct fixture {
+    char dir[32];
+    struct buffer output; /* stdout and stderr of the last run, with each run of spaces reduced to one */
+};
+
+const char *__wrap_meter_check_supported(void);
+
+const char *__wrap_meter_check_supported(void)
+{
+    return NULL;
+}
+
+static uintptr_t id_address_bits; /* bitwise OR of the addresses of all acknowledged IDs */
+
+int __real_disq_ackjob_start(struct disq *client, const char *const *ids, size_t count);
+int __wrap_disq_ackjob_start(struct disq *client, const char *const *ids, size_t count);
+
+int __wrap_disq_ackjob_start(struct disq *client, const char *const *ids, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        id_address_bits |= (uintptr_t)ids[i];
+    return __real_disq_ackjob_start(client, ids, count);
+}
+
+static void write_file(const char *path, const char *text)
+{
+    FILE *file = fopen(path, "w");
+
+    assert_non_null(file);
+    fputs(text, file);
+    assert_int_equal(fclose(file), 0);
+}
+
+static int fixture_setup(void **state)
+{
+    struct fixture *f = xcalloc(1, sizeof(*f));
+
+    strcpy(f->dir, "/tmp/test_bench.XXXXXX");
+    assert_non_null(mkdtemp(f->dir));
+    assert_int_equal(chdir(f->dir), 0);
+    setenv("PATH", f->dir, 1);
+
+    /* The last argument is the option of --compare, which is empty in the first run. */
+    write_file("valgrind", "#!/bin/sh\n"
+                           "for option; do :; done\n"
+                           "if [ -z \"$option\" ]; then cat off.log; else cat on.log; fi\n");
+    assert_int_equal(chmod("valgrind", 0700), 0);
+    write_file("off.log", log_off);
+    write_file("on.log", log_on);
+    write_file("test.scn", add_and_fetch);
+    *state = f;
+    return 0;
+}
+
+static int fixture_teardown(void **state)
+{
+    static const char *const files[] = {"valgrind", "off.log", "on.log", "test.scn", "output"};
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < ARRAY_LEN(files); i++)
+        unlink(files[i]);
+    assert_int_equal(chdir("/"), 0);
+    assert_int_equal(rmdir(f->dir), 0);
+    buffer_fini(&f->output);
+    free(f);
+    return 0;
+}
+
+static void read_output(struct fixture *f)
+{
+    FILE *file = fopen("output", "r");
+    int previous = EOF;
+    int c;
+
+    buffer_fini(&f->output);
+    buffer_add_char(&f->output, '\n');
+    while ((c = fgetc(file)) != EOF) {
+        if (c != ' ' || previous != ' ')
+            buffer_add_char(&f->output, (char)c);
+        previous = c;
+    }
+    fclose(file);
+}
+
+/* Runs `scn bench` with the NULL-terminated `argv`, and returns its exit status. */
+static int run_bench(struct fixture *f, char **argv)
+{
+    int file = open("output", O_WRONLY | O_CREAT | O_TRUNC, 0600);
+    int saved_stdout = dup(STDOUT_FILENO);
+    int saved_stderr = dup(STDERR_FILENO);
+    int status;
+
+    fflush(stdout);
+    dup2(file, STDOUT_FILENO);
+    dup2(file, STDERR_FILENO);
+    status = bench_main(argv);
+    fflush(stdout);
+    dup2(saved_stdout, STDOUT_FILENO);
+    dup2(saved_stderr, STDERR_FILENO);
+
+    close(saved_stdout);
+    close(saved_stderr);
+    close(file);
+    read_output(f);
+    return status;
+}
+
+#define BENCH(f, ...) run_bench(f, (char *[]){"bench", __VA_ARGS__, NULL})
+#define COMPARE       "--compare", "count_origins=yes"
+
+TEST(lines_exclude_the_cost_of_probes, struct fixture *f)
+{
+    assert_int_equal(BENCH(f, "test.scn"), EXIT_PASSED);
+    assert_contains(f->output.data, "\n 2 1 200 200.0 20.0 client w");
+    assert_contains(f->output.data, "\n 4 4 400 100.0 40.0 w: addjob");
+    assert_contains(f->output.data, "\n 7 2 400 200.0 40.0 w: getjob");
+    assert_contains(f->output.data, "\nTotal: 1000 instructions\n");
+}
+
+TEST(job_that_is_added_and_received_counts_once, struct fixture *f)
+{
+    assert_int_equal(BENCH(f, "test.scn"), EXIT_PASSED);
+    assert_contains(f->output.data, "\nPer job: 250.0 instructions (4 jobs)\n");
+}
+
+TEST(received_jobs_count_if_they_outnumber_added_jobs, struct fixture *f)
+{
+    write_file("test.scn", "cluster 1\n"
+                           "client w nodes=A\n"
+                           "repeat 1\n"
+                           "w: addjob q hello\n"
+                           "end\n"
+                           "produce A queue=q count=4\n"
+                           "w: work q\n"
+                           "wait 1s\n"
+                           "w: getjob q count=10\n"
+                           "w: getjob q nohang=yes\n");
+    assert_int_equal(BENCH(f, "test.scn"), EXIT_PASSED);
+    assert_contains(f->output.data, "\nPer job: 200.0 instructions (5 jobs)\n");
+}
+
+TEST(comparison_shows_differences, struct fixture *f)
+{
+    assert_int_equal(BENCH(f, COMPARE, "test.scn"), EXIT_PASSED);
+    assert_contains(f->output.data, "\n 4 4 400 400 +0 +0.0 w: addjob");
+    assert_contains(f->output.data, "\n 7 2 400 430 +30 +15.0 w: getjob");
+    assert_contains(f->output.data, "\nTotal: 1000 instructions off, 1050 on, +50 (+5.00 %)\n");
+    assert_contains(f->output.data, "\nPer job: 250.0 instructions off, 262.5 on, +12.5 (4 jobs)\n");
+}
+
+TEST(limit_applies_to_cost_per_job, struct fixture *f)
+{
+    assert_int_equal(BENCH(f, "--limit", "250", "test.scn"), EXIT_PASSED);
+    assert_int_equal(BENCH(f, "--limit", "249.9", "test.scn"), EXIT_FAILED);
+    assert_contains(f->output.data, "Per job: 250.0");
+    assert_contains(f->output.data, "limit of 249.9");
+}
+
+TEST(limit_applies_to_difference_in_comparison, struct fixture *f)
+{
+    assert_int_equal(BENCH(f, COMPARE, "--limit", "12.5", "test.scn"), EXIT_PASSED);
+    assert_int_equal(BENCH(f, COMPARE, "--limit", "12", "test.scn"), EXIT_FAILED);
+    assert_int_equal(BENCH(f, COMPARE, "--limit", "0", "test.scn"), EXIT_FAILED);
+}
+
+TEST(later_files_are_measured_after_limit_is_exceeded, struct fixture *f)
+{
+    assert_int_equal(BENCH(f, "--limit", "1", "test.scn", "./test.scn"), EXIT_FAILED);
+    assert_contains(f->output.data, "File: ./test.scn");
+}
+
+TEST(limit_requires_jobs, struct fixture *f)
+{
+    write_file("test.scn", "cluster 1\nclient w nodes=A\n\nw: ping\n\n\nw: ping\n");
+    assert_int_equal(BENCH(f, "test.scn"), EXIT_PASSED);
+    assert_int_equal(BENCH(f, "--limit", "1000000", "test.scn"), EXIT_INVALID);
+    assert_int_equal(BENCH(f, COMPARE, "--limit", "1000000", "test.scn"), EXIT_INVALID);
+}
+
+TEST(comparison_requires_a_client_without_the_option, struct fixture *f)
+{
+    write_file("test.scn", "cluster 1\nclient w nodes=A count_origins=yes\n\nw: ping\n\n\nw: ping\n");
+    assert_int_equal(BENCH(f, COMPARE, "test.scn"), EXIT_INVALID);
+    assert_contains(f->output.data, "already set");
+
+    write_file("test.scn", "cluster 1\nclient w nodes=A count_origins=yes\n\n"
+                           "client v nodes=A count_origins=no\n\n\nv: ping\n");
+    assert_int_equal(BENCH(f, COMPARE, "test.scn"), EXIT_PASSED);
+}
+
+TEST(comparison_must_affect_a_call, struct fixture *f)
+{
+    write_file("on.log",
+               REPORT(0, 1, 10) REPORT(2, 1, 222) REPORT(4, 8, 602) REPORT(7, 6, 1062) REPORT(4, 2, 1182));
+    assert_int_equal(BENCH(f, COMPARE, "test.scn"), EXIT_INVALID);
+    assert_contains(f->output.data, "changes nothing");
+}
+
+TEST(log_without_counts_is_an_error, struct fixture *f)
+{
+    write_file("off.log", "out of order\n");
+    assert_int_equal(BENCH(f, "test.scn"), EXIT_INVALID);
+    assert_contains(f->output.data, "out of order");
+}
+
+/* Otherwise, the cost of strnlen would depend on how close to the end of a page malloc happened to put an ID.
+ */
+TEST(job_ids_are_aligned, struct fixture *f)
+{
+    write_file("test.scn", "cluster 1\nclient w nodes=A\n\nw: addjob q hello\n  $job\n\n"
+                           "w: ackjob $job $job $job $job\n");
+    id_address_bits = 0;
+    assert_int_equal(BENCH(f, "test.scn"), EXIT_PASSED);
+    assert_int_not_equal(id_address_bits, 0);
+    assert_int_equal(id_address_bits % 64, 0);
+}
+
+/* Writes a scenario that passes only if its node has the ID that `seed` generates. */
+static void write_seeded_scenario(const char *cluster_options, uint64_t seed)
+{
+    struct mockd *cluster = mockd_new(&(struct mockd_options){.seed = seed});
+    struct buffer text = {0};
+
+    buffer_printf(&text, "cluster 1 %s\nclient w nodes=A\nw: hello\n  [1, \"%s\", _]\n", cluster_options,
+                  mockd_node_id(cluster, 0));
+    write_file("test.scn", text.data);
+    buffer_fini(&text);
+    mockd_free(cluster);
+}
+
+TEST(scenario_runs_with_its_seed, struct fixture *f)
+{
+    write_seeded_scenario("seed=7", 7);
+    assert_int_equal(BENCH(f, "test.scn"), EXIT_PASSED);
+    write_seeded_scenario("", 1);
+    assert_int_equal(BENCH(f, "test.scn"), EXIT_PASSED);
+    write_seeded_scenario("seed=7", 1);
+    assert_int_equal(BENCH(f, "test.scn"), EXIT_FAILED);
+}
+
+RUN_TESTS
