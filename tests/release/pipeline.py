@@ -36,6 +36,7 @@ def make_project():
     shutil.rmtree(PROJECT, ignore_errors=True)
     shutil.copytree(SOURCE / "tests/system/outside", PROJECT)
     shutil.copytree(SOURCE / "scenarios/requeue", PROJECT / "scenarios")
+    shutil.copy(SOURCE / "scenarios/bench/read-jobs.scn", PROJECT / "scenarios")
     shutil.copytree(FILES, PROJECT / "files")
     (PROJECT / "tests").mkdir()
     for test in "fixtures/pytest/test_examples.py", "tests/system/shop.py":
