@@ -87,7 +87,10 @@ target_link_options(bench-peers PRIVATE ${gcc_lto_flags} LINKER:--wrap=malloc,--
 add_executable(bench-shop ${PROJECT_SOURCE_DIR}/client/examples/test_shop.c)
 target_link_libraries(bench-shop PRIVATE base_options clock bench-disq bench-mockd ${hiredis} PkgConfig::EVENT)
 target_compile_options(bench-shop PRIVATE ${release_flags})
-add_test(NAME bench/own_client COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/own_client.sh $<TARGET_FILE:bench-shop>)
+add_executable(bench-async ${PROJECT_SOURCE_DIR}/tests/system/outside/async.c)
+target_link_libraries(bench-async PRIVATE base_options clock bench-mockd PkgConfig::HIREDIS PkgConfig::EVENT)
+add_test(NAME bench/own_client COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/own_client.sh ${PROJECT_SOURCE_DIR}/docs/benchmarking.md
+                                       ${CMAKE_C_COMPILER} $<TARGET_FILE:bench-shop> $<TARGET_FILE:bench-async>)
 label_test(bench/own_client bench)
 
 include(report.cmake)
@@ -106,4 +109,4 @@ get_property(tests DIRECTORY PROPERTY TESTS)
 list(REMOVE_ITEM tests bench/lockstep-sanitized)
 mark_slow(${tests})
 add_dependencies(slow-tests ${all_workloads} lockstep-ours lockstep-sorted_list lockstep-append_list lockstep-no_expiry bench-peers
-                 bench-mockd-load bench-shop)
+                 bench-mockd-load bench-shop bench-async)

@@ -35,18 +35,19 @@ def parse_arguments(argv):
     return parser.parse_args(argv)
 
 
-def select_programs(options, build):
-    """Maps each selected workload to its program."""
-    names = options.workloads or [name for name in build.workloads(options.counter) if name != "counter_large"]
-    return {name: build.program(options.counter, name) for name in names}
+def select_workloads(options, build):
+    """Returns the names to measure. A misspelled name is reported now rather than after the other measurements."""
+    for name in options.workloads:
+        build.find(options.counter, name)
+    return options.workloads or [name for name in build.workloads(options.counter) if name != "counter_large"]
 
 
-def measure_all(programs):
+def measure_all(build, counter, names):
     results = {}
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        for name, found in zip(programs, pool.map(measure.count, programs.values(), programs)):
+        for name, rows in zip(names, pool.map(lambda name: build.run(counter, name), names)):
             print("bench: measured %s" % name, file=sys.stderr)
-            results.update(found)
+            results.update(measure.per_unit_costs(rows))
     return results
 
 
@@ -69,30 +70,33 @@ def save_baseline(path, results, toolchain):
 
 
 def compare(old, new):
-    """Prints a comparison table and returns the number of measurements that increased by more than LIMIT percent."""
+    """Prints a comparison table and returns the number of measurements that increased by more than LIMIT percent.
+    A workload that the baseline lacks counts too, because it would otherwise pass unchecked."""
     rows, regressions = [], 0
     for name in new:
         if name not in old:
-            rows.append([name, "instructions", "", "%.10g" % new[name]["instructions"], "new"])
+            rows.append([name, "instructions", "", "%.10g" % new[name]["instructions"], "no baseline !"])
+            regressions += 1
             continue
         for key in measure.EXACT:
             before, now = old[name][key], new[name][key]
             regressed = now > before * (1 + LIMIT / 100)
-            regressions += regressed
+            if regressed:
+                regressions += 1
             change = "=" if now == before else "%+.2f %%" % (100 * (now - before) / before) if before else "new"
             if key == "instructions" or before != now:
                 rows.append([name, key, "%.10g" % before, "%.10g" % now, change + (" !" if regressed else "")])
     print(tables.text(["", "per unit", "old", "new", "change"], rows))
     if regressions:
-        print("\n%d measurement(s), marked with !, increased by more than %g%%. If this is intended, run `make bench-update`\n"
-              "and explain the increase in the commit message." % (regressions, LIMIT))
+        print("\n%d measurement(s), marked with !, increased by more than %g%% or have no baseline. If this is intended, run\n"
+              "`make bench-update` and explain the increase in the commit message." % (regressions, LIMIT))
     return regressions
 
 
 def main(argv):
     options = parse_arguments(argv)
     build = measure.Build(options.build)
-    programs = select_programs(options, build)
+    names = select_workloads(options, build)
     toolchain = build.toolchain()
     file = measure.toolchain_name(toolchain) + ".json"
     if options.compare and not options.compare.joinpath(file).exists():
@@ -102,7 +106,7 @@ def main(argv):
     baseline = load_baseline(options.compare / file, toolchain) if options.compare else None
     if options.update:
         options.update.mkdir(parents=True, exist_ok=True)
-    results = measure_all(programs)
+    results = measure_all(build, options.counter, names)
     if options.update:
         save_baseline(options.update / file, results, toolchain)
     if options.compare:

@@ -16,7 +16,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 def parse_arguments(argv):
     parser = argparse.ArgumentParser(prog="hotspots", description=__doc__)
-    parser.add_argument("workload", metavar="WORKLOAD")
+    parser.add_argument("workload", metavar="WORKLOAD", help="any name that `make bench` prints")
     parser.add_argument("--build", required=True, help=argparse.SUPPRESS)  # passed by build/PRESET/tools/hotspots
     parser.add_argument("--counter", default="ours", help="counter implementation (default ours)")
     parser.add_argument("--source", default="client", metavar="PATH",
@@ -46,7 +46,7 @@ def main(argv):
     source = (ROOT / options.source).resolve()
     if not source.exists() or not source.is_relative_to(ROOT):
         raise Failure("--source: expected a file or directory in %s, got %s" % (ROOT, options.source))
-    rows = measure.run_workload(measure.Build(options.build).program(options.counter, options.workload), options.workload)
+    rows = measure.Build(options.build).run(options.counter, options.workload)
     [(_, total)] = per_unit(rows, lambda profile: {"total": profile.total})
     lines = []
     for (file, number), cost in per_unit(rows, lambda profile: profile.lines):

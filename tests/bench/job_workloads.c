@@ -63,7 +63,7 @@ static size_t held_bytes(void *ctx)
     return counter != NULL ? disq_counter_memory_usage(counter) : 0;
 }
 
-/* ---- Setup: unreplicated jobs, spread evenly across the nodes ---- */
+/* ---- Setup: unreplicated jobs ---- */
 
 static void enqueue_job(struct bench *bench, struct mockd_conn *conn)
 {
@@ -76,20 +76,22 @@ static void enqueue_job(struct bench *bench, struct mockd_conn *conn)
     require(mockd_recv(conn, reply, sizeof(reply)) > 0 && reply[0] == '+', "ADDJOB failed");
 }
 
-static void enqueue_jobs(struct bench *bench, int64_t jobs)
+/* Adds the jobs to the first `nodes` nodes in turn. */
+static void enqueue_jobs(struct bench *bench, int64_t jobs, int nodes)
 {
     struct mockd *cluster = bench->lab->cluster;
     struct mockd_conn *conns[NODES];
 
-    for (int i = 0; i < NODES; i++)
+    for (int i = 0; i < nodes; i++)
         conns[i] = mockd_connect(cluster, mockd_node_name(cluster, i));
     for (int64_t i = 0; i < jobs; i++)
-        enqueue_job(bench, conns[i % NODES]);
-    for (int i = 0; i < NODES; i++)
+        enqueue_job(bench, conns[i % nodes]);
+    for (int i = 0; i < nodes; i++)
         mockd_close(conns[i]);
 }
 
-/* ---- Worker: reads from node A, which imports the other nodes' jobs through federation ---- */
+/* ---- Blocking calls: the client reads from node A, which imports the other nodes' jobs through federation
+ * ---- */
 
 static void process_job(void *ctx)
 {
@@ -129,7 +131,7 @@ static void read_jobs(void *ctx, int64_t jobs)
  * because a single calloc can take 60,000 instructions on a fragmented heap. */
 static void warm_up(struct bench *bench)
 {
-    enqueue_jobs(bench, WARM_UP_JOBS);
+    enqueue_jobs(bench, WARM_UP_JOBS, NODES);
     read_jobs(bench, WARM_UP_JOBS);
 }
 
@@ -140,7 +142,7 @@ static void measure_read_jobs(const char *name, const struct pace *pace, bool co
 
         setup(&bench, pace, count_origins);
         warm_up(&bench);
-        enqueue_jobs(&bench, jobs);
+        enqueue_jobs(&bench, jobs, NODES);
         workload_measure(name, read_jobs, &bench, jobs, held_bytes);
         teardown(&bench);
     }
@@ -164,6 +166,61 @@ void workload_read_jobs_apart(int64_t jobs)
 void workload_read_jobs_apart_counting(int64_t jobs)
 {
     measure_read_jobs("read_jobs_apart_counting", &spaced, true, jobs);
+}
+
+/* ---- The worker loop ---- */
+
+struct worker_run {
+    struct bench bench;
+    int64_t batch;
+    int64_t unhandled; /* number of jobs that the worker has yet to handle */
+};
+
+static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const struct disq_job *job)
+{
+    struct worker_run *run = ctx;
+
+    run->unhandled--;
+    if (run->unhandled == 0)
+        disq_worker_stop(worker);
+    return DISQ_JOB_DONE;
+}
+
+static void run_worker(void *ctx, int64_t jobs)
+{
+    struct worker_run *run = ctx;
+    const struct disq_worker_options options = {
+        .queue = "work", .handler = handle_job, .ctx = run, .max_batch = run->batch};
+    struct disq_worker *worker = disq_worker_new(run->bench.client, &options);
+
+    run->unhandled = jobs;
+    require(disq_worker_run(worker) == 0, "worker failed");
+    disq_worker_free(worker);
+}
+
+/* All jobs come from the worker's node, as in scenarios/bench/worker.scn and peers.c. */
+static void measure_worker(const char *name, int64_t batch, int64_t jobs)
+{
+    for (int i = 0; i < 2; i++, jobs *= 3) {
+        struct worker_run run = {.batch = batch};
+
+        setup(&run.bench, &back_to_back, false);
+        enqueue_jobs(&run.bench, WARM_UP_JOBS, 1);
+        run_worker(&run, WARM_UP_JOBS);
+        enqueue_jobs(&run.bench, jobs, 1);
+        workload_measure(name, run_worker, &run, jobs, NULL);
+        teardown(&run.bench);
+    }
+}
+
+void workload_worker(int64_t jobs)
+{
+    measure_worker("worker", 1, jobs);
+}
+
+void workload_worker_16(int64_t jobs)
+{
+    measure_worker("worker_16", 16, jobs);
 }
 
 /* ---- Server-side cost of a job ---- */

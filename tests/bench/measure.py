@@ -41,11 +41,27 @@ class Build:
             programs.update((json.loads(line)["name"], program) for line in listing.splitlines())
         return programs
 
-    def program(self, counter, workload):
+    def find(self, counter, name):
+        """Returns the program and the workload that produce `name`, which is a workload or one of its measurements. A workload
+        with several measurements prefixes their names with its own, as in backlog_resend."""
         programs = self.workloads(counter)
-        if workload not in programs:
-            raise Failure('unknown workload "%s"; expected one of: %s' % (workload, ", ".join(programs)))
-        return programs[workload]
+        candidates = [workload for workload in programs if name == workload or name.startswith(workload + "_")]
+        if not candidates:
+            raise Failure('unknown workload "%s"; expected one of: %s' % (name, ", ".join(programs)))
+        workload = max(candidates, key=len)
+        return programs[workload], workload
+
+    def run(self, counter, name, units=None, functions=()):
+        """Runs a workload or one of its measurements. Returns the rows described in run_workload."""
+        program, workload = self.find(counter, name)
+        rows = run_workload(program, workload, units, functions)
+        if name == workload:
+            return rows
+        selected = [row for row in rows if row["name"] == name]
+        if not selected:
+            names = [low["name"] for low, _ in pairs(rows)]
+            raise Failure('unknown workload "%s"; did you mean one of these: %s?' % (name, ", ".join(names)))
+        return selected
 
     def toolchain(self):
         """Describes the toolchain and CPU. Only a few CPU features matter, because valgrind emulates a small set of CPU models."""
@@ -80,7 +96,7 @@ def slope(low, high, key):
     return round((high[key] - low[key]) / (high["units"] - low["units"]), 4)
 
 
-def run_workload(program, workload, units=None, functions=()):
+def run_workload(program, workload, units, functions):
     """Runs a workload and returns the totals of each measurement, including the call count and cost of each of `functions`."""
     command = [program, workload] + ([str(units)] if units else [])
     profiles, output = callgrind.run(command, toggles=("measured", "outside_*"))
@@ -96,9 +112,8 @@ def run_workload(program, workload, units=None, functions=()):
     return rows
 
 
-def count(program, workload, units=None):
-    """Runs a workload and returns its per-unit costs, keyed by measurement name. Most workloads have one measurement."""
-    rows = run_workload(program, workload, units)
+def per_unit_costs(rows):
+    """Returns a workload's per-unit costs, keyed by measurement name. Most workloads have one measurement."""
     results = {}
     for low, high in pairs(rows):
         results[low["name"]] = {key: slope(low, high, key) for key in EXACT}

@@ -55,7 +55,7 @@ def measure_all(build):
     planned = runs()
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         def run(spec):
-            return measure.run_workload(build.program(*spec[:2]), *spec[1:], functions=CALLS)
+            return build.run(*spec, functions=CALLS)
         for (counter, _, _), rows in zip(planned, pool.map(run, planned)):
             for low, high in measure.pairs(rows):
                 found[counter][low["name"]] = per_unit_costs(low, high)

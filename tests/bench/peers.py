@@ -70,6 +70,7 @@ def measure_all(build, repeat):
     results = {}
     with server(build.programs["mockd"]) as address:
         for client, description in clients.items():
+            print("peers: measuring %s (%d of %d)" % (client, len(results) + 1, len(clients)), file=sys.stderr)
             results[client] = {"what": description} | count(program, client, address)
             if repeat > 0:
                 results[client] |= measure_time(program, client, address, repeat)

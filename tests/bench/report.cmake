@@ -51,5 +51,7 @@ endfunction()
 add_bench_test(gate ${bench_command} --compare ${CMAKE_CURRENT_SOURCE_DIR}/baselines)
 set_tests_properties(bench/gate PROPERTIES SKIP_RETURN_CODE 4)
 add_bench_test(bench ${python} ${CMAKE_CURRENT_SOURCE_DIR}/test_bench.py ${CMAKE_CURRENT_BINARY_DIR})
+add_bench_test(figures ${python} ${CMAKE_CURRENT_SOURCE_DIR}/test_figures.py ${CMAKE_CURRENT_BINARY_DIR} ${release_scn})
+set_tests_properties(bench/figures PROPERTIES FIXTURES_REQUIRED release_scn)
 add_bench_test(peers ${python} ${CMAKE_CURRENT_SOURCE_DIR}/test_peers.py ${peers_command})
 set_tests_properties(bench/peers PROPERTIES RUN_SERIAL ON) # CPU contention can add a system call while waiting for a reply

@@ -3,6 +3,7 @@
 
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -39,6 +40,22 @@ class Bench(unittest.TestCase):
         result = bench("--counter", "slowed_down", "--compare", self.directory)
         self.assertEqual(result.returncode, 3, result.stdout + result.stderr)
         self.assertRegex(result.stdout, r"count_incoming +instructions .*\+[\d.]+ % !")
+
+    def test_workload_without_baseline_fails(self):
+        bench("--update", self.directory)
+        result = bench("worker_16", "--compare", self.directory)
+        self.assertEqual(result.returncode, 3, result.stdout + result.stderr)
+        self.assertRegex(result.stdout, r"worker_16 +instructions .*!")
+
+    def test_profile_selects_one_measurement(self):
+        name = "counter_100_events_100_keys"
+        cost = re.search(name + r" +([\d.]+)", run("bench", "counter").stdout)[1]
+        result = run("hotspots", name)
+        self.assertIn("%s: %s instructions" % (name, cost), result.stdout, result.stderr)
+
+    def test_profile_rejects_unknown_measurement(self):
+        result = run("hotspots", "count_incoming_tea")
+        self.assertEqual((result.returncode, result.stdout), (1, ""))
 
     def test_update_creates_missing_directory(self):
         self.assertEqual(bench("--update", self.directory / "new" / "baseline").returncode, 0)

@@ -25,6 +25,8 @@ workload_fn workload_read_jobs;
 workload_fn workload_read_jobs_counting;
 workload_fn workload_read_jobs_apart;
 workload_fn workload_read_jobs_apart_counting;
+workload_fn workload_worker;
+workload_fn workload_worker_16;
 workload_fn workload_job_in_mockd;
 workload_fn workload_backlog;
 
