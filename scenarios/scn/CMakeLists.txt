@@ -68,6 +68,7 @@ add_library(scn_sweep STATIC
     sweep/allow_list.c
     sweep/cause.c
     sweep/fault.c
+    sweep/job_check.c
     sweep/plan.c
     sweep/results.c
     sweep/scheduler.c

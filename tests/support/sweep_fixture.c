@@ -7,6 +7,7 @@
 #include "scenarios/scn/sweep/server.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -252,18 +253,31 @@ static void add_transcript(const struct test_run *run, struct buffer *out)
     free(list);
 }
 
-static void add_jobs(const struct test_run *run, struct buffer *out)
+static void add_totals(const struct test_run *run, struct buffer *out)
 {
     const char *jobs = run->behavior->jobs != NULL ? run->behavior->jobs : "";
+    const char *digest = run->behavior->digest != NULL ? run->behavior->digest : "0";
 
-    reply_array(out, strlen(jobs));
-    for (; *jobs != '\0'; jobs++) {
-        char queue[] = {(char)(*jobs | 0x20), '\0'};
+    for (char queue = 'a'; queue <= 'z'; queue++) {
+        int64_t added = 0;
+        int64_t received = 0;
 
-        reply_array(out, 4);
-        reply_add_text_field(out, "queue", queue);
-        reply_add_integer_field(out, "deliveries", queue[0] == *jobs);
+        for (const char *job = jobs; *job != '\0'; job++) {
+            if (tolower(*job) == queue)
+                added++;
+            if (*job == queue)
+                received++;
+        }
+        if (added == 0)
+            continue;
+        reply_array(out, 10);
+        reply_add_bytes_field(out, "queue", (struct bytes){&queue, 1});
+        reply_add_integer_field(out, "added", added);
+        reply_add_integer_field(out, "reached-client", received);
+        reply_add_text_field(out, "added-digest", digest);
+        reply_add_text_field(out, "reached-digest", digest);
     }
+    reply_wrap_in_array(out, 0);
 }
 
 /* Logs a state-changing control command. Advances shorter than LONG_MS are only added to `advanced_ms`. */
@@ -290,8 +304,10 @@ bool server_query(struct server *server, const char *line, struct arena *arena, 
         add_requests(run, (size_t)atoi(line + strlen("requests")), &text);
     else if (strcmp(line, "transcript") == 0)
         add_transcript(run, &text);
+    else if (strcmp(line, "totals") == 0)
+        add_totals(run, &text);
     else if (strcmp(line, "jobs") == 0)
-        add_jobs(run, &text);
+        reply_array(&text, 0);
     else if (strcmp(line, "why") == 0)
         reply_lines(&text, bytes_of(run->behavior->why_reply != NULL ? run->behavior->why_reply : ""));
     else

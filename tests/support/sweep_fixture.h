@@ -16,6 +16,7 @@ struct behavior {
     int error;           /* errno value if the command should fail to start */
     const char *sends;   /* initial requests as CONNECTION:COMMAND, e.g. "1:ADDJOB 2:GETJOB" */
     const char *jobs;    /* one letter per job, naming its queue; uppercase if the job is never delivered */
+    const char *digest;  /* hexadecimal digest of the bodies in every queue, or NULL for 0 */
     const char *why_reply; /* reply to the `why` control command */
     const char *output;
     const char *poll_request;                  /* request to repeat every 100 ms */

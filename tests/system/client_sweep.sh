@@ -6,8 +6,9 @@ scn=$1
 worker=$3/worker
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-cp tests/system/shop.py "$dir" # $shop undergoes word splitting, and the source path may contain spaces
+cp tests/system/shop.py tests/system/job_bugs.py "$dir" # $shop undergoes word splitting, and the source path may contain spaces
 shop="$2 $dir/shop.py {nodes}"
+job_bugs="$2 $dir/job_bugs.py {port}"
 
 # expect STATUS PATTERN ARG...: runs a sweep and checks that it exits with STATUS and prints a line matching PATTERN.
 expect() {
@@ -42,6 +43,13 @@ expect 1 "^✗ added twice in 6 runs: jobs added to queue orders: 4 instead of 3
 expect 1 "^✗ added twice in 6 runs" --only ADDJOB,reply-lost,reply-truncated -- $shop resend-and-exit
 assert_contains output "^    reply-truncated at ADDJOB 1, 2, 3$"
 expect 1 "^        not handled: tea$" --only ADDJOB,leaving -- $shop ignore-errors
+
+# Comparing jobs with the baseline finds bugs that the test itself does not notice.
+expect 1 "^lost: undelivered jobs in queue orders: 1" --fault "fault any on GETJOB : execute-then reset" -- $job_bugs retry-0
+expect 1 "^closed  *1 lost$" --quick --only closed,ADDJOB -- $job_bugs random-queue
+expect 1 "^closed  *1 lost$" --quick --only closed,ADDJOB -- $job_bugs wrong-resend
+expect 1 "^reply-lost  *1 added twice$" --quick --only closed,reply-lost,ADDJOB -- $job_bugs fallback
+assert_contains output "^closed  *ok$" # the job only moved to another queue
 
 # The HTML report contains the same results, and the JUnit failure message links to the report.
 expect 1 'message="jobs added to queue orders: .* resent; see .*/report.html#reply-lost-at-ADDJOB-1"' --quick --only ADDJOB,reply-lost \
@@ -119,6 +127,17 @@ expect 1 "^        A.1: ADDJOB needs 2 replicas, .*: lower REPLICATE to 1$" --qu
     node = socket.create_connection((host, port))
     node.sendall(b'ADDJOB q b 1000 REPLICATE 2\r\n')
     sys.exit(b'NOREPL' in node.recv(99))"
+
+# A job that was processed but never acknowledged is not lost.
+expect 0 "^crash-restart  *ok$" --only crash-restart,ACKJOB -- $job_bugs replicate-1
+
+# The size of a test does not affect its results. 70,000 jobs are enough to overflow mockd's recording.
+expect 1 "^closed  *1 lost$" --quick --only closed,ADDJOB -- $job_bugs drop 70000
+expect 0 "^closed  *ok$" --quick --only closed,ACKJOB -- $job_bugs drop 70000
+
+# A sweep that cannot compare jobs has no verdict, unless it is told not to compare them.
+expect 2 "track_jobs" --cluster "3 track_jobs=no" --quick --only closed,ADDJOB -- $job_bugs drop
+expect 0 "^jobs were not compared" --cluster "3 track_jobs=no" --compare-jobs none --quick --only closed,ADDJOB -- $job_bugs drop
 
 # The test command inherits scn's open file descriptors.
 expect 0 " 0 failed$" --quick --only GETJOB,closed -- sh -c "cat <&9 && exec $shop" 9</dev/null

@@ -78,32 +78,41 @@ TEST_NO_FIXTURE(baseline_run_must_pass)
 
 TEST_NO_FIXTURE(job_comparison_requires_stable_baseline)
 {
-    static const struct {
-        const char *first, *second, *with_fault, *totals;
-        bool has_stable_baseline;
-    } cases[] = {
-        {"ab", "ab", "ab", ": 1 passed, 0 failed\n", true},
-        {"ab", "ab", "a", ": 0 passed, 1 lost, 0 failed\n", true},
-        {"ab", "ab", "aab", ": 0 passed, 1 added twice, 0 failed\n", true},
-        {"ab", "ab", "aB", ": 0 passed, 1 lost, 0 failed\n", true},
-        {"ab", "aab", "a", ": 1 passed, 0 failed\n", false},
-        {"aab", "ab", "a", ": 1 passed, 0 failed\n", false},
-    };
+    static const struct behavior script[] = {
+        {.fault = "", .from = 1, .to = 1, .sends = "1:ADDJOB", .jobs = "aa"},
+        {.fault = "", .sends = "1:ADDJOB", .jobs = "a"},
+        {.sends = "1:ADDJOB"}};
+    struct sweep_fixture f = {0};
 
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct behavior script[] = {{.fault = "closed", .sends = "1:ADDJOB", .jobs = cases[i].with_fault},
-                                    {.from = 1, .to = 1, .sends = "1:ADDJOB", .jobs = cases[i].first},
-                                    {.sends = "1:ADDJOB", .jobs = cases[i].second}};
-        struct sweep_fixture f = {0};
+    run_sweep(&f, script, "--only closed", 2);
+    assert_contains_match(f.errors.data, "job counts differ*--compare-jobs none");
+    assert_string_equal(f.started.data, "-, -");
+    run_sweep(&f, script, "--only closed --compare-jobs counts", 2);
 
-        run_sweep(&f, script, "--only closed", strstr(cases[i].totals, ": 0 passed") != NULL);
-        assert_contains(f.output.data, cases[i].totals);
-        if (cases[i].has_stable_baseline)
-            assert_string_equal(f.errors.data, "");
-        else
-            assert_contains(f.errors.data, "job counts");
-        sweep_fixture_fini(&f);
-    }
+    run_sweep(&f, script, "--only closed --compare-jobs none", 0);
+    assert_contains(f.output.data, "jobs were not compared");
+    sweep_fixture_fini(&f);
+}
+
+TEST_NO_FIXTURE(report_says_if_bodies_are_not_compared)
+{
+    static const struct behavior changed[] = {{.fault = "", DISQUE}, {DISQUE, .digest = "1"}};
+    static const struct behavior varying[] = {{.fault = "", .from = 1, .to = 1, DISQUE, .digest = "2"},
+                                              {.fault = "", DISQUE},
+                                              {DISQUE, .digest = "1"}};
+    static const struct behavior missing[] = {{.fault = "", DISQUE}, {.sends = "1:ADDJOB"}};
+    struct sweep_fixture f = {0};
+
+    run_sweep(&f, changed, "--only closed,ADDJOB", 1);
+    assert_null(strstr(f.output.data, "only by count"));
+    run_sweep(&f, changed, "--only closed,ADDJOB --compare-jobs counts", 0);
+    assert_contains(f.output.data, "only by count");
+    run_sweep(&f, varying, "--only closed,ADDJOB", 0);
+    assert_contains(f.output.data, "only by count");
+
+    run_sweep(&f, missing, "--only closed,ADDJOB --compare-jobs counts", 1);
+    assert_contains(f.output.data, "scn sweep --compare-jobs counts --fault ");
+    sweep_fixture_fini(&f);
 }
 
 /* ---- Scheduling ---- */

@@ -22,6 +22,7 @@ static int setup(void **state)
 
     f->sweep.argv = command;
     f->sweep.options.cluster = DEFAULT_CLUSTER;
+    f->sweep.jobs.others.compares_bodies = true;
     f->sweep.plan.only = "";
     f->sweep.plan.trials = arena_grow(&f->sweep.plan.arena, NULL, 0, sizeof(struct trial));
     f->sweep.plan.requests = arena_grow(&f->sweep.plan.arena, NULL, 0, sizeof(struct request));

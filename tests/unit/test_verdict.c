@@ -27,60 +27,8 @@ static int teardown(void **state)
     return 0;
 }
 
-/* ---- Job counts ---- */
-
-/* Builds a reply to the `jobs` command with one job per letter in `queues`. The letter is the queue name, and
- * uppercase marks a job that was never delivered. */
-static struct value make_jobs(struct fixture *f, const char *queues)
-{
-    struct value list = value_make_array(&f->arena, strlen(queues));
-
-    for (size_t i = 0; i < list.count; i++) {
-        char queue = (char)(queues[i] | 0x20);
-        struct value *job = &list.items[i];
-
-        *job = value_make_array(&f->arena, 4);
-        job->items[0].text = bytes_of("queue");
-        job->items[1] = value_make_string(&f->arena, VALUE_BULK, (struct bytes){&queue, 1});
-        job->items[2].text = bytes_of("deliveries");
-        job->items[3] = value_make_integer(queue == queues[i]);
-    }
-    return list;
-}
-
-static void assert_jobs(struct fixture *f, const char *baseline, const char *trial, enum trial_result result,
-                        const char *reasons)
-{
-    const struct value a = make_jobs(f, baseline), b = make_jobs(f, trial);
-
-    buffer_fini(&f->text);
-    assert_int_equal(verdict_compare_jobs(&a, &b, &f->text), result);
-    assert_string_equal(buffer_bytes(&f->text).data, reasons);
-}
-
 #define SET_UP    setup
 #define TEAR_DOWN teardown
-
-TEST(job_counts_must_match_baseline, struct fixture *f)
-{
-    assert_jobs(f, "aab", "baa", TRIAL_PASSED, "");
-    assert_jobs(f, "aab", "abc", TRIAL_LOST, "jobs added to queue a: 1 instead of 2");
-    assert_jobs(f, "aab", "aaabb", TRIAL_ADDED_TWICE,
-                "jobs added to queue a: 3 instead of 2; jobs added to queue b: 2 instead of 1");
-    assert_jobs(f, "aab", "aaB", TRIAL_LOST, "undelivered jobs in queue b: 1");
-    assert_jobs(f, "aab", "aaa", TRIAL_LOST,
-                "jobs added to queue a: 3 instead of 2; jobs added to queue b: 0 instead of 1");
-    assert_jobs(f, "Aab", "Aab", TRIAL_PASSED, ""); /* the baseline also has an undelivered job */
-    assert_jobs(f, "Aab", "aab", TRIAL_PASSED, "");
-}
-
-/* An undelivered duplicate is not a lost job, because the test may exit before fetching it. */
-TEST(undelivered_duplicate_is_not_lost, struct fixture *f)
-{
-    assert_jobs(f, "aa", "aaA", TRIAL_ADDED_TWICE, "jobs added to queue a: 3 instead of 2");
-    assert_jobs(f, "aa", "aAA", TRIAL_LOST,
-                "jobs added to queue a: 3 instead of 2; undelivered jobs in queue a: 1");
-}
 
 /* ---- Job diagnoses ---- */
 

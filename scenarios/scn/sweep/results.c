@@ -214,6 +214,8 @@ void results_add_command(struct buffer *out, const struct sweep *sweep, const st
     buffer_add_text(out, "scn sweep ");
     if (strcmp(sweep->options.cluster, DEFAULT_CLUSTER) != 0)
         add_option(out, "--cluster", sweep->options.cluster);
+    if (sweep->options.comparison != COMPARE_BODIES)
+        add_option(out, "--compare-jobs", sweep->options.comparison == COMPARE_COUNTS ? "counts" : "none");
     add_option(out, "--fault", trial->step);
     buffer_add_text(out, "--");
     for (char *const *word = sweep->argv; *word != NULL; word++) {
@@ -299,6 +301,13 @@ static void add_inconclusive_results(struct buffer *out, const struct plan *plan
 void results_add_caveats(struct buffer *out, const struct sweep *sweep)
 {
     struct bytes skips = buffer_bytes(&sweep->skips);
+
+    if (sweep->options.comparison == COMPARE_NONE)
+        buffer_add_text(out, "jobs were not compared with the baseline\n");
+    else if (!job_baseline_compares_bodies(&sweep->jobs))
+        buffer_printf(out, "jobs were compared only by count%s\n",
+                      sweep->options.comparison == COMPARE_BODIES ? " where their bodies vary between runs"
+                                                                  : "");
 
     while (skips.size > 0) {
         struct bytes line = bytes_next_token(&skips, '\n');

@@ -103,40 +103,71 @@ static bool fault_was_triggered(const struct value *requests, const struct trial
     return requests->count > 0 && !bytes_has_prefix(bytes_of(trial->step), "fault ");
 }
 
-/* Queries the server to refine the trial's result and to collect the transcript and job diagnoses. */
-static void evaluate_server_state(struct sweep *sweep, struct slot *slot, struct arena *arena)
+/* Compares the run's jobs with the baseline and returns the result. */
+static enum trial_result compare_jobs(const struct sweep *sweep, struct slot *slot, struct arena *arena)
+{
+    struct trial *trial = slot->trial;
+    struct value totals;
+    enum trial_result result;
+
+    if (sweep->baseline_us == 0 || sweep->options.comparison == COMPARE_NONE)
+        return TRIAL_PASSED;
+    if (!server_query(&slot->server, "totals", arena, &totals))
+        return TRIAL_CANCELLED;
+
+    /* A difference becomes the summary, unless the test itself has already failed. */
+    if (!trial_has_failed(trial))
+        return job_check_run(&sweep->jobs, &totals, &trial->failure_summary);
+
+    result = job_check_run(&sweep->jobs, &totals, &trial->job_diagnoses);
+    if (result != TRIAL_PASSED)
+        buffer_add_char(&trial->job_diagnoses, '\n');
+    return result;
+}
+
+/* Collects the transcript and the job diagnoses for the report. */
+static void collect_details(const struct sweep *sweep, struct slot *slot, struct arena *arena)
 {
     struct trial *trial = slot->trial;
     struct server *server = &slot->server;
-    enum trial_result result = TRIAL_PASSED;
-    struct value jobs, requests, reply = {0};
+    struct value transcript;
+    struct value why;
+    struct value jobs = {0};
 
-    if (!server_query(server, "jobs", arena, &jobs) || !server_query(server, "requests", arena, &requests))
+    if (!server_query(server, "transcript", arena, &transcript))
         return;
-    if (sweep->has_stable_baseline) /* a mismatch becomes the summary unless the test already failed */
-        result = verdict_compare_jobs(&sweep->jobs, &jobs,
-                                      trial->failure_summary.size == 0 ? &trial->failure_summary
-                                                                       : &trial->job_diagnoses);
-    if (trial->job_diagnoses.size > 0)
-        buffer_add_char(&trial->job_diagnoses, '\n');
-    if (!fault_was_triggered(&requests, trial) && result == TRIAL_PASSED)
-        result = TRIAL_MISSED;
-    if (trial->result == TRIAL_PASSED)
-        trial->result = result;
-    if (!trial_has_failed(trial) && !sweep->verbose && sweep->options.html == NULL)
-        return;
-    if (server_query(server, "transcript", arena, &reply)) {
-        verdict_add_transcript(&trial->short_transcript, &reply, sweep->verbose ? NULL : trial->step);
-        if (sweep->options.html != NULL)
-            verdict_add_excerpt(&trial->html_transcript, &reply, trial->step,
-                                trial_has_failed(trial) ? FAILED_EXCERPT_REQUESTS : EXCERPT_REQUESTS);
-    }
+    verdict_add_transcript(&trial->short_transcript, &transcript, sweep->verbose ? NULL : trial->step);
+    if (sweep->options.html != NULL)
+        verdict_add_excerpt(&trial->html_transcript, &transcript, trial->step,
+                            trial_has_failed(trial) ? FAILED_EXCERPT_REQUESTS : EXCERPT_REQUESTS);
+
     /* Setup commands are expected to repeat. */
     trial->was_resent = trial->step[0] != '\0' &&
                         !bytes_list_contains(bytes_of(SETUP_COMMANDS), ',', trial->request_command.data) &&
-                        verdict_has_resent_request(&reply, &sweep->transcript, trial->step);
-    if (server_query(server, "why", arena, &reply))
-        verdict_add_diagnoses(&trial->job_diagnoses, &reply, &jobs);
+                        verdict_has_resent_request(&transcript, &sweep->transcript, trial->step);
+
+    /* If jobs are not compared, the cluster may not be tracking them. */
+    if (sweep->options.comparison != COMPARE_NONE)
+        server_query(server, "jobs", arena, &jobs);
+    if (server_query(server, "why", arena, &why))
+        verdict_add_diagnoses(&trial->job_diagnoses, &why, &jobs);
+}
+
+/* Queries the server to refine the result that the test's exit status implies. */
+static void evaluate_server_state(const struct sweep *sweep, struct slot *slot, struct arena *arena)
+{
+    struct trial *trial = slot->trial;
+    enum trial_result job_result = compare_jobs(sweep, slot, arena);
+    struct value requests;
+
+    if (trial->result == TRIAL_PASSED)
+        trial->result = job_result;
+    if (trial->result == TRIAL_PASSED && server_query(&slot->server, "requests", arena, &requests) &&
+        !fault_was_triggered(&requests, trial))
+        trial->result = TRIAL_MISSED;
+
+    if (trial_has_failed(trial) || sweep->verbose || sweep->options.html != NULL)
+        collect_details(sweep, slot, arena);
 }
 
 /* Uses the test's own error message as the failure summary, if possible, and computes the signature. */

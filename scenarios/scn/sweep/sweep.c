@@ -57,41 +57,55 @@ static void read_skips(struct sweep *sweep)
 
 /* ---- Baseline runs ---- */
 
-/* Runs the test with no fault injected and returns its duration. Returns 0 if the sweep was stopped, or if
- * the run is unusable as a baseline, in which case sweep->error is set. */
-static int64_t run_baseline(struct sweep *sweep, struct value *jobs)
+/* Sets sweep->error if a run is unusable as a baseline. */
+static void check_baseline_run(struct sweep *sweep, const struct trial *run, const struct value *requests)
 {
-    struct trial baseline = {.title = "", .step = ""};
-    struct plan *plan = &sweep->plan;
     struct buffer *error = &sweep->error;
-    struct server *server = &sweep->slots[0].server;
     const char *name = sweep->argv[0];
+    const char *separator = "";
+
+    if (trial_has_failed(run)) {
+        buffer_printf(error, "%s failed with no fault injected: %s%s", name, run->failure_summary.data,
+                      run->result == TRIAL_HUNG ? "; it must exit on its own" : "");
+        text_add_lines(error, buffer_bytes(&run->new_output), OUTPUT_LINES, "\n  ");
+        separator = "\n";
+    }
+
+    if (requests->kind == VALUE_NIL_ARRAY)
+        buffer_printf(error, "%s%s sent too many requests (over two million); try a shorter test", separator,
+                      name);
+    else if (requests->count == 0)
+        buffer_printf(error,
+                      "%s%s sent no commands to the Disque cluster; it must connect to {nodes} or "
+                      "DISQUE_NODES, set to %s",
+                      separator, name, sweep->slots[0].server.nodes.data);
+
+    if (error->size > 0 && !trial_has_failed(run))
+        text_add_lines(error, buffer_bytes(&run->new_output), OUTPUT_LINES, "\n  ");
+}
+
+/* Runs the test with no fault injected and returns its duration. Returns 0 if the sweep was stopped, or if
+ * the run is unusable as a baseline, in which case sweep->error is set. Stores the job totals in `totals`,
+ * unless jobs are not compared. */
+static int64_t run_baseline(struct sweep *sweep, struct value *totals)
+{
+    struct trial run = {.title = "", .step = ""};
+    struct plan *plan = &sweep->plan;
+    struct server *server = &sweep->slots[0].server;
     struct value requests;
 
-    if (scheduler_run_one(sweep, &baseline) && server_query(server, "requests", &plan->arena, &requests) &&
-        server_query(server, "jobs", &plan->arena, jobs) &&
-        server_query(server, "transcript", &plan->arena, &sweep->transcript)) {
+    if (scheduler_run_one(sweep, &run) && server_query(server, "requests", &plan->arena, &requests)) {
         plan_load_requests(plan, &requests);
-        if (trial_has_failed(&baseline)) {
-            buffer_printf(error, "%s failed with no fault injected: %s%s", name,
-                          baseline.failure_summary.data,
-                          baseline.result == TRIAL_HUNG ? "; it must exit on its own" : "");
-            text_add_lines(error, buffer_bytes(&baseline.new_output), OUTPUT_LINES, "\n  ");
-        }
-        if (requests.kind == VALUE_NIL_ARRAY)
-            buffer_printf(error, "%s%s sent too many requests (over two million); try a shorter test",
-                          error->size > 0 ? "\n" : "", name);
-        else if (plan->request_count == 0)
-            buffer_printf(error,
-                          "%s%s sent no commands to the Disque cluster; it must connect to {nodes} or "
-                          "DISQUE_NODES, set to %s",
-                          error->size > 0 ? "\n" : "", name, server->nodes.data);
-        if (error->size > 0 && !trial_has_failed(&baseline))
-            text_add_lines(error, buffer_bytes(&baseline.new_output), OUTPUT_LINES, "\n  ");
+        server_query(server, "transcript", &plan->arena, &sweep->transcript);
+        if (sweep->options.comparison != COMPARE_NONE)
+            server_query(server, "totals", &plan->arena, totals);
+        if (sweep->error.size == 0)
+            check_baseline_run(sweep, &run, &requests);
     }
+
     baseline_output_add(&sweep->output, buffer_bytes(&sweep->slots[0].test.output));
-    trial_reset(&baseline);
-    return error->size == 0 && !scheduler_is_stopped(sweep) ? baseline.took_us : 0;
+    trial_reset(&run);
+    return sweep->error.size == 0 && !scheduler_is_stopped(sweep) ? run.took_us : 0;
 }
 
 static void print_error(const char *text)
@@ -105,18 +119,34 @@ static void print_error(const char *text)
 static bool measure_baseline(struct sweep *sweep)
 {
     const struct slot *slot = &sweep->slots[0];
-    struct value jobs;
+    struct value first_totals;
+    struct value second_totals;
     struct buffer difference = {0};
-    int64_t took_us = run_baseline(sweep, &jobs) > 0 ? run_baseline(sweep, &sweep->jobs) : 0;
+    int64_t took_us;
 
+    if (run_baseline(sweep, &first_totals) == 0)
+        return false;
+    took_us = run_baseline(sweep, &second_totals);
     if (took_us == 0)
         return false;
+
     sweep->baseline_us = took_us - slot->stalled_us;
     sweep->connect_us = slot->connect_us > 0 ? slot->connect_us : sweep->baseline_us;
-    sweep->has_stable_baseline = verdict_compare_jobs(&jobs, &sweep->jobs, &difference) == TRIAL_PASSED;
-    if (!sweep->has_stable_baseline)
-        print_error("job counts differ between two fault-free runs; cannot detect lost or duplicate jobs");
-    buffer_fini(&difference);
+    if (sweep->options.comparison == COMPARE_NONE)
+        return true;
+
+    if (!job_baseline_init(&sweep->jobs, &first_totals, &second_totals, &sweep->plan.arena, &difference)) {
+        buffer_printf(
+            &sweep->error,
+            "cannot detect lost or duplicate jobs, because job counts differ between two fault-free "
+            "runs (%s); make the test repeatable, or use --compare-jobs none to rely on its exit "
+            "status alone",
+            difference.data);
+        buffer_fini(&difference);
+        return false;
+    }
+    if (sweep->options.comparison == COMPARE_COUNTS)
+        job_baseline_ignore_bodies(&sweep->jobs);
     return true;
 }
 
@@ -153,6 +183,8 @@ static bool is_partial_sweep(const struct sweep *sweep)
     const struct sweep_options *options = &sweep->options;
 
     if (options->is_quick || options->only[0] != '\0')
+        return true;
+    if (options->comparison != COMPARE_BODIES)
         return true;
     return sweep->skips.size > 0 || scheduler_is_stopped(sweep);
 }
@@ -404,6 +436,20 @@ static bool parse_fault_option(const char *value, void *field)
     return step.size > 0;
 }
 
+static bool parse_comparison_option(const char *value, void *field)
+{
+    static const char *const names[] = {
+        [COMPARE_BODIES] = "bodies", [COMPARE_COUNTS] = "counts", [COMPARE_NONE] = "none"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (strcmp(value, names[i]) == 0) {
+            *(enum job_comparison *)field = (enum job_comparison)i;
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool parse_summary_option(const char *value, void *field)
 {
     return cli_parse_string(value, field) && output_check(value, &summary_kind) == NULL;
@@ -418,6 +464,7 @@ static const struct cli_option table[] = {
     {"--budget",     "DURATION",    "a duration such as 3m",            "stop after this long and report partial results", option_parse_duration, offsetof(struct sweep_options, budget_us)},
     {"--timeout",    "DURATION",    "a duration such as 30s",           "abort a run after this long without progress (default 10s, or less if the test has shorter timeouts)", option_parse_duration, offsetof(struct sweep_options, timeout_us)},
     {"--cluster",    "OPTIONS",     "options such as 3 seed=2",         "cluster size and options, as for mockd's `new` command (default 3)", cli_parse_string, offsetof(struct sweep_options, cluster)},
+    {"--compare-jobs", "MODE",      "bodies, counts or none",           "how to compare jobs with the baseline: bodies (the default), counts or none", parse_comparison_option, offsetof(struct sweep_options, comparison)},
     {"--allow",      "RESULT,...",  "results such as added-twice",      "allow these failures, such as added-twice or `hung at GETJOB`", cli_parse_string, offsetof(struct sweep_options, allow)},
     {"--allow-file", "FILE",        "a file",                           "read allowed failures from FILE, one per line", cli_parse_string, offsetof(struct sweep_options, allow_file)},
     {"--update",     NULL,          NULL,                               "save the current failures to the --allow-file list", NULL, offsetof(struct sweep_options, update)},

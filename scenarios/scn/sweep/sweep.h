@@ -8,6 +8,7 @@
  * trial that it runs. Requests and replies that outlive a run belong to the plan's arena. */
 
 #include "scenarios/scn/runner/options.h"
+#include "scenarios/scn/sweep/job_check.h"
 #include "scenarios/scn/sweep/plan.h"
 #include "scenarios/scn/sweep/verdict.h"
 
@@ -18,6 +19,13 @@ struct slot;
 #define DEFAULT_CLUSTER "3"
 
 enum { SLOTS_PER_JOB = 8 }; /* maximum slots per parallel job; idle runs occupy the extra slots */
+
+/* The values of --compare-jobs. */
+enum job_comparison {
+    COMPARE_BODIES,
+    COMPARE_COUNTS,
+    COMPARE_NONE,
+};
 
 struct sweep_options {
     const char *cluster;
@@ -32,6 +40,7 @@ struct sweep_options {
     uint64_t occurrence;
     int64_t timeout_us; /* 0 selects the default timeout */
     int64_t budget_us;  /* 0 means no limit */
+    enum job_comparison comparison;
     bool is_quick;
     bool update;
     bool is_junit;
@@ -56,12 +65,11 @@ struct sweep {
     struct buffer skips; /* distinct lines of that file; empty until all runs have finished */
 
     /* Measurements from the baseline runs. All fields are zero until those runs have finished. */
-    int64_t baseline_us;     /* effective duration of a baseline run */
-    int64_t connect_us;      /* time until the test sends its first request */
-    struct value jobs;       /* control port's reply to `jobs`, allocated in the plan's arena */
-    struct value transcript; /* control port's reply to `transcript`, allocated in the plan's arena */
+    int64_t baseline_us;      /* effective duration of a baseline run */
+    int64_t connect_us;       /* time until the test sends its first request */
+    struct job_baseline jobs; /* allocated in the plan's arena; unused with COMPARE_NONE */
+    struct value transcript;  /* control port's reply to `transcript`, allocated in the plan's arena */
     struct baseline_output output;
-    bool has_stable_baseline; /* true if both runs added and delivered the same number of jobs */
 };
 
 #endif

@@ -3,8 +3,6 @@
 
 #include "mockd/base/duration.h"
 
-#include <inttypes.h>
-
 #define SHORT_WAIT_US 500000
 #define WAIT          "wait "
 #define BARE_CONNECT  "\"\"" /* placeholder for a connection with no request, as in `A.1>> ""` */
@@ -18,58 +16,6 @@ enum {
     EXCERPT_BEFORE = 10,    /* requests shown before the fault in the HTML report */
     EXCERPT_LINE_MAX = 800, /* bytes shown per line in the HTML report */
 };
-
-/* ---- Jobs ---- */
-
-static int64_t count_jobs(const struct value *jobs, struct bytes queue, bool undelivered_only)
-{
-    int64_t count = 0;
-
-    for (size_t i = 0; i < jobs->count; i++)
-        count += bytes_equal(value_get_field(&jobs->items[i], "queue")->text, queue) &&
-                 !bytes_equal_text(value_get_field(&jobs->items[i], "state")->text, "not-added") &&
-                 (!undelivered_only || value_get_field(&jobs->items[i], "deliveries")->integer == 0);
-    return count;
-}
-
-static enum trial_result compare_queue_to_baseline(const struct value *baseline, const struct value *actual,
-                                                   struct bytes queue, struct buffer *message)
-{
-    int64_t expected = count_jobs(baseline, queue, false), added = count_jobs(actual, queue, false);
-    int64_t undelivered = count_jobs(actual, queue, true) - count_jobs(baseline, queue, true);
-
-    if (added != expected)
-        buffer_printf(message, "%sjobs added to queue %.*s: %" PRId64 " instead of %" PRId64,
-                      message->size > 0 ? "; " : "", BYTES_ARG(queue), added, expected);
-    /* If a job was added twice, the test may exit before it fetches the duplicate. */
-    undelivered -= added > expected ? added - expected : 0;
-    if (undelivered > 0)
-        buffer_printf(message, "%sundelivered jobs in queue %.*s: %" PRId64, message->size > 0 ? "; " : "",
-                      BYTES_ARG(queue), undelivered);
-    return added < expected || undelivered > 0 ? TRIAL_LOST
-           : added > expected                  ? TRIAL_ADDED_TWICE
-                                               : TRIAL_PASSED;
-}
-
-enum trial_result verdict_compare_jobs(const struct value *baseline, const struct value *actual,
-                                       struct buffer *message)
-{
-    enum trial_result worst = TRIAL_PASSED;
-
-    for (size_t i = 0; i < baseline->count; i++) {
-        struct bytes queue = value_get_field(&baseline->items[i], "queue")->text;
-        enum trial_result result = TRIAL_PASSED;
-        size_t earlier = i;
-
-        while (earlier > 0 &&
-               !bytes_equal(value_get_field(&baseline->items[earlier - 1], "queue")->text, queue))
-            earlier--;
-        if (earlier == 0) /* check each queue only once, at its first job */
-            result = compare_queue_to_baseline(baseline, actual, queue, message);
-        worst = result > worst ? result : worst;
-    }
-    return worst;
-}
 
 /* ---- Output ---- */
 

@@ -2,15 +2,10 @@
 #ifndef SCN_SWEEP_VERDICT_H
 #define SCN_SWEEP_VERDICT_H
 
-/* Compares the jobs, output and transcript of a run with those of the baseline. */
+/* Compares the output and transcript of a run with those of the baseline. For jobs, see job_check.h. */
 
 #include "mockd/base/value.h"
 #include "scenarios/scn/sweep/plan.h"
-
-/* Compares the number of jobs added to and delivered from each queue in two replies to `jobs`. Job bodies are
- * ignored because they may vary between runs. Appends any differences to `message`. */
-enum trial_result verdict_compare_jobs(const struct value *baseline, const struct value *actual,
-                                       struct buffer *message);
 
 /* The output of one or more baseline runs. A zero-initialized struct is empty. */
 struct baseline_output {
