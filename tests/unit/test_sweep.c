@@ -736,7 +736,7 @@ TEST_NO_FIXTURE(single_run_prints_full_transcript)
          0,
          "crash A",
          "\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n\npassed\n",
-         "50: save shop.scn\n"},
+         "50: save shop.scn\n50: check finished\n"},
         {"--fault fault~any~on~ADDJOB~:~close",
          {.sends = "1:ADDJOB 2:ADDJOB", .jobs = "a", .status = FAILS},
          1,
@@ -749,7 +749,7 @@ TEST_NO_FIXTURE(single_run_prints_full_transcript)
          0,
          "crash A then crash B",
          "\nA.1> ADDJOB\n  _\nA.1> GETJOB\n  _\n\n\npassed\n",
-         ""},
+         "50: check finished\n"},
         /* The test never sends the command that the fault targets. */
         {"--fault fault~any~on~QLEN~:~close",
          {DISQUE, .status = FAILS},

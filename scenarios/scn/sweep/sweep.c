@@ -310,13 +310,18 @@ static bool is_same_step(struct bytes a, struct bytes b)
     return is_same;
 }
 
+static bool is_fault_step(struct bytes step)
+{
+    step = bytes_trim(step);
+    return bytes_equal_text_nocase(bytes_next_token(&step, ' '), "fault");
+}
+
 /* Returns true for a `fault` step that is not `optional` and has no probability. */
 static bool is_required_fault(struct bytes step)
 {
     struct bytes word;
 
-    step = bytes_trim(step);
-    if (!bytes_equal_text_nocase(bytes_next_token(&step, ' '), "fault"))
+    if (!is_fault_step(step))
         return false;
     while (step.size > 0 && !bytes_equal_text(word = bytes_next_token(&step, ' '), ":"))
         if (bytes_equal_text_nocase(word, "optional") || (word.size > 0 && word.data[word.size - 1] == '%'))
@@ -361,6 +366,19 @@ static bool list_untriggered_faults(struct sweep *sweep, struct buffer *out)
     return true;
 }
 
+/* Steps such as `after 1h crash A` and `drop A->B SETACK` mark no request, so only mockd knows whether they
+ * took effect. Returns false and sets sweep->error if one did not. */
+static bool check_other_steps_finished(struct sweep *sweep)
+{
+    struct bytes steps = buffer_bytes(&sweep->options.fault);
+    struct value reply;
+
+    while (steps.size > 0)
+        if (!is_fault_step(next_step(&steps)))
+            return server_query(&sweep->slots[0].server, "check finished", &sweep->plan.arena, &reply);
+    return true;
+}
+
 /* Prints the result of a run with --fault and returns the exit status. */
 static int report_custom_trial(struct sweep *sweep, struct trial *trial)
 {
@@ -373,7 +391,7 @@ static int report_custom_trial(struct sweep *sweep, struct trial *trial)
         return EXIT_INVALID;
     read_skips(sweep);
     has_failed = trial_has_failed(trial) || untriggered.size > 0;
-    if (untriggered.size > 0 && trial->result == TRIAL_PASSED)
+    if (trial->result == TRIAL_PASSED && (untriggered.size > 0 || !check_other_steps_finished(sweep)))
         trial->result = TRIAL_MISSED;
 
     buffer_printf(&report, "\n%s\n%s\n", buffer_bytes(&trial->short_transcript).data,
@@ -390,11 +408,11 @@ static int report_custom_trial(struct sweep *sweep, struct trial *trial)
 
     if (has_failed)
         return EXIT_FAILED;
-    if (trial->result == TRIAL_MISSED) {
+    if (trial->result == TRIAL_PASSED)
+        return EXIT_PASSED;
+    if (sweep->error.size == 0)
         buffer_add_text(&sweep->error, "no fault was tested, because none triggered");
-        return EXIT_INVALID;
-    }
-    return EXIT_PASSED;
+    return EXIT_INVALID;
 }
 
 /* Runs the test once with the --fault steps. If they match a planned trial, uses that trial's settings. */
