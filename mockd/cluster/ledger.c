@@ -15,7 +15,7 @@ static enum ledger_state derive_state(const struct ledger_job *job)
 
     if (job->is_acknowledged)
         return LEDGER_COMPLETED;
-    if (job->is_at_most_once && job->has_reached_client)
+    if (job->retry_s == 0 && job->has_reached_client)
         return LEDGER_COMPLETED;
 
     if (job->copies > 0 || job->unsent_replies > 0)
@@ -43,7 +43,7 @@ static bool is_loss_a_violation(const struct ledger_job *job)
 {
     if (!job->was_id_returned || job->deliveries > 0)
         return false;
-    if (job->is_at_most_once || job->was_withdrawn)
+    if (job->retry_s == 0 || job->was_withdrawn)
         return false;
     return job->destroyed_replicas < job->repl;
 }
@@ -62,7 +62,7 @@ static bool should_ack_have_spread(const struct ledger *ledger, const struct led
 
 static enum ledger_finding classify_redelivery(const struct ledger *ledger, const struct ledger_job *job)
 {
-    if (job->is_at_most_once)
+    if (job->retry_s == 0)
         return FINDING_AT_MOST_ONCE;
     if (!should_ack_have_spread(ledger, job))
         return FINDING_DUPLICATE;
@@ -154,7 +154,7 @@ static struct ledger_job *open_record(struct ledger *ledger, int node, const str
         .state = LEDGER_OUTSTANDING,
         .origin = ORIGIN_PEER,
         .repl = replica->repl,
-        .is_at_most_once = replica->retry_s == 0,
+        .retry_s = replica->retry_s,
         .node = node,
         .added_at_us = mockd_now_us(ledger->cluster),
         .body_hash = hash_body(body),
@@ -265,7 +265,7 @@ static void record_delivery(struct ledger *ledger, struct ledger_job *job, struc
     job->deliveries++;
     job->unsent_replies++;
     job->is_acknowledged = false;
-    if (job->is_at_most_once)
+    if (job->retry_s == 0)
         remove_replica(job, replica, REMOVAL_FETCHED);
 }
 

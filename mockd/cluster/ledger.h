@@ -107,8 +107,8 @@ struct ledger_job {
     unsigned unsent_replies;     /* ADDJOB and GETJOB replies that have been neither sent nor destroyed */
     unsigned repl;               /* replication factor */
     unsigned destroyed_replicas; /* replicas that were evicted or discarded */
-    bool is_at_most_once;
-    bool has_addjob_succeeded; /* true even if the reply was then destroyed */
+    uint32_t retry_s;            /* RETRY; 0 for at-most-once delivery */
+    bool has_addjob_succeeded;   /* true even if the reply was then destroyed */
     bool was_id_returned;
     bool has_reached_client;
     bool is_acknowledged; /* true if the job was acknowledged and has not been queued or fetched since */

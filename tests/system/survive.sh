@@ -93,6 +93,8 @@ expect 2 'no fault was tested.* budget' --budget 1us scenarios/guarantees/replic
 expect 2 'no fault was tested.* applies' --only partition "$dir/short.scn" # a single node cannot be partitioned
 printf 'cluster 1\nA> PING\n' >"$dir/no-job.scn"
 expect 2 'scn: .*ADDJOB' "$dir/no-job.scn"
+printf 'cluster 1\nA> ADDJOB q b 0 REPLICATE 2\n  _\n' >"$dir/rejected.scn"
+expect 2 'no job to follow' "$dir/rejected.scn"
 printf 'cluster 1\nfrob\n' >"$dir/invalid.scn" # a parse error must not also be reported as a missing ADDJOB
 expect 2 'frob' "$dir/invalid.scn"
 ! grep 'scn: .*ADDJOB' "$dir/output" || fail "a parse error was also reported as a missing ADDJOB"

@@ -331,6 +331,59 @@ TEST(clients_and_workers_continue_after_fault)
     }
 }
 
+TEST(jobs_are_followed_however_they_are_added)
+{
+    static const char *const scenarios[] = {
+        "A> ADDJOB q b 0 REPLICATE 1\n  later\nA> PING\n  later\nA<\n  _\nA<\n  +PONG\n",
+        "A>> \"ADDJOB q b 0 REPLICATE 1\\r\\n\"\nA<\n  _\n",
+        "produce A queue=q count=3 replicate=1\nwait 1s\n",
+        "produce A queue=q count=3 replicate=1\nwait 1s\nB> ADDJOB other b 0 REPLICATE 1\n",
+    };
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < ARRAY_LEN(scenarios); i++) {
+        load_scenario(f, scenarios[i]);
+        assert_int_equal(outcome_with_fault(f, (int)f->subject.end, "crash A"), JOB_OUTCOME_LOST);
+        assert_int_equal(outcome_with_fault(f, (int)f->subject.end, "freeze A"), JOB_OUTCOME_ONCE);
+    }
+}
+
+TEST(pipelined_replies_are_matched_to_their_commands)
+{
+    struct fixture *f = *state;
+
+    load_scenario(f, ADD("a", "RETRY 2") "A.w> GETJOB FROM q\n  later\nA.w> PING\n  later\n"
+                                         "A.w<\n  [[_, $a, _]]\nA.w<\n  +PONG\nA.w> ACKJOB $a\n  1\n");
+    assert_int_equal(attempt_run(&f->subject, NULL, 0, NULL, NULL), JOB_OUTCOME_ONCE);
+    assert_int_equal(outcome_with_fault(f, 6, "fault A on ACKJOB : reset"), JOB_OUTCOME_DUPLICATE);
+}
+
+TEST(resent_body_counts_as_duplicate)
+{
+#define CLIENT     "client p nodes=A\n"
+#define ADD_X      "p: addjob q x replicate=1 retry=2s allow_resend=yes\n"
+#define LOSE_REPLY "fault any on ADDJOB : execute-then reset"
+    struct fixture *f = *state;
+
+    load_scenario(f, CLIENT ADD_X);
+    assert_int_equal(outcome_with_fault(f, 1, LOSE_REPLY), JOB_OUTCOME_DUPLICATE);
+    assert_int_equal(outcome_with_fault(f, 1, "fault any on ADDJOB : reset"), JOB_OUTCOME_ONCE);
+
+    /* A scenario may add the same body twice on purpose. */
+    load_scenario(f, CLIENT ADD_X ADD_X);
+    assert_int_equal(attempt_run(&f->subject, NULL, 0, NULL, NULL), JOB_OUTCOME_ONCE);
+    assert_int_equal(outcome_with_fault(f, 1, LOSE_REPLY), JOB_OUTCOME_DUPLICATE);
+    load_scenario(f, "A> ADDJOB q x 0 REPLICATE 1\nA> ADDJOB q x 0 REPLICATE 1\n");
+    assert_int_equal(outcome_with_fault(f, 1, LOSE_REPLY), JOB_OUTCOME_ONCE);
+
+    /* A resend is not intentional just because the scenario's own fault causes it. */
+    load_scenario(f, LOSE_REPLY "\n" CLIENT ADD_X);
+    assert_int_equal(attempt_run(&f->subject, NULL, 0, NULL, NULL), JOB_OUTCOME_DUPLICATE);
+#undef CLIENT
+#undef ADD_X
+#undef LOSE_REPLY
+}
+
 /* Only the first 32 clients can be killed, but any number of clients can fetch jobs. */
 TEST(job_outcome_is_tracked_with_more_than_32_clients)
 {

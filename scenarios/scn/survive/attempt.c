@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/survive/attempt.h"
 
+#include "mockd/cluster/cluster.h"
+#include "mockd/cluster/ledger.h"
 #include "scenarios/scn/runner/calls.h"
+#include "scenarios/scn/runner/conn_steps.h"
 #include "scenarios/scn/runner/match.h"
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/run_client.h"
@@ -14,16 +17,22 @@ enum { DRAIN_TRIES_MAX = 1000 }; /* limit on consecutive drain iterations that d
 
 static const struct bytes rest_queue = {"rest_queue", 10}; /* queue variable of the drain steps */
 
-/* The state of a job as observed by clients. This can differ from the nodes' view (see ledger.h),
- * because a reply can be lost and a client can be killed after it receives a job. */
+/* What the clients have done with a job. The ledger supplies the list of jobs but cannot supply this, because
+ * a client can be killed after it receives or even acknowledges a job. */
 struct seen_job {
     char id[DISQ_ID_LEN + 1];
-    bool is_added; /* a client received the reply to ADDJOB */
     bool is_acked; /* a client received the reply to ACKJOB or FASTACK */
     bool is_done;  /* a client finished processing the job; see record_processed_jobs */
     bool is_after_ack;
     unsigned deliveries;
     uint32_t recipients; /* bit mask of the clients that received the job */
+};
+
+/* The commands that a client has sent, which tell how to interpret its replies. */
+struct sent_commands {
+    const struct step *latest;
+    const struct step **unanswered; /* oldest first; more than one only if the client pipelines */
+    size_t unanswered_count;
 };
 
 struct attempt {
@@ -39,8 +48,8 @@ struct attempt {
     uint32_t started, dead;          /* bit masks of the started and the killed clients */
     struct seen_job *jobs;           /* jobs in the order in which clients first saw them */
     size_t job_count;
-    uint64_t deliveries;          /* total number of job deliveries */
-    const struct step **commands; /* most recent command of each client */
+    uint64_t deliveries;        /* total number of job deliveries */
+    struct sent_commands *sent; /* indexed by client */
 };
 
 /* ---- Clients ---- */
@@ -64,6 +73,38 @@ static const struct step *find_reply_reading_step(const struct run *run, const s
         if ((step->kind->flags & STEP_COLLECTS) && step_client_index(step) == step_client_index(blocked))
             return step;
     return blocked;
+}
+
+/* Records that a step is about to send a command or make a call. */
+static void note_sent_command(struct attempt *attempt, const struct step *step)
+{
+    const struct run_client *client = &attempt->run.clients[step->client];
+    struct sent_commands *sent = &attempt->sent[step->client];
+    bool will_reconnect = client->conn.state > CONN_OPEN && client->conn.in.size == 0;
+
+    if (!client->is_raw || will_reconnect)
+        sent->unanswered_count = 0; /* no earlier reply can still arrive */
+    sent->latest = step;
+
+    /* Raw input can produce any number of replies. */
+    if (step->kind->run == run_raw_step)
+        return;
+    sent->unanswered = xrealloc(sent->unanswered, (sent->unanswered_count + 1) * sizeof(*sent->unanswered));
+    sent->unanswered[sent->unanswered_count++] = step;
+}
+
+/* Returns the command that the client's next reply answers, or NULL if the client has sent none. */
+static const struct step *take_answered_command(struct sent_commands *sent)
+{
+    const struct step *oldest;
+
+    if (sent->unanswered_count == 0)
+        return sent->latest; /* a `within` step receives one reply per attempt */
+
+    oldest = sent->unanswered[0];
+    sent->unanswered_count--;
+    memmove(sent->unanswered, sent->unanswered + 1, sent->unanswered_count * sizeof(*sent->unanswered));
+    return oldest;
 }
 
 /* ---- Variables ---- */
@@ -103,33 +144,25 @@ static bool has_all_variables(const struct run *run, const struct word *word)
 
 /* ---- Jobs ---- */
 
-static struct seen_job *track_job(struct attempt *attempt, struct bytes id)
+static struct seen_job *find_seen_job(const struct attempt *attempt, struct bytes id)
 {
-    struct seen_job *job;
-
     for (size_t i = 0; i < attempt->job_count; i++)
         if (bytes_equal_text(id, attempt->jobs[i].id))
             return &attempt->jobs[i];
+    return NULL;
+}
+
+static struct seen_job *track_job(struct attempt *attempt, struct bytes id)
+{
+    struct seen_job *job = find_seen_job(attempt, id);
+
+    if (job != NULL)
+        return job;
     attempt->jobs = xrealloc(attempt->jobs, (attempt->job_count + 1) * sizeof(*attempt->jobs));
     job = &attempt->jobs[attempt->job_count++];
     *job = (struct seen_job){0};
     memcpy(job->id, id.data, id.size < DISQ_ID_LEN ? id.size : DISQ_ID_LEN);
     return job;
-}
-
-static void record_added_job(struct attempt *attempt, const struct step *command, const struct value *value)
-{
-    int64_t *retry_us = &attempt->subject->baseline->retry_us;
-    struct mockd_job seen;
-
-    if (value->text.size != DISQ_ID_LEN)
-        return;
-    track_job(attempt, value->text)->is_added = true;
-    set_var(&attempt->run.vars, rest_queue, run_expand_word(&attempt->run, &command->words.list[1]));
-    for (int i = 0; i < attempt->subject->scenario->cluster.nodes; i++)
-        if (mockd_inspect_job(attempt->run.target->mock, i, value->text.data, &seen) == 0 &&
-            *retry_us < seen.retry_s * INT64_C(1000000))
-            *retry_us = seen.retry_s * INT64_C(1000000);
 }
 
 static void record_delivered_jobs(struct attempt *attempt, const struct step *command,
@@ -163,7 +196,7 @@ static void record_aborted_work_call(struct attempt *attempt, int client)
     const struct work *work = attempt->run.clients[client].work;
 
     if (work != NULL)
-        (work->is_done ? record_work_call : record_delivered_jobs)(attempt, attempt->commands[client],
+        (work->is_done ? record_work_call : record_delivered_jobs)(attempt, attempt->sent[client].latest,
                                                                    &work->result);
 }
 
@@ -193,13 +226,12 @@ static void record_acked_jobs(struct attempt *attempt, const struct step *comman
 static const struct {
     const char *name;
     void (*record)(struct attempt *attempt, const struct step *command, const struct value *value);
-} recorders[] = {{"ADDJOB", record_added_job},
-                 {"GETJOB", record_delivered_jobs},
+} recorders[] = {{"GETJOB", record_delivered_jobs},
                  {"work", record_work_call},
                  {"ACKJOB", record_acked_jobs},
                  {"FASTACK", record_acked_jobs}};
 
-bool is_command(const struct step *step, const char *name)
+static bool is_command(const struct step *step, const char *name)
 {
     return step->words.count > 0 &&
            bytes_equal_text_nocase(word_get_literal_prefix(&step->words.list[0]), name);
@@ -256,7 +288,8 @@ static void record_processed_jobs(struct attempt *attempt, const struct step *st
 static bool on_step_result(struct run *run, const struct step *step, const struct value *value)
 {
     struct attempt *attempt = (struct attempt *)run;
-    const struct step *command = attempt->commands[step_client_index(step)], *expecting = step;
+    const struct step *command = take_answered_command(&attempt->sent[step_client_index(step)]);
+    const struct step *expecting = step;
     bool matches = value->kind != VALUE_ERROR && value->kind != VALUE_FAILURE;
 
     if (step->expect.kind == EXPECT_BLOCKED)
@@ -283,7 +316,7 @@ static void send_step(struct attempt *attempt, const struct step *step)
     int64_t start_us = run_now_us(run);
 
     if (client >= 0 && !(step->kind->flags & STEP_COLLECTS))
-        attempt->commands[client] = step;
+        note_sent_command(attempt, step);
     attempt->started |= client_index_to_mask(client);
     record_processed_jobs(attempt, step);
     attempt->has_value = false;
@@ -419,23 +452,110 @@ static bool run_step(struct run *run, const struct step *step)
     return !run->has_failed;
 }
 
-/* Returns the worst job outcome. Without `done` steps, a job counts as done if a live client holds it. */
+/* ---- Outcomes ---- */
+
+static const struct ledger *get_ledger(const struct attempt *attempt)
+{
+    return attempt->run.target->mock->ledger;
+}
+
+/* Returns the job's record if a client of the scenario received it, and NULL otherwise. */
+static const struct seen_job *find_delivered_job(const struct attempt *attempt, const struct ledger_job *job)
+{
+    const struct seen_job *seen = find_seen_job(attempt, job_id_bytes(&job->id));
+
+    return seen != NULL && seen->deliveries > 0 ? seen : NULL;
+}
+
+static bool has_content(const struct ledger_job *job, struct bytes queue, struct bytes body)
+{
+    return bytes_equal(ledger_job_body(job), body) && bytes_equal(buffer_bytes(&job->queue->name), queue);
+}
+
+/* Returns true if clients received the job's body under more IDs than the scenario adds on purpose, which
+ * means that an ADDJOB was resent. */
+static bool was_added_twice(const struct attempt *attempt, const struct ledger_job *job)
+{
+    const struct baseline *baseline = attempt->subject->baseline;
+    size_t delivered = 0;
+    size_t intended = 0;
+
+    for (size_t i = 0; i < baseline->job_count; i++)
+        if (has_content(job, baseline->jobs[i].queue, baseline->jobs[i].body))
+            intended++;
+
+    LIST_FOR_EACH (const struct ledger_job, other, &get_ledger(attempt)->jobs, in_list)
+        if (has_content(other, buffer_bytes(&job->queue->name), ledger_job_body(job)) &&
+            other->has_reached_client)
+            delivered++;
+
+    /* A body that the baseline never added, such as one that contains a job ID, may be added once. */
+    return delivered > 1 && delivered > intended;
+}
+
+static bool is_job_lost(const struct attempt *attempt, const struct ledger_job *job)
+{
+    const struct seen_job *seen = find_delivered_job(attempt, job);
+
+    /* A producer that received no ID cannot assume that its job was added. */
+    if (!job->was_id_returned)
+        return false;
+    if (seen == NULL)
+        return true;
+    if (seen->is_done)
+        return false;
+
+    /* Without `done` steps, a job counts as done if a live client holds it. */
+    return attempt->subject->has_done || !is_job_held(attempt, seen);
+}
+
+static enum job_outcome get_job_outcome(const struct attempt *attempt, const struct ledger_job *job)
+{
+    const struct seen_job *seen = find_delivered_job(attempt, job);
+
+    if (is_job_lost(attempt, job))
+        return JOB_OUTCOME_LOST;
+    if (seen == NULL)
+        return JOB_OUTCOME_NOT_ADDED;
+    if (seen->is_after_ack)
+        return JOB_OUTCOME_AFTER_ACK;
+    if (seen->deliveries > 1 || was_added_twice(attempt, job))
+        return JOB_OUTCOME_DUPLICATE;
+    return job->was_id_returned ? JOB_OUTCOME_ONCE : JOB_OUTCOME_NOT_ADDED;
+}
+
 static enum job_outcome worst_outcome(const struct attempt *attempt)
 {
     enum job_outcome worst = JOB_OUTCOME_NOT_ADDED;
 
-    for (size_t i = 0; i < attempt->job_count; i++) {
-        const struct seen_job *job = &attempt->jobs[i];
-        bool is_done = job->is_done || (!attempt->subject->has_done && is_job_held(attempt, job));
-        enum job_outcome outcome = job->is_added && !is_done ? JOB_OUTCOME_LOST
-                                   : job->is_after_ack       ? JOB_OUTCOME_AFTER_ACK
-                                   : job->deliveries > 1     ? JOB_OUTCOME_DUPLICATE
-                                   : job->is_added           ? JOB_OUTCOME_ONCE
-                                                             : JOB_OUTCOME_NOT_ADDED;
+    LIST_FOR_EACH (const struct ledger_job, job, &get_ledger(attempt)->jobs, in_list) {
+        enum job_outcome outcome = get_job_outcome(attempt, job);
 
-        worst = outcome > worst ? outcome : worst;
+        if (outcome > worst)
+            worst = outcome;
     }
     return worst;
+}
+
+/* Stores the jobs of the first fault-free run in the baseline. A job whose ID was not returned is left out,
+ * because the scenario's own fault may have made a client add it again. */
+static void record_baseline_jobs(const struct attempt *attempt)
+{
+    struct baseline *baseline = attempt->subject->baseline;
+    struct arena *arena = &baseline->arena;
+
+    LIST_FOR_EACH (const struct ledger_job, job, &get_ledger(attempt)->jobs, in_list) {
+        int64_t retry_us = job->retry_s * INT64_C(1000000);
+
+        if (!job->was_id_returned)
+            continue;
+        baseline->jobs = arena_grow(arena, baseline->jobs, baseline->job_count, sizeof(*baseline->jobs));
+        baseline->jobs[baseline->job_count++] =
+            (struct baseline_job){.queue = arena_copy(arena, buffer_bytes(&job->queue->name)),
+                                  .body = arena_copy(arena, ledger_job_body(job))};
+        if (retry_us > baseline->retry_us)
+            baseline->retry_us = retry_us;
+    }
 }
 
 /* ---- Draining and recovery ---- */
@@ -505,6 +625,18 @@ static void repair_cluster(struct attempt *attempt)
     run_wait(&attempt->run, attempt->run.target->probe_us, NULL, NULL);
 }
 
+/* If a job is lost, sends a GETJOB to its queue, so that the transcript ends with the empty reply. */
+static void show_lost_job(struct attempt *attempt)
+{
+    LIST_FOR_EACH (const struct ledger_job, job, &get_ledger(attempt)->jobs, in_list) {
+        if (!is_job_lost(attempt, job))
+            continue;
+        set_var(&attempt->run.vars, rest_queue, buffer_bytes(&job->queue->name));
+        run_steps(&attempt->run, attempt->subject->end + 1, attempt->subject->end + 2);
+        return;
+    }
+}
+
 static void on_event(void *ctx, const char *line)
 {
     struct attempt *attempt = ctx;
@@ -560,8 +692,7 @@ static void run_and_drain_scenario(struct attempt *attempt)
     outcome = worst_outcome(attempt);
     repair_cluster(attempt);
     drain_jobs(attempt);
-    if (worst_outcome(attempt) == JOB_OUTCOME_LOST)
-        run_steps(run, attempt->subject->end + 1, attempt->subject->end + 2); /* record an empty GETJOB */
+    show_lost_job(attempt);
     if (worst_outcome(attempt) != outcome ||
         outcome == JOB_OUTCOME_LOST) /* include the recovery in the transcript */
         save_transcript(attempt);
@@ -581,19 +712,26 @@ enum job_outcome attempt_run(const struct test_scenario *subject, const struct i
     struct target *target;
     enum job_outcome outcome;
 
-    options.track_jobs = false;
+    options.track_jobs = true;
     options.record |= script != NULL; /* may already be set for `expect` steps */
     options.on_event = points != NULL ? on_event : NULL;
     options.event_ctx = &attempt;
     target = target_mock_new(&options, false, &(struct buffer){0});
-    attempt.commands = xcalloc(scenario->client_count, sizeof(*attempt.commands));
+    target->mock->ledger->closed_jobs_max = SIZE_MAX;
+    attempt.sent = xcalloc(scenario->client_count, sizeof(*attempt.sent));
+
     run_init(&attempt.run, scenario, target);
     run_and_drain_scenario(&attempt);
+    if (count == 0 && subject->baseline->job_count == 0)
+        record_baseline_jobs(&attempt);
+    outcome = worst_outcome(&attempt);
+
     run_fini(&attempt.run);
     attempt.run.scenario = NULL;
     target_free(target);
-    outcome = worst_outcome(&attempt);
-    free(attempt.commands);
+    for (size_t i = 0; i < scenario->client_count; i++)
+        free(attempt.sent[i].unanswered);
+    free(attempt.sent);
     free(attempt.jobs);
     return outcome;
 }

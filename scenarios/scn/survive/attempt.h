@@ -6,7 +6,10 @@
  *
  * Unexpected replies do not fail the run. Variables are bound to the actual reply, and steps that use an
  * unset variable are skipped, so a worker acknowledges only the jobs that it received. The remaining jobs are
- * drained after the last step, and again after all faults are cleared. */
+ * drained after the last step, and again after all faults are cleared.
+ *
+ * The cluster's ledger supplies the list of jobs, however they were added. What happened to each job is
+ * judged from the clients' point of view, so a job is lost if its worker acknowledges it and then dies. */
 
 #include "scenarios/scn/survive/test_scenario.h"
 
@@ -14,7 +17,7 @@
 enum job_outcome {
     JOB_OUTCOME_NOT_ADDED, /* ADDJOB did not return a job ID */
     JOB_OUTCOME_ONCE,
-    JOB_OUTCOME_DUPLICATE, /* the job was delivered more than once */
+    JOB_OUTCOME_DUPLICATE, /* the job was delivered more than once, or was added twice by a resend */
     JOB_OUTCOME_AFTER_ACK, /* the job was delivered after ACKJOB returned */
     JOB_OUTCOME_LOST,      /* the job was added but never delivered, or never processed */
     JOB_OUTCOME_COUNT,
@@ -25,8 +28,5 @@ enum job_outcome {
  * mockd_transcript). `points` and `script` may be NULL. If `count` is 0, also fills in subject->baseline. */
 enum job_outcome attempt_run(const struct test_scenario *subject, const struct injection *injections,
                              size_t count, struct injection_points *points, char **script);
-
-/* Returns true if the step sends the named command, either directly or through the client library. */
-bool is_command(const struct step *step, const char *name);
 
 #endif

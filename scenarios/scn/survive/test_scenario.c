@@ -52,18 +52,14 @@ bool test_scenario_init(struct test_scenario *subject, const char *path, struct 
 {
     struct scenario *scenario = load_scenario(path);
     struct buffer text = {0};
-    bool adds_jobs = false;
+    enum job_outcome outcome;
     int64_t retry_us;
 
     *subject = (struct test_scenario){.end = scenario->step_count};
     buffer_add_bytes(error, buffer_bytes(&scenario->error));
     buffer_add_bytes(&text, scenario->source);
-    for (size_t i = 0; i < scenario->step_count && error->size == 0; i++) {
-        adds_jobs |= is_command(&scenario->steps[i], "ADDJOB");
+    for (size_t i = 0; i < scenario->step_count && error->size == 0; i++)
         subject->has_done |= strcmp(scenario->steps[i].kind->word, "done") == 0;
-    }
-    if (error->size == 0 && !adds_jobs)
-        buffer_printf(error, "%s: the scenario must contain an ADDJOB step", path);
     if (error->size == 0 && !scenario_run_text(text.data))
         buffer_printf(error, "%s: the baseline (fault-free) run failed; try scn run %s", path, path);
     if (error->size == 0) {
@@ -77,7 +73,11 @@ bool test_scenario_init(struct test_scenario *subject, const char *path, struct 
         return false;
     subject->baseline =
         xcalloc(1, sizeof(struct baseline) + subject->scenario->step_count * sizeof(uint32_t));
-    if (attempt_run(subject, NULL, 0, NULL, NULL) == JOB_OUTCOME_LOST)
+    outcome = attempt_run(subject, NULL, 0, NULL, NULL);
+    if (subject->baseline->job_count == 0)
+        buffer_printf(error, "%s: the scenario has no job to follow; at least one ADDJOB must return an ID",
+                      path);
+    else if (outcome == JOB_OUTCOME_LOST)
         buffer_printf(error,
                       "%s: the baseline (fault-free) run lost a job; check for a deleted job, a paused\n"
                       "queue, a background consumer, an expired TTL or a node that requires a password",
@@ -91,5 +91,7 @@ bool test_scenario_init(struct test_scenario *subject, const char *path, struct 
 void test_scenario_fini(struct test_scenario *subject)
 {
     scenario_free(subject->scenario);
+    if (subject->baseline != NULL)
+        arena_fini(&subject->baseline->arena);
     free(subject->baseline);
 }

@@ -7,8 +7,16 @@
 
 #include "scenarios/scn/survive/injection.h"
 
+struct baseline_job {
+    struct bytes queue;
+    struct bytes body;
+};
+
 /* Data collected during the baseline (fault-free) run. */
 struct baseline {
+    struct arena arena;        /* owns `jobs` */
+    struct baseline_job *jobs; /* the jobs whose IDs were returned */
+    size_t job_count;
     int64_t retry_us;      /* longest RETRY of any job */
     uint32_t recipients[]; /* per step, bit mask of the clients that received the acknowledged jobs */
 };
