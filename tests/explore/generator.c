@@ -89,3 +89,8 @@ void generate_scenario(struct choices *choices, struct buffer *out)
         emit_job_steps(&gen);
     }
 }
+
+bool generator_failure_is_lack_of_jobs(const char *expected)
+{
+    return strstr(expected, "a job to be added by") != NULL || strstr(expected, "an earlier ADDJOB") != NULL;
+}

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/explore/trial.h"
 
+#include "tests/explore/generator.h"
+
 #include "scenarios/scn/runner/process_pool.h"
 #include "scenarios/scn/runner/run.h"
 #include "scenarios/scn/runner/steps.h"
@@ -94,8 +96,7 @@ static void classify_failure(const struct run *run, struct scenario_result *resu
     const char *message = failure->error[0] != '\0' ? failure->error : failure->expected;
     char name[sizeof(result->name)];
 
-    /* Random faults can leave a run without jobs. The checks reject such a run only after all else passed. */
-    if (strstr(message, "a job to be added by") != NULL || strstr(message, "an earlier ADDJOB") != NULL)
+    if (generator_failure_is_lack_of_jobs(message))
         return;
 
     for (size_t i = 0; i < ARRAY_LEN(signatures); i++) {

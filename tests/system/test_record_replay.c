@@ -60,8 +60,14 @@ static bool check_replay(const char *name, const struct buffer *scenario, bool e
     bool passed;
 
     close(mkstemp(path));
-    if (!run_and_record(name, scenario, path, &error))
-        fail_msg("%s: %s", name, error.data);
+    if (!run_and_record(name, scenario, path, &error)) {
+        if (!generator_failure_is_lack_of_jobs(error.data))
+            fail_msg("%s: %s", name, error.data);
+        /* There is no recording to replay. */
+        unlink(path);
+        buffer_fini(&error);
+        return true;
+    }
     assert_int_equal(cli_read_file(path, &first), 0);
     passed = run_and_record(path, &first, path, &error);
     assert_int_equal(cli_read_file(path, &second), 0);
