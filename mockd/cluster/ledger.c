@@ -5,6 +5,7 @@
 #include "mockd/node/node.h"
 
 #include <assert.h>
+#include <limits.h>
 #include <stdlib.h>
 
 /* ---- Rules ---- */
@@ -204,6 +205,9 @@ static void update_record(struct ledger *ledger, struct ledger_job *job)
 {
     enum ledger_state state = derive_state(job);
 
+    /* An event that was raised without its counterpart would make one of the counts wrap around. */
+    assert(job->copies < INT_MAX && job->unsent_replies < INT_MAX);
+
     if (state != job->state) {
         leave_state(ledger, job);
         job->state = state;
@@ -240,7 +244,6 @@ static void remove_replica(struct ledger_job *job, struct job *replica, enum led
     /* A replica that could no longer be delivered has no bearing on the job's state. */
     if ((replica->flags & JOB_COUNTED) == 0)
         return;
-    assert(job->copies > 0);
     replica->flags &= (uint8_t)~JOB_COUNTED;
     job->copies--;
     job->removal = removal;

@@ -162,9 +162,13 @@ TEST(errors_identify_invalid_input, struct daemon_fixture *f)
 
 TEST(help_lists_all_commands_and_steps, struct daemon_fixture *f)
 {
-    static const char *const usages[] = {"help",        "steps",      "nodes",    "faults",
-                                         "log [COUNT]", "transcript", "requests", "new [fresh-ports]",
-                                         "advance D",   "save FILE",  "jobs",     "why [JOB | events]"};
+    static const char *const usages[] = {"help",          "steps",
+                                         "nodes",         "faults",
+                                         "log [COUNT]",   "transcript",
+                                         "requests",      "new [fresh-ports]",
+                                         "advance D",     "save FILE",
+                                         "jobs",          "totals",
+                                         "keep-requests", "why [JOB | events]"};
     int control = start_cluster(f), size;
     static char manual[1 << 16];
     char help[16384], word[32];
@@ -176,10 +180,10 @@ TEST(help_lists_all_commands_and_steps, struct daemon_fixture *f)
         assert_non_null(strstr(help, usages[i]));
     for (size = 0; mockd_step_usage(size) != NULL; size++)
         assert_non_null(strstr(help, mockd_step_usage(size)));
-    assert_int_equal(atoi(help + 1), size + 12);
+    assert_int_equal(atoi(help + 1), size + (int)ARRAY_LEN(usages));
     assert_true(read_file("mockd/mockd.1", manual, sizeof(manual)));
     for (size_t i = 0; i < sizeof(usages) / sizeof(usages[0]); i++) {
-        snprintf(word, sizeof(word), " %.*s", (int)strcspn(usages[i], " "), usages[i]);
+        snprintf(word, sizeof(word), " %.*s", (int)strcspn(usages[i], " -"), usages[i]); /* roff escapes - */
         assert_non_null(strstr(manual, word));
     }
     assert_clean_shutdown(f, SIGTERM);
@@ -308,12 +312,13 @@ static const char *find_record(int control, const char *body, char *reply, size_
 
 TEST(jobs_command_reports_job_outcomes, struct daemon_fixture *f)
 {
-    static const char *const queued = "one\r\n$5\r\nstate\r\n$6\r\nqueued\r\n$4\r\nnode\r\n$1\r\nB\r\n"
+    static const char *const queued = "one\r\n$5\r\nstate\r\n$11\r\noutstanding\r\n$4\r\nnode\r\n$1\r\nB\r\n"
                                       "$10\r\ndeliveries\r\n:0\r\n$5\r\nnacks\r\n:0\r\n",
-                             *const nacked = "one\r\n$5\r\nstate\r\n$6\r\nqueued\r\n$4\r\nnode\r\n$1\r\nB\r\n"
-                                             "$10\r\ndeliveries\r\n:1\r\n$5\r\nnacks\r\n:1\r\n",
+                             *const nacked =
+                                 "one\r\n$5\r\nstate\r\n$11\r\noutstanding\r\n$4\r\nnode\r\n$1\r\nB\r\n"
+                                 "$10\r\ndeliveries\r\n:1\r\n$5\r\nnacks\r\n:1\r\n",
                              *const acked =
-                                 "one\r\n$5\r\nstate\r\n$12\r\nacknowledged\r\n$4\r\nnode\r\n$1\r\nB\r\n",
+                                 "one\r\n$5\r\nstate\r\n$9\r\ncompleted\r\n$4\r\nnode\r\n$1\r\nB\r\n",
                              *const lost = "two\r\n$5\r\nstate\r\n$4\r\nlost\r\n";
     int control = start_paused_cluster(f), client = new_client(f, 1);
     char jobs[1024], id[41] = "", line[64];
