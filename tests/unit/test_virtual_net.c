@@ -153,6 +153,33 @@ TEST(crashed_node_refuses_connection, struct fixture *f)
     assert_int_equal(get_option(f->fd, SOL_SOCKET, SO_ERROR), ECONNREFUSED);
 }
 
+/* The node closes first, so TCP would leave its end in TIME_WAIT. A new attempt from the same port would then
+ * be refused only after a retransmission in real time. */
+TEST(reconnect_from_same_port_is_refused_at_once, struct fixture *f)
+{
+    struct sockaddr_in local = {.sin_family = AF_INET, .sin_addr = f->node.sin_addr};
+    socklen_t size = sizeof(local);
+
+    set_option(f->fd, SOL_SOCKET, SO_REUSEADDR, 1);
+    assert_int_equal(bind(f->fd, (struct sockaddr *)&local, size), 0);
+    assert_int_equal(getsockname(f->fd, (struct sockaddr *)&local, &size), 0);
+
+    /* Reserves the port, so that no other process can take it between the two attempts. */
+    int reservation = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+
+    set_option(reservation, SOL_SOCKET, SO_REUSEADDR, 1);
+    assert_int_equal(bind(reservation, (struct sockaddr *)&local, size), 0);
+
+    open_connection(f);
+    step(f, "crash A\nwait 1ms");
+    close(f->fd);
+    step(f, "wait 1ms");
+
+    f->fd = reservation;
+    assert_fails(connect_to_node(f, f->fd), EINPROGRESS);
+    assert_int_equal(get_option(f->fd, SOL_SOCKET, SO_ERROR), ECONNREFUSED);
+}
+
 TEST(ignored_attempt_stays_in_progress, struct fixture *f)
 {
     step(f, "ignore A");
