@@ -26,6 +26,7 @@ enum { SEND_BUFFER_BYTES = 212992 };
 struct virtual_net {
     const struct node_ports *ports;
     struct list_node pairs;
+    pid_t pid; /* the process that runs the cluster */
 };
 
 /* A socket pair whose node's end is still open. */
@@ -39,6 +40,12 @@ struct pair {
 
 /* This must be global because connect(2) takes no context argument. */
 static _Thread_local struct virtual_net *thread_net;
+
+/* A forked child inherits thread_net, but nothing runs its copy of the cluster. */
+static bool is_cluster_on_this_thread(void)
+{
+    return thread_net != NULL && thread_net->pid == getpid();
+}
 
 /* ---- Closing ---- */
 
@@ -154,7 +161,7 @@ static struct session *start_session(struct virtual_net *net, const struct liste
 
 enum virtual_net_result mockd_internal_connect(int fd, int family, int port, int *local_port)
 {
-    if (thread_net == NULL)
+    if (!is_cluster_on_this_thread())
         return VIRTUAL_NET_UNKNOWN_PORT;
 
     const struct listener *listener = node_ports_find(thread_net->ports, port);
@@ -187,6 +194,7 @@ struct virtual_net *virtual_net_new(const struct node_ports *ports)
 
     assert(thread_net == NULL);
     net->ports = ports;
+    net->pid = getpid();
     list_init(&net->pairs);
     thread_net = net;
     return net;

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/uio.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #define assert_fails(call, error)                                                                            \
@@ -186,6 +187,22 @@ TEST(ignored_attempt_stays_in_progress, struct fixture *f)
     open_connection(f);
     step(f, "accept A\nwait 1m");
     assert_fails(connect_to_node(f, f->fd), EALREADY);
+}
+
+/* The socket is shared with the child, so it would stay unconnected here if the child had replaced it. */
+TEST(forked_child_connects_over_tcp, struct fixture *f)
+{
+    int status = -1;
+
+    fcntl(f->fd, F_SETFL, 0);
+
+    pid_t child = fork();
+
+    if (child == 0)
+        _exit(connect_to_node(f, f->fd) == 0 ? 0 : 1);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+    assert_int_equal(send_text(f, "PING\r\n"), 6);
 }
 
 TEST(udp_socket_is_not_replaced, struct fixture *f)

@@ -36,6 +36,7 @@
  * - Each connection uses two of the process's descriptors. When none are left, connect fails with EMFILE, and
  *   a message that names the limit is printed once.
  * - While a forked child holds copies of the descriptors, a reset is seen as an ordinary close.
+ * - Connections made by other threads and by forked children use TCP, so they are not deterministic.
  *
  * Other limitations:
  * - The clock waits for disq's host name lookups, but not for other asynchronous resolvers.
