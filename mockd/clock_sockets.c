@@ -307,16 +307,14 @@ static int connect_again(struct connection *connection)
 
 /* ---- Writing ---- */
 
-/* Returns true if `fd` is a connection on which a write with `flags` blocks forever once the buffer is full.
+/* Returns true if a write to the connection `fd` with `flags` blocks forever once the buffer is full.
  * Only the node can empty the buffer, and it runs on the thread that would be blocked. */
 static bool can_deadlock(int fd, int flags)
 {
     struct timeval timeout = {0};
     socklen_t size = sizeof(timeout);
 
-    if (state.count == 0 || (flags & MSG_DONTWAIT) != 0)
-        return false;
-    if (!is_blocking(fd) || find_connection(fd) == NULL)
+    if ((flags & MSG_DONTWAIT) != 0 || !is_blocking(fd))
         return false;
 
     getsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, &size);
@@ -347,6 +345,24 @@ static ssize_t send_without_deadlock(int fd, const struct msghdr *message, int f
     if (sent < 0)
         errno = EDEADLK;
     return sent;
+}
+
+/* Implements sendmsg for a connection. */
+static ssize_t send_to_node(int fd, const struct msghdr *message, int flags)
+{
+    int error = 0;
+
+    /* TCP reports a reset to the next read or write. A Unix socket reports it only to a read, and answers a
+     * write with SIGPIPE. Reading SO_ERROR clears the error. */
+    getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof(error)});
+    if (error != 0) {
+        errno = error;
+        return -1;
+    }
+
+    if (can_deadlock(fd, flags))
+        return send_without_deadlock(fd, message, flags);
+    return syscall(SYS_sendmsg, fd, message, flags);
 }
 
 /* ---- Overrides ---- */
@@ -434,8 +450,8 @@ int setsockopt(int fd, int level, int name, const void *value, socklen_t size)
 
 ssize_t sendmsg(int fd, const struct msghdr *message, int flags)
 {
-    if (can_deadlock(fd, flags))
-        return send_without_deadlock(fd, message, flags);
+    if (clock_sockets_is_connection(fd))
+        return send_to_node(fd, message, flags);
     return syscall(SYS_sendmsg, fd, message, flags);
 }
 
@@ -444,8 +460,8 @@ ssize_t sendto(int fd, const void *bytes, size_t size, int flags, const struct s
 {
     struct iovec part = {.iov_base = (void *)bytes, .iov_len = size};
 
-    if (can_deadlock(fd, flags))
-        return send_without_deadlock(fd, &(struct msghdr){.msg_iov = &part, .msg_iovlen = 1}, flags);
+    if (clock_sockets_is_connection(fd))
+        return send_to_node(fd, &(struct msghdr){.msg_iov = &part, .msg_iovlen = 1}, flags);
     return syscall(SYS_sendto, fd, bytes, size, flags, to, to_size);
 }
 
@@ -456,7 +472,7 @@ ssize_t send(int fd, const void *bytes, size_t size, int flags)
 
 ssize_t write(int fd, const void *bytes, size_t size)
 {
-    if (can_deadlock(fd, 0))
+    if (clock_sockets_is_connection(fd))
         return send(fd, bytes, size, 0);
     return syscall(SYS_write, fd, bytes, size);
 }
@@ -466,8 +482,8 @@ ssize_t writev(int fd, const struct iovec *parts, int count)
     /* msg_iovlen is signed in musl and unsigned in glibc. uint16_t converts to both, and exceeds IOV_MAX. */
     const struct msghdr message = {.msg_iov = (struct iovec *)parts, .msg_iovlen = (uint16_t)count};
 
-    if (can_deadlock(fd, 0))
-        return send_without_deadlock(fd, &message, 0);
+    if (clock_sockets_is_connection(fd))
+        return send_to_node(fd, &message, 0);
     return syscall(SYS_writev, fd, parts, count);
 }
 

@@ -341,6 +341,20 @@ TEST(reset_fails_next_read_and_write, struct fixture *f)
     assert_fails(send_text(f, "PING\r\n"), EPIPE);
 }
 
+/* Failing with EPIPE instead would raise SIGPIPE, which kills a hiredis client that survives with TCP. */
+TEST(reset_fails_first_write_without_signal, struct fixture *f)
+{
+    char text[TEXT_SIZE];
+
+    open_connection(f);
+    step(f, "fault any : reset");
+    send_text(f, "PING\r\n");
+    step(f, "wait 1ms");
+    assert_fails(write(f->fd, "PING\r\n", 6), ECONNRESET);
+    assert_int_equal(receive_text(f, text), 0);
+    assert_fails(send_text(f, "PING\r\n"), EPIPE);
+}
+
 TEST(truncated_reply_is_followed_by_eof, struct fixture *f)
 {
     char text[TEXT_SIZE];
