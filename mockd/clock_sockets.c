@@ -307,44 +307,63 @@ static int connect_again(struct connection *connection)
 
 /* ---- Writing ---- */
 
-/* Returns true if a write to the connection `fd` with `flags` blocks forever once the buffer is full.
- * Only the node can empty the buffer, and it runs on the thread that would be blocked. */
-static bool can_deadlock(int fd, int flags)
+/* Fails a blocking write of `size` bytes to a node that has stopped reading. Waiting would be pointless,
+ * because the node runs on this thread. */
+static void fail_blocking_write(int fd, size_t size)
 {
     struct timeval timeout = {0};
-    socklen_t size = sizeof(timeout);
 
-    if ((flags & MSG_DONTWAIT) != 0 || !is_blocking(fd))
-        return false;
-
-    getsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, &size);
-    return !timerisset(&timeout);
-}
-
-/* Sends as much of `message` as fits in the buffer, and warns if that is not all of it. Returns like sendmsg,
- * but fails with EDEADLK if nothing fits, because a caller might retry forever after EAGAIN. */
-static ssize_t send_without_deadlock(int fd, const struct msghdr *message, int flags)
-{
-    ssize_t sent = syscall(SYS_sendmsg, fd, message, flags | MSG_DONTWAIT);
-    size_t size = 0;
-
-    if (sent < 0 && errno != EAGAIN)
-        return -1;
-
-    for (size_t i = 0; i < (size_t)message->msg_iovlen; i++)
-        size += message->msg_iov[i].iov_len;
-    if (sent == (ssize_t)size)
-        return sent;
+    getsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, &(socklen_t){sizeof(timeout)});
+    if (timerisset(&timeout)) {
+        errno = EAGAIN;
+        return;
+    }
 
     if (!state.has_warned)
         fprintf(stderr,
-                "mockd-clock: a blocking write of %zu bytes can never complete because the socket buffer is "
-                "full and the cluster runs on the same thread; use a non-blocking socket\n",
+                "mockd-clock: a blocking write of %zu bytes can never complete because the node has stopped "
+                "reading and the cluster runs on the same thread; use a non-blocking socket\n",
                 size);
     state.has_warned = true;
-    if (sent < 0)
-        errno = EDEADLK;
-    return sent;
+    errno = EDEADLK; /* a caller might retry forever after EAGAIN */
+}
+
+/* Sends `part`, letting the node read whenever the buffer is full. Returns the number of bytes sent, and sets
+ * errno if that is not all of them. */
+static size_t send_part(int fd, const struct iovec *part, int flags)
+{
+    const char *bytes = part->iov_base;
+    size_t total = 0;
+
+    while (total < part->iov_len) {
+        ssize_t sent =
+            syscall(SYS_sendto, fd, bytes + total, part->iov_len - total, flags | MSG_DONTWAIT, NULL, 0);
+
+        if (sent >= 0) {
+            total += (size_t)sent;
+        } else if (errno != EAGAIN) {
+            break;
+        } else if (!mockd_internal_receive(fd)) {
+            fail_blocking_write(fd, part->iov_len);
+            break;
+        }
+    }
+    return total;
+}
+
+/* Implements sendmsg for a blocking connection, without ever blocking the thread. */
+static ssize_t send_blocking(int fd, const struct msghdr *message, int flags)
+{
+    size_t total = 0;
+
+    for (size_t i = 0; i < (size_t)message->msg_iovlen; i++) {
+        size_t sent = send_part(fd, &message->msg_iov[i], flags);
+
+        total += sent;
+        if (sent < message->msg_iov[i].iov_len)
+            return total > 0 ? (ssize_t)total : -1;
+    }
+    return (ssize_t)total;
 }
 
 /* Implements sendmsg for a connection. */
@@ -360,8 +379,8 @@ static ssize_t send_to_node(int fd, const struct msghdr *message, int flags)
         return -1;
     }
 
-    if (can_deadlock(fd, flags))
-        return send_without_deadlock(fd, message, flags);
+    if ((flags & MSG_DONTWAIT) == 0 && is_blocking(fd))
+        return send_blocking(fd, message, flags);
     return syscall(SYS_sendmsg, fd, message, flags);
 }
 

@@ -44,24 +44,35 @@ static bool is_transient_error(int error)
     return error == EAGAIN || error == EWOULDBLOCK || error == EINTR;
 }
 
+bool socket_receive(struct session *session)
+{
+    struct socket *socket = container_of(session, struct socket, session);
+    char bytes[READ_SIZE];
+
+    if (!socket->is_reading)
+        return false;
+    host_begin_callback(session->loop); /* requests are executed after the current callback returns */
+
+    ssize_t size = recv(socket->fd, bytes, sizeof(bytes), 0);
+
+    if (size > 0) {
+        session_feed(session, bytes, (size_t)size);
+        set_read_enabled(socket, session_accepts_input(session));
+    } else if (size == 0) {
+        set_read_enabled(socket, false);
+        session_end_input(session);
+    } else if (!is_transient_error(errno)) {
+        set_read_enabled(socket, false);
+        session_report_disconnect(session);
+    }
+    return size > 0;
+}
+
 static void on_readable(evutil_socket_t fd, short what, void *ctx)
 {
     struct socket *socket = ctx;
-    char bytes[READ_SIZE];
-    ssize_t size;
 
-    host_begin_callback(socket->session.loop); /* requests are executed after this callback returns */
-    size = recv(fd, bytes, sizeof(bytes), 0);
-    if (size > 0) {
-        session_feed(&socket->session, bytes, (size_t)size);
-        set_read_enabled(socket, session_accepts_input(&socket->session));
-    } else if (size == 0) {
-        set_read_enabled(socket, false);
-        session_end_input(&socket->session);
-    } else if (!is_transient_error(errno)) {
-        set_read_enabled(socket, false);
-        session_report_disconnect(&socket->session);
-    }
+    socket_receive(&socket->session);
 }
 
 static void on_writable(evutil_socket_t fd, short what, void *ctx)

@@ -32,6 +32,7 @@ struct virtual_net {
 /* A socket pair whose node's end is still open. */
 struct pair {
     struct list_node in_net;
+    struct session *session; /* NULL once the session has ended */
     int node_fd;
     int client_fd;            /* owned by the program, which may close it at any time */
     ino_t client_inode;       /* identifies the program's end, in case client_fd has been reused */
@@ -67,13 +68,21 @@ static void pair_free(struct pair *pair)
     free(pair);
 }
 
+/* Returns true if there was any input to discard. */
+static bool pair_discard_input(const struct pair *pair)
+{
+    char bytes[4096];
+    bool had_input = false;
+
+    while (recv(pair->node_fd, bytes, sizeof(bytes), MSG_DONTWAIT) > 0)
+        had_input = true;
+    return had_input;
+}
+
 /* Closes the node's end without a reset. The client reads EOF, and its next write fails with EPIPE. */
 static void pair_drain_and_free(struct pair *pair)
 {
-    char bytes[4096];
-
-    while (recv(pair->node_fd, bytes, sizeof(bytes), MSG_DONTWAIT) > 0)
-        continue;
+    pair_discard_input(pair);
     pair_free(pair);
 }
 
@@ -86,6 +95,7 @@ static void on_session_closed(void *ctx, bool is_reset)
 {
     struct pair *pair = ctx;
 
+    pair->session = NULL;
     if (is_reset) {
         /* Unix sockets ignore SO_LINGER, so cause the reset by leaving a byte of input unread. */
         if (get_inode(pair->client_fd) == pair->client_inode)
@@ -153,10 +163,10 @@ static struct session *start_session(struct virtual_net *net, const struct liste
     host_begin_callback(listener->loop);
 
     struct node *node = listener->ctx;
-    struct session *session = socket_start_session(listener->loop, node, node_fd, "");
 
-    socket_set_close_callback(session, on_session_closed, pair);
-    return session;
+    pair->session = socket_start_session(listener->loop, node, node_fd, "");
+    socket_set_close_callback(pair->session, on_session_closed, pair);
+    return pair->session;
 }
 
 enum virtual_net_result mockd_internal_connect(int fd, int family, int port, int *local_port)
@@ -184,6 +194,22 @@ enum virtual_net_result mockd_internal_connect(int fd, int family, int port, int
     if (family == AF_INET6) /* the synthetic address is IPv4 */
         snprintf(client->address, sizeof(client->address), "[::1]:%d", *local_port);
     return VIRTUAL_NET_CONNECTED;
+}
+
+/* ---- Writing ---- */
+
+bool mockd_internal_receive(int fd)
+{
+    if (!is_cluster_on_this_thread())
+        return false;
+
+    ino_t inode = get_inode(fd);
+
+    LIST_FOR_EACH (struct pair, pair, &thread_net->pairs, in_net) {
+        if (pair->client_inode == inode)
+            return pair->session != NULL ? socket_receive(pair->session) : pair_discard_input(pair);
+    }
+    return false;
 }
 
 /* ---- Construction and destruction ---- */

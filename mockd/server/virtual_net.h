@@ -12,6 +12,8 @@
  * program's TCP socket with one end of a socket pair and starts a session on the other end. This module makes
  * the node's end close like a TCP socket, and mockd/clock_sockets.c makes the program's end look like one. */
 
+#include <stdbool.h>
+
 struct node_ports;
 struct virtual_net;
 
@@ -38,5 +40,11 @@ enum virtual_net_result {
  * This function is exported only so that libmockd-clock can call it, and is not part of the API. */
 __attribute__((visibility("default"))) enum virtual_net_result
 mockd_internal_connect(int fd, int family, int port, int *local_port);
+
+/* Makes room in the send buffer of the connection `fd` by letting the node read from it. The node executes
+ * nothing until the event loop runs. Returns false if it read nothing, for example because it is frozen.
+ *
+ * Like mockd_internal_connect, this function is exported only for libmockd-clock. */
+__attribute__((visibility("default"))) bool mockd_internal_receive(int fd);
 
 #endif

@@ -18,9 +18,9 @@ run("the installed documentation has dead links" ${PYTHON} ${SOURCE}/tests/syste
 file(GLOB_RECURSE library ${prefix}/libdisq.so)
 cmake_path(GET library PARENT_PATH libraries)
 
-# Exports that no header declares: the libc functions that libmockd-clock overrides, and the function in libmockd that it calls.
+# Exports that no header declares: the libc functions that libmockd-clock overrides, and the functions in libmockd that it calls.
 set(undeclared_exports clock_gettime gettimeofday time timespec_get timerfd_settime getentropy getrandom poll connect
-    getsockname getpeername getsockopt setsockopt write writev send sendto sendmsg mockd_internal_connect)
+    getsockname getpeername getsockopt setsockopt write writev send sendto sendmsg mockd_internal_connect mockd_internal_receive)
 list(JOIN undeclared_exports "|" undeclared_exports)
 
 # Checks that `file` exports exactly the functions declared in `headers`. Sanitizer and coverage symbols (those with a

@@ -406,9 +406,53 @@ TEST(forked_child_turns_reset_into_eof, struct fixture *f)
     idle_child_stop(&child);
 }
 
-/* ---- Calls that would block forever ---- */
+/* ---- Blocking calls ---- */
 
 static char oversized[OVERSIZED_BYTES];
+
+TEST(blocking_write_can_exceed_buffer, struct fixture *f)
+{
+    char header[] = "*4\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$1048576\r\n";
+    char trailer[] = "\r\n$1\r\n0\r\n";
+    const struct iovec parts[] = {
+        {header, strlen(header)}, {oversized, sizeof(oversized)}, {trailer, strlen(trailer)}};
+    char text[TEXT_SIZE];
+
+    open_connection(f);
+    fcntl(f->fd, F_SETFL, 0);
+    assert_int_equal(writev(f->fd, parts, 3), strlen(header) + sizeof(oversized) + strlen(trailer));
+    receive_text(f, text);
+    assert_contains(text, "+D-");
+}
+
+/* A Unix socket charges each write several hundred bytes, so small writes soon fill its buffer. */
+TEST(many_small_blocking_writes_succeed, struct fixture *f)
+{
+    const char *request = "ADDJOB q x 0\r\n";
+    char text[TEXT_SIZE];
+
+    open_connection(f);
+    fcntl(f->fd, F_SETFL, 0);
+    for (int i = 0; i < 1000; i++)
+        assert_int_equal(send_text(f, request), strlen(request));
+    step(f, "wait 1ms");
+
+    close(f->fd);
+    f->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    open_connection(f);
+    send_text(f, "QLEN q\r\n");
+    receive_text(f, text);
+    assert_string_equal(text, ":1000\r\n");
+}
+
+/* With TCP, the write would return a short count. The client learns of the crash from its next call. */
+TEST(large_blocking_write_after_crash_is_discarded, struct fixture *f)
+{
+    open_connection(f);
+    fcntl(f->fd, F_SETFL, 0);
+    step(f, "crash A\nwait 1ms");
+    assert_int_equal(write(f->fd, oversized, sizeof(oversized)), sizeof(oversized));
+}
 
 /* With TCP, these writes would hang once its larger buffer is full. */
 TEST(blocking_write_fails_with_one_warning, struct fixture *f)
@@ -418,6 +462,7 @@ TEST(blocking_write_fails_with_one_warning, struct fixture *f)
 
     open_connection(f);
     fcntl(f->fd, F_SETFL, 0);
+    step(f, "freeze A");
 
     struct capture capture = capture_start();
     ssize_t sent = write(f->fd, oversized, sizeof(oversized));
@@ -425,7 +470,7 @@ TEST(blocking_write_fails_with_one_warning, struct fixture *f)
 
     assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
     assert_contains(text, "blocking write");
-    assert_in_range(sent, 400 * 1024, 500 * 1024);
+    assert_in_range(sent, 400 * 1024, 600 * 1024); /* the buffer, and what a frozen node accepts */
     assert_int_equal(sent_again, -1);
     assert_fails(send(f->fd, oversized, sizeof(oversized), 0), EDEADLK);
     assert_fails(writev(f->fd, &part, 1), EDEADLK);
@@ -442,7 +487,10 @@ TEST(write_that_cannot_hang_fails_with_eagain, struct fixture *f)
 
     fcntl(f->fd, F_SETFL, 0);
     assert_fails(send(f->fd, oversized, sizeof(oversized), MSG_DONTWAIT), EAGAIN);
+
+    step(f, "freeze A");
     assert_int_equal(setsockopt(f->fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)), 0);
+    assert_true(write(f->fd, oversized, sizeof(oversized)) > 0);
     assert_fails(write(f->fd, oversized, sizeof(oversized)), EAGAIN);
 }
 

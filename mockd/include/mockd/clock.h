@@ -22,9 +22,11 @@
  *
  * TCP's timers run in real time, so connect replaces the socket with a Unix socket when it connects to a
  * node. Clients still see TCP's addresses, errors and resets, with these differences:
- * - A connection buffers about 400 KiB in each direction, where TCP buffers several megabytes. A blocking
- *   write that does not fit could never complete, so it prints a warning and returns a short count, or fails
- *   with EDEADLK if nothing fits. With SO_SNDTIMEO, it times out as usual.
+ * - A connection buffers about 400 KiB or 500 writes in each direction, where TCP buffers several megabytes.
+ *   Larger blocking writes still succeed, unless the node has stopped reading, for example because it is
+ *   frozen. The write then prints a warning and returns a short count, or fails with EDEADLK if nothing fits.
+ *   With SO_SNDTIMEO, it times out immediately instead.
+ * - The node refills the buffer only while the event loop runs, so a blocking read of a larger reply hangs.
  * - TCP and IP options can be set but have no effect. Of these, only TCP_NODELAY, TCP_KEEPIDLE,
  *   TCP_KEEPINTVL, TCP_KEEPCNT and TCP_USER_TIMEOUT can be read back. Of the socket options set before
  *   connect, only SO_KEEPALIVE, SO_LINGER, SO_RCVTIMEO, SO_SNDTIMEO and SO_REUSEADDR are kept.
