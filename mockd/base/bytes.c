@@ -60,6 +60,11 @@ bool bytes_split(struct bytes *bytes, char separator, struct bytes *part)
     return part->size < size;
 }
 
+bool bytes_contain_nul(struct bytes bytes)
+{
+    return bytes.size > 0 && memchr(bytes.data, '\0', bytes.size) != NULL;
+}
+
 bool bytes_match(struct bytes bytes, const char *regex, char error[REGEX_ERROR_SIZE])
 {
     struct buffer text = {0}; /* NUL-terminated copy for regexec */

@@ -85,6 +85,8 @@ static inline bool bytes_equal_text_nocase(struct bytes bytes, const char *word)
     return matched == bytes.size && word[matched] == '\0';
 }
 
+bool bytes_contain_nul(struct bytes bytes);
+
 enum { REGEX_ERROR_SIZE = 100 };
 
 /* Returns true if the POSIX extended regular expression matches anywhere before the first NUL in `bytes`.

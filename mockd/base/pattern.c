@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <ctype.h>
+#include <stdio.h>
 
 #define DEPTH_MAX 32 /* maximum bracket nesting depth; same limit as in value_parse */
 
@@ -42,7 +43,7 @@ bool regex_matches(const struct word *regex, const struct vars *vars, struct byt
                    char error[REGEX_ERROR_SIZE])
 {
     struct buffer expression = {0};
-    bool is_match;
+    bool is_match = false;
 
     for (size_t i = 0; i < regex->count; i++) {
         struct bytes part = regex->parts[i].text;
@@ -54,7 +55,12 @@ bool regex_matches(const struct word *regex, const struct vars *vars, struct byt
         else if (vars_get(vars, part, &part))
             add_literal(&expression, part);
     }
-    is_match = bytes_match(subject, buffer_bytes(&expression).data, error);
+
+    /* regcomp and regexec stop at the first NUL, so a match would say nothing about the remaining bytes. */
+    if (bytes_contain_nul(subject) || bytes_contain_nul(buffer_bytes(&expression)))
+        snprintf(error, REGEX_ERROR_SIZE, "a regex cannot match a NUL byte");
+    else
+        is_match = bytes_match(subject, buffer_bytes(&expression).data, error);
     buffer_fini(&expression);
     return is_match;
 }

@@ -43,7 +43,8 @@ bool pattern_parse(struct pattern *pattern, struct cursor *cursor);
 /* Appends the RESP encoding of a pattern. Fails if the pattern is not a literal value. */
 bool pattern_to_reply(const struct pattern *pattern, struct cursor *cursor, struct buffer *out);
 
-/* Like bytes_match, but first expands variables in the regex. If `vars` is NULL, a dummy value is used. */
+/* Like bytes_match, but first expands variables in the regex. If `vars` is NULL, a dummy value is used.
+ * Never matches if the subject or the regex contains a NUL. */
 bool regex_matches(const struct word *regex, const struct vars *vars, struct bytes subject,
                    char error[REGEX_ERROR_SIZE]);
 

@@ -197,6 +197,10 @@ static void explain_value(const struct position *position, const struct vars *va
     const char *name = vars_find_job_name(vars, position->value->text);
     struct buffer got = {0};
 
+    if (position->pattern->kind == PATTERN_REGEX && bytes_contain_nul(position->value->text)) {
+        buffer_add_text(out, "a regex cannot match a string that contains a NUL byte; use a quoted string");
+        return;
+    }
     if (position->path.size == 0)
         return;
     value_print(position->value, &got);
