@@ -366,11 +366,24 @@ static bool parse_word(struct words *words, struct cursor *cursor, bool allow_ke
     return true;
 }
 
+/* Rejects a repeated KEY=VALUE option, because one of the values would be ignored. */
+static bool check_last_key_is_new(const struct words *words, struct cursor *cursor)
+{
+    const struct word *last = &words->list[words->count - 1];
+
+    if (last->key.size == 0)
+        return true;
+    for (const struct word *word = words->list; word < last; word++)
+        if (bytes_equal(word->key, last->key))
+            return cursor_fail(cursor, last->at, "%.*s= is given twice", BYTES_ARG(last->key));
+    return true;
+}
+
 bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys)
 {
     cursor_skip_spaces(cursor);
     while (!cursor_is_at_end(cursor))
-        if (!parse_word(words, cursor, allow_keys))
+        if (!parse_word(words, cursor, allow_keys) || !check_last_key_is_new(words, cursor))
             return false;
     return true;
 }
@@ -489,6 +502,18 @@ bool words_parse_step_args(struct words *words, struct cursor *cursor)
         ok = is_pattern_expected(words, *cursor->at) ? parse_pattern_word(words, cursor)
                                                      : parse_word(words, cursor, false);
     return ok;
+}
+
+bool words_contain_nul(const struct words *words, const struct vars *vars)
+{
+    struct buffer text = {0};
+    bool has_nul;
+
+    for (size_t i = 0; i < words->count; i++)
+        word_expand(&words->list[i], vars, &text);
+    has_nul = bytes_contain_nul(buffer_bytes(&text));
+    buffer_fini(&text);
+    return has_nul;
 }
 
 const char *const *words_to_strings(const struct words *words, const struct vars *vars, struct arena *arena)

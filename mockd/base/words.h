@@ -123,6 +123,12 @@ bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys);
  * single word with its quotes and whitespace preserved for pattern_parse. */
 bool words_parse_step_args(struct words *words, struct cursor *cursor);
 
+/* Returns true if any word contains a NUL after expansion, which words_to_strings would silently cut off. */
+bool words_contain_nul(const struct words *words, const struct vars *vars);
+
+#define WORDS_NUL_ERROR                                                                                      \
+    "an argument of this step contains a NUL byte, which only commands and replies can hold"
+
 /* Expands all words and returns a NULL-terminated array of strings allocated in `arena`. */
 const char *const *words_to_strings(const struct words *words, const struct vars *vars, struct arena *arena);
 

@@ -12,11 +12,22 @@
 int args_split(const char *line, struct arena *arena, const char *const **argv, struct step_outcome *outcome)
 {
     struct cursor cursor = {.at = line, .end = line + strlen(line), .arena = arena, .allow_comments = true};
+    struct bytes text = bytes_trim(bytes_of(line));
     struct words words = {0};
 
     *outcome = (struct step_outcome){0};
+    /* Otherwise, a comment or a status reply on the first line would swallow the following lines. */
+    if (memchr(text.data, '\n', text.size) != NULL) {
+        snprintf(outcome->message, sizeof(outcome->message),
+                 "expected one line, got several; run each step separately");
+        return -1;
+    }
     if (!words_parse_step_args(&words, &cursor)) {
         snprintf(outcome->message, sizeof(outcome->message), "%s", cursor.error);
+        return -1;
+    }
+    if (words_contain_nul(&words, NULL)) {
+        snprintf(outcome->message, sizeof(outcome->message), "%s", WORDS_NUL_ERROR);
         return -1;
     }
     *argv = words_to_strings(&words, NULL, arena);
@@ -79,14 +90,23 @@ bool args_consume_keyword(struct args *args, const char *word)
     return args_advance_if(args, args_next_equals(args, word));
 }
 
+static bool has_key(const char *word, const char *key)
+{
+    size_t size = strlen(key);
+
+    return strncasecmp(word, key, size) == 0 && word[size] == '=';
+}
+
 bool args_consume_key(struct args *args, const char *key)
 {
     const char *next = args_peek(args);
-    size_t size = strlen(key);
 
-    if (next == NULL || strncasecmp(next, key, size) != 0 || next[size] != '=')
+    if (next == NULL || !has_key(next, key))
         return false;
-    args->value_offset = size + 1;
+    for (int i = 0; i < args->index; i++)
+        if (has_key(args->argv[i], key))
+            args->repeated_key = key;
+    args->value_offset = strlen(key) + 1;
     return true;
 }
 
@@ -120,6 +140,8 @@ bool args_split_at(struct args *args, const char *word, struct args *rest)
 
 bool args_expect_end(const struct args *args)
 {
+    if (args->repeated_key != NULL)
+        return args_fail(args, "%s= is given twice", args->repeated_key);
     return args_peek(args) == NULL || args_fail_expected(args, "no more arguments");
 }
 
@@ -273,6 +295,13 @@ bool args_parse_repeat(struct args *args, uint64_t min, uint64_t *times)
     if (!parse_number((struct bytes){text.data + 1, text.size - 1}, times))
         return args_fail_expected(args, "a repeat count such as x2");
     return args_advance_if(args, *times >= min) || args_fail_expected(args, "x1 or more");
+}
+
+bool args_check_count_can_wait(const struct args *args, uint64_t count)
+{
+    if (count == 0 && args_next_equals(args, "within"))
+        return args_fail(args, "cannot use `within` with a count of 0; let the time pass before this step");
+    return true;
 }
 
 static bool range_parse(struct bytes text, struct range *range)

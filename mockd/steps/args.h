@@ -12,14 +12,16 @@ struct args {
     int nodes; /* number of nodes in the cluster */
     int argc;
     const char *const *argv;
-    int index;           /* index of the next argument */
-    size_t value_offset; /* offset of the value in a KEY=VALUE argument; set by args_consume_key */
+    int index;                /* index of the next argument */
+    size_t value_offset;      /* offset of the value in a KEY=VALUE argument; set by args_consume_key */
+    const char *repeated_key; /* KEY of an option that was given twice, or NULL; see args_expect_end */
     struct step_outcome *outcome;
     struct arena *arena; /* owns strings that must outlive `argv` */
 };
 
 /* Splits a line into arguments, which are allocated in `arena`. Returns the argument count. If the quoting is
- * malformed, stores an error message in outcome->message and returns -1. */
+ * malformed, an argument contains a NUL or there is more than one line, stores an error message in
+ * outcome->message and returns -1. */
 int args_split(const char *line, struct arena *arena, const char *const **argv, struct step_outcome *outcome);
 
 /* ---- Generic arguments ---- */
@@ -48,7 +50,7 @@ bool args_advance_if(struct args *args, bool ok);
 /* Truncates *args at `word` and sets *rest to the arguments after it. Returns false if `word` is absent. */
 bool args_split_at(struct args *args, const char *word, struct args *rest);
 
-/* Reports an error and returns false if any arguments remain. */
+/* Reports an error and returns false if any arguments remain, or if a KEY=VALUE option was repeated. */
 bool args_expect_end(const struct args *args);
 
 /* ---- Error reporting ---- */
@@ -104,6 +106,9 @@ bool args_convert_number(const struct args *args, struct bytes text, uint64_t *n
 
 /* Parses an optional repeat count such as "x2", which must be at least `min`. The default is 1. */
 bool args_parse_repeat(struct args *args, uint64_t min, uint64_t *times);
+
+/* Rejects `within` after an expected count of 0, which is reached at once, so the step would not wait. */
+bool args_check_count_can_wait(const struct args *args, uint64_t count);
 
 /* An inclusive range, written as "3" or "3..5". */
 struct range {

@@ -2,6 +2,7 @@
 #include "mockd/steps/control.h"
 
 #include "mockd/base/reply.h"
+#include "mockd/base/words.h"
 #include "mockd/cluster/recording.h"
 #include "mockd/command/command.h"
 #include "mockd/conn/loop.h"
@@ -297,8 +298,14 @@ static void dispatch_request(struct control *control, struct client *client, con
     struct args args = {
         .nodes = mockd_node_count(control->cluster), .argc = (int)argc, .argv = words, .outcome = &outcome};
 
-    for (size_t i = 0; i < argc; i++)
+    for (size_t i = 0; i < argc; i++) {
+        if (bytes_contain_nul(argv[i])) {
+            reply_error(&client->out, "ERR %s", WORDS_NUL_ERROR);
+            arena_fini(&arena);
+            return;
+        }
         words[i] = arena_copy(&arena, argv[i]).data;
+    }
     if (argc == 1)
         args.argc = args_split(words[0], &arena, &args.argv, &outcome);
     if (args.argc < 0 || !dispatch_command(control, client, args))

@@ -2,6 +2,7 @@
 /* Tests the exact text and timing of control port replies. Real time is simulated as well as cluster time. */
 #include "mockd/base/reply.h"
 #include "mockd/base/value.h"
+#include "mockd/base/words.h"
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/loop.h"
 #include "mockd/steps/control.h"

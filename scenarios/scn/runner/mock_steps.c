@@ -54,11 +54,13 @@ static void track_fault(struct run *run, const struct step *step, uint64_t fault
 bool mock_step_run(struct run *run, const struct step *step)
 {
     struct step_outcome outcome;
-    struct mockd_step *parsed =
-        mockd_step_new(run->scenario->cluster.nodes, (int)step->words.count,
-                       words_to_strings(&step->words, &run->vars, &run->arena), &outcome);
+    struct mockd_step *parsed;
     int rc;
 
+    if (words_contain_nul(&step->words, &run->vars))
+        return run_set_error(run, step, "%s", WORDS_NUL_ERROR);
+    parsed = mockd_step_new(run->scenario->cluster.nodes, (int)step->words.count,
+                            words_to_strings(&step->words, &run->vars, &run->arena), &outcome);
     if (parsed == NULL)
         return run_set_error(run, step, "%s", outcome.message);
     while ((rc = mockd_step_run(run->target->mock, parsed, &outcome)) == MOCKD_AGAIN) {
