@@ -203,7 +203,8 @@ void cluster_init(struct mockd *cluster, const struct cluster_options *params)
                                 .on_event = options->on_event,
                                 .ctx = options->event_ctx,
                                 .ports = params->options.base_port == 0 ? params->ports : NULL,
-                                .port_count = options->nodes};
+                                .port_count = options->nodes,
+                                .half_size_max = LOG_HALF_SIZE_MAX};
     snprintf(nodes, sizeof(nodes), "%d", options->nodes);
     log_event(&cluster->log, EVENT_NOTE, .word = "cluster", .text = nodes);
     init_bus(cluster, params);

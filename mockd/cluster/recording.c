@@ -40,6 +40,26 @@ void recording_drop_event(struct recording *recording, struct recorded_event *ev
     free_conn_if_unused(conn);
 }
 
+uint64_t *recording_dropped_unexpected(struct recording *recording, int node, const struct command *command)
+{
+    return &recording->dropped_unexpected[(size_t)node * command_count + (size_t)(command - command_table)];
+}
+
+static void count_dropped_request(struct recording *recording, const struct recorded_event *request)
+{
+    struct bytes rest = {request->data, request->size};
+    const struct command *command;
+    struct token token;
+
+    recording->dropped_requests++;
+
+    token_parse(&rest, &token); /* the array header */
+    token_parse(&rest, &token);
+    command = command_find(token.text);
+    if (command != NULL && !request->is_expected)
+        ++*recording_dropped_unexpected(recording, request->conn->node, command);
+}
+
 static void parse_request(struct recorded_event *request)
 {
     struct bytes rest = {request->data, request->size};
@@ -89,13 +109,13 @@ static void keep_summary(struct recording *recording, struct recorded_event *req
 static void evict_oldest_events(struct recording *recording)
 {
     LIST_FOR_EACH_SAFE (struct recorded_event, event, &recording->events, in_list) {
-        if (recording->size <= RECORDING_SIZE_MAX)
+        if (recording->size <= recording->size_max)
             return;
         if (event->is_running)
             continue;
         if (event->kind == RECORDED_REQUEST) {
             keep_summary(recording, event);
-            recording->dropped_requests++;
+            count_dropped_request(recording, event);
         }
         recording->dropped_until_us = event->at_us;
         recording_drop_event(recording, event);
@@ -343,6 +363,8 @@ struct recording *recording_new(struct mockd *cluster, const char *config)
         (struct observer){on_request, on_bad_input, on_output, on_session_change, recording};
     recording->clock = cluster->clock;
     recording->start_us = clock_now_us(cluster->clock);
+    recording->size_max = RECORDING_SIZE_MAX;
+    recording->dropped_unexpected = xcalloc(count * command_count, sizeof(*recording->dropped_unexpected));
     list_init(&recording->events);
     list_init(&recording->conns);
     /* The configuration may instead come from files or disque-server's arguments, so fall back on node 0. */
@@ -368,5 +390,6 @@ void recording_free(struct recording *recording)
     buffer_fini(&recording->config);
     arena_fini(&recording->summary_arena);
     free(recording->node_ids);
+    free(recording->dropped_unexpected);
     free(recording);
 }

@@ -28,8 +28,10 @@ struct recording {
     struct list_node conns;       /* recorded connections, oldest first */
     uint64_t count;               /* total number of events, including evicted ones */
     size_t size;                  /* memory used by the events, in bytes */
+    size_t size_max;              /* limit for `size`; only tests change it */
     uint64_t dropped_requests;
-    int64_t dropped_until_us; /* time of the most recently evicted event */
+    int64_t dropped_until_us;     /* time of the most recently evicted event */
+    uint64_t *dropped_unexpected; /* see recording_dropped_unexpected */
 
     /* Summaries of the oldest evicted requests, which let `scn sweep` handle long tests. */
     bool keeps_summaries; /* set by the `keep-requests` control command */
@@ -112,6 +114,10 @@ void recording_parse_requests(struct recording *recording);
 
 /* Summarizes a RECORDED_REQUEST event. The result is valid until the event is dropped. */
 struct request_summary recording_summarize_request(struct recorded_event *request);
+
+/* Returns the counter of `command` requests to `node` that were evicted before an `expect` step consumed
+ * them. While it is nonzero, the recording cannot tell how many such requests had particular arguments. */
+uint64_t *recording_dropped_unexpected(struct recording *recording, int node, const struct command *command);
 
 void recording_drop_event(struct recording *recording, struct recorded_event *event);
 

@@ -14,7 +14,6 @@ enum {
     LINE_MAX_SIZE = 1023, /* maximum line length, excluding the timestamp */
     REQUEST_SIZE_MAX = 512,
     QUOTED_SIZE_MAX = 64, /* limit for a quoted queue name or request argument */
-    HALF_SIZE_MAX = 1 << 24,
 };
 
 void log_fini(struct log *log)
@@ -234,7 +233,7 @@ void log_add(struct log *log, const struct event *event)
     buffer_add(&log->line, "", 1);
     log->newer_size += log->line.size;
     /* A cluster can run for days, so bound memory use by discarding the older half of the log. */
-    if (log->newer_size > HALF_SIZE_MAX) {
+    if (log->newer_size > log->half_size_max) {
         buffer_consume(&log->events, log->newer_at);
         arena_fini(&log->strings[0]);
         log->strings[0] = log->strings[1];

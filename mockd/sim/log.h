@@ -66,7 +66,7 @@ struct event_cause {
     uint64_t message;
 };
 
-enum { LOG_CAUSES_MAX = 8 };
+enum { LOG_CAUSES_MAX = 8, LOG_HALF_SIZE_MAX = 1 << 24 };
 
 struct log {
     const struct clock *clock;
@@ -82,6 +82,7 @@ struct log {
     struct arena strings[2];                   /* strings of the older and newer halves of `events` */
     size_t newer_at;                           /* byte offset of the newer half in `events` */
     size_t newer_size;                         /* bytes of lines and requests in the newer half */
+    size_t half_size_max;                      /* limit for `newer_size`, normally LOG_HALF_SIZE_MAX */
     struct buffer line;                        /* formatted line of the latest event */
     struct event_cause causes[LOG_CAUSES_MAX]; /* stack of causes (see log_begin_cause) */
     int cause_count;
@@ -92,6 +93,12 @@ void log_fini(struct log *log);
 static inline bool log_is_enabled(const struct log *log)
 {
     return log->on_event != NULL;
+}
+
+/* Returns true if the oldest events have been discarded. */
+static inline bool log_is_truncated(const struct log *log)
+{
+    return log->events.size / sizeof(struct event) < log->count;
 }
 
 /* Returns the retained events (at least the last 16 MB of text), valid until the next event is logged. */

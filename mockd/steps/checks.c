@@ -138,6 +138,10 @@ static int run_diagnosis_check(struct mockd *cluster, struct mockd_step *step, s
 
     if (!log_is_enabled(&cluster->log))
         return step_fail(outcome, MOCKD_FAILED, "check why requires an event log (set on_event)");
+    /* Even a recent job's diagnosis can depend on discarded events, such as the start of a fault. */
+    if (log_is_truncated(&cluster->log))
+        return step_fail(outcome, MOCKD_FAILED, "the event log was truncated; run `check why` earlier");
+
     why_explain(&cluster->log, (struct bytes){id, strcspn(id, ":")}, &diagnosis);
     rest = buffer_bytes(&diagnosis);
     got = bytes_next_token(&rest, '\n');

@@ -7,14 +7,15 @@
 
 #include <ctype.h>
 #include <inttypes.h>
-#include <stdio.h>
 
 struct expect_step {
     int node; /* node index, or -1 for any node */
     const struct command *command;
-    uint64_t count;         /* expected number of matching requests */
-    size_t pattern_count;   /* number of patterns, or 0 to accept any arguments */
-    const char *patterns[]; /* one pattern per command argument */
+    uint64_t count;     /* expected number of matching requests */
+    bool has_arguments; /* true if the step lists arguments, which only the recording can match */
+    bool allows_more;   /* true if a request may have more arguments than there are patterns */
+    size_t pattern_count;
+    const char *patterns[]; /* one pattern per command argument, without a final `...` */
 };
 
 /* Returns true if `word` equals `pattern`. An unquoted `_` is a wildcard that matches any word. */
@@ -33,19 +34,32 @@ static bool argument_matches(const char *pattern, struct bytes word)
 
 static bool request_matches(const struct expect_step *expected, const struct recorded_event *request)
 {
-    size_t i = 0;
+    const struct bytes *arguments = request->words + 1;
+    size_t count = request->word_count - 1;
 
     if (command_find(request->words[0]) != expected->command)
         return false;
-    for (; i < expected->pattern_count && strcmp(expected->patterns[i], "...") != 0; i++)
-        if (i + 1 >= request->word_count || !argument_matches(expected->patterns[i], request->words[i + 1]))
+    if (count < expected->pattern_count)
+        return false;
+    if (count > expected->pattern_count && !expected->allows_more)
+        return false;
+    for (size_t i = 0; i < expected->pattern_count; i++)
+        if (!argument_matches(expected->patterns[i], arguments[i]))
             return false;
-    return i + 1 == request->word_count || i < expected->pattern_count || expected->pattern_count == 0;
+    return true;
 }
 
 static bool node_matches(const struct expect_step *expected, int node)
 {
     return expected->node < 0 || expected->node == node;
+}
+
+/* Returns true if the event is a matching request that no earlier `expect` step has consumed. */
+static bool is_new_match(const struct expect_step *expected, const struct recorded_event *event)
+{
+    if (event->kind != RECORDED_REQUEST || event->is_expected)
+        return false;
+    return node_matches(expected, event->conn->node) && request_matches(expected, event);
 }
 
 static uint64_t *get_command_counter(const struct mockd *cluster, const struct expect_step *expected,
@@ -54,38 +68,70 @@ static uint64_t *get_command_counter(const struct mockd *cluster, const struct e
     return &cluster->processes[node].command_counts[expected->command - command_table];
 }
 
-/* Counts the matching requests in the recording. If `consume` is set, excludes them from future counts. */
-static uint64_t count_recorded_requests(struct mockd *cluster, const struct expect_step *expected,
-                                        bool consume)
+/* Counts the matching requests. Without arguments, uses the nodes' counters, which are never truncated. */
+static uint64_t count_requests(struct mockd *cluster, const struct expect_step *expected)
 {
     uint64_t count = 0;
 
-    recording_parse_requests(cluster->recording);
-    LIST_FOR_EACH (struct recorded_event, event, &cluster->recording->events, in_list) {
-        if (event->kind != RECORDED_REQUEST || event->is_expected ||
-            !node_matches(expected, event->conn->node) || !request_matches(expected, event))
-            continue;
-        count++;
-        event->is_expected = consume;
-        *get_command_counter(cluster, expected, event->conn->node) -= consume;
+    if (!expected->has_arguments) {
+        for (int i = 0; i < cluster->process_count; i++)
+            if (node_matches(expected, i))
+                count += *get_command_counter(cluster, expected, i);
+        return count;
     }
+
+    recording_parse_requests(cluster->recording);
+    LIST_FOR_EACH (struct recorded_event, event, &cluster->recording->events, in_list)
+        if (is_new_match(expected, event))
+            count++;
     return count;
 }
 
-/* Counts requests by command name, without using the recording. If `consume` is set, resets the counters. */
-static uint64_t count_received_requests(struct mockd *cluster, const struct expect_step *expected,
-                                        bool consume)
+/* Excludes the matching requests from the counts of later `expect` steps. */
+static void consume_requests(struct mockd *cluster, const struct expect_step *expected)
 {
-    uint64_t count = 0;
+    struct recording *recording = cluster->recording;
 
+    if (recording != NULL) {
+        recording_parse_requests(recording);
+        LIST_FOR_EACH (struct recorded_event, event, &recording->events, in_list) {
+            if (!is_new_match(expected, event))
+                continue;
+            event->is_expected = true;
+            --*get_command_counter(cluster, expected, event->conn->node);
+        }
+    }
+    if (expected->has_arguments)
+        return;
+
+    /* This step also counted the requests that were evicted or never recorded. */
     for (int i = 0; i < cluster->process_count; i++) {
         if (!node_matches(expected, i))
             continue;
-        count += *get_command_counter(cluster, expected, i);
-        if (consume)
-            *get_command_counter(cluster, expected, i) = 0;
+        *get_command_counter(cluster, expected, i) = 0;
+        if (recording != NULL)
+            *recording_dropped_unexpected(recording, i, expected->command) = 0;
     }
-    return count;
+}
+
+/* Checks that the recording still has every request that might match. Returns 0 or an error. */
+static int check_recording(struct mockd *cluster, const struct expect_step *expected,
+                           struct step_outcome *outcome)
+{
+    uint64_t dropped = 0;
+
+    if (cluster->recording == NULL)
+        return step_fail(outcome, MOCKD_INVALID, "matching arguments requires options.record to be set");
+
+    for (int i = 0; i < cluster->process_count; i++)
+        if (node_matches(expected, i))
+            dropped += *recording_dropped_unexpected(cluster->recording, i, expected->command);
+    if (dropped == 0)
+        return 0;
+    return step_fail(outcome, MOCKD_FAILED,
+                     "the recording was truncated and lacks %" PRIu64 " of the %s requests; "
+                     "run `expect` earlier, or without arguments",
+                     dropped, expected->command->name);
 }
 
 static bool is_trailing_option(const char *word)
@@ -99,6 +145,12 @@ static bool parse_argument(struct args *args, struct expect_step *expected)
     const char *pattern = args_peek(args);
     struct bytes text;
 
+    if (expected->allows_more)
+        return args_fail_expected(args, "no argument after ..., which matches all remaining arguments");
+    if (args_consume_keyword(args, "...")) {
+        expected->allows_more = true;
+        return true;
+    }
     if (pattern[0] == '"' && !string_parse(pattern, args->arena, &text))
         return args_fail_expected(args, "a valid quoted string");
     return args_parse_text(args, &expected->patterns[expected->pattern_count++]);
@@ -110,36 +162,43 @@ bool step_parse_expect(struct args *args, struct mockd_step *step)
         step_alloc_data(step, sizeof(*expected) + (size_t)args->argc * sizeof(expected->patterns[0]));
 
     expected->node = -1;
-    if ((!args_consume_keyword(args, "any") && !args_parse_node(args, &expected->node)) ||
-        !step_parse_command(args, &expected->command))
+    if (!args_consume_keyword(args, "any") && !args_parse_node(args, &expected->node))
         return false;
-    while (args_peek(args) != NULL && !is_trailing_option(args_peek(args)))
+    if (!step_parse_command(args, &expected->command))
+        return false;
+
+    while (args_peek(args) != NULL && !is_trailing_option(args_peek(args))) {
         if (!parse_argument(args, expected))
             return false;
-    return args_parse_repeat(args, 0, &expected->count);
+        expected->has_arguments = true;
+    }
+    if (!expected->has_arguments)
+        expected->allows_more = true;
+
+    if (!args_parse_repeat(args, 0, &expected->count))
+        return false;
+    return args_check_count_can_wait(args, expected->count);
 }
 
 /* Succeeds if exactly the expected number of requests match. Later `expect` steps ignore those requests. */
 int step_run_expect(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct expect_step *expected = step->data;
-    bool has_arguments = expected->pattern_count > 0;
+    int rc = expected->has_arguments ? check_recording(cluster, expected, outcome) : 0;
     uint64_t count;
 
-    if (has_arguments && cluster->recording == NULL)
-        return step_fail(outcome, MOCKD_INVALID, "matching arguments requires options.record to be set");
-    count = has_arguments ? count_recorded_requests(cluster, expected, false)
-                          : count_received_requests(cluster, expected, false);
+    if (rc != 0)
+        return rc;
+
+    count = count_requests(cluster, expected);
     if (count == expected->count) {
-        if (cluster->recording != NULL)
-            count_recorded_requests(cluster, expected, true);
-        if (!has_arguments)
-            count_received_requests(cluster, expected, true);
+        consume_requests(cluster, expected);
         return 0;
     }
-    snprintf(outcome->message, sizeof(outcome->message), "%s%s x%" PRIu64 " on %s", expected->command->name,
-             has_arguments ? " with these arguments" : "", expected->count,
-             expected->node >= 0 ? mockd_node_name(cluster, expected->node) : "any node");
-    snprintf(outcome->actual, sizeof(outcome->actual), "x%" PRIu64, count);
+
+    step_set_expected(outcome, "%s%s x%" PRIu64 " on %s", expected->command->name,
+                      expected->has_arguments ? " with these arguments" : "", expected->count,
+                      expected->node >= 0 ? mockd_node_name(cluster, expected->node) : "any node");
+    step_set_actual(outcome, "x%" PRIu64, count);
     return count < expected->count ? step_wait(cluster, step, outcome) : MOCKD_FAILED;
 }

@@ -226,7 +226,7 @@ void job_events_init(struct job_events *events, const struct log *log)
 {
     *events = (struct job_events){0};
     events->first = log_events(log, &events->count);
-    events->is_complete = events->count == log->count;
+    events->is_complete = !log_is_truncated(log);
     events->now_us = clock_now_us(log->clock);
     map_init(&events->groups, group_key, offsetof(struct event_group, by_key));
     map_init(&events->queues, group_key, offsetof(struct event_group, by_key));

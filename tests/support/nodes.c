@@ -11,7 +11,7 @@ struct nodes *nodes_new(int count, uint64_t seed)
 
     nodes->clock = clock_new(1000000000);
     nodes->bus = bus_new(nodes->clock, NODES_MAX, 1000, NULL);
-    nodes->log = (struct log){.clock = nodes->clock};
+    nodes->log = (struct log){.clock = nodes->clock, .half_size_max = LOG_HALF_SIZE_MAX};
     for (int i = 0; i < NODES_MAX; i++) {
         nodes->bus->nodes[i].host = "127.0.0.1";
         nodes->bus->nodes[i].port = 7711 + i;

@@ -85,7 +85,8 @@ static int set_up(void **state)
     struct net *net = xcalloc(1, sizeof(*net));
 
     net->clock = clock_new(0);
-    net->log = (struct log){.clock = net->clock, .on_event = on_event, .ctx = net};
+    net->log = (struct log){
+        .clock = net->clock, .on_event = on_event, .ctx = net, .half_size_max = LOG_HALF_SIZE_MAX};
     net->active.log = &net->log;
     list_init(&net->active.entries);
     net->bus = bus_new(net->clock, NODES, DELAY_US, &transport);

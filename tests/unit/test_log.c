@@ -27,7 +27,8 @@ static int set_up(void **state)
     struct fixture *f = xcalloc(1, sizeof(*f));
 
     f->clock = clock_new(1500000);
-    f->log = (struct log){.clock = f->clock, .on_event = on_event, .ctx = f};
+    f->log =
+        (struct log){.clock = f->clock, .on_event = on_event, .ctx = f, .half_size_max = LOG_HALF_SIZE_MAX};
     *state = f;
     return 0;
 }
