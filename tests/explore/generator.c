@@ -79,8 +79,10 @@ static void emit_job_steps(struct generator *gen)
 void generate_scenario(struct choices *choices, struct buffer *out)
 {
     struct generator gen = {.choices = choices, .out = out};
+    size_t empty_size;
 
     emit_cluster(&gen);
+    empty_size = out->size;
     if (gen.nodes > 1 && choose_percent(choices, 10))
         emit_rejoin(&gen);
     emit_job_steps(&gen);
@@ -88,6 +90,8 @@ void generate_scenario(struct choices *choices, struct buffer *out)
         generator_emit_fault_phase(&gen);
         emit_job_steps(&gen);
     }
+    if (out->size == empty_size) /* a scenario without steps fails */
+        generator_emit(&gen, "A> PING");
 }
 
 bool generator_failure_is_lack_of_jobs(const char *expected)

@@ -88,9 +88,11 @@ static bool check_replay(const char *name, const struct buffer *scenario, bool e
 
 /* Scenarios that cannot be replayed because they depend on details that recordings omit: empty requests,
  * connections with no complete request, numeric connection names, the send time of a request that a node
- * reads later, or whether a reply was sent before the next request arrived. */
+ * reads later, or whether a reply was sent before the next request arrived. A session that only uses MONITOR
+ * is omitted entirely, which leaves nothing to replay. */
 static const char *const not_replayable[] = {
     "scenarios/client-faults/fault-targets-client-by-number.scn",
+    "scenarios/conformance/server/monitor-shows-own-commands.scn",
     "scenarios/nodes/within-step-matches-connection-errors.scn",
     "scenarios/server/client-list-reports-all-fields.scn",
     "scenarios/why/freeze-during-getjob-causes-duplicate.scn",

@@ -115,6 +115,8 @@ static bool check_options(const struct options *options, FILE *errors)
         return usage_error(errors, "%s", "--delete-jobs requires --target");
     if (is_real && options->log != NULL)
         return usage_error(errors, "%s", "--log cannot be used with --target or --spawn");
+    if (is_real && options->seed != 0)
+        return usage_error(errors, "%s", "--seed cannot be used with --target or --spawn");
     if (is_real && options->uses_libevent)
         return usage_error(errors, "%s", "--transport libevent cannot be used with --target or --spawn");
     return true;
