@@ -136,7 +136,7 @@ bool step_parse_chaos(struct args *args, struct mockd_step *step)
     list_init(&chaos->faults);
     if (!args_consume_keyword(args, "for"))
         return args_fail_expected(args, "for DURATION");
-    if (!args_parse_duration(args, &chaos->duration_us))
+    if (!args_parse_positive_duration(args, &chaos->duration_us))
         return false;
     while (args_peek(args) != NULL)
         if (!parse_option(args, chaos))
@@ -241,8 +241,12 @@ int step_run_chaos(struct mockd *cluster, struct mockd_step *step, struct step_o
             if (chaos->intervals_ms[i] > 0)
                 chaos->next_at_us[i] = now_us + random_duration_us(chaos, chaos->intervals_ms[i]);
     }
-    if (now_us >= chaos->end_at_us)
+    if (now_us >= chaos->end_at_us) {
+        /* Like any random fault, chaos may inject nothing for some seeds, but the user must be told. */
+        if (chaos->count == 0)
+            step_set_output(outcome, "chaos injected no faults; raise the rates or the duration");
         return 0;
+    }
     outcome->again_at_us = process_due_faults(cluster, step);
     return MOCKD_AGAIN;
 }

@@ -118,6 +118,9 @@ static bool check_no_stale_heartbeats(const struct mockd *cluster, struct step_o
 
 static bool is_converged(const struct mockd *cluster, struct step_outcome *outcome)
 {
+    if (cluster_next_running_node(cluster, NULL) == NULL)
+        return fail_check(outcome, "at least one running node", "none");
+
     FOR_EACH_NODE_UP (node, cluster) {
         if (node->group.paused > 0)
             return fail_check(outcome, "every node to be running", "%s is frozen or in DEBUG SLEEP",
