@@ -267,12 +267,20 @@ void cluster_fini(struct mockd *cluster)
     buffer_fini(&cluster->drained_queues);
     clock_free(cluster->clock);
     log_fini(&cluster->log);
+    buffer_fini(&cluster->failed_step);
+    buffer_fini(&cluster->failed_step_reason);
     buffer_fini(&cluster->event_lines);
 }
 
 const char *mockd_unfinished(const struct mockd *cluster, const char **reason)
 {
     const struct activity *entry = activity_find_oldest_unfinished(&cluster->activities);
+
+    if (cluster->failed_step.size > 0) {
+        if (reason != NULL)
+            *reason = cluster->failed_step_reason.data;
+        return cluster->failed_step.data;
+    }
 
     if (entry != NULL) {
         if (reason != NULL)

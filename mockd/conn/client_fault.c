@@ -317,7 +317,8 @@ static void inject_fault(struct client_faults *faults, struct client_fault *faul
         return;
     session_report_change(session, SESSION_FAULTED);
     client_fault_expand_step(fault->rule.bytes.data, session->client.node->name, &step);
-    fault->rule.run_step(faults->ctx, step.data);
+    /* On a later hit, the step may find its work already done, such as a node that is still down. */
+    fault->rule.run_step(faults->ctx, step.data, fault->rule.must_hit && fault->entry->hits == 1);
     buffer_fini(&step);
 }
 
@@ -350,8 +351,9 @@ void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, c
     if (rule->queue != NULL)
         fault->rule.queue = arena_copy(&fault->arena, bytes_of(rule->queue)).data;
     fault->rng = rng_derive_stream(faults->seed, "client fault", faults->count++);
-    fault->entry = activity_add(faults->activity, name, text, rule->must_hit ? ACTIVITY_NEVER_HIT : NULL,
-                                fault, end_fault);
+    fault->entry = activity_add(faults->activity, name, text, NULL, fault, end_fault);
+    if (rule->must_hit)
+        activity_require_hits(fault->entry, rule->times == UINT64_MAX || rule->is_timed ? 1 : rule->times);
     list_init(&fault->sessions);
     list_prepend(&faults->list, &fault->in_list);
     if (rule->command != NULL)

@@ -32,8 +32,9 @@ struct client_fault_action {
     void (*act)(struct session *session, struct client_fault *fault, size_t start);
 };
 
-/* Schedules a step to run at the current virtual time, after the triggering request completes. */
-typedef void client_fault_step_fn(void *ctx, const char *step);
+/* Schedules a step to run at the current virtual time, after the triggering request completes. If
+ * `must_succeed` is set, a failure of the step fails the test. */
+typedef void client_fault_step_fn(void *ctx, const char *step, bool must_succeed);
 
 struct client_fault_rule {
     /* Criteria for matching requests. */
@@ -47,7 +48,8 @@ struct client_fault_rule {
     uint32_t probability; /* trigger probability, out of PROBABILITY_ONE */
     uint64_t after;       /* number of matching requests to skip first */
     uint64_t times;       /* maximum number of hits, or UINT64_MAX for no limit */
-    bool must_hit;        /* the test fails if the fault is never hit */
+    bool must_hit;        /* the test fails unless it has `times` hits, or one if unlimited or timed */
+    bool is_timed;        /* the fault ends after a duration, possibly before it has `times` hits */
 
     const struct client_fault_action *action;
     bool run_command;               /* run the command even if the action discards its reply */

@@ -59,10 +59,23 @@ struct activity *activity_add(struct activity_list *activity, const char *name, 
     return entry;
 }
 
+void activity_require_hits(struct activity *entry, uint64_t count)
+{
+    assert(entry->hits == 0 && count > 0);
+    entry->required_hits = count;
+    entry->unfinished = "it was never triggered";
+}
+
 void activity_record_hit(struct activity *entry)
 {
     entry->hits++;
-    entry->unfinished = NULL;
+    if (entry->hits >= entry->required_hits) {
+        entry->unfinished = NULL;
+        return;
+    }
+    snprintf(entry->shortfall, sizeof(entry->shortfall), "it triggered only %" PRIu64 " of %" PRIu64 " times",
+             entry->hits, entry->required_hits);
+    entry->unfinished = entry->shortfall;
 }
 
 void activity_stop(struct activity *entry)

@@ -22,15 +22,15 @@ struct activity {
     struct log *log;
     char *name;             /* name assigned by the test, or NULL */
     char *text;             /* text of the step that started the activity */
-    const char *unfinished; /* reason the test cannot end yet (e.g. ACTIVITY_NEVER_HIT), or NULL */
+    const char *unfinished; /* reason the test cannot end yet (e.g. "still running"), or NULL */
     bool done;
     uint64_t hits;             /* number of messages or requests affected, or of jobs handled */
+    uint64_t required_hits;    /* see activity_require_hits */
+    char shortfall[64];        /* storage for `unfinished` while there are too few hits */
     void *owner;               /* the fault or background client */
     void (*stop)(void *owner); /* stops the owner, which then calls activity_end */
     struct list_node in_list;
 };
-
-#define ACTIVITY_NEVER_HIT "it was never hit"
 
 void activity_list_fini(struct activity_list *activity);
 
@@ -39,7 +39,10 @@ void activity_list_fini(struct activity_list *activity);
 struct activity *activity_add(struct activity_list *activity, const char *name, const char *text,
                               const char *unfinished, void *owner, void (*stop)(void *owner));
 
-/* Records a hit and clears `unfinished`, which allows the test to end. */
+/* Marks a new fault as unfinished until it has `count` hits, which must be positive. */
+void activity_require_hits(struct activity *entry, uint64_t count);
+
+/* Records a hit of a fault, and clears `unfinished` once it has the required number. */
 void activity_record_hit(struct activity *entry);
 
 /* Stops the fault or background client if it is still running. May free the entry. */

@@ -190,8 +190,9 @@ void link_faults_add_rule(struct link_faults *faults, const struct link_rule *sp
     *rule = (struct rule){.faults = faults, .spec = *spec};
     if (spec->groups != NULL)
         rule->spec.groups = xmemdup(spec->groups, (size_t)faults->bus->node_count * sizeof(*spec->groups));
-    rule->entry =
-        activity_add(faults->activity, name, text, must_hit ? ACTIVITY_NEVER_HIT : NULL, rule, cancel_rule);
+    rule->entry = activity_add(faults->activity, name, text, NULL, rule, cancel_rule);
+    if (must_hit)
+        activity_require_hits(rule->entry, spec->left > 0 && !spec->is_timed ? spec->left : 1);
     if (spec->effects & LINK_EFFECT(PARTITION))
         list_append(&faults->rules, &rule->in_list);
     else

@@ -153,15 +153,27 @@ static int run_diagnosis_check(struct mockd *cluster, struct mockd_step *step, s
     return rc;
 }
 
-/* ---- check finished: verifies that no step is left unfinished ---- */
+/* ---- check finished: verifies that all steps, or only the named one, have finished ---- */
 
 static int run_unfinished_steps_check(struct mockd *cluster, struct mockd_step *step,
                                       struct step_outcome *outcome)
 {
-    const char *reason, *unfinished = mockd_unfinished(cluster, &reason);
+    const char *reason = NULL;
+    const char *unfinished;
 
+    if (step->name == NULL) {
+        unfinished = mockd_unfinished(cluster, &reason);
+    } else {
+        const struct activity *entry = activity_find(&cluster->activities, step->name);
+
+        if (entry == NULL)
+            return step_fail_unknown_fault(step, outcome);
+        reason = entry->unfinished;
+        unfinished = reason != NULL ? entry->text : NULL;
+    }
     if (unfinished == NULL)
         return 0;
+
     step_set_expected(outcome, "no unfinished step");
     step_set_actual(outcome, "%s: %s", unfinished, reason);
     return step_wait(cluster, step, outcome);
@@ -181,7 +193,9 @@ bool step_parse_check(struct args *args, struct mockd_step *step)
     }
     if (args_consume_keyword(args, "finished")) {
         data->run = run_unfinished_steps_check;
-        return true;
+        if (args_peek(args) == NULL || args_next_equals(args, "within"))
+            return true;
+        return args_parse_name(args, &step->name);
     }
     data->run = run_diagnosis_check;
     step->is_unlogged = true;

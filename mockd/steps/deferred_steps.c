@@ -11,6 +11,7 @@ struct scheduled_step {
     struct mockd *cluster;
     struct timer timer;
     struct mockd_step *step;
+    bool must_succeed;
     const char *subject; /* node or fault targeted by an undo step; NULL for other steps */
 };
 
@@ -25,6 +26,15 @@ static void free_scheduled_step(struct deferred_step *deferred)
     free(scheduled);
 }
 
+/* No caller is waiting for the result of a deferred step, so keep the first failure for `check finished`. */
+static void keep_failure(struct mockd *cluster, const char *text, const struct step_outcome *outcome)
+{
+    if (cluster->failed_step.size > 0)
+        return;
+    buffer_add_text(&cluster->failed_step, text);
+    buffer_printf(&cluster->failed_step_reason, "the scheduled step failed: %s", outcome->message);
+}
+
 static void on_timer(struct timer *timer)
 {
     struct scheduled_step *scheduled = container_of(timer, struct scheduled_step, timer);
@@ -33,40 +43,47 @@ static void on_timer(struct timer *timer)
     struct step_outcome outcome;
 
     cluster->recording = NULL; /* do not record the step, because a replay schedules it again */
-    mockd_step_run(cluster, scheduled->step, &outcome);
+    if (mockd_step_run(cluster, scheduled->step, &outcome) != 0 && scheduled->must_succeed)
+        keep_failure(cluster, scheduled->step->text, &outcome);
     cluster->recording = recording;
     free_scheduled_step(&scheduled->base);
 }
 
-static void schedule_step(struct mockd *cluster, int64_t after_us, struct mockd_step *step,
-                          const char *subject)
+static struct scheduled_step *schedule_step(struct mockd *cluster, int64_t after_us, struct mockd_step *step)
 {
     struct scheduled_step *scheduled = xcalloc(1, sizeof(*scheduled));
 
     *scheduled = (struct scheduled_step){
-        .base = {.text = subject == NULL ? step->text : NULL, .free = free_scheduled_step},
-        .cluster = cluster,
-        .timer.fire = on_timer,
-        .step = step,
-        .subject = subject};
+        .base = {.free = free_scheduled_step}, .cluster = cluster, .timer.fire = on_timer, .step = step};
     list_append(&cluster->deferred_steps, &scheduled->base.in_list);
     cluster->loop->timed_faults++;
     clock_arm(cluster->clock, &scheduled->timer, clock_now_us(cluster->clock) + after_us);
+    return scheduled;
 }
 
-void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line)
+void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line, bool must_succeed)
 {
     struct step_outcome outcome;
     struct mockd_step *step = mockd_step_parse(cluster, line, &outcome);
+    struct scheduled_step *scheduled;
 
-    if (step != NULL)
-        schedule_step(cluster, after_us, step, NULL);
+    /* Replacing `here` can invalidate a fault's step, as in `partition here | B` on node B. */
+    if (step == NULL) {
+        if (must_succeed)
+            keep_failure(cluster, line, &outcome);
+        return;
+    }
+
+    scheduled = schedule_step(cluster, after_us, step);
+    scheduled->base.text = step->text;
+    scheduled->must_succeed = must_succeed;
 }
 
 void step_schedule_undo(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject)
 {
     struct step_outcome outcome;
     struct mockd_step *step;
+    struct scheduled_step *undoing;
 
     LIST_FOR_EACH_SAFE (struct scheduled_step, scheduled, &cluster->deferred_steps, base.in_list)
         if (scheduled->subject != NULL && strcmp(scheduled->step->kind->name, undo) == 0 &&
@@ -76,7 +93,8 @@ void step_schedule_undo(struct mockd *cluster, int64_t after_us, const char *und
         return;
     step = mockd_step_new(cluster->process_count, 2, (const char *const[]){undo, subject}, &outcome);
     assert(step != NULL);
-    schedule_step(cluster, after_us, step, arena_copy(&step->arena, bytes_of(subject)).data);
+    undoing = schedule_step(cluster, after_us, step);
+    undoing->subject = arena_copy(&step->arena, bytes_of(subject)).data;
 }
 
 bool step_parse_deferred(struct args *args, const char *line)
@@ -106,6 +124,6 @@ bool step_parse_after(struct args *args, struct mockd_step *step)
 
 int step_run_after(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    step_run_deferred(cluster, step->for_us, *(const char **)step->data);
+    step_run_deferred(cluster, step->for_us, *(const char **)step->data, true /* must_succeed */);
     return 0;
 }

@@ -8,8 +8,9 @@
 #include "mockd/steps/step.h"
 
 /* Schedules `line`, which step_parse_deferred must have validated, to run after `after_us`. With a delay of
- * 0, the step runs as soon as the current request or timer completes. Errors from the step are ignored. */
-void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line);
+ * 0, the step runs as soon as the current request or timer completes. If `must_succeed` is set, a
+ * failure of the step fails `check finished`. Otherwise, it is ignored. */
+void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line, bool must_succeed);
 
 /* Schedules an undo step such as `restart A` to run after `after_us`, replacing any identical pending undo
  * step. If `after_us` is 0, only cancels the pending one. Steps scheduled by `after` are not affected. */

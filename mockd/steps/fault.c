@@ -46,9 +46,34 @@ bool step_parse_command(struct args *args, const struct command **command)
     return args_advance_if(args, *command != NULL) || args_fail_expected(args, "a Disque command");
 }
 
+static bool is_next_probability(const struct args *args)
+{
+    return args_peek(args) != NULL && isdigit((unsigned char)args_peek(args)[0]);
+}
+
+static bool is_next_repeat_count(const struct args *args)
+{
+    return args_peek(args) != NULL && tolower((unsigned char)args_peek(args)[0]) == 'x';
+}
+
+/* Returns true if the next condition is already set. KEY=VALUE conditions are left to args_expect_end. */
+static bool is_condition_repeated(const struct args *args, const struct client_fault_rule *rule)
+{
+    if (args_next_equals(args, "on"))
+        return rule->command != NULL;
+    if (args_next_equals(args, "after"))
+        return rule->after > 0;
+    if (is_next_repeat_count(args) || args_next_equals(args, "always"))
+        return rule->times > 0;
+    return is_next_probability(args) && rule->probability != PROBABILITY_ONE;
+}
+
 static bool parse_condition(struct args *args, struct client_fault_rule *rule)
 {
     const char *next = args_peek(args);
+
+    if (is_condition_repeated(args, rule))
+        return args_fail(args, "\"%s\" would replace an earlier condition of the same kind", next);
 
     if (args_consume_keyword(args, "on"))
         return step_parse_command(args, &rule->command);
@@ -59,19 +84,20 @@ static bool parse_condition(struct args *args, struct client_fault_rule *rule)
                (rule->connection > 0 || args_fail_expected(args_unget(args), "a positive connection number"));
     if (args_consume_keyword(args, "after"))
         return args_parse_number(args, &rule->after);
-    if (next != NULL && tolower((unsigned char)next[0]) == 'x')
+    if (is_next_repeat_count(args))
         return args_parse_repeat(args, 1, &rule->times);
     if (args_consume_keyword(args, "always")) {
         rule->times = UINT64_MAX;
         return true;
     }
-    /* A probabilistic or optional fault is not required to trigger during the run. */
-    rule->must_hit = false;
-    if (next != NULL && isdigit((unsigned char)next[0]))
+    if (is_next_probability(args))
         return args_parse_probability(args, &rule->probability);
-    return args_consume_keyword(args, "optional") ||
-           args_fail_expected(
-               args, "on COMMAND, queue=QUEUE, conn=N, P%, after N, xN, always, optional or : ACTION");
+    if (args_consume_keyword(args, "optional")) {
+        rule->must_hit = false;
+        return true;
+    }
+    return args_fail_expected(
+        args, "on COMMAND, queue=QUEUE, conn=N, P%, after N, xN, always, optional or : ACTION");
 }
 
 /* Parses the conditions between the scope and the colon. They may appear in any order. */
@@ -82,6 +108,8 @@ static bool parse_conditions(struct args *args, struct client_fault_rule *rule)
     while (!args_consume_keyword(args, ":"))
         if (!parse_condition(args, rule))
             return false;
+    if (rule->probability < PROBABILITY_ONE)
+        rule->must_hit = false;
     if (rule->times == 0)
         rule->times = rule->probability < PROBABILITY_ONE ? UINT64_MAX : 1;
     return rule->queue == NULL || rule->command == NULL || rule->command->queue_keyword != NULL ||
@@ -122,9 +150,9 @@ static bool parse_byte_count(struct args *args, struct client_fault_rule *rule)
             args_fail_expected(args_unget(args), "a byte count up to 1048576"));
 }
 
-static void schedule_action_step(void *cluster, const char *line)
+static void schedule_action_step(void *cluster, const char *line, bool must_succeed)
 {
-    step_run_deferred(cluster, 0, line);
+    step_run_deferred(cluster, 0, line, must_succeed);
 }
 
 /* Parses a node or link step used as a fault action. In that step, `here` refers to the client's node. */
@@ -180,7 +208,10 @@ bool step_parse_fault(struct args *args, struct mockd_step *step)
 
 int step_run_fault(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    client_fault_add(cluster->loop, step->data, step->name, step->text);
+    struct client_fault_rule *rule = step->data;
+
+    rule->is_timed = step->for_us > 0;
+    client_fault_add(cluster->loop, rule, step->name, step->text);
     return 0;
 }
 
@@ -191,7 +222,7 @@ bool step_parse_cancel(struct args *args, struct mockd_step *step)
     return args_parse_name(args, &step->name);
 }
 
-static int fail_unknown_fault(const struct mockd_step *step, struct step_outcome *outcome)
+int step_fail_unknown_fault(const struct mockd_step *step, struct step_outcome *outcome)
 {
     outcome->word = 1;
     return step_fail(outcome, MOCKD_INVALID, "no fault named %s", step->name);
@@ -200,34 +231,52 @@ static int fail_unknown_fault(const struct mockd_step *step, struct step_outcome
 int step_run_cancel(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     if (activity_find(&cluster->activities, step->name) == NULL)
-        return fail_unknown_fault(step, outcome);
+        return step_fail_unknown_fault(step, outcome);
     LIST_FOR_EACH_SAFE (struct activity, entry, &cluster->activities.entries, in_list)
         if (entry->name != NULL && strcmp(entry->name, step->name) == 0)
             activity_stop(entry);
     return 0;
 }
 
-/* Parses `hits NAME [N]`. step->data points to N, or is NULL if the step only queries the hit count. */
+/* Parses `hits NAME [N[..M]]`. step->data points to the range, or is NULL if the step only queries. */
 bool step_parse_hits(struct args *args, struct mockd_step *step)
 {
-    return args_parse_name(args, &step->name) &&
-           (args_peek(args) == NULL || args_parse_number(args, step_alloc_data(step, sizeof(uint64_t))));
+    struct range *allowed;
+
+    if (!args_parse_name(args, &step->name))
+        return false;
+    if (args_peek(args) == NULL)
+        return true;
+
+    allowed = step_alloc_data(step, sizeof(*allowed));
+    if (!args_parse_range(args, allowed))
+        return false;
+
+    /* Clients keep running while the step waits, so they may overshoot a single number. */
+    if (allowed->min == allowed->max && args_next_equals(args, "within"))
+        allowed->max = UINT64_MAX;
+    return args_check_count_can_wait(args, allowed->min);
 }
 
 int step_run_hits(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct activity *entry = activity_find(&cluster->activities, step->name);
-    const uint64_t *count = step->data;
+    const struct range *allowed = step->data;
 
     if (entry == NULL)
-        return fail_unknown_fault(step, outcome);
-    if (count == NULL) {
+        return step_fail_unknown_fault(step, outcome);
+    if (allowed == NULL) {
         step_set_output(outcome, "%" PRIu64, entry->hits);
         return 0;
     }
-    if (entry->hits >= *count)
+    if (entry->hits >= allowed->min && entry->hits <= allowed->max)
         return 0;
-    step_set_expected(outcome, "a hit count of %" PRIu64 " for %s", *count, step->name);
+
+    if (allowed->max == allowed->min || allowed->max == UINT64_MAX)
+        step_set_expected(outcome, "a hit count of %" PRIu64 " for %s", allowed->min, step->name);
+    else
+        step_set_expected(outcome, "a hit count of %" PRIu64 "..%" PRIu64 " for %s", allowed->min,
+                          allowed->max, step->name);
     step_set_actual(outcome, "%" PRIu64, entry->hits);
     return step_wait(cluster, step, outcome);
 }

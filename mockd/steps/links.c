@@ -84,7 +84,10 @@ bool step_parse_drop(struct args *args, struct mockd_step *step)
 
 int step_run_link(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    link_faults_add_rule(cluster->link_faults, step->data, step->name, step->text);
+    struct link_rule *rule = step->data;
+
+    rule->is_timed = step->for_us > 0;
+    link_faults_add_rule(cluster->link_faults, rule, step->name, step->text);
     return 0;
 }
 

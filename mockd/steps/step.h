@@ -121,6 +121,9 @@ bool step_parse_command(struct args *args, const struct command **command);
 step_parse_fn step_parse_fault, step_parse_cancel, step_parse_hits;
 step_run_fn step_run_fault, step_run_cancel, step_run_hits;
 
+/* Reports that no fault or background client is named step->name, and returns MOCKD_INVALID. */
+int step_fail_unknown_fault(const struct mockd_step *step, struct step_outcome *outcome);
+
 /* The `produce` and `consume` steps (background.c). */
 step_parse_fn step_parse_background;
 step_run_fn step_run_background;

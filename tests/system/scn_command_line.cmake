@@ -85,7 +85,7 @@ expect(1 "bad_node\\.scn:3:17: .*node 'C'" run bad_node.scn)
 expect(1 "no_group\\.scn:3:12: expected groups" run no_group.scn)
 expect(1 "missed\\.scn:3: .*drop A->B SETACK x2" run missed.scn)
 file(WRITE ${dir}/unhit.scn "# The fault never triggers.\ncluster 1\nfault A on QLEN : close\nA> PING\n  +PONG\n")
-expect(1 "unhit\\.scn:3: .*it was never hit" run unhit.scn)
+expect(1 "unhit\\.scn:3: .*it was never triggered" run unhit.scn)
 # A scenario that times out fails, and the next one still runs. A timeout below 1s could fail both on a busy machine.
 file(WRITE ${dir}/endless.scn "# It never ends.\ncluster 1\nrepeat 1000000000\nA> PING\nend\n")
 file(WRITE ${dir}/long.scn "# It works for long.\ncluster 1\nproduce A queue=q count=1000000000 every=1ms\nwait 36500d\n")

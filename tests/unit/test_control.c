@@ -168,7 +168,12 @@ TEST(steps_reply_with_result_or_error)
         {"heal then", "-ERR expected a step such as crash A"},
         {"'hits late'", "0"},
         {"*2\r\n$4\r\nhits\r\n$4\r\nlate", "0"},
-        {"*1\r\n$13\r\nhits late now", "-ERR expected a number, got \"now\""},
+        {"*1\r\n$20\r\nheal # first\ncrash A",
+         "-ERR expected one line, got several; run each step separately"},
+        {"*1\r\n$5\r\nheal\n", "+OK"},
+        {"cancel \"late\\x00r\"", "-ERR " WORDS_NUL_ERROR},
+        {"'cancel \"late\\x00r\"'", "-ERR " WORDS_NUL_ERROR},
+        {"*1\r\n$13\r\nhits late now", "-ERR expected a number or range such as 3 or 3..5, got \"now\""},
     };
 
     assert_exchanges(*state, rows, ARRAY_LEN(rows));

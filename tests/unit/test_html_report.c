@@ -151,7 +151,7 @@ TEST(report_includes_details_for_each_outcome, struct fixture *f)
     run_and_report(f, "# T\ncluster 2\ndrop A->B SETACK\n");
     finish_report(f);
 
-    assert_has(f, "\"line\": 3, \"why\": \"it was never hit\"");
+    assert_has(f, "\"line\": 3, \"why\": \"it was never triggered\"");
     assert_has(f, "\"notes\": \"line 5: 1 added, 1 delivered");
     assert_has(f, "\"line\": 3, \"noticed\": 6, ");
     assert_has(f, ", \"difference\": \"at [1]: ");

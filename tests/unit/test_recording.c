@@ -495,7 +495,7 @@ TEST_NO_FIXTURE(delayed_replies_are_recorded_when_sent)
 {
     static const struct test_input inputs[] = {
         {0, NULL, "fault A on PING x2 : delay 20ms"},
-        {0, NULL, "fault A on QLEN x2 : late"},
+        {0, NULL, "fault A on QLEN : late"},
         {0, NULL, "fault any on SHOW : hang"},
         {0, NULL, "fault any on QSTAT : link A->B delay=1ms"},
         {0, "A.w", "PING one"},
@@ -511,13 +511,13 @@ TEST_NO_FIXTURE(delayed_replies_are_recorded_when_sent)
                       "# Recorded by mockd: 7 requests in 36ms\n"
                       "cluster 2 seed=1 jitter=no link_delay=1ms config.maxmemory=1gb config.hz=20\n"
                       "fault A on PING x2 : delay 20ms\n"
-                      "fault A on QLEN x2 : late\n"
+                      "fault A on QLEN : late\n"
                       "fault any on SHOW : hang\n"
                       "fault any on QSTAT : link A->B delay=1ms\n"
                       "# Hit by fault A on PING x2 : delay 20ms\n"
                       "A.w> PING one\n"
                       "  later\n"
-                      "# Hit by fault A on QLEN x2 : late\n"
+                      "# Hit by fault A on QLEN : late\n"
                       "A.x> QLEN q\n"
                       "  later\n"
                       "wait 15ms\n"

@@ -201,8 +201,10 @@ TEST(failure_reports_expected_and_actual)
          "|no error|the connection was closed, partial reply: "
          "\"$90\\r\\n01234567890123456789012345678901234\"",
          0},
-        {"fault A on PING : close\nfault A on PING : close\nA> PING\n  closed\n", 2, "it was never hit||", 0},
-        {"A> PING q\n  $q\nfault A on GETJOB queue=${q} : close\nA> PING\n", 4, "it was never hit||", 0},
+        {"fault A on PING : close\nfault A on PING : close\nA> PING\n  closed\n", 2,
+         "it was never triggered||", 0},
+        {"A> PING q\n  $q\nfault A on GETJOB queue=${q} : close\nA> PING\n", 4, "it was never triggered||",
+         0},
         {"produce A queue=q count=9 every=1s\nconsume A queue=q\nwait 1s\n", 2, "still running||", 1000},
         {"chaos for 1s crash=1/1h\nsettle\nchaos for 1s crash=1/1h\n", 4, "not followed by `settle`||", 2000},
         {"A> GETJOB FROM q\n  blocked\nA> PING\n", 4, "this connection is blocked by the command on line 2||",
@@ -223,7 +225,7 @@ TEST(failure_reports_expected_and_actual)
 /* If a scenario sends raw bytes or uses `later`, the runner waits for any extra reply before finishing. */
 TEST(steps_advance_clock_by_exact_duration, struct fixture *f)
 {
-#define ERROR_FAULT "fault A on PING x20 : error \"-NO\"\n"
+#define ERROR_FAULT "fault A on PING x20 optional : error \"-NO\"\n"
     static const struct {
         const char *scenario;
         int after_ms;

@@ -431,15 +431,17 @@ TEST_NO_FIXTURE(first_unfinished_step_is_reported)
         {{"chaos for 10s stop=1/1s", "settle", "chaos for 10s link=1/1s"},
          "chaos for 10s link=1/1s",
          "settle"},
-        {{"drop A->B SETACK x2", "hold B->A", "heal"}, "drop A->B SETACK x2", "it was never hit"},
-        {{"drop A->B PING x1000000", "wait 1m"}, NULL, NULL},
+        {{"drop A->B SETACK x2", "hold B->A", "heal"}, "drop A->B SETACK x2", "it was never triggered"},
+        {{"drop A->B PING x2", "wait 1m"}, NULL, NULL},
+        {{"drop A->B PING x1000000", "wait 1m"}, "drop A->B PING x1000000", "of 1000000 times"},
+        {{"drop A->B PING x1000000 for 1m", "wait 1m"}, NULL, NULL},
         {{"link A->B loss=1% only=SETACK", "hold A->B only=SETACK", "heal"},
          "hold A->B only=SETACK",
-         "it was never hit"},
+         "it was never triggered"},
         {{"fault A on QLEN optional : close"}, NULL, NULL},
         {{"fault f = A on QLEN : close", "cancel f", "fault f = A on PING optional : close"},
          "fault f = A on QLEN : close",
-         "it was never hit"},
+         "it was never triggered"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

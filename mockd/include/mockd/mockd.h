@@ -270,10 +270,10 @@ __attribute__((warn_unused_result)) int mockd_step(struct mockd *cluster, const 
                                                    struct mockd_outcome *outcome);
 
 /* Performs the end-of-run check used by scn, mockd_free and `check finished`. Returns the text of an
- * unfinished step, or NULL if there is none. Unfinished steps are faults that never triggered (unless
- * `optional`), running background clients, `chaos` without a `settle`, and steps still scheduled by `after`.
- * If there is one and `reason` is not NULL, sets *reason to why it is unfinished. Both strings are valid
- * until the next call on the cluster. */
+ * unfinished step, or NULL if there is none. Unfinished steps are faults that never triggered or fell short
+ * of their xN count (unless `optional`), running background clients, `chaos` without a `settle`, steps still
+ * scheduled by `after`, and scheduled steps that failed. If there is one and `reason` is not NULL, sets
+ * *reason to why it is unfinished. Both strings are valid until the next call on the cluster. */
 const char *mockd_unfinished(const struct mockd *cluster, const char **reason);
 
 /* ---- Recordings ---- */
