@@ -15,8 +15,9 @@ static void schedule_gc(struct job *job)
     int64_t period_ms = (int64_t)GC_MIN_MS << job->gc_count;
 
     assert(job->state == JOB_ACKED);
-    job->gc_at_ms =
-        node_now_ms(job_node(job)) + (period_ms < GC_MAX_MS ? period_ms : GC_MAX_MS) + job_jitter_ms(job);
+    if (period_ms > GC_MAX_MS)
+        period_ms = GC_MAX_MS;
+    job->gc_at_ms = node_now_ms(job_node(job)) + period_ms + job_jitter_ms(job);
 }
 
 static void mark_job_acked(struct job *job)
@@ -30,25 +31,38 @@ static void mark_job_acked(struct job *job)
     schedule_gc(job);
 }
 
-/* Drops the job and returns false if all holders have confirmed the ACK. Otherwise sends SETACK to the
- * unconfirmed holders (all nodes for a dummy ACK). Like Disque, this compares only the set sizes, so a
- * confirmation also counts if it comes from an importing node that is missing from `holders` (S-05). */
+/* Makes one garbage collection attempt (§6.4). Drops the job and returns false if all holders have confirmed
+ * the ACK. Otherwise sends SETACK to those that have not, and returns true. */
 static bool continue_job_gc(struct job *job)
 {
     struct node *node = job_node(job);
-    size_t holders = node_set_size(&job->holders);
+    size_t holder_count = node_set_size(&job->holders);
+    bool has_no_holders = holder_count == 0;
+    bool is_finished;
 
     assert(job->state == JOB_ACKED);
     if (job->gc_count < GC_COUNT_MAX)
         job->gc_count++;
     node_set_add(&job->nodes_confirmed, node->self->index);
-    if (holders == 0 ? membership_size(node) == 1 : holders == node_set_size(&job->nodes_confirmed)) {
+
+    /* Like Disque, compare only the set sizes, so a confirmation also counts if it comes from an importing
+     * node that is missing from `holders` (S-05). */
+    if (has_no_holders)
+        is_finished = membership_size(node) == 1;
+    else
+        is_finished = node_set_size(&job->nodes_confirmed) == holder_count;
+    if (is_finished) {
         node_drop_job(job, GONE_ACKED);
         return false;
     }
-    for (size_t i = 0; i < node->peer_count; i++)
-        if ((holders == 0 || node_set_has(&job->holders, i)) && !node_set_has(&job->nodes_confirmed, i))
+
+    /* A dummy ACK lists no holders, so any node may have the job. */
+    for (size_t i = 0; i < node->peer_count; i++) {
+        bool may_hold_job = has_no_holders || node_set_has(&job->holders, i);
+
+        if (may_hold_job && !node_set_has(&job->nodes_confirmed, i))
             message_send_setack(job, node->peers[i]);
+    }
     return true;
 }
 
@@ -74,10 +88,12 @@ static void create_dummy_ack(struct node *node, const struct job_id *id)
 
     if (membership_size(node) == 1 || node->self->is_leaving || !job_id_is_at_least_once(id))
         return;
+
     job = job_new(node, id, JOB_ACKED, empty, empty);
     job->is_dummy = true;
     job->etime_s = (uint32_t)(node_now_s(node) + (int64_t)job_id_ttl_minutes(id) * 60);
     schedule_gc(job);
+
     node_add_job(job, ADDED_DUMMY_ACK);
     attempt_job_gc(job);
 }
@@ -87,6 +103,7 @@ bool ack_job(struct node *node, const struct job_id *id)
     struct job *job = node_find_job(node, id);
 
     node_event(node, ACKED_BY_CLIENT, id);
+
     if (job == NULL) {
         create_dummy_ack(node, id);
         return false;
@@ -95,9 +112,11 @@ bool ack_job(struct node *node, const struct job_id *id)
         attempt_job_gc(job);
         return false;
     }
+
     /* An early ACK unblocks the pending ADDJOB. In real Disque, this case later crashes the server (S-30). */
     if (job->state == JOB_WAIT_REPL && !replication_complete(job))
         return true;
+
     mark_job_acked(job);
     attempt_job_gc(job);
     return true;
@@ -108,10 +127,13 @@ bool ack_job_fast(struct node *node, const struct job_id *id)
     struct job *job = node_find_job(node, id);
 
     node_event(node, FASTACKED_BY_CLIENT, id);
+
+    /* The holders of an unknown job are also unknown, so tell every node (§5.4). */
     if (job == NULL) {
         message_broadcast(node, message_new_for_job(MSG_DELJOB, id, 0, 0));
         return false;
     }
+
     /* If the job is still being replicated, node_drop_job sends the DELJOB. */
     if (job->state != JOB_WAIT_REPL)
         message_send_to_holders(job, MSG_DELJOB, 0);
@@ -126,6 +148,8 @@ static void send_gotack(struct node *node, struct peer *to, const struct job_id 
     message_send(node, to, message_new_for_job(MSG_GOTACK, id, 0, is_known));
 }
 
+/* Handles SETACK by marking the job as acknowledged. Of the two nodes, the one that knows of more holders is
+ * responsible for garbage collection, and the sender wins a tie (§8.7). */
 void ack_handle_setack(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
@@ -135,14 +159,18 @@ void ack_handle_setack(struct node *node, struct peer *sender, const struct mess
         send_gotack(node, sender, &message->job_id, false);
         return;
     }
+
+    /* The ACK completes a pending ADDJOB, which frees the job if this node is not a holder. */
     if (job->state == JOB_WAIT_REPL && !replication_complete(job))
         return;
     mark_job_acked(job);
+
     if (node_set_size(&job->holders) <= sender_holders) {
         job_rearm_timer(job);
         send_gotack(node, sender, &message->job_id, true);
         return;
     }
+
     /* This node knows of more holders than the sender does, so it takes over garbage collection. */
     if (sender_holders == 0) /* GOTACK makes the sender drop its dummy ACK */
         send_gotack(node, sender, &message->job_id, true);
@@ -155,32 +183,37 @@ static bool has_job_gc_started(const struct job *job)
     return !node_set_is_empty(&job->nodes_confirmed);
 }
 
+/* Handles GOTACK by recording the sender's confirmation. Drops the job once garbage collection is complete
+ * (§6.4). */
 void ack_handle_gotack(struct node *node, struct peer *sender, const struct message *message)
 {
     struct job *job = node_find_job(node, &message->job_id);
-    bool is_known = message->number != 0;
-    bool has_no_holders;
+    bool sender_has_job = message->number != 0;
 
     if (job == NULL || job->state != JOB_ACKED)
         return;
-    has_no_holders = node_set_is_empty(&job->holders);
-    if (has_no_holders && is_known) {
-        node_drop_job(job, GONE_ACKED); /* the sender takes over garbage collection */
-        return;
-    }
-    if (is_known || node_set_has(&job->holders, sender->index)) {
-        node_set_add(&job->holders, sender->index);
-        if (has_job_gc_started(job))
-            node_set_add(&job->nodes_confirmed, sender->index);
-    } else if (has_no_holders) {
-        node_set_add(&job->nodes_confirmed, sender->index);
-        if (node_set_size(&job->nodes_confirmed) >= node->known_count) {
+
+    /* A dummy ACK is needed only until a holder takes over garbage collection, or every node has reported
+     * that it does not have the job. */
+    if (node_set_is_empty(&job->holders)) {
+        if (sender_has_job) {
             node_drop_job(job, GONE_ACKED);
             return;
         }
+        node_set_add(&job->nodes_confirmed, sender->index);
+        if (node_set_size(&job->nodes_confirmed) >= node->known_count)
+            node_drop_job(job, GONE_ACKED);
+        return;
     }
-    if (!has_no_holders && has_job_gc_started(job) &&
-        node_set_size(&job->nodes_confirmed) >= node_set_size(&job->holders)) {
+
+    if (sender_has_job)
+        node_set_add(&job->holders, sender->index);
+    if (!has_job_gc_started(job))
+        return;
+
+    if (node_set_has(&job->holders, sender->index))
+        node_set_add(&job->nodes_confirmed, sender->index);
+    if (node_set_size(&job->nodes_confirmed) >= node_set_size(&job->holders)) {
         message_send_to_holders(job, MSG_DELJOB, 0);
         node_drop_job(job, GONE_ACKED);
     }

@@ -27,12 +27,15 @@ uint32_t federation_import_rate(const struct queue *queue)
     const struct imports *imports = &queue->imports;
     int64_t now_ms = node_now_ms(queue->node);
     int64_t elapsed_ms = now_ms - imports->previous_start_at_ms;
+    int64_t imported = (int64_t)imports->previous + imports->current;
 
     if (now_ms - imports->current_start_at_ms > RATE_WINDOW_MS)
         return 0;
     if (elapsed_ms < RATE_MIN_MS)
         elapsed_ms = RATE_MIN_MS;
-    return (uint32_t)((((int64_t)imports->previous + imports->current) * 1000 + elapsed_ms - 1) / elapsed_ms);
+
+    /* Round up, so that any recent import gives a nonzero rate. */
+    return (uint32_t)((imported * 1000 + elapsed_ms - 1) / elapsed_ms);
 }
 
 static void record_job_import(struct queue *queue)
@@ -49,44 +52,65 @@ static void record_job_import(struct queue *queue)
     imports->current++;
 }
 
-/* Records that a peer supplied a job. Resets the request backoff and, for a new source, the
- * broadcast backoff. */
-static void record_import_source(struct queue *queue, size_t index)
+/* Records that a peer supplied a job. Resets the request backoff and, for a new source, the broadcast
+ * backoff. */
+static void record_import_source(struct queue *queue, size_t peer_index)
 {
     struct imports *imports = &queue->imports;
-    size_t i = 0;
+    size_t slot = 0;
 
-    while (i < imports->source_count && imports->sources[i].index != index)
-        i++;
-    if (i == imports->source_count) {
-        imports->sources = xrealloc(imports->sources, (i + 1) * sizeof(*imports->sources));
+    while (slot < imports->source_count && imports->sources[slot].index != peer_index)
+        slot++;
+    if (slot == imports->source_count) {
         imports->source_count++;
+        imports->sources = xrealloc(imports->sources, imports->source_count * sizeof(*imports->sources));
         imports->broadcasts = 0;
     }
-    imports->sources[i] = (struct source){index, node_now_s(queue->node)};
+
+    imports->sources[slot] = (struct source){.index = peer_index, .last_at_s = node_now_s(queue->node)};
     imports->requests = 0;
 }
 
-/* Returns true if the backoff interval has elapsed. The interval doubles with each NEEDJOBS sent. */
-static bool has_backoff_elapsed(int64_t now_ms, int64_t last_at_ms, int64_t min_ms, unsigned attempts,
-                                int64_t max_ms)
+static void forget_expired_sources(struct queue *queue)
 {
-    int64_t interval_ms = min_ms << (attempts < MAX_DOUBLINGS ? attempts : MAX_DOUBLINGS);
+    struct imports *imports = &queue->imports;
+    size_t kept = 0;
 
-    return now_ms - last_at_ms > (interval_ms < max_ms ? interval_ms : max_ms);
+    for (size_t i = 0; i < imports->source_count; i++) {
+        if (node_now_s(queue->node) - imports->sources[i].last_at_s <= SOURCE_TTL_S)
+            imports->sources[kept++] = imports->sources[i];
+    }
+    imports->source_count = kept;
 }
 
+/* Returns the time to wait before the next NEEDJOBS, which doubles with each attempt. */
+static int64_t backoff_ms(unsigned attempts, int64_t min_ms, int64_t max_ms)
+{
+    unsigned doublings = attempts < MAX_DOUBLINGS ? attempts : MAX_DOUBLINGS;
+    int64_t interval_ms = min_ms << doublings;
+
+    return interval_ms < max_ms ? interval_ms : max_ms;
+}
+
+/* Sends NEEDJOBS to each of the queue's sources, asking for an equal share of the import rate (§10.1). */
 static void request_jobs_from_sources(struct queue *queue, int64_t now_ms, uint32_t rate)
 {
     struct imports *imports = &queue->imports;
     struct node *node = queue->node;
-    uint32_t count = rate / (uint32_t)imports->source_count;
+    uint32_t count;
 
     assert(imports->source_count > 0);
-    count = count < REQUEST_JOBS_MIN ? REQUEST_JOBS_MIN : count > REQUEST_JOBS_MAX ? REQUEST_JOBS_MAX : count;
-    for (size_t i = 0; i < imports->source_count; i++)
-        message_send(node, node->peers[imports->sources[i].index],
-                     message_new_for_queue(MSG_NEEDJOBS, queue_name(queue), count));
+    count = rate / (uint32_t)imports->source_count;
+    if (count < REQUEST_JOBS_MIN)
+        count = REQUEST_JOBS_MIN;
+    if (count > REQUEST_JOBS_MAX)
+        count = REQUEST_JOBS_MAX;
+
+    for (size_t i = 0; i < imports->source_count; i++) {
+        struct peer *source = node->peers[imports->sources[i].index];
+
+        message_send(node, source, message_new_for_queue(MSG_NEEDJOBS, queue_name(queue), count));
+    }
     imports->request_at_ms = now_ms;
     imports->requests++;
 }
@@ -96,23 +120,27 @@ void federation_request_jobs(struct queue *queue, enum federation_reason reason)
     struct imports *imports = &queue->imports;
     int64_t now_ms = node_now_ms(queue->node);
     uint32_t rate = federation_import_rate(queue);
-    size_t kept = 0;
+    int64_t broadcast_backoff_ms, request_backoff_ms;
 
-    if (queue->node->self->is_leaving || (reason == NEED_REACHED_ZERO && rate == 0))
+    if (queue->node->self->is_leaving)
         return;
-    for (size_t i = 0; i < imports->source_count; i++)
-        if (node_now_s(queue->node) - imports->sources[i].last_at_s <= SOURCE_TTL_S)
-            imports->sources[kept++] = imports->sources[i];
-    imports->source_count = kept;
-    if (has_backoff_elapsed(now_ms, imports->broadcast_at_ms, BROADCAST_MIN_MS, imports->broadcasts,
-                            BROADCAST_MAX_MS)) {
+    /* A queue that has just been drained is refilled only if it has been importing jobs. */
+    if (reason == NEED_REACHED_ZERO && rate == 0)
+        return;
+    forget_expired_sources(queue);
+
+    /* Discover new sources by asking every node for a single job. */
+    broadcast_backoff_ms = backoff_ms(imports->broadcasts, BROADCAST_MIN_MS, BROADCAST_MAX_MS);
+    if (now_ms - imports->broadcast_at_ms > broadcast_backoff_ms) {
         message_broadcast(queue->node, message_new_for_queue(MSG_NEEDJOBS, queue_name(queue), 1));
         imports->broadcast_at_ms = now_ms;
         imports->broadcasts++;
     }
-    if (imports->source_count > 0 &&
-        (reason == NEED_REACHED_ZERO || has_backoff_elapsed(now_ms, imports->request_at_ms, REQUEST_MIN_MS,
-                                                            imports->requests, REQUEST_MAX_MS)))
+
+    if (imports->source_count == 0)
+        return;
+    request_backoff_ms = backoff_ms(imports->requests, REQUEST_MIN_MS, REQUEST_MAX_MS);
+    if (reason == NEED_REACHED_ZERO || now_ms - imports->request_at_ms > request_backoff_ms)
         request_jobs_from_sources(queue, now_ms, rate);
 }
 
@@ -120,19 +148,28 @@ void federation_request_jobs(struct queue *queue, enum federation_reason reason)
 void federation_handle_needjobs(struct node *node, struct peer *sender, const struct message *message)
 {
     struct queue *queue = queue_find(node, buffer_bytes(&message->data));
-    size_t remaining = message->number;
+    size_t count = message->number;
     struct message *reply;
-    struct job *job;
 
-    if (queue == NULL || queue->jobs.count == 0 || queue_is_paused(queue, PAUSED_OUT) ||
-        federation_import_rate(queue) > 0)
+    if (queue == NULL || queue->jobs.count == 0 || queue_is_paused(queue, PAUSED_OUT))
         return;
+    /* A queue that is importing jobs does not export them (§10.2). */
+    if (federation_import_rate(queue) > 0)
+        return;
+
+    if (count > queue->jobs.count / 2)
+        count = queue->jobs.count / 2;
+    if (count == 0)
+        count = 1;
+
     reply = message_new(MSG_YOURJOBS);
-    if (remaining > queue->jobs.count / 2)
-        remaining = queue->jobs.count / 2;
-    for (remaining = remaining > 0 ? remaining : 1; remaining > 0 && (job = queue_fetch(queue)) != NULL;
-         remaining--) {
+    for (size_t i = 0; i < count; i++) {
+        struct job *job = queue_fetch(queue);
+
+        if (job == NULL)
+            break;
         message_add_job(reply, job);
+        /* An at-most-once job is never requeued, so there is no reason to keep a replica. */
         if (job->retry_s == 0)
             node_drop_job(job, GONE_HANDED_OFF);
     }
@@ -149,11 +186,13 @@ static void import_job(struct node *node, struct peer *sender, struct job *repli
         job = replica;
         job_add_replica(job, ADDED_IMPORT);
     } else {
+        /* Keep this node's own record. It cannot be queued if it is still replicating or is a dummy ACK. */
         job_free(replica);
         if (job->state == JOB_WAIT_REPL || job->is_dummy)
             return;
         job_emit_event(job, ADDED_IMPORT);
     }
+
     if (!job_enqueue_imported(job))
         return;
     assert(job->state == JOB_QUEUED);

@@ -14,17 +14,21 @@ static void on_job_timer(struct timer *timer)
 {
     struct job *job = container_of(timer, struct job, timer);
     struct node *node = job_node(job);
-    bool is_expired = job->etime_s <= node_now_s(node), is_acked = job->state == JOB_ACKED;
-    const char *cause = (job->flags & JOB_WAS_QUEUED) != 0 ? "RETRY" : "DELAY";
 
-    log_begin_cause(node->log, "", bytes_of(is_expired ? "TTL" : is_acked ? "GC" : cause), 0);
-    if (is_expired)
+    if (job->etime_s <= node_now_s(node)) {
+        log_begin_cause(node->log, "", bytes_of("TTL"), 0);
         node_drop_job(job, GONE_TTL);
-    else if (is_acked)
+    } else if (job->state == JOB_ACKED) {
+        log_begin_cause(node->log, "", bytes_of("GC"), 0);
         ack_handle_gc_timer(job);
-    else
+    } else {
+        const char *cause = (job->flags & JOB_WAS_QUEUED) != 0 ? "RETRY" : "DELAY";
+
+        log_begin_cause(node->log, "", bytes_of(cause), 0);
         replication_handle_timer(job);
+    }
     log_end_cause(node->log);
+
     node_serve_and_flush(node);
 }
 
@@ -32,9 +36,14 @@ struct job *job_new(struct node *node, const struct job_id *id, enum job_state s
                     struct bytes body)
 {
     size_t size = offsetof(struct job, data) + queue.size + body.size;
-    assert(queue.size <= UINT32_MAX && body.size <= UINT32_MAX);
-    struct job *job = xmalloc(size > sizeof(*job) ? size : sizeof(*job));
+    struct job *job;
 
+    assert(queue.size <= UINT32_MAX && body.size <= UINT32_MAX);
+
+    /* `data` can start within the struct's trailing padding, but the assignment writes the whole struct. */
+    if (size < sizeof(*job))
+        size = sizeof(*job);
+    job = xmalloc(size);
     *job = (struct job){
         .id = *id,
         .state = (uint8_t)state,
@@ -42,6 +51,7 @@ struct job *job_new(struct node *node, const struct job_id *id, enum job_state s
         .body_size = (uint32_t)body.size,
         .timer = {.fire = on_job_timer, .group = &node->group},
     };
+
     if (queue.size > 0)
         memcpy(job->data, queue.data, queue.size);
     if (body.size > 0)
@@ -90,8 +100,11 @@ static void job_log(const struct job *job, const char *state)
  * also requeue an acknowledged job (S-31). */
 void job_set_state(struct job *job, enum job_state to)
 {
-    assert(to == JOB_ACTIVE ? job->state != JOB_ACKED
-                            : job->state == JOB_ACTIVE || (to == JOB_QUEUED && job->state == JOB_ACKED));
+    assert(to != JOB_ACTIVE || job->state != JOB_ACKED);
+    assert(to != JOB_QUEUED || job->state == JOB_ACTIVE || job->state == JOB_ACKED);
+    assert(to != JOB_ACKED || job->state == JOB_ACTIVE);
+    assert(to != JOB_WAIT_REPL);
+
     node_set_clear(&job->nodes_confirmed);
     job->state = (uint8_t)to;
     job_log(job, job_state_name(to));
@@ -99,13 +112,16 @@ void job_set_state(struct job *job, enum job_state to)
 
 int64_t job_wakeup_ms(const struct job *job)
 {
-    int64_t expire_ms = ((int64_t)job->etime_s + 1) * 1000;
+    int64_t expire_ms = ((int64_t)job->etime_s + 1) * 1000; /* one second after etime, as in Disque (§6.5) */
     int64_t wakeup_ms = expire_ms;
 
-    if (job->state == JOB_ACKED)
+    if (job->state == JOB_ACKED) {
         wakeup_ms = job->gc_at_ms;
-    else if (job->state != JOB_WAIT_REPL && job_can_be_queued(job))
-        wakeup_ms = job->qtime_ms - ((job->flags & JOB_BCAST_WILLQUEUE) != 0 ? JOB_WILLQUEUE_LEAD_MS : 0);
+    } else if (job->state != JOB_WAIT_REPL && job_can_be_queued(job)) {
+        wakeup_ms = job->qtime_ms;
+        if ((job->flags & JOB_BCAST_WILLQUEUE) != 0)
+            wakeup_ms -= JOB_WILLQUEUE_LEAD_MS;
+    }
     return wakeup_ms < expire_ms ? wakeup_ms : expire_ms;
 }
 
@@ -146,11 +162,13 @@ void node_add_job(struct job *job, enum node_event reason)
     job_emit_event(job, reason);
     map_add(&node->jobs, job);
     age_list_add(&node->jobs_by_age, &job->by_age);
+
     /* This is the only log event for the job that includes its queue name. */
     log_event(node->log, EVENT_JOB, .node = node->name, .word = job_state_name(job->state),
               .job = job->id.text, .retry_s = job->retry_s, .delay_s = job->delay_s,
               .ttl_s = job->etime_s - node_now_s(node),
               .queue = job->queue_size > 0 ? job_queue_name(job) : (struct bytes){0});
+
     job_rearm_timer(job);
     memory_adjust_usage(node, job_memory_usage(job));
 }
@@ -170,8 +188,11 @@ void node_drop_job(struct job *job, enum node_event reason)
     struct node *node = job_node(job);
 
     job_emit_event(job, reason);
+
+    /* A job in any other state was never logged, or was logged as deleted when it was acknowledged. */
     if (job->state == JOB_ACTIVE || job->state == JOB_QUEUED)
         aof_log_job_deleted(job);
+
     if (job->state == JOB_QUEUED) {
         queue_remove(job);
     } else if (job->state == JOB_WAIT_REPL) {
@@ -179,6 +200,7 @@ void node_drop_job(struct job *job, enum node_event reason)
         message_send_to_holders(job, MSG_DELJOB, 0);
         job_notify_waiter(job, false);
     }
+
     job_log(job, "gone");
     clock_disarm(node->clock, &job->timer);
     map_remove(&node->jobs, job);

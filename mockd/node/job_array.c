@@ -17,15 +17,19 @@ static int compare_jobs_by_ctime(const struct job *a, const struct job *b)
 static size_t find_index(const struct job_array *jobs, const struct job *job)
 {
     struct job *const *oldest;
-    size_t low = 0, high = jobs->count;
+    size_t low = 0;
+    size_t high = jobs->count;
 
-    if (high == 0)
+    if (jobs->count == 0)
         return 0;
     oldest = jobs->slots + jobs->start;
+
+    /* Skip the search in the two common cases: removing the oldest job and adding the newest. */
     if (oldest[0] == job)
         return 0;
-    if (compare_jobs_by_ctime(oldest[high - 1], job) < 0)
-        return high;
+    if (compare_jobs_by_ctime(oldest[jobs->count - 1], job) < 0)
+        return jobs->count;
+
     while (low < high) {
         size_t middle = (low + high) / 2;
 
@@ -41,17 +45,20 @@ static size_t find_index(const struct job_array *jobs, const struct job *job)
  * insertions at each end, so its amortized cost is constant. */
 static void reserve_slots(struct job_array *jobs)
 {
-    size_t start;
+    enum { SPARE_SLOTS_MIN = 8 };
+    size_t centered_start;
 
     if (jobs->start > 0 && jobs->start + jobs->count < jobs->capacity)
         return;
-    if (jobs->capacity < jobs->count + jobs->count / 2 + 8) {
-        jobs->capacity = jobs->count * 2 + 8;
+
+    if (jobs->capacity < jobs->count + jobs->count / 2 + SPARE_SLOTS_MIN) {
+        jobs->capacity = jobs->count * 2 + SPARE_SLOTS_MIN;
         jobs->slots = xrealloc(jobs->slots, jobs->capacity * sizeof(*jobs->slots));
     }
-    start = (jobs->capacity - jobs->count) / 2;
-    memmove(jobs->slots + start, jobs->slots + jobs->start, jobs->count * sizeof(*jobs->slots));
-    jobs->start = start;
+
+    centered_start = (jobs->capacity - jobs->count) / 2;
+    memmove(jobs->slots + centered_start, jobs->slots + jobs->start, jobs->count * sizeof(*jobs->slots));
+    jobs->start = centered_start;
 }
 
 void job_array_add(struct job_array *jobs, struct job *job)
@@ -61,6 +68,8 @@ void job_array_add(struct job_array *jobs, struct job *job)
 
     reserve_slots(jobs);
     oldest = jobs->slots + jobs->start;
+
+    /* Open a gap by shifting whichever side has fewer jobs. */
     if (index < jobs->count / 2) {
         memmove(oldest - 1, oldest, index * sizeof(job));
         jobs->start--;
@@ -79,6 +88,8 @@ void job_array_remove(struct job_array *jobs, const struct job *job)
 
     assert(index < jobs->count && oldest[index] == job);
     jobs->count--;
+
+    /* Close the gap by shifting whichever side has fewer jobs. */
     if (index <= jobs->count / 2) {
         memmove(oldest + 1, oldest, index * sizeof(job));
         jobs->start++;

@@ -9,6 +9,9 @@
 #define NODE_ID_SIZE     40
 #define NODE_PREFIX_SIZE 8
 
+/* Position of the random characters in a job ID. */
+enum { JOB_ID_RANDOM_OFFSET = 11, JOB_ID_RANDOM_SIZE = 24 };
+
 /* A job ID of the form D-PPPPPPPP-RRRRRRRRRRRRRRRRRRRRRRRR-TTTT (§4), not NUL-terminated. P is a prefix of
  * the creating node's ID, R is random, and T is the TTL in minutes, in hexadecimal. */
 struct job_id {

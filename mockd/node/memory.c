@@ -14,13 +14,17 @@ void memory_update_level(struct node *node)
 {
     int64_t max_bytes = config_get_number(&node->config, CONFIG_MAXMEMORY);
     double used_percent = max_bytes > 0 ? (double)node->memory_bytes * 100 / (double)max_bytes : 100;
-    enum memory_level level = used_percent > FULL_PERCENT  ? MEMORY_FULL
-                              : used_percent > LOW_PERCENT ? MEMORY_LOW
-                                                           : MEMORY_OK;
+    enum memory_level level = MEMORY_OK;
+
+    if (used_percent > FULL_PERCENT)
+        level = MEMORY_FULL;
+    else if (used_percent > LOW_PERCENT)
+        level = MEMORY_LOW;
 
     if (level == node->memory_level)
         return;
     node->memory_level = level;
+    /* The level determines how long an unused queue is kept. */
     queues_rearm_idle_timers(node);
 }
 
@@ -33,28 +37,38 @@ void memory_adjust_usage(struct node *node, int64_t bytes)
     memory_update_level(node);
 }
 
-/* Evicts acknowledged jobs and delivered at-most-once jobs, oldest first (Disque picks at random). */
+/* Returns true if the job is acknowledged, or is an at-most-once job that has been delivered (§11.1). */
+static bool is_evictable(const struct job *job)
+{
+    if (job->state == JOB_ACKED)
+        return true;
+    return job->retry_s == 0 && (job->flags & JOB_DELIVERED) != 0;
+}
+
+/* Evicts jobs oldest first, whereas Disque picks them at random. */
 bool memory_evict_if_full(struct node *node)
 {
     struct age_node *next;
+    int misses = 0;
 
     if (node->memory_level != MEMORY_FULL || config_get_number(&node->config, CONFIG_MAXMEMORY) == 0)
         return true;
     if (config_get_number(&node->config, CONFIG_MAXMEMORY_POLICY) != EVICT_ACKS)
         return false;
-    next = age_list_first(&node->jobs_by_age);
-    for (int misses = 0; next != NULL && node->memory_level == MEMORY_FULL && misses < MISSES_MAX; misses++) {
-        struct job *job = container_of(next, struct job, by_age);
-        bool is_evictable =
-            job->state == JOB_ACKED || (job->retry_s == 0 && (job->flags & JOB_DELIVERED) != 0);
 
-        next = age_list_next(&node->jobs_by_age, next);
-        if (!is_evictable)
-            continue;
-        log_begin_cause(node->log, "", bytes_of("maxmemory"), 0);
-        node_drop_job(job, GONE_EVICTED);
-        log_end_cause(node->log);
-        misses = -1;
+    next = age_list_first(&node->jobs_by_age);
+    while (next != NULL && node->memory_level == MEMORY_FULL && misses < MISSES_MAX) {
+        struct job *job = container_of(next, struct job, by_age);
+
+        next = age_list_next(&node->jobs_by_age, next); /* advance before the job is freed */
+        if (is_evictable(job)) {
+            log_begin_cause(node->log, "", bytes_of("maxmemory"), 0);
+            node_drop_job(job, GONE_EVICTED);
+            log_end_cause(node->log);
+            misses = 0;
+        } else {
+            misses++;
+        }
     }
     return node->memory_level != MEMORY_FULL;
 }

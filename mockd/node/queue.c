@@ -102,18 +102,21 @@ struct queue *queue_find_or_create(struct node *node, struct bytes name)
 
     if (queue != NULL)
         return queue;
+
     queue = xcalloc(1, sizeof(*queue) + name.size);
     queue->node = node;
     queue->ctime_ms = node_now_ms(node);
+    queue->imports.current_start_at_ms = queue->ctime_ms;
+    queue->imports.previous_start_at_ms = queue->ctime_ms;
     queue->idle = (struct timer){.fire = queue_on_idle, .group = &node->group};
     queue->name_size = name.size;
     if (name.size > 0)
         memcpy(queue->name, name.data, name.size);
     list_init(&queue->waits);
     list_init(&queue->signal);
+
     age_list_add(&node->queues_by_age, &queue->by_age);
     map_add(&node->queues, queue);
-    queue->imports.current_start_at_ms = queue->imports.previous_start_at_ms = queue->ctime_ms;
     log_event(node->log, EVENT_QUEUE, .node = node->name, .word = "made", .queue = queue_name(queue));
     touch_queue(queue);
     memory_adjust_usage(node, queue_memory_usage(queue));
@@ -185,6 +188,21 @@ void queues_free(struct node *node)
 
 /* ---- Blocked clients ---- */
 
+/* Returns the client that has been blocked on the queue for the longest time. */
+static struct waiter *first_waiter(const struct queue *queue)
+{
+    assert(queue->waiting_count > 0);
+    return container_of(queue->waits.next, struct queue_wait, in_list)->waiter;
+}
+
+/* Returns the client that most recently blocked on the queue, or NULL if there is none. */
+static struct waiter *last_waiter(const struct queue *queue)
+{
+    if (list_is_empty(&queue->waits))
+        return NULL;
+    return container_of(queue->waits.prev, struct queue_wait, in_list)->waiter;
+}
+
 void waiter_block(struct waiter *waiter, struct node *node, const struct bytes *names, size_t count)
 {
     assert(waiter->wait_count == 0 && waiter->on_job != NULL);
@@ -192,14 +210,15 @@ void waiter_block(struct waiter *waiter, struct node *node, const struct bytes *
         waiter->waits = xrealloc(waiter->waits, count * sizeof(*waiter->waits));
         waiter->capacity = count;
     }
+
     for (size_t i = 0; i < count; i++) {
         struct queue *queue = queue_find_or_create(node, names[i]);
         struct queue_wait *wait = &waiter->waits[waiter->wait_count];
 
         /* Skip duplicate queue names. If the queue was already listed, this client is its last waiter. */
-        if (!list_is_empty(&queue->waits) &&
-            container_of(queue->waits.prev, struct queue_wait, in_list)->waiter == waiter)
+        if (last_waiter(queue) == waiter)
             continue;
+
         *wait = (struct queue_wait){.queue = queue, .waiter = waiter};
         list_append(&queue->waits, &wait->in_list);
         queue->waiting_count++;
@@ -209,9 +228,10 @@ void waiter_block(struct waiter *waiter, struct node *node, const struct bytes *
 
 bool waiter_is_blocked_on(const struct waiter *waiter, struct bytes name)
 {
-    for (size_t i = 0; i < waiter->wait_count; i++)
+    for (size_t i = 0; i < waiter->wait_count; i++) {
         if (bytes_equal(queue_name(waiter->waits[i].queue), name))
             return true;
+    }
     return false;
 }
 
@@ -236,12 +256,14 @@ void waiter_fini(struct waiter *waiter)
     waiter->capacity = 0;
 }
 
+/* Delivers one job to each blocked client, in the order in which they blocked, until no more jobs can be
+ * fetched (§5.2). */
 static void serve_queue(struct queue *queue)
 {
     struct log *log = queue->node->log;
 
     while (queue->waiting_count > 0) {
-        struct waiter *first = container_of(queue->waits.next, struct queue_wait, in_list)->waiter;
+        struct waiter *first = first_waiter(queue);
         struct job *job;
 
         log_begin_cause(log, first->label, bytes_of("GETJOB"), 0);
@@ -249,6 +271,7 @@ static void serve_queue(struct queue *queue)
         log_end_cause(log);
         if (job == NULL)
             return;
+
         if (queue->jobs.count == 0)
             federation_request_jobs(queue, NEED_REACHED_ZERO);
         waiter_unblock(first); /* cannot drop this queue, because its atime was just updated */
@@ -270,11 +293,12 @@ void queues_drop_all(struct node *node)
 {
     struct age_node *first;
 
+    /* Unblocking a client can drop any of the queues that it waits on, so start over after each step. */
     while ((first = age_list_first(&node->queues_by_age)) != NULL) {
         struct queue *queue = container_of(first, struct queue, by_age);
 
         if (queue->waiting_count > 0) {
-            struct waiter *waiter = container_of(queue->waits.next, struct queue_wait, in_list)->waiter;
+            struct waiter *waiter = first_waiter(queue);
 
             waiter_unblock(waiter);
             waiter->on_job(waiter, NULL);
