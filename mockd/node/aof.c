@@ -30,9 +30,11 @@ static int rewrite_file(struct node *node)
     struct buffer file = {0};
     int rc;
 
-    AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
+    AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age) {
         if (job->state == JOB_ACTIVE || job->state == JOB_QUEUED)
             write_loadjob(&file, job);
+    }
+
     rc = disk_replace_file(node->disk, DISK_JOBS, buffer_bytes(&file));
     node->aof.base_size = file.size;
     buffer_fini(&file);
@@ -61,9 +63,12 @@ void aof_flush(struct node *node)
 
     if (!node->aof.is_on)
         return;
+
     size = disk_get_contents(node->disk, DISK_JOBS).size;
-    rc = size > 2 * node->aof.base_size + REWRITE_MARGIN_BYTES ? rewrite_file(node)
-                                                               : disk_flush(node->disk, DISK_JOBS);
+    if (size > 2 * node->aof.base_size + REWRITE_MARGIN_BYTES)
+        rc = rewrite_file(node);
+    else
+        rc = disk_flush(node->disk, DISK_JOBS);
     if (rc != 0)
         node_exit(node, write_error);
 }
@@ -72,10 +77,14 @@ bool aof_apply_config(struct node *node)
 {
     bool enable = config_get_number(&node->config, CONFIG_APPENDONLY) != 0;
 
-    if (enable && !node->aof.is_on && (!disk_lock(node->disk, DISK_JOBS) || rewrite_file(node) != 0)) {
-        node->config.numbers[CONFIG_APPENDONLY] = 0;
-        return false;
+    /* Nothing was logged while the file was off, so it must be rebuilt from the current jobs. */
+    if (enable && !node->aof.is_on) {
+        if (!disk_lock(node->disk, DISK_JOBS) || rewrite_file(node) != 0) {
+            node->config.numbers[CONFIG_APPENDONLY] = 0;
+            return false;
+        }
     }
+
     node->aof.is_on = enable;
     return true;
 }
@@ -89,63 +98,110 @@ static bool load_job(struct node *node, struct bytes record)
 
     if (job == NULL)
         return false;
-    if (record.size > 0 || job->etime_s <= node_now_s(node) || node_find_job(node, &job->id) != NULL)
+    if (record.size > 0) { /* trailing bytes */
+        job_free(job);
+        return false;
+    }
+
+    if (job->etime_s <= node_now_s(node) || node_find_job(node, &job->id) != NULL)
         job_free(job);
     else
         job_add_replica(job, ADDED_FROM_FILE);
-    return record.size == 0;
+    return true;
 }
 
-/* Parses and replays the next command in `file`. Returns 1 on success, 0 if the command is truncated (for
- * example, by a crash during the write), or -1 if it is invalid. */
-static int replay_next_command(struct node *node, struct bytes *file)
+/* Consumes one command, an array of two bulk strings, from a nonempty `file`. Like token_parse, returns 1 on
+ * success, 0 if the command is truncated, or -1 if it is invalid. */
+static int parse_command(struct bytes *file, struct token *name, struct token *arg)
 {
-    struct token size, name, arg;
-    int rc = file->data[0] == '*' ? token_parse(file, &size) : -1;
+    struct token header;
+    int rc;
+
+    if (file->data[0] != '*')
+        return -1;
+    rc = token_parse(file, &header);
+    if (rc <= 0)
+        return rc;
+    if (header.number != COMMAND_ARGC)
+        return -1;
+
+    rc = token_parse(file, name);
+    if (rc <= 0)
+        return rc;
+    rc = token_parse(file, arg);
+    if (rc <= 0)
+        return rc;
+
+    if (name->type != '$' || arg->type != '$')
+        return -1;
+    return 1;
+}
+
+/* Replays a LOADJOB or DELJOB. Returns false if the command is unknown or its argument is malformed. */
+static bool replay_command(struct node *node, struct bytes name, struct bytes arg)
+{
     struct job *job;
 
-    if (rc > 0 && size.number != COMMAND_ARGC)
-        return -1;
-    if (rc <= 0 || (rc = token_parse(file, &name)) <= 0 || (rc = token_parse(file, &arg)) <= 0)
-        return rc;
-    if (name.type != '$' || arg.type != '$')
-        return -1;
-    if (bytes_equal_text_nocase(name.text, "loadjob"))
-        return load_job(node, arg.text) ? 1 : -1;
-    if (!bytes_equal_text_nocase(name.text, "deljob") || arg.text.size != JOB_ID_SIZE)
-        return -1;
-    if ((job = map_get(&node->jobs, arg.text)) != NULL)
+    if (bytes_equal_text_nocase(name, "loadjob"))
+        return load_job(node, arg);
+    if (!bytes_equal_text_nocase(name, "deljob") || arg.size != JOB_ID_SIZE)
+        return false;
+
+    job = map_get(&node->jobs, arg);
+    if (job != NULL)
         node_drop_job(job, GONE_BY_PEER);
-    return 1;
+    return true;
+}
+
+/* Replays the append-only file. A final command that is incomplete, for example because of a crash during the
+ * write, is removed from the file. Returns false if the file is corrupt. */
+static bool replay_file(struct node *node)
+{
+    struct bytes rest = disk_get_contents(node->disk, DISK_JOBS);
+    size_t file_size = rest.size;
+
+    while (rest.size > 0) {
+        size_t command_start = file_size - rest.size;
+        struct token name, arg;
+        int rc = parse_command(&rest, &name, &arg);
+
+        if (rc == 0) {
+            disk_truncate_file(node->disk, DISK_JOBS, command_start);
+            return true;
+        }
+        if (rc < 0 || !replay_command(node, name.text, arg.text))
+            return false;
+    }
+    return true;
 }
 
 const char *aof_start(struct node *node)
 {
-    struct bytes rest = disk_get_contents(node->disk, DISK_JOBS);
-    size_t size = rest.size, valid_size = 0;
-    struct rng jitter = node->jitter_rng;
-    int rc = 1;
+    struct rng saved_jitter_rng = node->jitter_rng;
 
     if (config_get_number(&node->config, CONFIG_APPENDONLY) == 0)
         return NULL;
     if (!disk_lock(node->disk, DISK_JOBS))
         return "another server uses its append-only file";
-    while (rest.size > 0 && (rc = replay_next_command(node, &rest)) > 0)
-        valid_size = size - rest.size;
-    if (rc < 0)
+    if (!replay_file(node))
         return "its append-only file is corrupt";
-    if (rc == 0)
-        disk_truncate_file(node->disk, DISK_JOBS, valid_size);
+
     /* Restore the RNG state and reschedule the surviving jobs. Recordings omit deleted jobs, so those jobs
      * must not affect the jitter of the others. */
-    node->jitter_rng = jitter;
-    AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
+    node->jitter_rng = saved_jitter_rng;
+    AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age) {
         if (job->state == JOB_ACTIVE) {
             job->flags |= JOB_IN_FILE;
             job_schedule_replica(job);
             job_rearm_timer(job);
         }
-    node->aof = (struct aof){true, valid_size};
-    disk_get_append_buffer(node->disk, DISK_JOBS);
-    return disk_flush(node->disk, DISK_JOBS) == 0 ? NULL : write_error;
+    }
+
+    node->aof.is_on = true;
+    node->aof.base_size = disk_get_contents(node->disk, DISK_JOBS).size;
+
+    disk_get_append_buffer(node->disk, DISK_JOBS); /* creates the file if it does not exist */
+    if (disk_flush(node->disk, DISK_JOBS) != 0)
+        return write_error;
+    return NULL;
 }

@@ -59,17 +59,22 @@ static const struct {
     {"m", 1000000}, {"mb", 1 << 20}, {"g", 1000000000}, {"gb", 1 << 30},
 };
 
+/* Parses a size such as "100mb" into *bytes. Returns false if it is malformed or overflows. */
 static bool parse_size(struct bytes text, int64_t *bytes)
 {
     size_t digits = 0;
+    struct bytes suffix;
 
     while (digits < text.size && isdigit((unsigned char)text.data[digits]))
         digits++;
     if (digits == 0 || !bytes_to_integer((struct bytes){text.data, digits}, bytes))
         return false;
-    for (size_t i = 0; i < ARRAY_LEN(units); i++)
-        if (bytes_equal_text_nocase(bytes_skip_prefix(text, digits), units[i].name))
+
+    suffix = bytes_skip_prefix(text, digits);
+    for (size_t i = 0; i < ARRAY_LEN(units); i++) {
+        if (bytes_equal_text_nocase(suffix, units[i].name))
             return !__builtin_mul_overflow(*bytes, units[i].bytes, bytes);
+    }
     return false;
 }
 
@@ -79,25 +84,42 @@ static void set_config_string(struct config *config, enum config_name name, stru
     buffer_add(&config->texts[name], text.data, text.size);
 }
 
+/* Parses the value of a non-string parameter. A keyword is converted to its index in parameter->values.
+ * Returns false if the value is malformed or out of range. */
+static bool parse_number(const struct parameter *parameter, struct bytes value, int64_t *number)
+{
+    bool is_number;
+
+    if (parameter->values[0] != NULL) {
+        for (int i = 0; i < VALUES_MAX && parameter->values[i] != NULL; i++) {
+            if (bytes_equal_text_nocase(value, parameter->values[i])) {
+                *number = i;
+                return true;
+            }
+        }
+        return false;
+    }
+
+    if (parameter->is_size)
+        is_number = parse_size(value, number);
+    else
+        is_number = bytes_to_integer(value, number);
+    return is_number && *number >= parameter->min && *number <= parameter->max;
+}
+
+/* Sets a parameter from its text form. Returns false, leaving it unchanged, if the value is invalid. */
 static bool set_config_value(struct config *config, enum config_name name, struct bytes value)
 {
     const struct parameter *parameter = &parameters[name];
-    int64_t number = 0;
+    int64_t number;
 
     if (parameter->text != NULL) {
         set_config_string(config, name, value);
         return true;
     }
-    if (parameter->values[0] != NULL) {
-        while (number < VALUES_MAX && parameter->values[number] != NULL &&
-               !bytes_equal_text_nocase(value, parameter->values[number]))
-            number++;
-        if (number == VALUES_MAX || parameter->values[number] == NULL)
-            return false;
-    } else if (!(parameter->is_size ? parse_size(value, &number) : bytes_to_integer(value, &number)) ||
-               number < parameter->min || number > parameter->max) {
+
+    if (!parse_number(parameter, value, &number))
         return false;
-    }
     config->numbers[name] = number;
     return true;
 }
@@ -120,9 +142,10 @@ void config_fini(struct config *config)
 
 int config_find(struct bytes word)
 {
-    for (int name = 0; name < CONFIG_COUNT; name++)
+    for (int name = 0; name < CONFIG_COUNT; name++) {
         if (bytes_equal_text_nocase(word, parameters[name].word))
             return name;
+    }
     return -1;
 }
 
@@ -138,14 +161,18 @@ enum config_result config_set(struct config *config, struct bytes word, struct b
 bool config_lines_are_valid(struct bytes lines)
 {
     struct config config;
-    bool is_valid;
+    struct bytes invalid_line;
+    bool changes_fixed_parameter = false;
 
     config_init(&config);
-    is_valid = config_parse(&config, lines).data == NULL;
-    for (enum config_name name = 0; name < CONFIG_COUNT; name++)
-        is_valid &= !parameters[name].is_fixed || config_is_default(&config, name);
+    invalid_line = config_parse(&config, lines);
+    for (enum config_name name = 0; name < CONFIG_COUNT; name++) {
+        if (parameters[name].is_fixed && !config_is_default(&config, name))
+            changes_fixed_parameter = true;
+    }
     config_fini(&config);
-    return is_valid;
+
+    return invalid_line.data == NULL && !changes_fixed_parameter;
 }
 
 const char *config_parameter_name(enum config_name name)
@@ -200,74 +227,110 @@ static bool is_ignored_parameter(struct bytes word)
                                         "unixsocketperm",
                                         "watchdog-period"};
 
-    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
         if (bytes_equal_text_nocase(word, words[i]))
             return true;
+    }
     return false;
 }
 
-/* Parses one configuration line and appends its unquoted arguments to `value`. Returns the parameter, or -1
- * if the line does not set one. Sets *is_valid to false if the line is invalid. */
-static int parse_line(struct bytes text, struct buffer *value, bool *is_valid)
+/* Stores the remaining words of a line in `value`, unquoted and separated by spaces. Returns false if there
+ * are none or their quoting is invalid. */
+static bool parse_arguments(struct line_words *line, struct buffer *value)
+{
+    struct bytes word;
+    enum line_result result = line_next_word(line, &word);
+
+    if (result == LINE_END)
+        return false;
+
+    value->size = 0;
+    while (result == LINE_WORD) {
+        buffer_printf(value, "%s%.*s", value->size > 0 ? " " : "", BYTES_ARG(word));
+        result = line_next_word(line, &word);
+    }
+    return result == LINE_END;
+}
+
+/* Parses the "NAME VALUE" words of a line that is neither blank nor a comment. Sets *name to the result of
+ * config_find, unless the name is badly quoted. Returns false if the line is invalid. */
+static bool parse_setting(struct line_words *line, int *name, struct buffer *value)
+{
+    struct bytes word;
+
+    if (line_next_word(line, &word) != LINE_WORD)
+        return false;
+    *name = config_find(word);
+    if (!parse_arguments(line, value))
+        return false;
+
+    /* Reject "yes" instead of ignoring it, because the jobs it should restore would be lost. */
+    if (bytes_equal_text_nocase(word, "aof-enqueue-jobs-once"))
+        return bytes_equal_text_nocase(buffer_bytes(value), "no");
+    return *name >= 0 || is_ignored_parameter(word);
+}
+
+/* Parses one configuration line into *name and `value`. *name is -1 if the line does not name a parameter
+ * that mockd implements. Returns false if the line is invalid. */
+static bool parse_line(struct bytes text, int *name, struct buffer *value)
 {
     struct bytes trimmed = bytes_trim(text);
-    char *copy = xmemdup(trimmed.data, trimmed.size);
-    struct line_words line = {copy, copy + trimmed.size};
-    enum line_result result;
-    struct bytes word;
-    bool must_be_off = false;
-    int name = -1;
+    char *copy;
+    bool is_valid;
 
-    *is_valid = true;
-    if (!bytes_has_prefix(trimmed, "#") && (result = line_next_word(&line, &word)) != LINE_END) {
-        name = result == LINE_WORD ? config_find(word) : -1;
-        /* Reject "yes" instead of ignoring it, because the jobs it should restore would be lost. */
-        must_be_off = result == LINE_WORD && bytes_equal_text_nocase(word, "aof-enqueue-jobs-once");
-        *is_valid = name >= 0 || must_be_off || (result == LINE_WORD && is_ignored_parameter(word));
-        for (result = line_next_word(&line, &word), *is_valid &= result == LINE_WORD; result == LINE_WORD;
-             result = line_next_word(&line, &word))
-            buffer_printf(value, "%s%.*s", value->size > 0 ? " " : "", BYTES_ARG(word));
-        *is_valid &=
-            result == LINE_END && (!must_be_off || bytes_equal_text_nocase(buffer_bytes(value), "no"));
-    }
+    *name = -1;
+    if (trimmed.size == 0 || bytes_has_prefix(trimmed, "#"))
+        return true;
+
+    /* Words are unquoted in place, so parse a copy. */
+    copy = xmemdup(trimmed.data, trimmed.size);
+    is_valid = parse_setting(&(struct line_words){copy, copy + trimmed.size}, name, value);
     free(copy);
-    return name;
+    return is_valid;
 }
 
 struct bytes config_parse(struct config *config, struct bytes text)
 {
     struct buffer value = {0};
-    struct bytes line = {0};
-    bool is_valid = true;
+    struct bytes invalid_line = {0};
 
-    while (is_valid && text.size > 0) {
-        line = bytes_next_token(&text, '\n');
-        value.size = 0;
-        if (line.size > 0) {
-            int name = parse_line(line, &value, &is_valid);
+    while (text.size > 0) {
+        struct bytes line = bytes_next_token(&text, '\n');
+        int name;
+        bool is_valid = parse_line(line, &name, &value);
 
-            is_valid = is_valid &&
-                       (name < 0 || set_config_value(config, (enum config_name)name, buffer_bytes(&value)));
+        if (is_valid && name >= 0)
+            is_valid = set_config_value(config, (enum config_name)name, buffer_bytes(&value));
+        if (!is_valid) {
+            invalid_line = line;
+            break;
         }
     }
+
     buffer_fini(&value);
-    return is_valid ? (struct bytes){0} : line;
+    return invalid_line;
 }
 
 int config_save(const struct config *config, struct disk *disk)
 {
-    struct bytes old = disk_get_contents(disk, DISK_CONFIG);
-    struct buffer text = {0}, value = {0};
-    bool is_valid;
+    struct bytes old_text = disk_get_contents(disk, DISK_CONFIG);
+    struct buffer text = {0};
+    struct buffer value = {0};
     int rc;
 
     assert(disk_file_exists(disk, DISK_CONFIG));
-    while (old.size > 0) {
-        struct bytes line = bytes_next_token(&old, '\n');
 
-        if (line.size == 0 || parse_line(line, &value, &is_valid) < 0)
+    /* Keep comments, blank lines and the parameters that mockd ignores. */
+    while (old_text.size > 0) {
+        struct bytes line = bytes_next_token(&old_text, '\n');
+        int name;
+
+        parse_line(line, &name, &value);
+        if (name < 0)
             buffer_printf(&text, "%.*s\n", BYTES_ARG(line));
     }
+
+    /* Replace all other lines with the settings that differ from their defaults. */
     for (enum config_name name = 0; name < CONFIG_COUNT; name++) {
         if (config_is_default(config, name))
             continue;
@@ -277,6 +340,7 @@ int config_save(const struct config *config, struct disk *disk)
         buffer_add_quoted(&text, buffer_bytes(&value), SIZE_MAX);
         buffer_add_text(&text, "\n");
     }
+
     rc = disk_replace_file(disk, DISK_CONFIG, buffer_bytes(&text));
     buffer_fini(&text);
     buffer_fini(&value);

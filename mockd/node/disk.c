@@ -49,11 +49,15 @@ int disk_flush(struct disk *disk, enum disk_file file)
     struct disk_backend *backend = disk->files[file].backend;
     struct bytes bytes = disk_get_contents(disk, file);
 
-    assert(backend == NULL || backend->fd < 0 || backend->size <= bytes.size);
-    if (backend == NULL || (backend->fd >= 0 && backend->size == bytes.size))
+    if (backend == NULL)
         return 0;
     if (backend->fd < 0)
         return backend->replace(backend, bytes);
+
+    /* The open host file already contains the first backend->size bytes. */
+    assert(backend->size <= bytes.size);
+    if (backend->size == bytes.size)
+        return 0;
     return backend->append(backend, bytes_skip_prefix(bytes, backend->size));
 }
 

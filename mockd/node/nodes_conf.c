@@ -22,20 +22,36 @@ static const struct {
     /* clang-format on */
 };
 
+static bool get_flag(const struct peer *peer, size_t flag)
+{
+    return *(const bool *)((const char *)peer + flags[flag].offset);
+}
+
+static void set_flag(struct peer *peer, size_t flag, bool value)
+{
+    *(bool *)((char *)peer + flags[flag].offset) = value;
+}
+
 void nodes_conf_write(struct buffer *text, const struct peer *peer, const struct address *address)
 {
-    bool is_self = peer == peer->node->self, is_connected = is_self || bus_is_open(&peer->channel);
-    const char *comma = is_self ? "," : "";
+    bool is_self = peer == peer->node->self;
+    bool is_connected = is_self || bus_is_open(&peer->channel);
+    bool has_flags = is_self;
 
-    buffer_printf(text, "%s %s:%d %s", peer->id.text, address->host, address->port, is_self ? "myself" : "");
+    buffer_printf(text, "%s %s:%d ", peer->id.text, address->host, address->port);
+
+    if (is_self)
+        buffer_add_text(text, "myself");
     for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
-        if (!*(const bool *)((const char *)peer + flags[i].offset))
-            continue;
-        buffer_printf(text, "%s%s", comma, flags[i].name);
-        comma = ",";
+        if (get_flag(peer, i)) {
+            buffer_printf(text, "%s%s", has_flags ? "," : "", flags[i].name);
+            has_flags = true;
+        }
     }
-    buffer_printf(text, "%s %" PRId64 " %" PRId64 " %s\n", comma[0] == '\0' ? "noflags" : "",
-                  peer->ping_sent_at_ms, peer->pong_received_at_ms,
+    if (!has_flags)
+        buffer_add_text(text, "noflags");
+
+    buffer_printf(text, " %" PRId64 " %" PRId64 " %s\n", peer->ping_sent_at_ms, peer->pong_received_at_ms,
                   is_connected ? "connected" : "disconnected");
 }
 
@@ -44,11 +60,13 @@ int nodes_conf_save(struct node *node)
     struct buffer text = {0};
     int rc;
 
-    for (size_t i = 0; i < node->known_count; i++)
+    for (size_t i = 0; i < node->known_count; i++) {
         if (!node->known[i]->is_in_handshake)
             nodes_conf_write(&text, node->known[i], &node->known[i]->address);
+    }
     if (node->run > 0)
         buffer_printf(&text, VARS RUN "%" PRIu64 "\n", node->run);
+
     rc = disk_replace_file(node->disk, DISK_NODES_CONF, buffer_bytes(&text));
     buffer_fini(&text);
     return rc;
@@ -57,15 +75,18 @@ int nodes_conf_save(struct node *node)
 /* Parses a HOST:PORT address. Splits at the last colon, because IPv6 hosts contain colons. */
 static bool parse_address(struct bus *bus, struct bytes text, struct address *address)
 {
-    struct bytes port = text;
-    int64_t number;
+    const char *colon = memrchr(text.data, ':', text.size);
+    size_t host_size;
+    int64_t port;
 
-    while (memchr(port.data, ':', port.size) != NULL)
-        bytes_next_token(&port, ':');
-    if (port.size == text.size || text.size - port.size > HOST_SIZE || !bytes_to_integer(port, &number))
+    if (colon == NULL)
         return false;
-    *address = (struct address){.port = (int)number};
-    memcpy(address->host, text.data, text.size - port.size - 1);
+    host_size = (size_t)(colon - text.data);
+    if (host_size >= HOST_SIZE || !bytes_to_integer(bytes_skip_prefix(text, host_size + 1), &port))
+        return false;
+
+    *address = (struct address){.port = (int)port};
+    memcpy(address->host, text.data, host_size);
     address->bus_index = bus_find_or_add_node(bus, address->host, address->port);
     return true;
 }
@@ -76,28 +97,33 @@ static int64_t parse_timestamp(const struct node *node, struct bytes word)
     return bytes_equal(word, bytes_of("0")) ? 0 : node_now_ms(node);
 }
 
+/* Applies one "ID HOST:PORT FLAGS PING-SENT PONG-RECEIVED LINK" line (§7.2). Adds a peer, or updates this
+ * node's own entry and sets *has_self. Returns false if the line is malformed. */
 static bool parse_node_line(struct node *node, struct bytes line, bool *has_self)
 {
-    struct bytes id = bytes_next_token(&line, ' ');
+    struct bytes id_text = bytes_next_token(&line, ' ');
     struct bytes host_port = bytes_next_token(&line, ' ');
     struct bytes flag_list = bytes_next_token(&line, ' ');
     struct address address;
-    struct node_id name = {0};
+    struct node_id id = {0};
     struct peer *peer;
 
-    if (id.size != NODE_ID_SIZE || !parse_address(node->bus, host_port, &address))
+    if (id_text.size != NODE_ID_SIZE || !parse_address(node->bus, host_port, &address))
         return false;
-    memcpy(name.text, id.data, NODE_ID_SIZE);
+    memcpy(id.text, id_text.data, NODE_ID_SIZE);
+
+    /* This node keeps its current port, which the cluster assigns. */
     if (bytes_list_contains(flag_list, ',', "myself")) {
         *has_self = true;
-        peer_set_id(node->self, &name);
+        peer_set_id(node->self, &id);
         memcpy(node->self->address.host, address.host, HOST_SIZE);
         node->self->is_leaving = bytes_list_contains(flag_list, ',', "leaving");
         return true;
     }
-    peer = peer_add(node, &name, &address);
+
+    peer = peer_add(node, &id, &address);
     for (size_t i = 0; i < ARRAY_LEN(flags); i++)
-        *(bool *)((char *)peer + flags[i].offset) = bytes_list_contains(flag_list, ',', flags[i].name);
+        set_flag(peer, i, bytes_list_contains(flag_list, ',', flags[i].name));
     peer->ping_sent_at_ms = parse_timestamp(node, bytes_next_token(&line, ' '));
     peer->pong_received_at_ms = parse_timestamp(node, bytes_next_token(&line, ' '));
     return true;
@@ -110,7 +136,9 @@ bool nodes_conf_load(struct node *node, struct bytes text)
     while (text.size > 0) {
         struct bytes line = bytes_next_token(&text, '\n');
 
-        if (line.size > 0 && !bytes_has_prefix(line, VARS) && !parse_node_line(node, line, &has_self))
+        if (line.size == 0 || bytes_has_prefix(line, VARS))
+            continue;
+        if (!parse_node_line(node, line, &has_self))
             return false;
     }
     return has_self;
