@@ -20,11 +20,17 @@ bool handshake_start_with_ip(struct node *node, struct bytes host, int64_t port)
 
 void handshake_start(struct node *node, struct address address)
 {
-    for (size_t i = 0; i < node->known_count; i++)
+    struct peer *peer;
+
+    for (size_t i = 0; i < node->known_count; i++) {
         if (node->known[i]->is_in_handshake && address_equal(&node->known[i]->address, &address))
             return;
+    }
+
+    /* The next tick connects to the peer and sends the MEET. */
     address.bus_index = bus_find_or_add_node(node->bus, address.host, address.port);
-    peer_add(node, NULL, &address)->needs_meet = true;
+    peer = peer_add(node, NULL, &address);
+    peer->needs_meet = true;
     heartbeat_wake(node);
 }
 
@@ -46,9 +52,10 @@ void handshake_accept(struct node *node, int bus_index)
 /* Returns true if the ID is safe to store in nodes.conf. A remote node can send arbitrary bytes. */
 static bool is_printable_id(const struct node_id *id)
 {
-    for (size_t i = 0; i < NODE_ID_SIZE; i++)
+    for (size_t i = 0; i < NODE_ID_SIZE; i++) {
         if (id->text[i] <= ' ' || id->text[i] > '~')
             return false;
+    }
     return true;
 }
 
@@ -63,6 +70,8 @@ bool handshake_complete(struct peer *peer, struct peer *sender, const struct nod
         membership_invalidate(node);
         return true;
     }
+
+    /* A known node that replies at a different address has moved (§7.5). */
     if (sender != NULL && sender->address.bus_index != peer->address.bus_index)
         peer_set_address(sender, peer->address);
     peer_remove(peer);
@@ -79,8 +88,11 @@ int64_t handshake_deadline_ms(const struct peer *peer)
 
 void handshake_expire(struct node *node)
 {
-    for (size_t i = node->known_count; i > 0; i--)
-        if (node->known[i - 1]->is_in_handshake &&
-            handshake_deadline_ms(node->known[i - 1]) <= node_now_ms(node))
-            peer_remove(node->known[i - 1]);
+    /* Iterate backward, because peer_remove shifts the later entries. */
+    for (size_t i = node->known_count; i > 0; i--) {
+        struct peer *peer = node->known[i - 1];
+
+        if (peer->is_in_handshake && handshake_deadline_ms(peer) <= node_now_ms(node))
+            peer_remove(peer);
+    }
 }

@@ -9,54 +9,73 @@
 
 enum { PING_TICKS = 10, PING_SAMPLE = 5, FIRST_TICK_US = 1000 };
 
+#define NO_DEADLINE_MS (INT64_MAX / 1000)
+
 /* ---- Gossip ---- */
 
 /* A heartbeat aims to gossip about a tenth of the known nodes, or 3 if that is more. It makes only 3 random
  * draws per entry, so it can end up with fewer entries, or none. */
 enum { GOSSIP_DIVISOR = 10, GOSSIP_MIN = 3, GOSSIP_DRAWS = 3 };
 
+/* Appends this node's view of `peer` to a heartbeat, which must have room for the entry. */
 static void add_gossip_entry(struct message *message, struct peer *peer)
 {
-    unsigned flags = (peer->is_suspected ? GOSSIP_SUSPECTED : 0u) | (peer->is_failed ? GOSSIP_FAILED : 0u) |
-                     (peer->is_leaving ? GOSSIP_LEAVING : 0u);
+    uint16_t flags = 0;
 
-    peer->gossip_number = peer->node->gossip_number;
+    if (peer->is_suspected)
+        flags |= GOSSIP_SUSPECTED;
+    if (peer->is_failed)
+        flags |= GOSSIP_FAILED;
+    if (peer->is_leaving)
+        flags |= GOSSIP_LEAVING;
+
     message->gossip[message->gossip_count++] = (struct gossip){
         .id = peer->id,
         .address = peer->address,
-        .flags = (uint16_t)flags,
+        .flags = flags,
         .ping_sent_ms = (uint32_t)peer->ping_sent_at_ms,
         .pong_received_ms = (uint32_t)peer->pong_received_at_ms,
     };
+
+    /* Mark the peer, so that it appears only once in this heartbeat. */
+    peer->gossip_number = peer->node->gossip_number;
 }
 
-/* Creates a heartbeat with gossip about randomly chosen nodes. `candidates` counts the nodes that can still
- * be added, initially all but the sender and the receiver. As in Disque, an ineligible node decrements the
- * count every time it is drawn, and the first third of the draws accept only failing nodes. */
+/* Creates a heartbeat with gossip about randomly chosen nodes (§7.5). */
 static struct message *heartbeat_new(struct node *node, enum message_type type)
 {
     struct message *message = message_new(type);
+    /* Number of nodes that can still be added, initially all but the sender and the receiver. */
     size_t candidates = node->known_count > 2 ? node->known_count - 2 : 0;
-    size_t wanted =
-        node->known_count / GOSSIP_DIVISOR > GOSSIP_MIN ? node->known_count / GOSSIP_DIVISOR : GOSSIP_MIN;
+    size_t wanted = node->known_count / GOSSIP_DIVISOR;
 
-    wanted = wanted < candidates ? wanted : candidates;
+    if (wanted < GOSSIP_MIN)
+        wanted = GOSSIP_MIN;
+    if (wanted > candidates)
+        wanted = candidates;
     if (wanted == 0)
         return message;
+
     message->gossip = xmalloc(wanted * sizeof(*message->gossip));
     node->gossip_number++;
-    for (size_t draws = wanted * GOSSIP_DRAWS; draws > 0 && candidates > 0 && message->gossip_count < wanted;
-         draws--) {
+    for (size_t draw = 1; draw <= wanted * GOSSIP_DRAWS; draw++) {
         struct peer *peer = node->known[rng_next_below(&node->gossip_rng, node->known_count)];
 
-        if (peer == node->self || (draws > wanted * 2 + 1 && !peer_is_failing(peer)))
+        if (peer == node->self)
             continue;
+        /* Roughly the first third of the draws accept only failing nodes, so that failure reports spread
+         * quickly. */
+        if (draw < wanted && !peer_is_failing(peer))
+            continue;
+
         if (peer->is_in_handshake || peer->has_no_address || !bus_is_open(&peer->channel)) {
-            candidates--;
+            candidates--; /* as in Disque, every time that an ineligible node is drawn */
         } else if (peer->gossip_number != node->gossip_number) {
             candidates--;
             add_gossip_entry(message, peer);
         }
+        if (candidates == 0 || message->gossip_count == wanted)
+            break;
     }
     return message;
 }
@@ -73,22 +92,26 @@ static void start_gossip_handshake(struct node *node, const struct address *addr
         handshake_start_with_ip(node, bytes_of(address->host), address->port);
 }
 
+/* Applies one gossip entry: meets the node that it describes if that node is unknown, and otherwise records
+ * the sender's opinion of its health (§7.5). */
 static void process_gossip(struct peer *sender, const struct gossip *gossip)
 {
     struct node *node = sender->node;
     struct peer *peer = peer_find_established(node, gossip->id.text);
 
-    if (peer == node->self || (peer == NULL && (gossip->flags & GOSSIP_NO_ADDRESS) != 0))
+    if (peer == node->self)
         return;
     if (peer == NULL) {
-        if (!membership_is_banned(node, &gossip->id))
+        if ((gossip->flags & GOSSIP_NO_ADDRESS) == 0 && !membership_is_banned(node, &gossip->id))
             start_gossip_handshake(node, &gossip->address);
         return;
     }
+
     if ((gossip->flags & (GOSSIP_SUSPECTED | GOSSIP_FAILED)) != 0)
         failure_report_add(peer, sender);
     else
         failure_report_remove(peer, sender);
+
     /* If the gossip lists a different address for a failing peer, the peer may have moved. */
     if (peer_is_failing(peer) && !address_equal(&peer->address, &gossip->address))
         start_gossip_handshake(node, &gossip->address);
@@ -108,8 +131,7 @@ static bool peer_needs_connection(const struct peer *peer)
     return peer != peer->node->self && !peer->has_no_address && !bus_is_open(&peer->channel);
 }
 
-/* Connects to all disconnected peers and sends each a PING or MEET. The timestamp of an outstanding PING is
- * preserved, because otherwise a node that is down would never be suspected. */
+/* Connects to all disconnected peers and sends each a PING or MEET. */
 static void connect_to_peers(struct node *node)
 {
     for (size_t i = 0; i < node->known_count; i++) {
@@ -118,9 +140,12 @@ static void connect_to_peers(struct node *node)
 
         if (!peer_needs_connection(peer))
             continue;
+
         peer_connect(peer);
         send_ping(peer, peer->needs_meet ? MSG_MEET : MSG_PING);
         peer->needs_meet = false;
+
+        /* Keep the time of an outstanding PING. Otherwise a node that is down would never be suspected. */
         if (ping_sent_at_ms != 0)
             peer->ping_sent_at_ms = ping_sent_at_ms;
     }
@@ -139,6 +164,7 @@ static void ping_random_node(struct node *node)
         if (oldest == NULL || peer->pong_received_at_ms < oldest->pong_received_at_ms)
             oldest = peer;
     }
+
     if (oldest != NULL)
         send_ping(oldest, MSG_PING);
 }
@@ -169,15 +195,19 @@ static void check_peer(struct peer *peer)
 
     if (peer->is_in_handshake || peer->has_no_address)
         return;
+
     if (bus_is_open(&peer->channel) && peer->ping_sent_at_ms == 0 && next_ping_time_ms(peer) <= now_ms)
         send_ping(peer, MSG_PING);
     if (peer->ping_sent_at_ms == 0)
         return;
+
+    /* The fault may lie with the connection, so close it. The next tick reconnects (§7.6). */
     if (bus_is_open(&peer->channel) && reconnect_deadline_ms(peer) <= now_ms) {
         log_event(peer->node->log, EVENT_LINK, .node = peer->node->name,
                   .from = bus_node_name(peer->node->bus, peer->address.bus_index), .word = "lost");
         bus_close(&peer->channel);
     }
+
     if (suspicion_deadline_ms(peer) <= now_ms)
         failure_mark_peer_suspected(peer);
 }
@@ -185,25 +215,28 @@ static void check_peer(struct peer *peer)
 /* Returns the time of the peer's next heartbeat event. A time in the past means the next tick. */
 static int64_t next_deadline_ms(const struct peer *peer)
 {
-    int64_t suspect_ms;
+    int64_t reconnect_ms, suspect_ms;
 
     if (peer_needs_connection(peer))
         return 0;
     if (peer->is_in_handshake)
         return handshake_deadline_ms(peer);
-    if (!bus_is_open(&peer->channel))
-        return INT64_MAX / 1000;
+    if (!bus_is_open(&peer->channel)) /* this node itself, or a peer without an address */
+        return NO_DEADLINE_MS;
     if (peer->ping_sent_at_ms == 0)
         return next_ping_time_ms(peer);
-    suspect_ms = peer_is_failing(peer) ? INT64_MAX / 1000 : suspicion_deadline_ms(peer);
-    return suspect_ms < reconnect_deadline_ms(peer) ? suspect_ms : reconnect_deadline_ms(peer);
+
+    /* A PING is outstanding, so wait for the first of its two timeouts. */
+    reconnect_ms = reconnect_deadline_ms(peer);
+    suspect_ms = peer_is_failing(peer) ? NO_DEADLINE_MS : suspicion_deadline_ms(peer);
+    return suspect_ms < reconnect_ms ? suspect_ms : reconnect_ms;
 }
 
 void heartbeat_handle_timer(struct timer *timer)
 {
     struct node *node = container_of(timer, struct node, heartbeat);
     int64_t tick = (clock_now_us(node->clock) - node->start_at_us) / TICK_US;
-    int64_t next_us = node_next_tick_time_us(node, PING_TICKS * TICK_US, 0);
+    int64_t next_us;
 
     handshake_expire(node);
     connect_to_peers(node);
@@ -212,12 +245,18 @@ void heartbeat_handle_timer(struct timer *timer)
     for (size_t i = 0; i < node->known_count; i++)
         check_peer(node->known[i]);
     membership_refresh(node);
+
+    /* A node without peers stops ticking until heartbeat_wake is called. */
     if (node->known_count == 1)
         return;
+
+    /* Skip ahead to the next random PING or the earliest peer deadline, whichever comes first. */
+    next_us = node_next_tick_time_us(node, PING_TICKS * TICK_US, 0);
     for (size_t i = 0; i < node->known_count; i++) {
         int64_t due_us = node_clock_us(node, next_deadline_ms(node->known[i]));
 
-        next_us = due_us < next_us ? due_us : next_us;
+        if (due_us < next_us)
+            next_us = due_us;
     }
     clock_arm(node->clock, &node->heartbeat, node_next_tick_time_us(node, TICK_US, next_us));
 }
@@ -248,6 +287,7 @@ static bool verify_sender(struct peer *peer, struct peer *sender, const struct m
         return handshake_complete(peer, sender, &message->sender);
     if (memcmp(peer->id.text, message->sender.text, NODE_ID_SIZE) == 0)
         return true;
+
     /* A different node now occupies the peer's address, so mark the address as unknown. */
     peer_log(peer, "noaddr");
     peer->has_no_address = true;
@@ -256,37 +296,47 @@ static bool verify_sender(struct peer *peer, struct peer *sender, const struct m
     return false;
 }
 
+/* Handles PING, PONG and MEET (§7.5, §7.6). `sender` is NULL if the sending node is unknown. */
 void heartbeat_receive(struct node *node, struct peer *sender, const struct message *message)
 {
-    assert(message_is_heartbeat(message));
-    /* `peer` is NULL unless the message arrived on one of this node's outbound channels. */
-    struct peer *peer = message->base.is_reverse
-                            ? container_of(message->base.connection->channel, struct peer, channel)
-                            : NULL;
+    struct peer *channel_peer = NULL; /* set if the message arrived on one of this node's outbound channels */
 
+    assert(message_is_heartbeat(message));
+    if (message->base.is_reverse)
+        channel_peer = container_of(message->base.connection->channel, struct peer, channel);
+
+    /* Reply with PONG even if the sender is unknown. */
     if (message->type != MSG_PONG) {
-        /* Reply with PONG even if the sender is unknown. */
         learn_own_address(node, message);
         if (sender == NULL && message->type == MSG_MEET)
             handshake_accept(node, message->base.from);
         message_reply(node, message, heartbeat_new(node, MSG_PONG));
     }
-    if (peer != NULL && !verify_sender(peer, sender, message))
-        return;
-    if (peer != NULL && message->type == MSG_PONG) {
-        peer->pong_received_at_ms = node_now_ms(node);
-        peer->ping_sent_at_ms = 0;
-        failure_mark_peer_healthy(peer);
+
+    if (channel_peer != NULL) {
+        if (!verify_sender(channel_peer, sender, message))
+            return;
+        if (message->type == MSG_PONG) {
+            channel_peer->pong_received_at_ms = node_now_ms(node);
+            channel_peer->ping_sent_at_ms = 0;
+            failure_mark_peer_healthy(channel_peer);
+        }
     }
+
+    /* Only known nodes may update this node's view of the cluster. */
     if (sender == NULL)
         return;
-    if (peer == NULL && message->type == MSG_PING && sender->address.bus_index != message->base.from)
+
+    /* A PING from a different address means that the sender has moved. */
+    if (channel_peer == NULL && message->type == MSG_PING && sender->address.bus_index != message->base.from)
         peer_set_address(sender, address_from_bus_index(node->bus, message->base.from));
+
     /* Ignore the leaving flag in a MEET that this node sent to itself, because it may be out of date. */
     if (sender != node->self && sender->is_leaving != message->sender_is_leaving) {
         sender->is_leaving = message->sender_is_leaving;
         membership_invalidate(node);
     }
+
     for (size_t i = 0; i < message->gossip_count; i++)
         process_gossip(sender, &message->gossip[i]);
 }

@@ -17,7 +17,7 @@ void membership_join(struct node *node, const struct node *other)
 {
     struct address address = address_from_bus_index(node->bus, other->self->address.bus_index);
     struct peer *peer = peer_find(node, other->self->id.text);
-    int64_t period_ms = node_timeout_ms(node) / 2, age_ms;
+    int64_t period_ms = node_timeout_ms(node) / 2;
 
     assert(node != other);
     if (peer != NULL)
@@ -25,10 +25,17 @@ void membership_join(struct node *node, const struct node *other)
     else
         peer = peer_add(node, &other->self->id, &address);
     node->self->address = address_from_bus_index(node->bus, node->self->address.bus_index);
+
     /* Stagger the last-PONG times across half a node timeout. Otherwise all nodes would ping each other on
      * the same tick, which means a million PINGs in a 1,000-node cluster. */
-    age_ms = (int64_t)(peer->index / PINGS_PER_TICK) * TICK_US / 1000;
-    peer->pong_received_at_ms = node_now_ms(node) - (period_ms > 0 ? age_ms % period_ms : 0);
+    peer->pong_received_at_ms = node_now_ms(node);
+    if (period_ms > 0) {
+        int64_t ticks = (int64_t)(peer->index / PINGS_PER_TICK);
+        int64_t age_ms = ticks * TICK_US / 1000;
+
+        peer->pong_received_at_ms -= age_ms % period_ms;
+    }
+
     node->messages_sent += MESSAGES_TO_JOIN;
     node->messages_received += MESSAGES_TO_JOIN;
     peer_connect(peer);
@@ -37,10 +44,12 @@ void membership_join(struct node *node, const struct node *other)
 
 bool membership_is_banned(const struct node *node, const struct node_id *id)
 {
-    for (size_t i = 0; i < node->peer_count; i++)
-        if (node_now_ms(node) < node->peers[i]->banned_until_ms &&
-            memcmp(node->peers[i]->id.text, id->text, NODE_ID_SIZE) == 0)
+    for (size_t i = 0; i < node->peer_count; i++) {
+        const struct peer *peer = node->peers[i];
+
+        if (node_now_ms(node) < peer->banned_until_ms && memcmp(peer->id.text, id->text, NODE_ID_SIZE) == 0)
             return true;
+    }
     return false;
 }
 
@@ -62,23 +71,27 @@ void membership_forget_peer(struct node *node, struct peer *peer)
 
 void membership_reset(struct node *node, bool is_hard)
 {
-    struct node_id id;
-
-    for (size_t i = node->known_count; i > 0; i--)
+    /* Iterate backward, because remove_peer shifts the later entries. */
+    for (size_t i = node->known_count; i > 0; i--) {
         if (node->known[i - 1] != node->self)
             remove_peer(node->known[i - 1]);
-    if (!is_hard)
-        return;
-    id = node_id_new_salted(&node->node_id_rng, node->salt);
-    peer_set_id(node->self, &id);
+    }
+
+    if (is_hard) {
+        struct node_id id = node_id_new_salted(&node->node_id_rng, node->salt);
+
+        peer_set_id(node->self, &id);
+    }
 }
 
 size_t membership_size(const struct node *node)
 {
     size_t size = 0;
 
-    for (size_t i = 0; i < node->known_count; i++)
-        size += !node->known[i]->is_in_handshake;
+    for (size_t i = 0; i < node->known_count; i++) {
+        if (!node->known[i]->is_in_handshake)
+            size++;
+    }
     return size;
 }
 
@@ -90,7 +103,9 @@ void membership_invalidate(struct node *node)
 
 bool membership_is_reachable(const struct peer *peer)
 {
-    return peer != peer->node->self && !peer->is_in_handshake && !peer->is_leaving && !peer_is_failing(peer);
+    if (peer == peer->node->self || peer->is_in_handshake)
+        return false;
+    return !peer->is_leaving && !peer_is_failing(peer);
 }
 
 void membership_refresh(struct node *node)
@@ -98,11 +113,14 @@ void membership_refresh(struct node *node)
     if (!node->is_reachable_stale)
         return;
     node->is_reachable_stale = false;
+
     node->reachable = xrealloc(node->reachable, node->known_count * sizeof(*node->reachable));
     node->reachable_count = 0;
-    for (size_t i = 0; i < node->known_count; i++)
+    for (size_t i = 0; i < node->known_count; i++) {
         if (membership_is_reachable(node->known[i]))
             node->reachable[node->reachable_count++] = node->known[i];
+    }
+
     /* If saving nodes.conf fails, retry on the next tick. */
     if (disk_path(node->disk, DISK_NODES_CONF) != NULL && nodes_conf_save(node) != 0)
         membership_invalidate(node);
@@ -113,6 +131,8 @@ struct peer **membership_get_shuffled_peers(struct node *node, size_t *count)
     struct peer **peers = xmemdup(node->reachable, node->reachable_count * sizeof(*peers));
 
     *count = node->reachable_count;
+
+    /* Fisher-Yates shuffle. */
     for (size_t i = *count; i > 1; i--) {
         size_t other = (size_t)rng_next_below(&node->peer_rng, i);
         struct peer *swap = peers[other];
@@ -129,5 +149,7 @@ int membership_peer_priority(const struct peer *peer)
         return PRIORITY_BAD;
     if (peer->is_suspected)
         return PRIORITY_SUSPECTED;
-    return peer == peer->node->self || bus_is_open(&peer->channel) ? PRIORITY_GOOD : PRIORITY_DISCONNECTED;
+    if (peer == peer->node->self || bus_is_open(&peer->channel))
+        return PRIORITY_GOOD;
+    return PRIORITY_DISCONNECTED;
 }

@@ -26,9 +26,10 @@ static const char *message_name(enum message_type type)
 
 int message_find(struct bytes name)
 {
-    for (int type = 0; type < MSG_TYPE_COUNT; type++)
+    for (int type = 0; type < MSG_TYPE_COUNT; type++) {
         if (bytes_equal_text_nocase(name, names[type]))
             return type;
+    }
     return -1;
 }
 
@@ -103,6 +104,8 @@ struct message *message_clone(const struct message *message)
     struct bus_message base = clone->base;
 
     assert(message->on_event == NULL); /* the jobs would be reported gone twice */
+
+    /* Copy every field except the bus state, then give the clone its own data and gossip. */
     *clone = *message;
     clone->base = base;
     clone->data = (struct buffer){0};
@@ -113,14 +116,17 @@ struct message *message_clone(const struct message *message)
     return clone;
 }
 
+/* Logs a message together with the job, node or queue that it refers to. */
 static void log_message(struct log *log, enum event_kind kind, const char *from, const char *to,
                         const struct message *message)
 {
     bool is_about_queue = message->type == MSG_NEEDJOBS || message->type == MSG_PAUSE;
     bool is_about_job = message->type > MSG_FAIL && message->type != MSG_IGNORED && !is_about_queue;
 
+    /* log_outgoing_message numbers only the messages that belong in the log. */
     if (message->base.number == 0)
         return;
+
     log_event(log, kind, .node = to, .from = from, .word = message_name(message->type),
               .job = is_about_job ? message->job_id.text : "",
               .text = message->type == MSG_FAIL ? message->node_id.text : "",
@@ -149,6 +155,7 @@ static void prepare_outgoing_message(struct node *node, int to, struct message *
 void message_receive_remote(struct message *message, struct connection *connection, const char *local_host)
 {
     const struct bus *bus = connection->bus;
+    /* Remote nodes are indexed after local ones, so this is true if a local node opened the connection. */
     bool is_reply = connection->to >= bus->node_count;
     int from = is_reply ? connection->to : connection->from;
     int to = is_reply ? connection->from : connection->to;
@@ -167,16 +174,19 @@ void message_log_arrival(const struct message *message, struct log *log)
                 bus_node_name(bus, message->base.to), message);
 }
 
-/* Only heartbeats can be sent to a peer whose handshake is still in progress. */
 void message_send(struct node *node, struct peer *to, struct message *message)
 {
     struct bus_message *base = &message->base;
+    /* Only heartbeats can be sent to a peer whose handshake is still in progress. */
+    bool is_allowed = !to->is_in_handshake || message_is_heartbeat(message);
 
-    if (bus_is_open(&to->channel) && (!to->is_in_handshake || message_is_heartbeat(message))) {
+    if (is_allowed && bus_is_open(&to->channel)) {
         prepare_outgoing_message(node, to->address.bus_index, message);
         bus_send(to->channel.connection, base, false);
         return;
     }
+
+    /* Log the message as sent and then lost. It never reaches the bus, so fill in its route here. */
     log_outgoing_message(node->log, node->name, bus_node_name(node->bus, to->address.bus_index), message);
     base->bus = node->bus;
     base->from = node->self->address.bus_index;
@@ -199,14 +209,15 @@ void message_dispatch(void *receiver, struct bus_message *base)
     node->messages_received++;
     if (message->type == MSG_IGNORED) {
         bus_log_message(base, "lost", "unreadable");
-    } else if (sender != NULL || message_is_heartbeat(message)) {
+    } else if (sender == NULL && !message_is_heartbeat(message)) {
+        /* An unknown node may send nothing but heartbeats (§8.1). */
+        bus_log_message(base, "lost", "unknown");
+    } else {
         message_log_arrival(message, node->log);
         log_begin_cause(node->log, "", bytes_of(message_name(message->type)), base->number);
         handlers[message->type](node, sender, message);
         node_serve_and_flush(node);
         log_end_cause(node->log);
-    } else {
-        bus_log_message(base, "lost", "unknown");
     }
     base->free(base);
 }
@@ -221,9 +232,10 @@ void message_send_to_holders(struct job *job, enum message_type type, unsigned f
 {
     struct node *node = job_node(job);
 
-    NODE_SET_FOR_EACH (index, &job->holders)
+    NODE_SET_FOR_EACH (index, &job->holders) {
         if (node->peers[index] != node->self)
             message_send(node, node->peers[index], message_new_for_job(type, &job->id, flags, 0));
+    }
 }
 
 void message_send_setack(struct job *job, struct peer *to)
@@ -236,8 +248,9 @@ void message_send_setack(struct job *job, struct peer *to)
 
 void message_broadcast(struct node *node, struct message *message)
 {
-    for (size_t i = 0; i < node->known_count; i++)
+    for (size_t i = 0; i < node->known_count; i++) {
         if (bus_is_open(&node->known[i]->channel))
             message_send(node, node->known[i], message_clone(message));
+    }
     message_free(&message->base);
 }

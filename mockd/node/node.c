@@ -22,24 +22,27 @@ static struct bytes queue_key(const void *entry)
 struct node *node_new(const struct node *settings, int bus_index, uint64_t seed, uint64_t run)
 {
     struct node *node = xmemdup(settings, sizeof(*settings));
-    uint64_t number = (uint64_t)bus_index | run << 32;
+    uint64_t incarnation = (run << 32) | (uint64_t)bus_index; /* distinct for each node and run */
     struct address address = {.bus_index = bus_index, .port = node->bus->nodes[bus_index].port};
-    struct rng run_ids = rng_derive_stream(seed, "run id", number);
+    struct rng run_ids = rng_derive_stream(seed, "run id", incarnation);
     struct node_id id;
 
-    assert(settings->clock != NULL && settings->bus != NULL && settings->log != NULL &&
-           settings->disk != NULL);
+    assert(settings->clock != NULL && settings->bus != NULL);
+    assert(settings->log != NULL && settings->disk != NULL);
+
     node->name = bus_node_name(node->bus, bus_index);
     node->run = run;
-    node->start_at_us = clock_now_us(node->clock);
-    node->node_id_rng = rng_derive_stream(seed, "node id", number);
-    id = node_id_new_salted(&node->node_id_rng, node->salt);
     node->run_id = node_id_new(&run_ids);
-    node->job_id_rng = rng_derive_stream(seed, "job ids", number);
-    node->jitter_rng = rng_derive_stream(seed, "jitter", number);
-    node->peer_rng = rng_derive_stream(seed, "picks", number);
-    node->gossip_rng = rng_derive_stream(seed, "gossip", number);
-    node->handshake_rng = rng_derive_stream(seed, "handshakes", number);
+    node->start_at_us = clock_now_us(node->clock);
+
+    /* Each use of randomness has its own stream, so that an extra draw in one does not change the others. */
+    node->node_id_rng = rng_derive_stream(seed, "node id", incarnation);
+    node->job_id_rng = rng_derive_stream(seed, "job ids", incarnation);
+    node->jitter_rng = rng_derive_stream(seed, "jitter", incarnation);
+    node->peer_rng = rng_derive_stream(seed, "picks", incarnation);
+    node->gossip_rng = rng_derive_stream(seed, "gossip", incarnation);
+    node->handshake_rng = rng_derive_stream(seed, "handshakes", incarnation);
+
     config_init(&node->config);
     map_init(&node->jobs, job_key, offsetof(struct job, by_id));
     map_init(&node->queues, queue_key, offsetof(struct queue, by_name));
@@ -48,9 +51,12 @@ struct node *node_new(const struct node *settings, int bus_index, uint64_t seed,
     age_list_init(&node->clients);
     list_init(&node->signalled);
     memory_adjust_usage(node, MEMORY_NODE_BYTES);
+
+    id = node_id_new_salted(&node->node_id_rng, node->salt);
     node->self = peer_add(node, &id, &address);
     node->heartbeat = (struct timer){.fire = heartbeat_handle_timer, .group = &node->group};
     bus_attach(node->bus, bus_index, message_dispatch, node);
+
     inbox_init(&node->inbox);
     node->inbox_timer.group = &node->group;
     node->bus->nodes[bus_index].inbox = &node->inbox;
@@ -61,19 +67,31 @@ const char *node_load(struct node *node)
 {
     bool is_new = !disk_file_exists(node->disk, DISK_NODES_CONF);
     const char *overrides = node->config_overrides != NULL ? node->config_overrides : "";
+    struct bytes invalid_line;
 
-    if (config_parse(&node->config, disk_get_contents(node->disk, DISK_CONFIG)).data != NULL ||
-        config_parse(&node->config, bytes_of(overrides)).data != NULL)
+    invalid_line = config_parse(&node->config, disk_get_contents(node->disk, DISK_CONFIG));
+    if (invalid_line.data == NULL)
+        invalid_line = config_parse(&node->config, bytes_of(overrides));
+    if (invalid_line.data != NULL)
         return "invalid configuration file";
+
     /* Ignore the port in the configuration file, because the cluster assigns each node's port. */
     node->config.numbers[CONFIG_PORT] = node->self->address.port;
-    if (!is_new && !nodes_conf_load(node, disk_get_contents(node->disk, DISK_NODES_CONF)))
-        return "corrupted cluster config file";
-    if (!is_new)
+
+    if (!is_new) {
+        if (!nodes_conf_load(node, disk_get_contents(node->disk, DISK_NODES_CONF)))
+            return "corrupted cluster config file";
         membership_invalidate(node);
+    }
+
     /* A new node must persist its ID, but an existing node can start even if the disk is full. */
-    if (disk_path(node->disk, DISK_NODES_CONF) != NULL && nodes_conf_save(node) != 0 && is_new)
-        return "cannot write nodes.conf";
+    if (disk_path(node->disk, DISK_NODES_CONF) != NULL) {
+        int rc = nodes_conf_save(node);
+
+        if (rc != 0 && is_new)
+            return "cannot write nodes.conf";
+    }
+
     heartbeat_start(node);
     memory_update_level(node);
     return aof_start(node);
@@ -117,17 +135,11 @@ void node_exit(struct node *node, const char *error)
         node->on_exit(node->ctx, error);
 }
 
-void node_free(struct node *node)
+/* Frees all jobs without the side effects of node_drop_job, such as messages and append-only file records. */
+static void free_jobs(struct node *node)
 {
     struct age_node *first;
 
-    if (node == NULL)
-        return;
-    assert(age_list_first(&node->clients) == NULL);
-    clock_disarm(node->clock, &node->client_tick);
-    clock_disarm(node->clock, &node->sleep_timer);
-    clock_disarm(node->clock, &node->inbox_timer);
-    queues_free(node);
     while ((first = age_list_first(&node->jobs_by_age)) != NULL) {
         struct job *job = container_of(first, struct job, by_age);
 
@@ -136,11 +148,27 @@ void node_free(struct node *node)
         clock_disarm(node->clock, &job->timer);
         job_free(job);
     }
+}
+
+void node_free(struct node *node)
+{
+    if (node == NULL)
+        return;
+    assert(age_list_first(&node->clients) == NULL);
+
+    clock_disarm(node->clock, &node->client_tick);
+    clock_disarm(node->clock, &node->sleep_timer);
+    clock_disarm(node->clock, &node->inbox_timer);
+
+    queues_free(node);
+    free_jobs(node);
     map_fini(&node->jobs);
     map_fini(&node->queues);
+
     clock_disarm(node->clock, &node->heartbeat);
     peers_free(node);
     free(node->reachable);
+
     config_fini(&node->config);
     timer_group_fini(&node->group);
     inbox_fini(&node->inbox);

@@ -26,23 +26,32 @@ static uint64_t get_bitmap_word(const struct node_set *set, size_t word_index)
 
 void node_set_add(struct node_set *set, size_t index)
 {
-    size_t word_index = index / WORD_BITS, count = bitmap_word_count(set);
+    size_t word_index = index / WORD_BITS;
+    uint64_t bit = UINT64_C(1) << (index % WORD_BITS);
+    size_t word_count = bitmap_word_count(set);
 
     assert(index < UINT32_MAX);
-    if (word_index >= count) {
-        set->overflow = xrealloc(set->overflow, (word_index + 1) * sizeof(*set->overflow));
-        memset(set->overflow + count, 0, (word_index + 1 - count) * sizeof(*set->overflow));
-        set->overflow[0] = word_index + 1;
+    if (word_index == 0) {
+        set->first |= bit;
+        return;
     }
-    *(word_index == 0 ? &set->first : &set->overflow[word_index]) |= UINT64_C(1) << index % WORD_BITS;
+
+    if (word_index >= word_count) {
+        size_t new_count = word_index + 1;
+
+        set->overflow = xrealloc(set->overflow, new_count * sizeof(*set->overflow));
+        memset(set->overflow + word_count, 0, (new_count - word_count) * sizeof(*set->overflow));
+        set->overflow[0] = new_count; /* word 0 is stored inline, so its slot holds the count */
+    }
+    set->overflow[word_index] |= bit;
 }
 
 bool node_set_has(const struct node_set *set, size_t index)
 {
     size_t word_index = index / WORD_BITS;
+    uint64_t bit = UINT64_C(1) << (index % WORD_BITS);
 
-    return word_index < bitmap_word_count(set) &&
-           (get_bitmap_word(set, word_index) >> index % WORD_BITS & 1) != 0;
+    return word_index < bitmap_word_count(set) && (get_bitmap_word(set, word_index) & bit) != 0;
 }
 
 bool node_set_is_empty(const struct node_set *set)
@@ -61,10 +70,14 @@ size_t node_set_size(const struct node_set *set)
 
 size_t node_set_next(const struct node_set *set, size_t from)
 {
-    uint64_t remaining;
+    size_t index = from;
 
-    for (size_t i = from / WORD_BITS; i < bitmap_word_count(set); i++, from = i * WORD_BITS)
-        if ((remaining = get_bitmap_word(set, i) >> from % WORD_BITS) != 0)
-            return from + (size_t)__builtin_ctzll(remaining);
+    for (size_t i = from / WORD_BITS; i < bitmap_word_count(set); i++) {
+        uint64_t remaining = get_bitmap_word(set, i) >> (index % WORD_BITS);
+
+        if (remaining != 0)
+            return index + (size_t)__builtin_ctzll(remaining);
+        index = (i + 1) * WORD_BITS;
+    }
     return SIZE_MAX;
 }

@@ -10,7 +10,8 @@
 /* Returns the index of `id` in node->known, or its insertion point if the ID is not present. */
 static size_t find_peer_index(const struct node *node, const char *id)
 {
-    size_t low = 0, high = node->known_count;
+    size_t low = 0;
+    size_t high = node->known_count;
 
     while (low < high) {
         size_t middle = (low + high) / 2;
@@ -26,7 +27,9 @@ static size_t find_peer_index(const struct node *node, const char *id)
 /* Grows an array of `count` peers to fit one more. The capacity is always a power of two. */
 static struct peer **grow_peer_array(struct peer **array, size_t count)
 {
-    if ((count & (count - 1)) != 0)
+    bool is_full = (count & (count - 1)) == 0; /* true for 0 and powers of two */
+
+    if (!is_full)
         return array;
     return xrealloc(array, (count > 0 ? 2 * count : 1) * sizeof(*array));
 }
@@ -87,6 +90,7 @@ struct peer *peer_add(struct node *node, const struct node_id *id, const struct 
     peer->address = *address;
     peer->created_at_ms = node_now_ms(node);
     peer->channel.on_lost = on_channel_lost;
+
     insert_known_peer(peer);
     if (id != NULL)
         assign_peer_index(peer);
@@ -133,9 +137,10 @@ void peers_disconnect(struct node *node)
 void peers_free(struct node *node)
 {
     peers_disconnect(node);
-    for (size_t i = 0; i < node->known_count; i++)
+    for (size_t i = 0; i < node->known_count; i++) {
         if (node->known[i]->index == PEER_NO_INDEX)
             peer_free(node->known[i]);
+    }
     for (size_t i = 0; i < node->peer_count; i++)
         peer_free(node->peers[i]);
     free(node->peers);
@@ -146,8 +151,9 @@ struct peer *peer_find(const struct node *node, const char *id)
 {
     size_t at = find_peer_index(node, id);
 
-    return at < node->known_count && memcmp(node->known[at]->id.text, id, NODE_ID_SIZE) == 0 ? node->known[at]
-                                                                                             : NULL;
+    if (at == node->known_count || memcmp(node->known[at]->id.text, id, NODE_ID_SIZE) != 0)
+        return NULL;
+    return node->known[at];
 }
 
 struct peer *peer_find_established(const struct node *node, const char *id)
@@ -185,10 +191,12 @@ bool address_parse(struct address *address, struct bytes host, int64_t port)
     *address = (struct address){.bus_index = -1, .port = (int)port};
     if (port < 1 || port > CLUSTER_PORT_MAX || host.size >= HOST_SIZE)
         return false;
+
     memcpy(text, host.data, host.size);
     family = strchr(text, ':') != NULL ? AF_INET6 : AF_INET;
-    return inet_pton(family, text, binary) == 1 &&
-           inet_ntop(family, binary, address->host, HOST_SIZE) != NULL;
+    if (inet_pton(family, text, binary) != 1)
+        return false;
+    return inet_ntop(family, binary, address->host, HOST_SIZE) != NULL;
 }
 
 bool address_equal(const struct address *a, const struct address *b)
@@ -199,13 +207,18 @@ bool address_equal(const struct address *a, const struct address *b)
 /* Rejects whitespace, which would corrupt nodes.conf, and a single colon, which indicates HOST:PORT. */
 bool address_is_valid_host(struct bytes text)
 {
-    const char *colon = memchr(text.data, ':', text.size);
+    size_t colon_count = 0;
 
-    for (size_t i = 0; i < text.size; i++)
+    if (text.size == 0 || text.size >= HOST_SIZE)
+        return false;
+
+    for (size_t i = 0; i < text.size; i++) {
         if (strchr(" ,/[]\t\r\n", text.data[i]) != NULL) /* strchr also matches a NUL byte */
             return false;
-    return text.size > 0 && text.size < HOST_SIZE &&
-           (colon == NULL || colon != memrchr(text.data, ':', text.size));
+        if (text.data[i] == ':')
+            colon_count++;
+    }
+    return colon_count != 1;
 }
 
 const struct address *peer_announced_address(const struct peer *peer)

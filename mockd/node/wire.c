@@ -53,30 +53,41 @@ static void encode_or_decode_padding(struct wire *wire, size_t size)
     encode_or_decode_bytes(wire, zeros, size);
 }
 
-/* Encodes `value` or decodes an integer, depending on the direction. Returns the integer in either case. */
-static inline uint64_t encode_or_decode_integer(struct wire *wire, size_t size, uint64_t value,
-                                                bool is_little_endian)
+/* These functions encode `value` or decode an integer of `size` bytes, depending on the direction. They
+ * return the integer in either case. */
+static inline uint64_t encode_or_decode_little_endian(struct wire *wire, size_t size, uint64_t value)
 {
-    uint64_t bytes = wire->out == NULL ? 0 : is_little_endian ? htole64(value) : htobe64(value);
+    uint64_t bytes = wire->out != NULL ? htole64(value) : 0;
 
-    encode_or_decode_bytes(wire, (char *)&bytes + (is_little_endian ? 0 : sizeof(bytes) - size), size);
-    return is_little_endian ? le64toh(bytes) : be64toh(bytes);
+    encode_or_decode_bytes(wire, &bytes, size);
+    return le64toh(bytes);
+}
+
+static inline uint64_t encode_or_decode_big_endian(struct wire *wire, size_t size, uint64_t value)
+{
+    uint64_t bytes = wire->out != NULL ? htobe64(value) : 0;
+    char *low_order_bytes = (char *)&bytes + (sizeof(bytes) - size);
+
+    encode_or_decode_bytes(wire, low_order_bytes, size);
+    return be64toh(bytes);
 }
 
 /* Encode or decode `variable` as a big-endian or little-endian integer of `size` bytes. */
 #define BIG(wire, size, variable)                                                                            \
-    ((variable) = (__typeof__(variable))encode_or_decode_integer(wire, size, (uint64_t)(variable), false))
+    ((variable) = (__typeof__(variable))encode_or_decode_big_endian(wire, size, (uint64_t)(variable)))
 #define LITTLE(wire, size, variable)                                                                         \
-    ((variable) = (__typeof__(variable))encode_or_decode_integer(wire, size, (uint64_t)(variable), true))
+    ((variable) = (__typeof__(variable))encode_or_decode_little_endian(wire, size, (uint64_t)(variable)))
 
 /* ---- Jobs ---- */
 
+/* Encodes or decodes the fixed-size part of a job. `job` is written to in both directions. */
 static void encode_or_decode_job_fields(struct wire *wire, struct job *job)
 {
-    uint8_t state = (uint8_t)(job->state | job->gc_count << 4);
+    /* One byte holds the state in its low four bits and the GC count in its high four. */
+    uint8_t state_and_gc_count = (uint8_t)(job->state | (job->gc_count << 4));
 
     encode_or_decode_bytes(wire, job->id.text, JOB_ID_SIZE);
-    LITTLE(wire, 1, state);
+    LITTLE(wire, 1, state_and_gc_count);
     LITTLE(wire, 1, job->flags);
     LITTLE(wire, 2, job->repl);
     LITTLE(wire, 4, job->etime_s);
@@ -85,29 +96,35 @@ static void encode_or_decode_job_fields(struct wire *wire, struct job *job)
     LITTLE(wire, 4, job->retry_s);
     LITTLE(wire, 2, job->nacks);
     LITTLE(wire, 2, job->redeliveries);
-    job->state = state & 15;
-    job->gc_count = state >> 4;
+
+    job->state = state_and_gc_count & 0xf;
+    job->gc_count = state_and_gc_count >> 4;
 }
 
 void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_s)
 {
     struct wire wire = {.out = out};
     struct job fields = *job;
-    uint32_t holders = (uint32_t)node_set_size(&job->holders);
+    uint32_t holder_count = (uint32_t)node_set_size(&job->holders);
     size_t start = out->size;
     uint32_t size = 0; /* placeholder, filled in after the job is encoded */
 
     fields.flags &= (uint8_t)~JOB_LOCAL_FLAGS;
     fields.etime_s = expires_s;
+
     LITTLE(&wire, 4, size);
     encode_or_decode_job_fields(&wire, &fields);
+
     LITTLE(&wire, 4, fields.queue_size);
     buffer_add_bytes(out, job_queue_name(job));
     LITTLE(&wire, 4, fields.body_size);
     buffer_add_bytes(out, job_body(job));
-    LITTLE(&wire, 4, holders);
+
+    LITTLE(&wire, 4, holder_count);
     NODE_SET_FOR_EACH (index, &job->holders)
         buffer_add(out, job_node(job)->peers[index]->id.text, NODE_ID_SIZE);
+
+    /* The size field does not count itself. */
     size = htole32((uint32_t)(out->size - start - sizeof(size)));
     memcpy(out->data + start, &size, sizeof(size));
 }
@@ -123,6 +140,7 @@ void wire_add_job_to_message(struct message *message, const struct job *job)
     message->job_id = job->id;
 }
 
+/* Consumes a string that is preceded by its 32-bit length. Sets wire->is_invalid if it is truncated. */
 static struct bytes parse_string(struct wire *wire)
 {
     struct bytes string = {0};
@@ -133,6 +151,7 @@ static struct bytes parse_string(struct wire *wire)
         wire->is_invalid = true;
         return string;
     }
+
     string = (struct bytes){wire->in.data, size};
     wire->in = bytes_skip_prefix(wire->in, size);
     return string;
@@ -149,19 +168,23 @@ struct job_parts {
  * Disque also rejects. Any new job field must therefore be parsed here. */
 static bool parse_job(struct bytes *in, struct job_parts *parts)
 {
-    struct wire outer = {.in = *in}, job = {.in = parse_string(&outer)};
-    uint32_t count = 0;
+    struct wire outer = {.in = *in};
+    struct wire job = {.in = parse_string(&outer)}; /* like a string, a job is preceded by its length */
+    uint32_t holder_count = 0;
 
     if (job.in.size < JOB_FIXED_SIZE)
         return false;
     parts->fields = (struct bytes){job.in.data, JOB_FIXED_SIZE};
     job.in = bytes_skip_prefix(job.in, JOB_FIXED_SIZE);
+
     parts->queue = parse_string(&job);
     parts->body = parse_string(&job);
-    LITTLE(&job, 4, count);
+
+    LITTLE(&job, 4, holder_count);
     parts->holders = job.in;
-    if (job.is_invalid || job.in.size != (uint64_t)count * NODE_ID_SIZE)
+    if (job.is_invalid || parts->holders.size != (uint64_t)holder_count * NODE_ID_SIZE)
         return false;
+
     *in = outer.in;
     return true;
 }
@@ -173,10 +196,14 @@ struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s)
 
     if (!parse_job(in, &parts))
         return NULL;
+
+    /* The ID and state are placeholders until the fixed-size fields are decoded. */
     job = job_new(node, &(struct job_id){0}, JOB_ACTIVE, parts.queue, parts.body);
     encode_or_decode_job_fields(&(struct wire){.in = parts.fields}, job);
     job->flags &= (uint8_t)~JOB_LOCAL_FLAGS;
     job->etime_s += (uint32_t)since_s;
+
+    /* Holders that this node does not know are omitted (§8.1). */
     for (size_t at = 0; at < parts.holders.size; at += NODE_ID_SIZE) {
         const struct peer *peer = peer_find_established(node, parts.holders.data + at);
 
@@ -212,13 +239,15 @@ size_t wire_message_size(const char start[WIRE_START_SIZE])
 /* Encodes or decodes the header after the size field. Returns false for an unknown version or type. */
 static bool encode_or_decode_header(struct wire *wire, struct message *message)
 {
-    uint16_t version = VERSION, type = (uint16_t)message->type, count = (uint16_t)message->gossip_count;
+    uint16_t version = VERSION;
+    uint16_t type = (uint16_t)message->type;
+    uint16_t gossip_count = (uint16_t)message->gossip_count;
     uint16_t sender_flags = SENDER_MYSELF | (message->sender_is_leaving ? SENDER_LEAVING : 0);
 
     BIG(wire, 2, version);
     encode_or_decode_padding(wire, 2);
     BIG(wire, 2, type);
-    BIG(wire, 2, count);
+    BIG(wire, 2, gossip_count);
     encode_or_decode_bytes(wire, message->sender.text, NODE_ID_SIZE);
     encode_or_decode_padding(wire, MY_IP_AND_UNUSED_SIZE);
     BIG(wire, 2, message->sender_port);
@@ -226,17 +255,21 @@ static bool encode_or_decode_header(struct wire *wire, struct message *message)
     encode_or_decode_padding(wire, 1);
     BIG(wire, 1, message->flags);
     encode_or_decode_padding(wire, 2);
+
+    /* Store the decoded values. When encoding, these are the values that the message already has. */
     message->type = (enum message_type)type;
     message->base.kind = type;
-    message->gossip_count = type <= MSG_MEET ? count : 0;
+    message->gossip_count = message_is_heartbeat(message) ? gossip_count : 0;
     message->sender_is_leaving = (sender_flags & SENDER_LEAVING) != 0;
     return version == VERSION && type < MSG_TYPE_COUNT;
 }
 
+/* Encodes or decodes message->gossip_count entries. Decoding allocates message->gossip. */
 static void encode_or_decode_gossip(struct wire *wire, struct message *message)
 {
     if (wire->out == NULL)
         message->gossip = xcalloc(message->gossip_count, sizeof(*message->gossip));
+
     for (size_t i = 0; i < message->gossip_count; i++) {
         struct gossip *entry = &message->gossip[i];
 
@@ -247,6 +280,8 @@ static void encode_or_decode_gossip(struct wire *wire, struct message *message)
         BIG(wire, 2, entry->address.port);
         BIG(wire, 2, entry->flags);
         encode_or_decode_padding(wire, 6);
+
+        /* A remote node's address may be unterminated, and has not been resolved yet. */
         if (wire->out == NULL) {
             entry->address.host[HOST_SIZE - 1] = '\0';
             entry->address.bus_index = -1;
@@ -261,14 +296,18 @@ static void check_jobs(struct wire *wire, struct message *message)
     struct job_parts parts;
     uint32_t count = 0;
 
-    for (; count < message->number && parse_job(&rest, &parts); count++)
+    while (count < message->number && parse_job(&rest, &parts)) {
         memcpy(message->job_id.text, parts.fields.data, JOB_ID_SIZE);
+        count++;
+    }
+
     if (message->type == MSG_REPLJOB && (count != 1 || message->number != 1))
         wire->is_invalid = true;
     message->number = count;
     message->data.size -= rest.size;
 }
 
+/* Encodes or decodes a number followed by variable-length data, which is a queue name or serialized jobs. */
 static void encode_or_decode_payload(struct wire *wire, struct message *message)
 {
     size_t size = message->data.size;
@@ -279,13 +318,18 @@ static void encode_or_decode_payload(struct wire *wire, struct message *message)
         buffer_add_bytes(wire->out, buffer_bytes(&message->data));
         return;
     }
-    wire->is_invalid |= size != wire->in.size;
+
+    /* The data must extend exactly to the end of the message. */
+    if (size != wire->in.size)
+        wire->is_invalid = true;
     buffer_add_bytes(&message->data, wire->in);
     wire->in.size = 0;
+
     if (message->type == MSG_REPLJOB || message->type == MSG_YOURJOBS)
         check_jobs(wire, message);
 }
 
+/* Encodes or decodes the part of a message that follows the header and depends on its type. */
 static void encode_or_decode_body(struct wire *wire, struct message *message)
 {
     switch (message->type) {
@@ -303,7 +347,7 @@ static void encode_or_decode_body(struct wire *wire, struct message *message)
     case MSG_PAUSE:
         encode_or_decode_payload(wire, message);
         break;
-    default:
+    default: /* messages about a single job */
         encode_or_decode_bytes(wire, message->job_id.text, JOB_ID_SIZE);
         BIG(wire, 4, message->number);
     }
@@ -320,6 +364,8 @@ struct message *wire_read_message(struct bytes bytes)
         if (!wire.is_invalid && wire.in.size == 0)
             return message;
     }
+
+    /* Discard the partially decoded message. */
     message->base.free(&message->base);
     return message_new(MSG_IGNORED);
 }
@@ -327,15 +373,16 @@ struct message *wire_read_message(struct bytes bytes)
 void wire_write_message(struct buffer *out, const struct message *message)
 {
     struct wire wire = {.out = out};
-    struct message copy = *message;
+    struct message copy = *message; /* the shared layout functions also write to the message */
     size_t start = out->size;
-    uint32_t size = 0;
+    uint32_t size = 0; /* placeholder, filled in after the message is encoded */
 
     assert(message->type < MSG_TYPE_COUNT);
     buffer_add(out, signature, sizeof(signature));
     encode_or_decode_bytes(&wire, &size, sizeof(size));
     encode_or_decode_header(&wire, &copy);
     encode_or_decode_body(&wire, &copy);
+
     size = htobe32((uint32_t)(out->size - start));
     memcpy(out->data + start + sizeof(signature), &size, sizeof(size));
 }
