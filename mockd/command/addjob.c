@@ -10,6 +10,9 @@
 
 enum { DEFAULT_TTL_S = 86400, RETRY_MAX_S = 300, DEFAULT_REPLICAS = 3, REPL_RETRY_MS = 50 };
 
+/* Positions of the arguments in "ADDJOB queue body timeout [options]". */
+enum { ARG_QUEUE = 1, ARG_BODY, ARG_TIMEOUT, ARG_OPTIONS };
+
 struct addjob {
     int64_t repl;
     int64_t ttl_s;
@@ -34,27 +37,67 @@ static const struct option {
     {"maxlen", offsetof(struct addjob, maxlen), 1, INT64_MAX, "ERR MAXLEN must be a positive number"},
 };
 
-static const char *parse_addjob_options(struct addjob *add, const struct bytes *argv, size_t argc)
+static const struct option *find_option(struct bytes name)
 {
-    for (size_t i = 4; i < argc; i++) {
-        const struct option *option = options, *end = options + ARRAY_LEN(options);
-        int64_t value;
-
-        while (option < end && !bytes_equal_text_nocase(argv[i], option->name))
-            option++;
-        if (option < end && i + 1 < argc) {
-            if (!bytes_to_integer(argv[++i], &value) || value < option->min || value > option->max)
-                return option->error;
-            *(int64_t *)(void *)((char *)add + option->offset) = value;
-        } else if (bytes_equal_text_nocase(argv[i], "async")) {
-            add->is_async = true;
-        } else {
-            return ERROR_SYNTAX;
-        }
+    for (size_t i = 0; i < ARRAY_LEN(options); i++) {
+        if (bytes_equal_text_nocase(name, options[i].name))
+            return &options[i];
     }
     return NULL;
 }
 
+/* Stores ADDJOB's options in `add`. Returns NULL on success, or the error reply for the first invalid one. */
+static const char *parse_addjob_options(struct addjob *add, const struct bytes *argv, size_t argc)
+{
+    for (size_t i = ARG_OPTIONS; i < argc; i++) {
+        const struct option *option = find_option(argv[i]);
+        int64_t value;
+
+        /* ASYNC is the only option without a value. */
+        if (option == NULL && bytes_equal_text_nocase(argv[i], "async")) {
+            add->is_async = true;
+            continue;
+        }
+        if (option == NULL || i + 1 == argc)
+            return ERROR_SYNTAX;
+
+        i++;
+        if (!bytes_to_integer(argv[i], &value) || value < option->min || value > option->max)
+            return option->error;
+        memcpy((char *)add + option->offset, &value, sizeof(value));
+    }
+    return NULL;
+}
+
+/* Parses an ADDJOB request into `add`, applying the defaults (§5.1). Returns NULL or an error reply. */
+static const char *parse_addjob(const struct node *node, struct addjob *add, const struct bytes *argv,
+                                size_t argc)
+{
+    size_t cluster_size = membership_size(node);
+    const char *error;
+
+    *add = (struct addjob){.repl = DEFAULT_REPLICAS, .ttl_s = DEFAULT_TTL_S, .retry_s = -1};
+    if (cluster_size < DEFAULT_REPLICAS)
+        add->repl = (int64_t)cluster_size;
+
+    error = parse_addjob_options(add, argv, argc);
+    if (error != NULL)
+        return error;
+
+    /* If RETRY was not specified, it defaults to a tenth of the TTL. */
+    if (add->retry_s == -1) {
+        add->retry_s = add->ttl_s / 10;
+        if (add->retry_s < 1)
+            add->retry_s = 1;
+        if (add->retry_s > RETRY_MAX_S)
+            add->retry_s = RETRY_MAX_S;
+    }
+
+    /* As in Disque, an invalid option is reported before an invalid timeout. */
+    return command_parse_timeout(argv[ARG_TIMEOUT], &add->timeout_ms);
+}
+
+/* Returns the number of other nodes that must receive the job. */
 static size_t count_required_replicas(const struct client *client, const struct addjob *add)
 {
     return (size_t)add->repl - (node_can_store_jobs(client->node) ? 1 : 0);
@@ -68,17 +111,23 @@ static size_t count_required_replicas(const struct client *client, const struct 
 static const char *validate_addjob(const struct client *client, const struct addjob *add, struct bytes name)
 {
     const struct queue *queue = queue_find(client->node, name);
-    size_t needed = count_required_replicas(client, add), reachable = client->node->reachable_count;
+    size_t needed = count_required_replicas(client, add);
+    size_t reachable = client->node->reachable_count;
 
     if (add->repl > 1 && add->retry_s == 0)
         return "ERR With RETRY set to 0 please explicitly set  REPLICATE to 1 (at-most-once delivery)";
     if (add->delay_s >= add->ttl_s)
         return "ERR The specified DELAY is greater than TTL. Job refused since would never be delivered";
-    if (needed == reachable + 1 && !node_can_store_jobs(client->node))
-        return client->node->self->is_leaving ? NO_LOCAL_REPLICA "I'm leaving the cluster"
-                                              : NO_LOCAL_REPLICA "I'm out of memory";
+
+    /* If a local replica would have made up the shortfall, explain why there is none. */
+    if (needed == reachable + 1 && !node_can_store_jobs(client->node)) {
+        if (client->node->self->is_leaving)
+            return NO_LOCAL_REPLICA "I'm leaving the cluster";
+        return NO_LOCAL_REPLICA "I'm out of memory";
+    }
     if (needed > reachable)
         return TOO_FEW_NODES;
+
     if (queue != NULL && add->maxlen > 0 && queue->jobs.count >= (uint64_t)add->maxlen)
         return "MAXLEN Queue is already longer than the specified MAXLEN count";
     if (queue != NULL && queue_is_paused(queue, PAUSED_IN))
@@ -104,15 +153,19 @@ static struct job *create_job(struct client *client, const struct addjob *add, s
     job->etime_s = (uint32_t)node_now_s(node) + (uint32_t)add->ttl_s;
     job->retry_s = retry_s;
     job->delay_s = (uint32_t)add->delay_s;
+
+    /* Queues are sorted by creation time, so keep it strictly increasing within a millisecond. */
     job->ctime_ns = node_now_ms(node) * 1000000;
     if (job->ctime_ns <= node->last_ctime_ns)
-        job->ctime_ns = node->last_ctime_ns + 1; /* keep creation times strictly increasing */
+        job->ctime_ns = node->last_ctime_ns + 1;
     node->last_ctime_ns = job->ctime_ns;
+
     /* Set the initial enqueue time. Without a DELAY, job_enqueue soon overwrites this value, but it must
      * still be positive because 0 means that the job is never queued. */
     job->qtime_ms = (int64_t)((uint64_t)node_now_ms(node) + enqueue_after_s * 1000);
     if (job->qtime_ms <= 0)
         job->qtime_ms = node_now_ms(node);
+
     if (node_can_store_jobs(node)) {
         node_set_add(&job->holders, node->self->index);
         if (is_blocking)
@@ -128,8 +181,11 @@ static void reply_with_job_id(struct client *client, struct job *job)
     reply_status_bytes(&client->out, job_id_bytes(&job->id));
 }
 
+/* Replies with the job's ID at once and sends it to `remote_count` other nodes without waiting for their
+ * confirmations. Takes ownership of the job. */
 static void add_job_nonblocking(struct client *client, struct job *job, size_t remote_count)
 {
+    /* A node that cannot keep a replica never registers the job, and asks one of the holders to queue it. */
     if (!node_can_store_jobs(client->node)) {
         job_emit_event(job, ADDED_BY_CLIENT);
         reply_with_job_id(client, job);
@@ -139,6 +195,7 @@ static void add_job_nonblocking(struct client *client, struct job *job, size_t r
         job_free(job);
         return;
     }
+
     node_add_job(job, ADDED_BY_CLIENT);
     reply_with_job_id(client, job);
     job_enqueue_or_delay(job);
@@ -169,20 +226,31 @@ static void cancel_replication(struct client *client)
     client->job = NULL; /* cleared last because the event log needs it to identify the client */
 }
 
+/* Resends the job of a blocked ADDJOB and adds one more holder, if REPL_RETRY_MS have passed since the last
+ * one was added (§5.1). */
 static void retry_replication(struct client *client)
 {
     int64_t now_ms = node_now_ms(client->node);
+    size_t added;
 
     assert(client->job->state == JOB_WAIT_REPL);
-    if (now_ms - client->repl_sent_at_ms >= REPL_RETRY_MS && replication_send(client->job, 1, 0) > 0)
+    if (now_ms - client->repl_sent_at_ms < REPL_RETRY_MS)
+        return;
+
+    added = replication_send(client->job, 1, 0);
+    if (added > 0)
         client->repl_sent_at_ms = now_ms;
 }
 
+/* Sends the job to `remote_count` other nodes and blocks the client until they confirm it or the timeout
+ * expires. Takes ownership of the job. */
 static void add_job_blocking(struct client *client, struct job *job, size_t remote_count, int64_t timeout_ms)
 {
     static const struct wait_kind replication_wait = {
-        "-NOREPL Timeout reached before replicating to the requested number of nodes\r\n", retry_replication,
-        cancel_replication};
+        .timeout_reply = "-NOREPL Timeout reached before replicating to the requested number of nodes\r\n",
+        .retry = retry_replication,
+        .cancel = cancel_replication,
+    };
 
     assert(remote_count > 0 && client->job == NULL);
     client->replication_waiter.on_replicated = reply_to_addjob;
@@ -190,30 +258,28 @@ static void add_job_blocking(struct client *client, struct job *job, size_t remo
     job->replication_waiter = &client->replication_waiter;
     client->repl_sent_at_ms = node_now_ms(client->node);
     client_block(client, &replication_wait, command_deadline_ms(client, timeout_ms));
+
     node_add_job(job, ADDED_BY_CLIENT);
     replication_send(job, remote_count, 0);
 }
 
+/* Implements ADDJOB. The client blocks if other nodes must confirm the job, unless it specified ASYNC. */
 void cmd_addjob(struct client *client, const struct bytes *argv, size_t argc)
 {
-    size_t size = membership_size(client->node);
-    struct addjob add = {.repl = size < DEFAULT_REPLICAS ? (int64_t)size : DEFAULT_REPLICAS,
-                         .ttl_s = DEFAULT_TTL_S,
-                         .retry_s = -1};
-    const char *error = parse_addjob_options(&add, argv, argc);
+    struct addjob add;
+    const char *error = parse_addjob(client->node, &add, argv, argc);
     struct job *job;
     size_t remote_count;
 
     if (error == NULL)
-        error = command_parse_timeout(argv[3], &add.timeout_ms);
-    if (add.retry_s == -1)
-        add.retry_s = add.ttl_s < 20 ? 1 : add.ttl_s < 10 * RETRY_MAX_S ? add.ttl_s / 10 : RETRY_MAX_S;
-    if (error != NULL || (error = validate_addjob(client, &add, argv[1])) != NULL) {
+        error = validate_addjob(client, &add, argv[ARG_QUEUE]);
+    if (error != NULL) {
         reply_error(&client->out, "%s", error);
         return;
     }
+
     remote_count = count_required_replicas(client, &add);
-    job = create_job(client, &add, argv[1], argv[2]);
+    job = create_job(client, &add, argv[ARG_QUEUE], argv[ARG_BODY]);
     if (job->state == JOB_WAIT_REPL)
         add_job_blocking(client, job, remote_count, add.timeout_ms);
     else

@@ -12,30 +12,34 @@ enum { FIRST_PORT = 40000, PORT_COUNT = 20000 };
 
 /* ---- Client timer ---- */
 
-/* Performs periodic work for one client. A blocked request is retried unless it has timed out or the node is
- * leaving. An unblocked client is disconnected once it exceeds the idle timeout (§1.2). */
-static void run_client_cron(struct client *client)
+/* Disconnects an unblocked client once it exceeds the idle timeout (§1.2). */
+static void check_idle_client(struct client *client)
 {
     int64_t timeout_s = config_get_number(&client->node->config, CONFIG_TIMEOUT);
-    int64_t now_ms = node_now_ms(client->node);
-    bool timed_out = client->deadline_ms != 0 && client->deadline_ms < now_ms;
+    int64_t idle_s = node_now_s(client->node) - client->active_at_ms / 1000;
 
-    if (client->wait == NULL) {
-        if (timeout_s != 0 && now_ms / 1000 - client->active_at_ms / 1000 > timeout_s)
-            client_kill(client);
-        return;
-    }
-    if (!timed_out && !client->node->self->is_leaving) {
+    if (timeout_s != 0 && idle_s > timeout_s)
+        client_kill(client);
+}
+
+/* Fails a client's blocked request if it has timed out or the node is leaving, and otherwise retries it. */
+static void check_blocked_client(struct client *client)
+{
+    struct node *node = client->node;
+    bool timed_out = client->deadline_ms != 0 && client->deadline_ms < node_now_ms(node);
+
+    if (!timed_out && !node->self->is_leaving) {
         client->wait->retry(client);
         return;
     }
-    log_begin_cause(client->node->log, client->label, bytes_of(timed_out ? "timeout" : "leaving"), 0);
+
+    log_begin_cause(node->log, client->label, bytes_of(timed_out ? "timeout" : "leaving"), 0);
     if (timed_out)
         buffer_add_text(&client->out, client->wait->timeout_reply);
     else
         reply_error(&client->out, ERROR_LEAVING);
     client_cancel_wait(client);
-    log_end_cause(client->node->log);
+    log_end_cause(node->log);
 }
 
 static void on_tick(struct timer *timer);
@@ -49,18 +53,28 @@ void clients_arm_timer(struct node *node)
               node_next_tick_time_us(node, node_cron_period_us(node), clock_now_us(node->clock)));
 }
 
+/* Handles the client timer (§9.1), which enforces timeouts and retries blocked requests. */
 static void on_tick(struct timer *timer)
 {
     struct node *node = container_of(timer, struct node, client_tick);
 
-    AGE_LIST_FOR_EACH (struct client, client, &node->clients, by_age)
-        if (!client->is_killed)
-            run_client_cron(client);
-    AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)
-        if (client->wait != NULL || config_get_number(&node->config, CONFIG_TIMEOUT) != 0) {
+    AGE_LIST_FOR_EACH (struct client, client, &node->clients, by_age) {
+        if (client->is_killed)
+            continue;
+        if (client_is_blocked(client))
+            check_blocked_client(client);
+        else
+            check_idle_client(client);
+    }
+
+    /* Keep ticking only while a client needs it, so that virtual time can skip ahead. */
+    AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age) {
+        if (client_is_blocked(client) || config_get_number(&node->config, CONFIG_TIMEOUT) != 0) {
             clients_arm_timer(node);
             break;
         }
+    }
+
     node_serve_and_flush(node);
 }
 
@@ -71,25 +85,32 @@ int client_get_synthetic_port(const struct client *client)
     return FIRST_PORT + (int)(client->number % PORT_COUNT);
 }
 
+/* Initializes a client and registers it with `node`, which is NULL for the control port. A client that
+ * exceeds maxclients receives an error and is closed. */
 void client_init(struct client *client, struct node *node, void (*on_wake)(struct client *client))
 {
     *client = (struct client){.node = node, .on_wake = on_wake};
     if (node == NULL)
         return;
+
     client->number = ++node->client_count;
-    client->connected_at_ms = client->active_at_ms = node_now_ms(node);
+    client->connected_at_ms = node_now_ms(node);
+    client->active_at_ms = client->connected_at_ms;
     snprintf(client->address, sizeof(client->address), "127.0.0.1:%d", client_get_synthetic_port(client));
+
     age_list_add(&node->clients, &client->by_age);
+    node->connected_count++;
     if (config_get_number(&node->config, CONFIG_TIMEOUT) != 0)
         clients_arm_timer(node);
-    if (++node->connected_count <= (uint64_t)config_get_number(&node->config, CONFIG_MAXCLIENTS)) {
-        node->stats.connections++;
+
+    if (node->connected_count > (uint64_t)config_get_number(&node->config, CONFIG_MAXCLIENTS)) {
+        node->stats.rejected++;
+        reply_error(&client->out, "ERR max number of clients reached");
+        client->is_closing = true;
+        client->on_wake(client);
         return;
     }
-    node->stats.rejected++;
-    reply_error(&client->out, "ERR max number of clients reached");
-    client->is_closing = true;
-    client->on_wake(client);
+    node->stats.connections++;
 }
 
 static void cancel_blocked_request(struct client *client)
@@ -105,11 +126,13 @@ void client_fini(struct client *client)
 
     cancel_blocked_request(client);
     if (node != NULL) {
-        node->monitor_count -= client->is_monitor;
+        if (client->is_monitor)
+            node->monitor_count--;
         client->is_killed = true;
         node->connected_count--;
         age_list_remove(&node->clients, &client->by_age);
     }
+
     waiter_fini(&client->job_waiter);
     receipts_fini(&client->receipts, node);
     buffer_fini(&client->out);
@@ -181,6 +204,7 @@ void client_feed_monitors(const struct client *client, const struct bytes *argv,
         buffer_add_text(&line, " ");
         buffer_add_quoted(&line, argv[i], SIZE_MAX);
     }
+
     AGE_LIST_FOR_EACH (struct client, other, &node->clients, by_age) {
         if (!other->is_monitor)
             continue;

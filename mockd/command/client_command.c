@@ -7,21 +7,29 @@
 
 enum { FIRST_FD = 8 }; /* CLIENT LIST reports fake descriptors to keep its output deterministic */
 
+/* Appends the client's line in the CLIENT LIST reply. */
 static void append_client_info(struct buffer *text, const struct client *client)
 {
     int64_t now_s = node_now_s(client->node);
+    int64_t age_s = now_s - client->connected_at_ms / 1000;
+    int64_t idle_s = now_s - client->active_at_ms / 1000;
     size_t flags_start;
 
-    buffer_printf(text,
-                  "id=%" PRIu64 " addr=%s fd=%" PRIu64 " name=%.*s age=%" PRId64 " idle=%" PRId64 " flags=",
-                  client->number, client->address, client->number + FIRST_FD, (int)client->name.size,
-                  buffer_bytes(&client->name).data, now_s - client->connected_at_ms / 1000,
-                  now_s - client->active_at_ms / 1000);
+    buffer_printf(text, "id=%" PRIu64 " addr=%s", client->number, client->address);
+    buffer_printf(text, " fd=%" PRIu64, client->number + FIRST_FD);
+    buffer_printf(text, " name=%.*s", BYTES_ARG(buffer_bytes(&client->name)));
+    buffer_printf(text, " age=%" PRId64 " idle=%" PRId64 " flags=", age_s, idle_s);
+
     flags_start = text->size;
-    buffer_add_text(text, client->is_monitor ? "O" : "");
-    buffer_add_text(text, client_is_blocked(client) ? "b" : "");
-    buffer_add_text(text, client->is_closing ? "c" : "");
-    buffer_add_text(text, text->size == flags_start ? "N" : "");
+    if (client->is_monitor)
+        buffer_add_text(text, "O");
+    if (client_is_blocked(client))
+        buffer_add_text(text, "b");
+    if (client->is_closing)
+        buffer_add_text(text, "c");
+    if (text->size == flags_start)
+        buffer_add_text(text, "N"); /* no flags */
+
     buffer_printf(text, " qbuf=0 qbuf-free=0 obl=0 oll=0 omem=0 events=r cmd=%s\n",
                   client->command != NULL ? client->command->name : "NULL");
 }
@@ -30,24 +38,29 @@ static void client_list(struct client *client, const struct bytes *argv, size_t 
 {
     struct buffer text = {0};
 
-    AGE_LIST_FOR_EACH (struct client, other, &client->node->clients, by_age)
+    AGE_LIST_FOR_EACH (struct client, other, &client->node->clients, by_age) {
         if (!other->is_killed)
             append_client_info(&text, other);
+    }
     reply_bulk(&client->out, buffer_bytes(&text));
     buffer_fini(&text);
 }
 
+/* Implements CLIENT SETNAME. An empty name removes the current one. */
 static void client_setname(struct client *client, const struct bytes *argv, size_t argc)
 {
-    for (size_t i = 0; i < argv[2].size; i++) {
-        if (argv[2].data[i] < '!' || argv[2].data[i] > '~') {
+    struct bytes name = argv[2];
+
+    for (size_t i = 0; i < name.size; i++) {
+        if (name.data[i] < '!' || name.data[i] > '~') {
             reply_error(&client->out,
                         "ERR Client names cannot contain spaces, newlines or special characters.");
             return;
         }
     }
+
     client->name.size = 0;
-    buffer_add(&client->name, argv[2].data, argv[2].size);
+    buffer_add(&client->name, name.data, name.size);
     reply_status(&client->out, "OK");
 }
 
@@ -72,15 +85,20 @@ static int64_t kill_matching_clients(struct client *client, const struct filter 
     int64_t count = 0;
 
     AGE_LIST_FOR_EACH (struct client, other, &client->node->clients, by_age) {
-        if (other->is_killed || (filter->id != 0 && (uint64_t)filter->id != other->number) ||
-            (filter->has_address && !bytes_equal(filter->address, bytes_of(other->address))) ||
-            (other == client && !filter->kills_self))
+        if (other->is_killed)
             continue;
-        count++;
+        if (filter->id != 0 && (uint64_t)filter->id != other->number)
+            continue;
+        if (filter->has_address && !bytes_equal_text(filter->address, other->address))
+            continue;
+        if (other == client && !filter->kills_self)
+            continue;
+
         if (other == client)
             client->is_closing = true;
         else
             client_kill(other);
+        count++;
     }
     return count;
 }
@@ -89,43 +107,50 @@ static int64_t kill_matching_clients(struct client *client, const struct filter 
 static bool parse_kill_option(struct client *client, struct filter *filter, struct bytes name,
                               struct bytes value)
 {
+    bool is_skipme = bytes_equal_text_nocase(name, "skipme");
+
     if (bytes_equal_text_nocase(name, "id")) {
-        if (bytes_to_integer(value, &filter->id))
-            return true;
-        reply_error(&client->out, ERROR_NOT_AN_INTEGER);
-        return false;
-    }
-    if (bytes_equal_text_nocase(name, "type")) {
-        if (bytes_equal_text_nocase(value, "normal"))
-            return true;
-        reply_error(&client->out, "ERR Unknown client type '%.*s'", BYTES_ARG(value));
-        return false;
-    }
-    if (bytes_equal_text_nocase(name, "addr")) {
+        if (!bytes_to_integer(value, &filter->id)) {
+            reply_error(&client->out, ERROR_NOT_AN_INTEGER);
+            return false;
+        }
+    } else if (bytes_equal_text_nocase(name, "type")) {
+        /* Every client has the type "normal", so there is nothing to store. */
+        if (!bytes_equal_text_nocase(value, "normal")) {
+            reply_error(&client->out, "ERR Unknown client type '%.*s'", BYTES_ARG(value));
+            return false;
+        }
+    } else if (bytes_equal_text_nocase(name, "addr")) {
         filter->address = value;
         filter->has_address = true;
-        return true;
+    } else if (is_skipme && bytes_equal_text_nocase(value, "yes")) {
+        filter->kills_self = false;
+    } else if (is_skipme && bytes_equal_text_nocase(value, "no")) {
+        filter->kills_self = true;
+    } else {
+        reply_error(&client->out, ERROR_SYNTAX);
+        return false;
     }
-    filter->kills_self = bytes_equal_text_nocase(value, "no");
-    if (bytes_equal_text_nocase(name, "skipme") &&
-        (filter->kills_self || bytes_equal_text_nocase(value, "yes")))
-        return true;
-    reply_error(&client->out, ERROR_SYNTAX);
-    return false;
+    return true;
 }
 
+/* Implements the form of CLIENT KILL that takes one or more name/value pairs. */
 static void client_kill_by_filter(struct client *client, const struct bytes *argv, size_t argc)
 {
+    const struct bytes *args = argv + 2;
+    size_t arg_count = argc - 2;
     struct filter filter = {0};
-    size_t i = 2;
 
-    for (; i + 1 < argc; i += 2)
-        if (!parse_kill_option(client, &filter, argv[i], argv[i + 1]))
+    for (size_t i = 0; i + 1 < arg_count; i += 2) {
+        if (!parse_kill_option(client, &filter, args[i], args[i + 1]))
             return;
-    if (i == 2 || i < argc)
+    }
+    if (arg_count == 0 || arg_count % 2 != 0) {
         reply_error(&client->out, ERROR_SYNTAX);
-    else
-        reply_integer(&client->out, kill_matching_clients(client, &filter));
+        return;
+    }
+
+    reply_integer(&client->out, kill_matching_clients(client, &filter));
 }
 
 static void client_kill_by_address(struct client *client, const struct bytes *argv, size_t argc)

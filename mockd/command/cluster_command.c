@@ -24,18 +24,25 @@ static void cluster_nodes(struct client *client, const struct bytes *argv, size_
     buffer_fini(&text);
 }
 
+/* Implements CLUSTER MEET, which replies without waiting for the handshake to complete. */
 static void cluster_meet(struct client *client, const struct bytes *argv, size_t argc)
 {
+    struct bytes host = argv[2];
+    struct bytes port_text = argv[3];
     int64_t port;
 
-    if (!bytes_to_integer(argv[3], &port))
-        reply_error(&client->out, "ERR Invalid TCP port specified: %.*s", BYTES_ARG(argv[3]));
-    else if (!handshake_start_with_ip(client->node, argv[2],
-                                      (int32_t)port)) /* truncate to 32 bits, as Disque does */
-        reply_error(&client->out, "ERR Invalid node address specified: %.*s:%.*s", BYTES_ARG(argv[2]),
-                    BYTES_ARG(argv[3]));
-    else
-        reply_status(&client->out, "OK");
+    if (!bytes_to_integer(port_text, &port)) {
+        reply_error(&client->out, "ERR Invalid TCP port specified: %.*s", BYTES_ARG(port_text));
+        return;
+    }
+
+    /* As in Disque, the port is truncated to 32 bits before its range is checked. */
+    if (!handshake_start_with_ip(client->node, host, (int32_t)port)) {
+        reply_error(&client->out, "ERR Invalid node address specified: %.*s:%.*s", BYTES_ARG(host),
+                    BYTES_ARG(port_text));
+        return;
+    }
+    reply_status(&client->out, "OK");
 }
 
 static void cluster_info(struct client *client, const struct bytes *argv, size_t argc)
@@ -53,30 +60,44 @@ static void cluster_info(struct client *client, const struct bytes *argv, size_t
     buffer_fini(&text);
 }
 
+/* Implements CLUSTER LEAVING, which reports the leaving flag or, given an argument, sets it (§11.2). */
 static void cluster_leaving(struct client *client, const struct bytes *argv, size_t argc)
 {
-    bool is_yes = argc == 3 && bytes_equal_text_nocase(argv[2], "yes");
+    struct peer *self = client->node->self;
 
     if (argc == 2) {
-        reply_status(&client->out, client->node->self->is_leaving ? "yes" : "no");
-    } else if (!is_yes && !bytes_equal_text_nocase(argv[2], "no")) {
-        reply_error(&client->out, "ERR Wrong argument for CLUSTER LEAVING. Use 'yes' or 'no'");
-    } else {
-        client->node->self->is_leaving = is_yes;
-        nodes_conf_save(client->node);
-        reply_status(&client->out, "OK");
+        reply_status(&client->out, self->is_leaving ? "yes" : "no");
+        return;
     }
+
+    if (bytes_equal_text_nocase(argv[2], "yes")) {
+        self->is_leaving = true;
+    } else if (bytes_equal_text_nocase(argv[2], "no")) {
+        self->is_leaving = false;
+    } else {
+        reply_error(&client->out, "ERR Wrong argument for CLUSTER LEAVING. Use 'yes' or 'no'");
+        return;
+    }
+
+    nodes_conf_save(client->node); /* the flag survives restarts */
+    reply_status(&client->out, "OK");
 }
 
+/* Implements CLUSTER FORGET, which removes a peer from this node only (§7.7). */
 static void cluster_forget(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct node *node = client->node;
-    struct peer *peer = argv[2].size == NODE_ID_SIZE ? peer_find(node, argv[2].data) : NULL;
+    struct bytes id = argv[2];
+    struct peer *peer;
 
-    if (argv[2].size != NODE_ID_SIZE) {
+    if (id.size != NODE_ID_SIZE) {
         reply_error(&client->out, "ERR Invalid node identifier");
-    } else if (peer == NULL) {
-        reply_error(&client->out, "ERR Unknown node %.*s", BYTES_ARG(argv[2]));
+        return;
+    }
+
+    peer = peer_find(node, id.data);
+    if (peer == NULL) {
+        reply_error(&client->out, "ERR Unknown node %.*s", BYTES_ARG(id));
     } else if (peer == node->self) {
         reply_error(&client->out, "ERR I tried hard but I can't forget myself...");
     } else {
@@ -130,6 +151,8 @@ void cmd_cluster(struct client *client, const struct bytes *argv, size_t argc)
 
 enum { HELLO_VERSION = 1 };
 
+/* Implements HELLO, which replies with the protocol version and this node's ID, followed by the ID, host,
+ * port and priority of each known node (§5.10). */
 void cmd_hello(struct client *client, const struct bytes *argv, size_t argc)
 {
     const struct node *node = client->node;
@@ -138,6 +161,7 @@ void cmd_hello(struct client *client, const struct bytes *argv, size_t argc)
     reply_array(out, 2 + node->known_count);
     reply_integer(out, HELLO_VERSION);
     reply_text(out, node->self->id.text);
+
     for (size_t i = 0; i < node->known_count; i++) {
         const struct peer *peer = node->known[i];
         const struct address *address = peer_announced_address(peer);

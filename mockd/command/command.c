@@ -50,11 +50,20 @@ const size_t command_count = ARRAY_LEN(command_table);
 
 const struct command *command_find(struct bytes name)
 {
-    for (size_t i = 0; i < command_count && name.size > 0; i++)
-        /* Compare the first letter, ignoring case, to avoid most full string comparisons. */
-        if (((command_table[i].name[0] ^ name.data[0]) & ~0x20) == 0 &&
-            bytes_equal_text_nocase(name, command_table[i].name))
-            return &command_table[i];
+    enum { ASCII_CASE_BIT = 'a' - 'A' };
+
+    if (name.size == 0)
+        return NULL;
+
+    for (size_t i = 0; i < command_count; i++) {
+        const struct command *command = &command_table[i];
+
+        /* Compare the first letter, converted to lowercase, to avoid most full string comparisons. */
+        if (command->name[0] != (name.data[0] | ASCII_CASE_BIT))
+            continue;
+        if (bytes_equal_text_nocase(name, command->name))
+            return command;
+    }
     return NULL;
 }
 
@@ -82,26 +91,48 @@ bool command_looks_like_http(struct bytes name)
     return bytes_equal_text_nocase(name, "post") || bytes_equal_text_nocase(name, "host:");
 }
 
+/* Returns true if the command accepts `argc` arguments. A negative arity is a minimum, and 0 allows any
+ * number. */
+static bool accepts_argc(const struct command *command, size_t argc)
+{
+    if (command->arity > 0)
+        return argc == (size_t)command->arity;
+    return argc >= (size_t)abs(command->arity);
+}
+
+/* Runs a command, or rejects it at the first check that fails. The checks are in Disque's order (§1.3). */
 static void validate_and_run_command(struct client *client, const struct bytes *argv, size_t argc)
 {
     const struct command *command = command_find_and_count_call(client, argv[0]);
-    size_t arity = command != NULL ? (size_t)abs(command->arity) : 0;
     struct node *node = client->node;
+    bool needs_password = config_get_text(&node->config, CONFIG_REQUIREPASS).size > 0;
+    bool has_memory;
 
     client->command = command;
-    if (command == NULL && command_looks_like_http(argv[0]))
-        client->is_closing = true;
-    else if (command == NULL)
-        reply_error(&client->out, "ERR unknown command '%.*s'", BYTES_ARG(argv[0]));
-    else if (argc < arity || (command->arity > 0 && argc > arity))
+    if (command == NULL) {
+        if (command_looks_like_http(argv[0]))
+            client->is_closing = true;
+        else
+            reply_error(&client->out, "ERR unknown command '%.*s'", BYTES_ARG(argv[0]));
+        return;
+    }
+    if (!accepts_argc(command, argc)) {
         reply_error(&client->out, "ERR wrong number of arguments for '%s' command", command->name);
-    else if (!client->is_authenticated && command->run != cmd_auth &&
-             config_get_text(&node->config, CONFIG_REQUIREPASS).size > 0)
+        return;
+    }
+    if (needs_password && !client->is_authenticated && command->run != cmd_auth) {
         reply_error(&client->out, "NOAUTH Authentication required.");
-    else if (!memory_evict_if_full(node) && (command->flags & CMD_DENYOOM) != 0)
+        return;
+    }
+
+    /* Eviction runs before every command, including those that are allowed when memory is full. */
+    has_memory = memory_evict_if_full(node);
+    if (!has_memory && (command->flags & CMD_DENYOOM) != 0) {
         reply_error(&client->out, "OOM command not allowed when used memory > 'maxmemory'.");
-    else
-        call_command(client, command, argv, argc);
+        return;
+    }
+
+    call_command(client, command, argv, argc);
 }
 
 void command_run(struct client *client, const struct bytes *argv, size_t argc)
@@ -109,6 +140,7 @@ void command_run(struct client *client, const struct bytes *argv, size_t argc)
     struct node *node = client->node;
 
     assert(argc > 0 && !client_is_blocked(client) && !client->is_closing);
+
     /* QUIT is not in the command table and does not require authentication (§1.2). */
     if (bytes_equal_text_nocase(argv[0], "quit")) {
         reply_status(&client->out, "OK");
@@ -116,24 +148,32 @@ void command_run(struct client *client, const struct bytes *argv, size_t argc)
     } else {
         validate_and_run_command(client, argv, argc);
     }
+
     node_serve_and_flush(node);
 }
 
+/* Appends a command's entry in the COMMAND reply: its name, arity, flags and three key positions (§2.2). */
 static void reply_command_info(struct buffer *out, const struct command *command)
 {
-    static const char *const names[] = {"write", "readonly", "denyoom", "admin", "loading", "fast"};
+    /* In the order of the bits in enum command_flag. */
+    static const char *const flag_names[] = {"write", "readonly", "denyoom", "admin", "loading", "fast"};
 
     reply_array(out, 6);
     reply_text(out, command->name);
     reply_integer(out, command->arity);
+
     reply_array(out, (size_t)__builtin_popcount(command->flags));
-    for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        if ((command->flags >> i & 1) != 0)
-            reply_status(out, names[i]);
+    for (size_t bit = 0; bit < ARRAY_LEN(flag_names); bit++) {
+        if ((command->flags & (1u << bit)) != 0)
+            reply_status(out, flag_names[bit]);
+    }
+
+    /* The key positions are always 0 because Disque has no keys. */
     for (int i = 0; i < 3; i++)
-        reply_integer(out, 0); /* key positions are always 0 because Disque has no keys */
+        reply_integer(out, 0);
 }
 
+/* Implements COMMAND, COMMAND COUNT and COMMAND INFO (§2.2). */
 void cmd_command(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct buffer *out = &client->out;
@@ -162,13 +202,26 @@ void cmd_command(struct client *client, const struct bytes *argv, size_t argc)
 const struct bytes *command_get_queue_names(const struct bytes *argv, size_t argc, size_t *count)
 {
     const struct command *command = command_find(argv[0]);
-    const char *option = command != NULL ? command->queue_keyword : NULL;
-    size_t i = option != NULL ? 1 : argc;
+    size_t first = 1;
 
-    while (i < argc && option[0] != '\0' && !bytes_equal_text_nocase(argv[i++], option))
-        continue;
-    *count = i < argc && command->run != cmd_getjob ? 1 : argc - i;
-    return argv + i;
+    *count = 0;
+    if (command == NULL || command->queue_keyword == NULL)
+        return argv + argc;
+
+    /* The names follow the keyword, or the command name if the keyword is empty. */
+    if (command->queue_keyword[0] != '\0') {
+        size_t keyword = 1;
+
+        while (keyword < argc && !bytes_equal_text_nocase(argv[keyword], command->queue_keyword))
+            keyword++;
+        first = keyword + 1;
+    }
+    if (first >= argc)
+        return argv + argc;
+
+    /* Only GETJOB accepts more than one queue. */
+    *count = command->run == cmd_getjob ? argc - first : 1;
+    return argv + first;
 }
 
 bool command_uses_queue(const struct bytes *argv, size_t argc, struct bytes queue)
@@ -176,9 +229,11 @@ bool command_uses_queue(const struct bytes *argv, size_t argc, struct bytes queu
     size_t count;
     const struct bytes *queues = command_get_queue_names(argv, argc, &count);
 
-    while (count > 0 && !bytes_equal(queues[count - 1], queue))
-        count--;
-    return count > 0;
+    for (size_t i = 0; i < count; i++) {
+        if (bytes_equal(queues[i], queue))
+            return true;
+    }
+    return false;
 }
 
 bool command_run_subcommand(const struct subcommand *subcommands, size_t count, struct client *client,

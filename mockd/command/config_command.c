@@ -6,13 +6,17 @@
 
 #include <fnmatch.h>
 
+/* Implements CONFIG GET, which replies with the name and value of each parameter that matches a glob. */
 static void config_get(struct client *client, const struct bytes *argv, size_t argc)
 {
     const struct config *config = &client->node->config;
-    struct buffer pattern = {0}, value = {0};
+    struct buffer pattern = {0};
+    struct buffer value = {0};
     size_t start = client->out.size;
 
+    /* fnmatch needs a NUL-terminated pattern. */
     buffer_printf(&pattern, "%.*s", BYTES_ARG(argv[2]));
+
     for (enum config_name name = 0; name < CONFIG_COUNT; name++) {
         if (fnmatch(pattern.data, config_parameter_name(name), 0) != 0)
             continue;
@@ -21,28 +25,38 @@ static void config_get(struct client *client, const struct bytes *argv, size_t a
         reply_add_bytes_field(&client->out, config_parameter_name(name), buffer_bytes(&value));
     }
     reply_wrap_in_array(&client->out, start);
+
     buffer_fini(&pattern);
     buffer_fini(&value);
 }
 
+/* Implements CONFIG SET. The new value takes effect immediately. */
 static void handle_config_set(struct client *client, const struct bytes *argv, size_t argc)
 {
-    enum config_result result = config_set(&client->node->config, argv[2], argv[3]);
+    struct node *node = client->node;
+    struct bytes name = argv[2];
+    struct bytes value = argv[3];
+    enum config_result result = config_set(&node->config, name, value);
 
     if (result == CONFIG_UNSUPPORTED) {
-        reply_error(&client->out, "ERR Unsupported CONFIG parameter: %.*s", BYTES_ARG(argv[2]));
-    } else if (result == CONFIG_INVALID) {
-        reply_error(&client->out, "ERR Invalid argument '%.*s' for CONFIG SET '%.*s'", BYTES_ARG(argv[3]),
-                    BYTES_ARG(argv[2]));
-    } else {
-        memory_update_level(client->node);
-        clients_arm_timer(client->node); /* so that a new idle timeout takes effect */
-        heartbeat_wake(client->node);
-        if (aof_apply_config(client->node))
-            reply_status(&client->out, "OK");
-        else
-            reply_error(&client->out, "ERR Unable to turn on AOF. Check server logs.");
+        reply_error(&client->out, "ERR Unsupported CONFIG parameter: %.*s", BYTES_ARG(name));
+        return;
     }
+    if (result == CONFIG_INVALID) {
+        reply_error(&client->out, "ERR Invalid argument '%.*s' for CONFIG SET '%.*s'", BYTES_ARG(value),
+                    BYTES_ARG(name));
+        return;
+    }
+
+    /* Update everything that depends on the configuration, whichever parameter has changed. */
+    memory_update_level(node);
+    clients_arm_timer(node);
+    heartbeat_wake(node);
+    if (!aof_apply_config(node)) {
+        reply_error(&client->out, "ERR Unable to turn on AOF. Check server logs.");
+        return;
+    }
+    reply_status(&client->out, "OK");
 }
 
 static void config_resetstat(struct client *client, const struct bytes *argv, size_t argc)
@@ -56,9 +70,13 @@ static void config_rewrite(struct client *client, const struct bytes *argv, size
     struct node *node = client->node;
     int rc;
 
-    if (!disk_file_exists(node->disk, DISK_CONFIG))
+    if (!disk_file_exists(node->disk, DISK_CONFIG)) {
         reply_error(&client->out, "ERR The server is running without a config file");
-    else if ((rc = config_save(&node->config, node->disk)) != 0)
+        return;
+    }
+
+    rc = config_save(&node->config, node->disk);
+    if (rc != 0)
         reply_error(&client->out, "ERR Rewriting config file: %s", strerror(rc));
     else
         reply_status(&client->out, "OK");
@@ -73,14 +91,15 @@ static const struct subcommand subcommands[] = {
 
 void cmd_config(struct client *client, const struct bytes *argv, size_t argc)
 {
-    size_t i = 0;
-
     if (command_run_subcommand(subcommands, ARRAY_LEN(subcommands), client, argv, argc))
         return;
-    while (i < ARRAY_LEN(subcommands) && !bytes_equal_text_nocase(argv[1], subcommands[i].name))
-        i++;
-    if (i < ARRAY_LEN(subcommands))
-        reply_error(&client->out, "ERR Wrong number of arguments for CONFIG %.*s", BYTES_ARG(argv[1]));
-    else
-        reply_error(&client->out, "ERR CONFIG subcommand must be one of GET, SET, RESETSTAT, REWRITE");
+
+    /* If the subcommand exists, it must have been rejected for its argument count. */
+    for (size_t i = 0; i < ARRAY_LEN(subcommands); i++) {
+        if (bytes_equal_text_nocase(argv[1], subcommands[i].name)) {
+            reply_error(&client->out, "ERR Wrong number of arguments for CONFIG %.*s", BYTES_ARG(argv[1]));
+            return;
+        }
+    }
+    reply_error(&client->out, "ERR CONFIG subcommand must be one of GET, SET, RESETSTAT, REWRITE");
 }

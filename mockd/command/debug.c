@@ -20,17 +20,24 @@ static void on_sleep_expired(struct timer *timer)
     node_resume(container_of(timer, struct node, sleep_timer));
 }
 
+/* Implements DEBUG SLEEP by suspending the node for the given number of seconds. */
 static void debug_sleep(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct node *node = client->node;
     char number[64];
     double seconds;
+    bool is_in_range;
 
+    /* A suspended node sends no output, so the client receives this reply only after the sleep. */
     reply_status(&client->out, "OK");
+
     snprintf(number, sizeof(number), "%.*s", BYTES_ARG(argv[2]));
-    seconds = strtod(number, NULL); /* non-numeric input parses as 0 */
-    if (!(seconds >= SLEEP_MIN_S && seconds <= SLEEP_MAX_S))
+    seconds = strtod(number, NULL);                                 /* non-numeric input parses as 0 */
+    is_in_range = seconds >= SLEEP_MIN_S && seconds <= SLEEP_MAX_S; /* false for NaN */
+    if (!is_in_range)
         return;
+
+    /* The timer is not in the node's group, so it keeps running while the node is suspended. */
     node_stop(node);
     node->sleep_timer = (struct timer){.fire = on_sleep_expired};
     clock_arm(node->clock, &node->sleep_timer, clock_now_us(node->clock) + (int64_t)(seconds * 1000000));

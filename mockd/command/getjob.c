@@ -15,28 +15,38 @@ struct getjob {
     size_t queue_count;
 };
 
+/* Stores GETJOB's options and queue names in `get`. Returns NULL on success, or an error reply. */
 static const char *parse_getjob_options(struct getjob *get, const struct bytes *argv, size_t argc)
 {
-    const char *error = NULL;
+    /* The last argument must be a queue name, so it is never parsed as an option. */
+    for (size_t i = 1; i + 1 < argc; i++) {
+        struct bytes option = argv[i];
 
-    for (size_t i = 1; i + 1 < argc && error == NULL; i++) {
-        if (bytes_equal_text_nocase(argv[i], "from")) {
+        if (bytes_equal_text_nocase(option, "from")) {
             get->queues = argv + i + 1;
             get->queue_count = argc - i - 1;
             return NULL;
         }
-        if (bytes_equal_text_nocase(argv[i], "nohang"))
+
+        if (bytes_equal_text_nocase(option, "nohang")) {
             get->is_nohang = true;
-        else if (bytes_equal_text_nocase(argv[i], "withcounters"))
+        } else if (bytes_equal_text_nocase(option, "withcounters")) {
             get->with_counters = true;
-        else if (bytes_equal_text_nocase(argv[i], "timeout"))
-            error = command_parse_timeout(argv[++i], &get->timeout_ms);
-        else if (!bytes_equal_text_nocase(argv[i], "count"))
+        } else if (bytes_equal_text_nocase(option, "timeout")) {
+            const char *error = command_parse_timeout(argv[++i], &get->timeout_ms);
+
+            if (error != NULL)
+                return error;
+        } else if (bytes_equal_text_nocase(option, "count")) {
+            struct bytes value = argv[++i];
+
+            if (!bytes_to_integer(value, &get->count) || get->count <= 0)
+                return "ERR COUNT must be a number greater than zero";
+        } else {
             return ERROR_SYNTAX;
-        else if (!bytes_to_integer(argv[++i], &get->count) || get->count <= 0)
-            error = "ERR COUNT must be a number greater than zero";
+        }
     }
-    return error != NULL ? error : ERROR_SYNTAX;
+    return ERROR_SYNTAX; /* FROM or the queue name is missing */
 }
 
 static void deliver_job(struct client *client, struct job *job, bool with_counters)
@@ -52,22 +62,28 @@ static void deliver_job(struct client *client, struct job *job, bool with_counte
  * Returns the number of jobs appended to the reply. */
 static int64_t fetch_jobs(struct client *client, const struct getjob *get)
 {
-    int64_t fetched = 0, before;
+    int64_t fetched = 0;
 
-    do {
-        before = fetched;
+    while (fetched < get->count) {
+        int64_t fetched_before_pass = fetched;
+
         for (size_t i = 0; i < get->queue_count && fetched < get->count; i++) {
             struct queue *queue = queue_find_or_create(client->node, get->queues[i]);
             struct job *job = queue_fetch(queue);
 
-            if (queue->jobs.count == 0 || job == NULL)
-                federation_request_jobs(queue, job == NULL ? NEED_WAITING : NEED_REACHED_ZERO);
-            if (job == NULL)
+            if (job == NULL) {
+                federation_request_jobs(queue, NEED_WAITING);
                 continue;
+            }
+            if (queue->jobs.count == 0)
+                federation_request_jobs(queue, NEED_REACHED_ZERO);
             deliver_job(client, job, get->with_counters);
             fetched++;
         }
-    } while (fetched > before && fetched < get->count);
+
+        if (fetched == fetched_before_pass)
+            break;
+    }
     return fetched;
 }
 
@@ -96,9 +112,15 @@ static void retry_getjob(struct client *client)
         federation_request_jobs(client->job_waiter.waits[i].queue, NEED_WAITING);
 }
 
+/* Implements GETJOB. If no job is available, the client blocks unless it specified NOHANG or the node is
+ * leaving. */
 void cmd_getjob(struct client *client, const struct bytes *argv, size_t argc)
 {
-    static const struct wait_kind getjob_wait = {"*-1\r\n", retry_getjob, cancel_getjob};
+    static const struct wait_kind getjob_wait = {
+        .timeout_reply = "*-1\r\n", /* nil array */
+        .retry = retry_getjob,
+        .cancel = cancel_getjob,
+    };
     struct getjob get = {.count = 1};
     const char *error = parse_getjob_options(&get, argv, argc);
     size_t start = client->out.size;
@@ -108,8 +130,10 @@ void cmd_getjob(struct client *client, const struct bytes *argv, size_t argc)
         reply_error(&client->out, "%s", error);
         return;
     }
+
     fetched = fetch_jobs(client, &get);
     if (fetched > 0) {
+        /* The jobs are already in the output, because their number was not known in advance. */
         reply_insert_array_header(&client->out, start, (size_t)fetched);
     } else if (get.is_nohang) {
         reply_nil_array(&client->out);

@@ -7,11 +7,21 @@
 
 enum { DEFAULT_PID = 1 }; /* process_id reported by nodes that do not run in their own process */
 
+/* Returns the configuration file's path, a placeholder if it exists only in memory, or "" if there is
+ * none. */
+static const char *get_config_path(const struct disk *disk)
+{
+    const char *path = disk_path(disk, DISK_CONFIG);
+
+    if (!disk_file_exists(disk, DISK_CONFIG))
+        return "";
+    return path != NULL ? path : "disque.conf";
+}
+
 /* Appends the Server section. Build and host details are hardcoded to keep the reply deterministic. */
 static void info_server(struct buffer *text, const struct node *node)
 {
     int64_t uptime_s = (node_now_us(node) - node->start_at_us) / 1000000;
-    const char *path = disk_path(node->disk, DISK_CONFIG);
 
     buffer_add_text(text, "disque_version:1.0-rc1\r\ndisque_git_sha1:00000000\r\ndisque_git_dirty:0\r\n"
                           "disque_build_id:0000000000000000\r\nos:mockd\r\narch_bits:64\r\n"
@@ -22,18 +32,21 @@ static void info_server(struct buffer *text, const struct node *node)
     buffer_printf(text, "uptime_in_seconds:%" PRId64 "\r\n", uptime_s);
     buffer_printf(text, "uptime_in_days:%" PRId64 "\r\n", uptime_s / 86400);
     buffer_printf(text, "hz:%" PRId64 "\r\n", config_get_number(&node->config, CONFIG_HZ));
-    path = !disk_file_exists(node->disk, DISK_CONFIG) ? "" : path != NULL ? path : "disque.conf";
-    buffer_printf(text, "executable:disque-server\r\nconfig_file:%s\r\n", path);
+    buffer_printf(text, "executable:disque-server\r\nconfig_file:%s\r\n", get_config_path(node->disk));
 }
 
 static void info_clients(struct buffer *text, const struct node *node)
 {
-    size_t connected = 0, blocked = 0;
+    size_t connected = 0;
+    size_t blocked = 0;
 
     AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age) {
-        connected += !client->is_killed;
-        blocked += client_is_blocked(client);
+        if (!client->is_killed)
+            connected++;
+        if (client_is_blocked(client))
+            blocked++;
     }
+
     buffer_printf(text, "connected_clients:%zu\r\n", connected);
     buffer_add_text(text, "client_longest_output_list:0\r\nclient_biggest_input_buf:0\r\n");
     buffer_printf(text, "blocked_clients:%zu\r\n", blocked);
@@ -45,8 +58,10 @@ static void append_human_size(struct buffer *text, const char *name, int64_t byt
     double amount = (double)bytes;
     size_t unit = 0;
 
-    for (; amount >= 1024 && unit + 1 < ARRAY_LEN(units); unit++)
+    while (amount >= 1024 && unit + 1 < ARRAY_LEN(units)) {
         amount /= 1024;
+        unit++;
+    }
     buffer_printf(text, unit == 0 ? "%s:%.0f%s\r\n" : "%s:%.2f%s\r\n", name, amount, units[unit]);
 }
 
@@ -107,6 +122,7 @@ static const struct {
     {"Queues", info_queues}, {"Persistence", info_persistence}, {"Stats", info_stats},   {"CPU", info_cpu},
 };
 
+/* Implements INFO. An unknown section name produces an empty reply rather than an error. */
 void cmd_info(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct bytes section = argc > 1 ? argv[1] : bytes_of("default");
@@ -117,12 +133,14 @@ void cmd_info(struct client *client, const struct bytes *argv, size_t argc)
         reply_error(&client->out, ERROR_SYNTAX);
         return;
     }
+
     for (size_t i = 0; i < ARRAY_LEN(sections); i++) {
         if (!is_all && !bytes_equal_text_nocase(section, sections[i].name))
             continue;
         buffer_printf(&text, "%s# %s\r\n", text.size > 0 ? "\r\n" : "", sections[i].name);
         sections[i].write(&text, client->node);
     }
+
     reply_bulk(&client->out, buffer_bytes(&text));
     buffer_fini(&text);
 }

@@ -48,6 +48,7 @@ void reply_add_node_ids_field(struct buffer *out, const char *name, const struct
     NODE_SET_FOR_EACH (index, set)
         peers[count++] = node->peers[index];
     qsort(peers, count, sizeof(*peers), compare_peers);
+
     reply_text(out, name);
     reply_array(out, count);
     for (size_t i = 0; i < count; i++)
@@ -71,8 +72,10 @@ void reply_job_details(struct buffer *out, const struct job *job)
     reply_add_nonnegative_field(out, "retry", job->retry_s);
     reply_add_nonnegative_field(out, "nacks", job->nacks);
     reply_add_nonnegative_field(out, "additional-deliveries", job->redeliveries);
+
     reply_add_node_ids_field(out, "nodes-delivered", node, &job->holders);
     reply_add_node_ids_field(out, "nodes-confirmed", node, &job->nodes_confirmed);
+
     if (job_can_be_queued(job)) {
         reply_add_nonnegative_field(out, "next-requeue-within", job->qtime_ms - now_ms);
     } else {
@@ -80,6 +83,7 @@ void reply_job_details(struct buffer *out, const struct job *job)
         reply_nil(out);
     }
     reply_add_nonnegative_field(out, "next-awake-within", job_wakeup_ms(job) - now_ms);
+
     reply_add_nullable_field(out, "body", !job->is_dummy, job_body(job));
     reply_wrap_in_array(out, start);
 }
@@ -125,8 +129,12 @@ void cmd_for_each_job(struct client *client, const struct bytes *argv, size_t ar
             return;
         }
     }
-    for (size_t i = 1; i < argc && job_id_parse(argv[i], &id); i++)
-        count += client->command->job_fn(client->node, &id);
+
+    for (size_t i = 1; i < argc; i++) {
+        job_id_parse(argv[i], &id); /* validated above */
+        if (client->command->job_fn(client->node, &id))
+            count++;
+    }
     reply_integer(&client->out, count);
 }
 
@@ -138,6 +146,7 @@ static bool is_past_half_ttl(const struct job *job, int64_t now_ms)
     return now_ms - ctime_ms > ttl_ms / 2;
 }
 
+/* Implements WORKING, which postpones a job's next delivery and replies with its retry time (§5.6). */
 void cmd_working(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct job_id id;
@@ -145,26 +154,38 @@ void cmd_working(struct client *client, const struct bytes *argv, size_t argc)
 
     if (!job_id_parse(argv[1], &id)) {
         reply_error(&client->out, ERROR_BAD_ID);
-    } else if ((job = node_find_job(client->node, &id)) == NULL) {
+        return;
+    }
+
+    job = node_find_job(client->node, &id);
+    if (job == NULL) {
         reply_error(&client->out, "NOJOB Job not known in the context of this node.");
-    } else if (is_past_half_ttl(job, node_now_ms(client->node))) {
+        return;
+    }
+    if (is_past_half_ttl(job, node_now_ms(client->node))) {
         reply_error(&client->out,
                     "TOOLATE Half of job TTL already elapsed, you are no longer allowed to postpone "
                     "the next delivery.");
-    } else {
-        job_postpone_requeue(job);
-        reply_integer(&client->out, job->retry_s);
+        return;
     }
+
+    job_postpone_requeue(job);
+    reply_integer(&client->out, job->retry_s);
 }
 
+/* Implements SHOW, which replies with this node's record of a job, or nil if it has none (§5.7). */
 void cmd_show(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct job_id id;
     const struct job *job;
 
-    if (!job_id_parse(argv[1], &id))
+    if (!job_id_parse(argv[1], &id)) {
         reply_error(&client->out, ERROR_BAD_ID);
-    else if ((job = node_find_job(client->node, &id)) == NULL)
+        return;
+    }
+
+    job = node_find_job(client->node, &id);
+    if (job == NULL)
         reply_nil(&client->out);
     else
         reply_job_details(&client->out, job);

@@ -14,7 +14,6 @@ enum { DEFAULT_COUNT = 100, BUCKETS_PER_COUNT = 10 };
 struct scan {
     bool is_jscan;
     uint64_t cursor;
-    bool has_cursor;
     int64_t count;
     bool is_busyloop; /* BUSYLOOP option: scan all entries, ignoring COUNT */
     /* QSCAN filters. A value of -1 disables the filter. */
@@ -44,79 +43,101 @@ static bool parse_cursor(struct bytes arg, uint64_t *cursor)
     return is_number;
 }
 
-static bool parse_jscan_option(struct scan *scan, const struct bytes *args, const char **error)
+/* Returns the field that stores the named integer option, or NULL if the command has no such option. */
+static int64_t *find_integer_option(struct scan *scan, struct bytes name)
 {
-    unsigned state = 0;
+    if (bytes_equal_text_nocase(name, "count"))
+        return &scan->count;
+    if (scan->is_jscan)
+        return NULL;
 
-    if (bytes_equal_text_nocase(args[0], "queue")) {
-        scan->queue = args[1];
-        scan->has_queue = true;
-    } else if (bytes_equal_text_nocase(args[0], "state")) {
-        while (state < JOB_STATE_COUNT && !bytes_equal_text_nocase(args[1], job_state_name(state)))
-            state++;
-        if (state == JOB_STATE_COUNT)
-            *error = "ERR Invalid job state name";
-        scan->states |= 1u << state;
-    } else if (bytes_equal_text_nocase(args[0], "reply")) {
-        scan->reply_all = bytes_equal_text_nocase(args[1], "all");
-        if (!scan->reply_all && !bytes_equal_text_nocase(args[1], "id"))
-            *error = "ERR Invalid REPLY type, try ID or ALL";
-    } else {
-        return false;
-    }
-    return true;
+    if (bytes_equal_text_nocase(name, "minlen"))
+        return &scan->minlen;
+    if (bytes_equal_text_nocase(name, "maxlen"))
+        return &scan->maxlen;
+    if (bytes_equal_text_nocase(name, "importrate"))
+        return &scan->importrate;
+    return NULL;
 }
 
-/* Parses one option, or the cursor if no option matches. Returns the number of arguments consumed. */
-static size_t parse_scan_option(struct scan *scan, const struct bytes *args, size_t count, const char **error)
+/* Adds the named job state to the JSCAN filter. Returns false if there is no such state. */
+static bool add_state_filter(struct scan *scan, struct bytes name)
 {
-    const struct {
-        const char *name;
-        int64_t *value;
-        bool is_qscan_only;
-    } numbers[] = {{"count", &scan->count, false},
-                   {"minlen", &scan->minlen, true},
-                   {"maxlen", &scan->maxlen, true},
-                   {"importrate", &scan->importrate, true}};
-
-    if (bytes_equal_text_nocase(args[0], "busyloop")) {
-        scan->is_busyloop = true;
-        return 1;
+    for (enum job_state state = 0; state < JOB_STATE_COUNT; state++) {
+        if (bytes_equal_text_nocase(name, job_state_name(state))) {
+            scan->states |= 1u << state;
+            return true;
+        }
     }
-    for (size_t i = 0; i < ARRAY_LEN(numbers) && count > 1; i++) {
-        if (!bytes_equal_text_nocase(args[0], numbers[i].name) ||
-            (numbers[i].is_qscan_only && scan->is_jscan))
-            continue;
-        if (!bytes_to_integer(args[1], numbers[i].value))
-            *error = ERROR_NOT_AN_INTEGER;
-        return 2;
-    }
-    if (count > 1 && scan->is_jscan && parse_jscan_option(scan, args, error))
-        return 2;
-    if (scan->has_cursor)
-        *error = ERROR_SYNTAX;
-    else if (!parse_cursor(args[0], &scan->cursor))
-        *error = "ERR invalid cursor or option name";
-    scan->has_cursor = true;
-    return 1;
+    return false;
 }
 
+/* Stores the options and cursor of a QSCAN or JSCAN in `scan`. Returns NULL on success, or an error reply. */
+static const char *parse_scan_options(struct scan *scan, const struct bytes *argv, size_t argc)
+{
+    bool has_cursor = false;
+
+    for (size_t i = 1; i < argc; i++) {
+        struct bytes arg = argv[i];
+        int64_t *integer = find_integer_option(scan, arg);
+        bool has_value = i + 1 < argc;
+        bool may_be_jscan_option = scan->is_jscan && has_value;
+
+        if (bytes_equal_text_nocase(arg, "busyloop")) {
+            scan->is_busyloop = true;
+        } else if (integer != NULL && has_value) {
+            if (!bytes_to_integer(argv[++i], integer))
+                return ERROR_NOT_AN_INTEGER;
+        } else if (may_be_jscan_option && bytes_equal_text_nocase(arg, "queue")) {
+            scan->queue = argv[++i];
+            scan->has_queue = true;
+        } else if (may_be_jscan_option && bytes_equal_text_nocase(arg, "state")) {
+            if (!add_state_filter(scan, argv[++i]))
+                return "ERR Invalid job state name";
+        } else if (may_be_jscan_option && bytes_equal_text_nocase(arg, "reply")) {
+            struct bytes type = argv[++i];
+
+            scan->reply_all = bytes_equal_text_nocase(type, "all");
+            if (!scan->reply_all && !bytes_equal_text_nocase(type, "id"))
+                return "ERR Invalid REPLY type, try ID or ALL";
+        } else {
+            /* Anything else is taken as the cursor, including an option that lacks its value (§5.8). */
+            if (has_cursor)
+                return ERROR_SYNTAX;
+            if (!parse_cursor(arg, &scan->cursor))
+                return "ERR invalid cursor or option name";
+            has_cursor = true;
+        }
+    }
+    return NULL;
+}
+
+/* Appends the queue's name and returns true if it passes the QSCAN filters. */
 static bool append_queue_if_match(struct buffer *out, const struct scan *scan, const struct queue *queue)
 {
     int64_t len = (int64_t)queue->jobs.count;
 
-    if (len < scan->minlen || (scan->maxlen != -1 && len > scan->maxlen) ||
-        federation_import_rate(queue) < scan->importrate)
+    if (len < scan->minlen)
         return false;
+    if (scan->maxlen != -1 && len > scan->maxlen)
+        return false;
+    if (federation_import_rate(queue) < scan->importrate)
+        return false;
+
     reply_bulk(out, queue_name(queue));
     return true;
 }
 
+/* Appends the job's ID or details and returns true if it passes the JSCAN filters. */
 static bool append_job_if_match(struct buffer *out, const struct scan *scan, const struct job *job)
 {
-    if (job->is_dummy || (scan->states != 0 && (scan->states >> job->state & 1) == 0) ||
-        (scan->has_queue && !bytes_equal(scan->queue, job_queue_name(job))))
+    if (job->is_dummy)
         return false;
+    if (scan->states != 0 && (scan->states & (1u << job->state)) == 0)
+        return false;
+    if (scan->has_queue && !bytes_equal(scan->queue, job_queue_name(job)))
+        return false;
+
     if (scan->reply_all)
         reply_job_details(out, job);
     else
@@ -124,24 +145,34 @@ static bool append_job_if_match(struct buffer *out, const struct scan *scan, con
     return true;
 }
 
-/* Runs one scan step, which ends after COUNT matches or 10 * COUNT entries (no limit if COUNT < 0). */
-static void run_scan_iteration(struct client *client, const struct scan *scan, struct age_list *list)
+/* Runs one scan step and replies with the next cursor, which is 0 at the end, and the matching entries. */
+static void run_scan_iteration(struct client *client, const struct scan *scan)
 {
+    struct age_list *list = scan->is_jscan ? &client->node->jobs_by_age : &client->node->queues_by_age;
     struct age_node *entry = age_list_seek(list, scan->cursor);
+    bool has_limit = !scan->is_busyloop && scan->count >= 0;
     struct buffer found = {0};
-    int64_t visited = 0, matches = 0;
+    int64_t visited = 0;
+    int64_t matches = 0;
 
-    do {
-        if (entry == NULL)
-            break;
-        matches += scan->is_jscan
-                       ? append_job_if_match(&found, scan, container_of(entry, struct job, by_age))
-                       : append_queue_if_match(&found, scan, container_of(entry, struct queue, by_age));
+    while (entry != NULL) {
+        bool is_match;
+
+        if (scan->is_jscan)
+            is_match = append_job_if_match(&found, scan, container_of(entry, struct job, by_age));
+        else
+            is_match = append_queue_if_match(&found, scan, container_of(entry, struct queue, by_age));
+        if (is_match)
+            matches++;
         visited++;
         entry = age_list_next(list, entry);
-    } while (scan->is_busyloop || scan->count < 0 ||
-             (matches < scan->count && visited / BUCKETS_PER_COUNT < scan->count));
-    list->mark = entry;
+
+        /* The limits are checked last, so that even COUNT 0 visits one entry (§5.8). */
+        if (has_limit && (matches >= scan->count || visited / BUCKETS_PER_COUNT >= scan->count))
+            break;
+    }
+    list->mark = entry; /* lets the next step resume without a search */
+
     reply_array(&client->out, 2);
     reply_bulk_integer(&client->out, entry != NULL ? (int64_t)entry->number : 0);
     reply_array(&client->out, (size_t)matches);
@@ -149,18 +180,20 @@ static void run_scan_iteration(struct client *client, const struct scan *scan, s
     buffer_fini(&found);
 }
 
+/* Implements both QSCAN and JSCAN. */
 void cmd_scan(struct client *client, const struct bytes *argv, size_t argc)
 {
-    bool is_jscan = strcmp(client->command->name, "jscan") == 0;
     struct scan scan = {
-        .is_jscan = is_jscan, .count = DEFAULT_COUNT, .minlen = -1, .maxlen = -1, .importrate = -1};
-    const char *error = NULL;
+        .is_jscan = strcmp(client->command->name, "jscan") == 0,
+        .count = DEFAULT_COUNT,
+        .minlen = -1,
+        .maxlen = -1,
+        .importrate = -1,
+    };
+    const char *error = parse_scan_options(&scan, argv, argc);
 
-    for (size_t i = 1; i < argc && error == NULL;)
-        i += parse_scan_option(&scan, argv + i, argc - i, &error);
     if (error != NULL)
         reply_error(&client->out, "%s", error);
     else
-        run_scan_iteration(client, &scan,
-                           is_jscan ? &client->node->jobs_by_age : &client->node->queues_by_age);
+        run_scan_iteration(client, &scan);
 }
