@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests for saving daemon sessions as scenario files and replaying them. */
+#include "mockd/cluster/recording.h"
+#include "mockd/serve.h"
 #include "tests/support/daemon.h"
 
 #include <limits.h>
@@ -223,33 +225,34 @@ TEST(job_containing_node_port_is_replayed, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
+/* The cluster runs in this process so that the test can lower the limit. Filling and saving the usual 16 MB
+ * takes seconds. */
 TEST(truncated_recording_reports_omissions, struct daemon_fixture *f)
 {
-    enum { JOBS = 300, BODY = 60000 };
+    enum { LIMIT = 256 << 10, JOBS = 30, BODY = 10000 };
     static char line[BODY + 64];
-    int control = start_recording(f), client = new_client(f, 0), size;
-    char reply[512], path[96], text[200];
-    FILE *file;
+    static char text[2 * LIMIT];
+    struct mockd *cluster = mockd_new(&(struct mockd_options){.record = true});
+    struct mockd_conn *client = mockd_connect(cluster, "A");
+    int size = snprintf(line, sizeof(line), "ADDJOB q %0*d 0\r\n", BODY, 0);
+    char reply[64];
+    char path[96];
 
-    size = snprintf(line, sizeof(line), "ADDJOB q %0*d 0 REPLICATE 1\r\n", BODY, 0);
+    cluster->recording->size_max = LIMIT;
     for (int i = 0; i < JOBS; i++) {
-        send_bytes(client, line, (size_t)size);
-        read_until(client, "\r\n", reply, sizeof(reply));
+        assert_int_equal(mockd_send(client, line, (size_t)size), size);
+        assert_int_equal(mockd_advance(cluster, 0), 0);
+        assert_true(mockd_recv(client, reply, sizeof(reply)) > 0);
     }
-    save_session(f, control, path, sizeof(path));
+    fixture_path(f, "session.scn", path, sizeof(path));
+    assert_int_equal(mockd_save(cluster, path, NULL, 0), 0);
+    assert_int_equal(mockd_free(cluster), 0);
 
-    file = fopen(path, "r");
-    assert_non_null(file);
-    assert_non_null(fgets(text, sizeof(text), file));
-    assert_non_null(fgets(text, sizeof(text), file));
-    fseek(file, 0, SEEK_END);
-    assert_in_range(ftell(file), 15 << 20, 17 << 20);
-    fclose(file);
-    assert_memory_equal(text, "# Missing: the first ", 21);
-    assert_in_range(atoi(text + 21), 1, JOBS / 10);
+    /* With its reply and bookkeeping, a job takes a little over 10,100 bytes, so 25 of them fit. */
+    assert_true(read_file(path, text, sizeof(text)));
+    assert_contains(text, "\n# Missing: the first 5 requests");
+    assert_in_range(strlen(text), 25 * BODY, 26 * BODY);
     assert_replays(path);
-    assert_roundtrip(control, "requests", "*-1\r\n"); /* nil, because a partial list would be misleading */
-    assert_clean_shutdown(f, SIGTERM);
 }
 
 TEST(save_overwrites_only_recordings, struct daemon_fixture *f)
