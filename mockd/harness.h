@@ -98,6 +98,10 @@ struct mockd_node {
 /* Stores the state of a node in *info. Returns 0, or MOCKD_INVALID if there is no such node. */
 int mockd_inspect_node(const struct mockd *cluster, int node, struct mockd_node *info);
 
+/* Returns the job ledger (see cluster/ledger.h), which the cluster owns, or NULL unless options.track_jobs is
+ * set. */
+struct ledger *mockd_ledger(const struct mockd *cluster);
+
 /* One node's replica of a job. */
 struct mockd_job {
     char id[41];

@@ -410,6 +410,11 @@ int mockd_inspect_node(const struct mockd *cluster, int index, struct mockd_node
     return cluster_has_node(cluster, index) ? 0 : MOCKD_INVALID;
 }
 
+struct ledger *mockd_ledger(const struct mockd *cluster)
+{
+    return cluster->ledger;
+}
+
 static void fill_job_info(const struct job *job, struct mockd_job *info)
 {
     *info = (struct mockd_job){

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/survive/attempt.h"
 
-#include "mockd/cluster/cluster.h"
 #include "mockd/cluster/ledger.h"
 #include "scenarios/scn/runner/calls.h"
 #include "scenarios/scn/runner/conn_steps.h"
@@ -456,7 +455,7 @@ static bool run_step(struct run *run, const struct step *step)
 
 static const struct ledger *get_ledger(const struct attempt *attempt)
 {
-    return attempt->run.target->mock->ledger;
+    return mockd_ledger(attempt->run.target->mock);
 }
 
 /* Returns the job's record if a client of the scenario received it, and NULL otherwise. */
@@ -717,7 +716,7 @@ enum job_outcome attempt_run(const struct test_scenario *subject, const struct i
     options.on_event = points != NULL ? on_event : NULL;
     options.event_ctx = &attempt;
     target = target_mock_new(&options, false, &(struct buffer){0});
-    target->mock->ledger->closed_jobs_max = SIZE_MAX;
+    mockd_ledger(target->mock)->closed_jobs_max = SIZE_MAX;
     attempt.sent = xcalloc(scenario->client_count, sizeof(*attempt.sent));
 
     run_init(&attempt.run, scenario, target);
