@@ -865,10 +865,11 @@ int64_t disq_worker_next_deadline(struct disq_worker *worker);
 /* Asks the worker to stop after handling and acknowledging the jobs that it holds. Safe to call from a signal
  * handler or another thread.
  *
- * Stopping takes up to poll_ms, plus 1.5 s if any or all nodes are unresponsive or failing. The worker always
- * waits for your handler and for pending jobs, and then takes up to 1.5 s after the last of them. Only a
- * blocking host name lookup can exceed these limits; see disq_use_event_loop. If a node does not confirm an
- * acknowledgment in time, the worker tries another. Disque redelivers any job whose outcome was not sent. */
+ * Stopping takes up to poll_ms, which Disque can overrun by 100 ms, or up to poll_ms plus 1.5 s if any or all
+ * nodes are unresponsive or failing. The worker always waits for your handler and for pending jobs, and then
+ * takes up to 1.5 s after the last of them. Only a blocking host name lookup can exceed these limits; see
+ * disq_use_event_loop. If a node does not confirm an acknowledgment in time, the worker tries another. Disque
+ * redelivers any job whose outcome was not sent. */
 void disq_worker_stop(struct disq_worker *worker);
 
 /* Reports the outcome of a job whose handler returned DISQ_JOB_PENDING. Call disq_worker_step or
