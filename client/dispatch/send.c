@@ -30,13 +30,17 @@ static void use_fallback_node(struct disq_request *request)
 static int update_timeout(struct disq_request *request)
 {
     struct disq_call *call = request->call;
+    int64_t remaining_us;
     int64_t remaining_ms;
 
     if (call->server_timeout_offset == 0 ||
         request->reply.deadline_us == 0) /* no TIMEOUT, or first attempt */
         return 0;
-    remaining_ms = (request->reply.deadline_us - DISQ_GRACE_US - call->client->now_us) / 1000;
-    remaining_ms = remaining_ms > 0 ? remaining_ms : 1;
+
+    /* Round up, so that the call does not end before its timeout. A TIMEOUT of 0 would block forever. */
+    remaining_us = request->reply.deadline_us - DISQ_GRACE_US - call->client->now_us;
+    remaining_ms = remaining_us > 0 ? (remaining_us + 999) / 1000 : 1;
+
     call->timeout_ms = remaining_ms + DISQ_GRACE_US / 1000;
     return disq_writer_set_number(&request->writer, call->server_timeout_offset, remaining_ms);
 }

@@ -285,6 +285,18 @@ TEST(failed_retries_preserve_original_error, struct client_fixture *f)
     disq_free(client);
 }
 
+TEST(retried_getjob_rounds_remaining_timeout_up)
+{
+    struct client_fixture *f = reset_fixture(state);
+
+    scripted_reply_after(f->a, 1 * SECONDS + 1, "-LEAVING This node is leaving\r\n");
+    scripted_reply(f->b, "*-1\r\n");
+
+    assert_int_equal(disq_getjob(f->client, "mail", &(struct disq_getjob_options){.timeout_ms = 3000}, NULL),
+                     0);
+    assert_string_equal(scripted_requests(f->b), "HELLO|GETJOB TIMEOUT 2000 FROM mail|");
+}
+
 TEST(retried_getjob_uses_remaining_timeout)
 {
     const struct disq_getjob_options options = {.timeout_ms = 3000};
