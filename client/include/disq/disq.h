@@ -362,7 +362,7 @@ void disq_job_list_free(struct disq *client, struct disq_job *jobs);
  *
  * Connecting may take up to options.connect_timeout_ms. The node must then reply within
  * options.call_timeout_ms, except for ADDJOB and GETJOB, which have their own timeouts. The timeout starts
- * once the node has replied to all earlier calls, so a slow call does not cause later ones to time out. On
+ * once the node has answered the calls sent to it earlier, so a slow call does not make others time out. On
  * timeout, the connection is closed and the call fails with DISQ_TIMEOUT (DISQ_MAYBE_SENT for ADDJOB).
  *
  * If the connection is lost after a request was sent, the client resends the request only if the command is
