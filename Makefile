@@ -21,7 +21,7 @@ FIXTURE_PACKAGES = $(RELEASE_PACKAGES) python3-pytest python3-pytest-xdist pytho
 	$$(command -v node >/dev/null || echo nodejs) $$(command -v go >/dev/null || echo golang-go)
 
 .PHONY: help help-all deps deps-build deps-test demo mockd build test test-all wasm playground diagrams test-page test-playground test-fixtures test-npm test-determinism coverage bench bench-update overhead profile bench-client \
-	bench-mockd torture fuzz explore conformance guarantees test-why test-mutants static image-files npm release test-release test-dockerfile test-debian test-packages soak format clean
+	bench-mockd torture fuzz explore simulate conformance guarantees test-why test-mutants static image-files npm release test-release test-dockerfile test-debian test-packages soak format clean
 
 # Install the Debian packages for all tests, including those that are skipped when a language or library is missing.
 deps:
@@ -97,7 +97,7 @@ test-npm: deps-build mockd npm playground
 test-playground: deps-build playground
 	@scripts/deps $(BUILD_PACKAGES) chromium && python3 tests/browser/test_playground.py build/playground/index.html
 
-soak: test-determinism torture fuzz guarantees test-why test-mutants ## run test-determinism, torture, fuzz, guarantees, test-why and test-mutants (1-2 hours)
+soak: test-determinism torture simulate fuzz guarantees test-why test-mutants ## run test-determinism, torture, simulate, fuzz, guarantees, test-why and test-mutants (1-2 hours)
 
 # Check that gcc and clang builds at -O0 and -O2 produce identical event logs for SEEDS seeds (default 200).
 test-determinism:
@@ -147,6 +147,11 @@ explore: deps-build ## run random scenarios for DURATION (default 10m), starting
 	@cmake --preset release -B build/explore -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -g" >/dev/null
 	@scripts/build build/explore --target explore
 	@build/explore/tests/explore/explore --seeds $(FIRST_SEED).. --budget $(DURATION) --output-dir build/explore
+
+simulate: deps-build ## test the client with COUNT random simulations (default 50000), starting at FIRST_SEED (default 1)
+	@cmake --preset release -B build/explore -DCMAKE_C_FLAGS_RELWITHDEBINFO="-O2 -g" >/dev/null
+	@scripts/build build/explore --target simulate
+	@build/explore/tests/simulation/simulate --first-seed $(FIRST_SEED) --count $(or $(COUNT),50000)
 
 conformance: deps-build ## run SCENARIOS (default scenarios/conformance) against the real Disque executable DISQUE_SERVER
 	$(if $(DISQUE_SERVER),,$(error DISQUE_SERVER is not set; run make conformance DISQUE_SERVER=/path/to/disque-server))

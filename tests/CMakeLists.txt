@@ -231,6 +231,7 @@ if(NOT MOCKD_COVERAGE) # benchmarked code must not have coverage instrumentation
 endif()
 add_subdirectory(torture)
 add_subdirectory(explore)
+add_subdirectory(simulation)
 add_subdirectory(mutants)
 
 # `make coverage` skips slow tests. Remove the `slow` label from these two because they cover many lines that no other test does.

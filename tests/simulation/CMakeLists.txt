@@ -1,0 +1,12 @@
+# Simulation testing of the client library. See simulation.h for an overview.
+add_executable(simulate call_workload.c faults.c main.c network.c simulation.c tracker.c worker_workload.c)
+set_target_properties(simulate PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
+target_link_libraries(simulate PRIVATE project_options scn_runner lab)
+
+add_test(NAME system/simulation COMMAND simulate --count 150)
+label_test(system/simulation system)
+
+# A seed runs only one of the workloads, so it cannot reach every situation.
+add_test(NAME system/simulation_requires_coverage COMMAND simulate --count 1)
+label_test(system/simulation_requires_coverage system)
+set_tests_properties(system/simulation_requires_coverage PROPERTIES PASS_REGULAR_EXPRESSION "FAILED: .* not tested")

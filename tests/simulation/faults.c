@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: MIT */
+#include "tests/simulation/faults.h"
+
+/* The period during which a fault is active. */
+struct episode {
+    int64_t start_ms;
+    int64_t duration_ms;
+};
+
+__attribute__((format(printf, 3, 4))) static void
+schedule_step(struct simulation *sim, struct episode episode, const char *format, ...)
+{
+    struct buffer step = {0};
+    va_list args;
+
+    if (episode.start_ms > 0)
+        buffer_printf(&step, "after %" PRId64 "ms ", episode.start_ms);
+    va_start(args, format);
+    buffer_vprintf(&step, format, args);
+    va_end(args);
+    buffer_printf(&step, " for %" PRId64 "ms", episode.duration_ms);
+
+    if (mockd_step(sim->lab->cluster, step.data, NULL) != 0)
+        sim_fail(sim, "the cluster rejected the step \"%s\"", step.data);
+    buffer_fini(&step);
+}
+
+static const char *pick_node(struct simulation *sim)
+{
+    return mockd_node_name(sim->lab->cluster, (int)sim_between(sim, 0, sim->node_count - 1));
+}
+
+static void schedule_node_failure(struct simulation *sim, struct episode episode, const char *node)
+{
+    bool is_crash = sim->node_count > 1 && sim_chance(sim, 50);
+
+    schedule_step(sim, episode, "%s %s", is_crash ? "crash" : "freeze", node);
+}
+
+static void schedule_outage(struct simulation *sim, struct episode episode)
+{
+    const char *action = sim_chance(sim, 50) ? "freeze" : "refuse";
+
+    for (int i = 0; i < sim->node_count; i++)
+        schedule_step(sim, episode, "%s %s", action, mockd_node_name(sim->lab->cluster, i));
+}
+
+static void schedule_partition(struct simulation *sim, struct episode episode)
+{
+    const char *isolated = pick_node(sim);
+    struct buffer others = {0};
+
+    for (int i = 0; i < sim->node_count; i++) {
+        const char *name = mockd_node_name(sim->lab->cluster, i);
+
+        if (strcmp(name, isolated) != 0)
+            buffer_printf(&others, " %s", name);
+    }
+    schedule_step(sim, episode, "partition %s |%s", isolated, others.data);
+    buffer_fini(&others);
+}
+
+static void schedule_connection_fault(struct simulation *sim, struct episode episode)
+{
+    static const struct connection_fault {
+        const char *text;
+        int64_t max_skipped; /* matching requests that may pass before the fault starts */
+    } faults[] = {
+        {"10% : close", 50},
+        {"10% : reset", 50},
+        {"10% : execute-then close", 50},
+        {"10% : truncate 3", 50},
+        {"5% : hang", 50},
+        {"20% : delay 1ms..300ms", 50},
+        {"on GETJOB 50% : error \"-LEAVING try another node\"", 20},
+        {"on HELLO : error \"-LOADING the append-only file is being loaded\"", 8},
+    };
+    struct connection_fault fault = SIM_PICK(sim, faults);
+    int64_t skipped = sim_between(sim, 1, fault.max_skipped);
+
+    /* A connection fault cannot be scheduled for a later time, so it starts after a number of requests. */
+    episode = (struct episode){.duration_ms = episode.start_ms + episode.duration_ms};
+    schedule_step(sim, episode, "fault tested optional after %" PRId64 " always %s", skipped, fault.text);
+}
+
+static void schedule_any_fault(struct simulation *sim, struct episode episode, const char *failing_node)
+{
+    int64_t percentile = sim_between(sim, 0, 99);
+
+    if (percentile < 25)
+        schedule_node_failure(sim, episode, failing_node);
+    else if (percentile < 40)
+        schedule_outage(sim, episode);
+    else if (percentile < 55 && sim->node_count > 1)
+        schedule_partition(sim, episode);
+    else
+        schedule_connection_fault(sim, episode);
+}
+
+void faults_schedule(struct simulation *sim)
+{
+    static const enum fault_mode modes[] = {FAULTS_NONE, FAULTS_ONE_NODE, FAULTS_ANY};
+
+    /* The longest duration exceeds Disque's node timeout of 15 s, so that the node is marked as failing. */
+    static const int64_t max_durations_ms[] = {300, 3000, 3000, 8000, 25000};
+    const char *failing_node = pick_node(sim);
+    int64_t end_ms = 0;
+
+    sim->fault_mode = SIM_PICK(sim, modes);
+    if (sim->fault_mode == FAULTS_NONE)
+        return;
+    if (sim->node_count == 1)
+        sim->fault_mode = FAULTS_ANY;
+
+    for (int64_t left = sim_between(sim, 1, 4); left > 0; left--) {
+        int64_t max_duration_ms = SIM_PICK(sim, max_durations_ms);
+        struct episode episode;
+
+        episode.start_ms = end_ms + sim_between(sim, 1, 2000);
+        episode.duration_ms = sim_between(sim, 1, max_duration_ms);
+        end_ms = episode.start_ms + episode.duration_ms;
+
+        if (sim->fault_mode == FAULTS_ONE_NODE)
+            schedule_node_failure(sim, episode, failing_node);
+        else
+            schedule_any_fault(sim, episode, failing_node);
+    }
+    sim->faults_end_at_us = end_ms * MILLISECOND_US;
+}

@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: MIT */
+/* Runs the client simulation for a range of seeds. See simulation.h for an overview. */
+#include "scenarios/scn/runner/options.h"
+#include "scenarios/scn/runner/process_pool.h"
+#include "tests/simulation/faults.h"
+#include "tests/simulation/network.h"
+#include "tests/simulation/tracker.h"
+#include "tests/simulation/workloads.h"
+
+#include <stdio.h>
+
+struct campaign {
+    uint64_t first_seed;
+    uint64_t count;
+    uint64_t jobs;
+    uint64_t replay_seed; /* seed to run in this process with the event log, or 0 */
+    bool show_help;
+
+    uint64_t *coverage;
+    uint64_t failures;
+};
+
+/* clang-format off */
+static const struct cli_option option_table[] = {
+    {"--first-seed", "SEED", "a positive number",       "first seed to run (default 1)", option_parse_number, offsetof(struct campaign, first_seed)},
+    {"--count",      "N",    "a positive number",       "number of seeds to run (default 5000)", option_parse_number, offsetof(struct campaign, count)},
+    {"--jobs",       "N",    "a number from 1 to 1024", "number of processes (default 1 per CPU)", option_parse_jobs, offsetof(struct campaign, jobs)},
+    {"--replay",     "SEED", "a positive number",       "run only SEED, and print its event log", option_parse_number, offsetof(struct campaign, replay_seed)},
+    {"--help",       NULL,   NULL,                      "print this help", NULL, offsetof(struct campaign, show_help)},
+    {0},
+};
+/* clang-format on */
+
+static const struct cli cli = {"simulate", option_table, CLI_NO_OPERANDS};
+
+static const char *const coverage_names[COVERAGE_COUNT] = {
+    [COVERED_CALL] = "calls completed",
+    [COVERED_TIMEOUT] = "calls timed out",
+    [COVERED_CANCELLATION] = "calls canceled",
+    [COVERED_RESEND] = "requests resent",
+    [COVERED_MEMORY] = "clients whose memory was measured",
+    [COVERED_PARTIAL_IO] = "reads and writes cut short",
+    [COVERED_STORED_JOB] = "unfinished jobs found in the cluster",
+    [COVERED_DEAD_LETTER] = "jobs found in the dead-letter queue",
+    [COVERED_LONG_HOLD] = "jobs held beyond their retry time without faults",
+    [COVERED_THOUSAND_HELD] = "times that a worker held 1000 jobs without faults",
+    [COVERED_IDLE_WORKER] = "idle workers observed",
+    [COVERED_STOP_DURING_FAULT] = "workers stopped before the faults ended",
+};
+
+/* ---- Running one seed ---- */
+
+static void print_log_line(void *ctx, const char *line)
+{
+    puts(line);
+}
+
+static void create_cluster(struct simulation *sim, bool prints_log)
+{
+    static const int node_counts[] = {1, 2, 2, 3, 3, 4};
+    struct mockd_options options = {.seed = sim->seed, .allow_unfinished = true};
+
+    sim->node_count = SIM_PICK(sim, node_counts);
+    options.nodes = sim->node_count;
+    options.link_delay_us = sim_between(sim, 20, 500);
+    if (prints_log)
+        options.on_event = print_log_line;
+
+    sim->lab = mockd_lab_new(&options);
+    sim->lab->wait_budget_us = DISQ_NEVER; /* the network has its own time limit */
+    if (!prints_log)
+        mockd_end_log(sim->lab->cluster); /* logging would take most of the CPU time */
+}
+
+static void choose_client_options(struct simulation *sim)
+{
+    static const char *const all_nodes[] = {NULL, "A", "A,B", "A,B,C", "A,B,C,D"}; /* by cluster size */
+    static const int64_t timeouts_ms[] = {500, 2000, 5000};
+    static const int64_t hello_intervals_ms[] = {1000, 2000, 30000};
+    struct disq_options *options = &sim->options;
+
+    options->env = network_get_env(sim->network);
+    options->nodes = sim_chance(sim, 70) ? all_nodes[sim->node_count] : "A";
+    options->name = sim_chance(sim, 30) ? "tested" : NULL;
+    options->call_timeout_ms = SIM_PICK(sim, timeouts_ms);
+    options->connect_timeout_ms = SIM_PICK(sim, timeouts_ms);
+    options->connect_attempts = sim_between(sim, 0, 2);
+    options->backoff_initial_ms = sim_between(sim, 10, 200);
+    options->hello_interval_ms = SIM_PICK(sim, hello_intervals_ms);
+    options->count_origins = sim_chance(sim, 50);
+    options->move_min_jobs = sim_between(sim, 1, 5);
+    options->no_ack_origin = sim_chance(sim, 20);
+}
+
+/* Returns only if the seed passes. */
+static bool run_seed(void *ctx, uint64_t seed)
+{
+    const struct campaign *campaign = ctx;
+    struct simulation sim = {
+        .seed = seed, .coverage = campaign->coverage, .rng = rng_derive_stream(seed, "simulation", 0)};
+
+    create_cluster(&sim, campaign->replay_seed != 0);
+    faults_schedule(&sim);
+    sim.network = network_new(&sim);
+    sim.tracker = tracker_new(&sim);
+    choose_client_options(&sim);
+
+    if (sim_chance(&sim, 40))
+        call_workload_run(&sim);
+    else
+        worker_workload_run(&sim);
+
+    tracker_free(sim.tracker);
+    network_free(sim.network);
+    return mockd_lab_free(sim.lab) == 0;
+}
+
+/* ---- Running a range of seeds ---- */
+
+/* Also called after a crash, a failed assertion or a hang, none of which prints its seed. */
+static void on_seed_failed(void *ctx, uint64_t seed)
+{
+    struct campaign *campaign = ctx;
+
+    campaign->failures++;
+    printf("seed %" PRIu64 " failed; run it again with --replay %" PRIu64 "\n", seed, seed);
+}
+
+static void ignore_progress(void *ctx, uint64_t seeds_run)
+{
+}
+
+/* Prints how often each situation was reached. Returns false if one never was. */
+static bool report_coverage(const struct campaign *campaign)
+{
+    bool is_complete = true;
+
+    for (int i = 0; i < COVERAGE_COUNT; i++) {
+        printf("%10" PRIu64 "  %s\n", campaign->coverage[i], coverage_names[i]);
+        if (campaign->coverage[i] == 0)
+            is_complete = false;
+    }
+    return is_complete;
+}
+
+static int run_campaign(struct campaign *campaign)
+{
+    const struct process_pool pool = {
+        .count = campaign->jobs,
+        .ctx = campaign,
+        .run_task = run_seed,
+        .on_failure = on_seed_failed,
+        .on_progress = ignore_progress,
+    };
+    int64_t seeds_run =
+        process_pool_run(&pool, campaign->first_seed, campaign->first_seed + campaign->count - 1);
+    bool is_covered = report_coverage(campaign);
+
+    if (seeds_run != (int64_t)campaign->count) {
+        printf("FAILED: not all of the %" PRIu64 " seeds could be run\n", campaign->count);
+        return EXIT_FAILED;
+    }
+    if (campaign->failures > 0) {
+        printf("FAILED: %" PRIu64 " of %" PRId64 " seeds\n", campaign->failures, seeds_run);
+        return EXIT_FAILED;
+    }
+    if (!is_covered) {
+        puts("FAILED: the situations with a count of 0 were not tested; run more seeds");
+        return EXIT_FAILED;
+    }
+    printf("%" PRId64 " seeds passed\n", seeds_run);
+    return EXIT_PASSED;
+}
+
+static void print_help(void)
+{
+    puts("usage: simulate [OPTION ...]\n"
+         "\n"
+         "Runs the client library against simulated clusters with random workloads and\n"
+         "faults, and checks the promises in disq.h. Exits with status 1 if a seed fails\n"
+         "or if the seeds leave a situation untested.\n"
+         "\n"
+         "Options:\n");
+    cli_print_options(&cli, stdout);
+}
+
+int main(int argc, char **argv)
+{
+    struct campaign campaign = {.first_seed = 1, .count = 5000, .jobs = process_pool_default_size()};
+
+    if (cli_parse(&cli, &campaign, argv + 1, stderr) < 0)
+        return EXIT_INVALID;
+    if (campaign.show_help) {
+        print_help();
+        return EXIT_PASSED;
+    }
+
+    /* Keep the output that precedes a crash. */
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    campaign.coverage = shared_memory_new(COVERAGE_COUNT * sizeof(*campaign.coverage));
+
+    if (campaign.replay_seed != 0)
+        return run_seed(&campaign, campaign.replay_seed) ? EXIT_PASSED : EXIT_FAILED;
+    return run_campaign(&campaign);
+}

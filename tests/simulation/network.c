@@ -1,0 +1,279 @@
+/* SPDX-License-Identifier: MIT */
+#include "tests/simulation/network.h"
+
+#include "mockd/base/resp.h"
+
+#include <stdlib.h>
+
+/* Virtual time by which every workload has long finished. */
+#define TIME_LIMIT_US (900 * SECOND_US)
+
+enum { SOCKETS_MAX = 32 };
+
+enum socket_state {
+    SOCKET_UNUSED,
+    SOCKET_OPEN,
+    SOCKET_CLOSING, /* closed by the client, but the node has not been told yet */
+};
+
+struct socket {
+    enum socket_state state;
+    struct resp requests;
+};
+
+struct network {
+    struct simulation *sim;
+    const struct disq_env *lab_env;
+    struct disq_env env;
+    struct socket sockets[SOCKETS_MAX]; /* indexed by handle */
+
+    int tick_percent;    /* probability that time passes before a clock reading */
+    int partial_percent; /* probability that a read or write is cut short */
+
+    request_observer_fn *observer;
+    void *observer_ctx;
+
+    int64_t connects;
+    int64_t hellos;
+    int64_t addjobs;
+};
+
+/* ---- Clock and random numbers ---- */
+
+static int64_t read_clock(void *ctx)
+{
+    struct network *network = ctx;
+    struct simulation *sim = network->sim;
+
+    if (sim_chance(sim, network->tick_percent)) {
+        bool is_preempted = sim_between(sim, 1, 500) == 1;
+
+        sim_stall(sim, sim_between(sim, 1, is_preempted ? 3000 : 20));
+    }
+    return mockd_now_us(sim->lab->cluster);
+}
+
+static uint64_t next_random(void *ctx)
+{
+    const struct network *network = ctx;
+
+    return rng_next(&network->sim->rng);
+}
+
+/* ---- Requests ---- */
+
+/* Each connection starts with HELLO. In each hello_interval_ms, the client may also refresh every connection
+ * and ask every node whether an idle node is partitioned. It asks that after -NOREPL as well, which takes a
+ * fault and an ADDJOB. */
+static void check_hello_count(const struct network *network)
+{
+    const struct simulation *sim = network->sim;
+    int64_t intervals = sim_now_us(sim) / (sim->options.hello_interval_ms * MILLISECOND_US);
+    int64_t allowed = network->connects + 2 * intervals * sim->node_count;
+
+    if (sim->fault_mode != FAULTS_NONE)
+        allowed += network->addjobs;
+    if (network->hellos > allowed)
+        sim_fail(sim, "the client sent %" PRId64 " HELLO commands, expected at most %" PRId64,
+                 network->hellos, allowed);
+}
+
+static void parse_requests(struct network *network, struct resp *requests)
+{
+    for (;;) {
+        const struct bytes *argv;
+        size_t argc;
+        enum resp_result result = resp_next_request(requests, &argv, &argc);
+
+        if (result == RESP_MORE)
+            return;
+        if (result == RESP_ERROR)
+            sim_fail(network->sim, "the client sent a malformed request: %s", requests->error);
+
+        if (bytes_equal_text(argv[0], "ADDJOB"))
+            network->addjobs++;
+        if (bytes_equal_text(argv[0], "HELLO")) {
+            network->hellos++;
+            check_hello_count(network);
+        }
+        if (network->observer != NULL)
+            network->observer(network->observer_ctx, argv, argc);
+    }
+}
+
+/* ---- Sockets ---- */
+
+static struct socket *get_open_socket(struct network *network, int handle)
+{
+    if (handle < 0 || handle >= SOCKETS_MAX || network->sockets[handle].state != SOCKET_OPEN)
+        sim_fail(network->sim, "the client used handle %d, which is not open", handle);
+    return &network->sockets[handle];
+}
+
+/* Closing is deferred, so that disq_free releases only the client's own memory and can be measured. */
+static void close_socket(void *ctx, int handle)
+{
+    get_open_socket(ctx, handle)->state = SOCKET_CLOSING;
+}
+
+static void finish_closing(struct network *network)
+{
+    for (int handle = 0; handle < SOCKETS_MAX; handle++) {
+        struct socket *socket = &network->sockets[handle];
+
+        if (socket->state != SOCKET_CLOSING)
+            continue;
+        network->lab_env->close(network->lab_env->ctx, handle);
+        resp_fini(&socket->requests);
+        *socket = (struct socket){.state = SOCKET_UNUSED};
+    }
+}
+
+static int connect_socket(void *ctx, const char *address)
+{
+    struct network *network = ctx;
+    int handle;
+
+    finish_closing(network);
+    handle = network->lab_env->connect(network->lab_env->ctx, address);
+    if (handle < 0)
+        return handle;
+    if (handle >= SOCKETS_MAX)
+        sim_fail(network->sim, "more than %d connections are open", SOCKETS_MAX);
+
+    network->sockets[handle].state = SOCKET_OPEN;
+    network->connects++;
+    return handle;
+}
+
+/* Returns how many of `size` bytes a read or write transfers, which may be none. */
+static size_t choose_transfer_size(struct network *network, size_t size)
+{
+    struct simulation *sim = network->sim;
+    size_t limit;
+
+    if (!sim_chance(sim, network->partial_percent))
+        return size;
+
+    /* Most messages are far smaller than the client's buffer, so favor limits that split them. */
+    limit = (size_t)sim_between(sim, 0, sim_chance(sim, 50) ? 16 : 1000);
+    if (limit >= size)
+        return size;
+    sim_cover(sim, COVERED_PARTIAL_IO);
+    return limit;
+}
+
+static ssize_t send_bytes(void *ctx, int handle, const void *bytes, size_t size)
+{
+    struct network *network = ctx;
+    struct socket *socket = get_open_socket(network, handle);
+    size_t allowed = choose_transfer_size(network, size);
+    ssize_t sent;
+
+    if (allowed == 0)
+        return DISQ_AGAIN;
+
+    sent = network->lab_env->send(network->lab_env->ctx, handle, bytes, allowed);
+    if (sent > 0) {
+        resp_feed(&socket->requests, bytes, (size_t)sent);
+        parse_requests(network, &socket->requests);
+    }
+    return sent;
+}
+
+static ssize_t receive_bytes(void *ctx, int handle, void *bytes, size_t size)
+{
+    struct network *network = ctx;
+    size_t allowed = choose_transfer_size(network, size);
+
+    get_open_socket(network, handle);
+    if (allowed == 0)
+        return DISQ_AGAIN;
+    return network->lab_env->recv(network->lab_env->ctx, handle, bytes, allowed);
+}
+
+/* ---- Waiting ---- */
+
+static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
+{
+    const int64_t limit_us = MOCKD_EPOCH_US + TIME_LIMIT_US;
+    struct network *network = ctx;
+    struct simulation *sim = network->sim;
+    int rc;
+
+    finish_closing(network);
+    sim_stall(sim, sim_between(sim, 10, 200)); /* the system call and the network round trip */
+
+    rc = network->lab_env->wait(network->lab_env->ctx, ready, count,
+                                deadline_us < limit_us ? deadline_us : limit_us);
+    if (sim_now_us(sim) >= TIME_LIMIT_US)
+        sim_fail(sim, "the client is still waiting, long after the last fault ended");
+    return rc;
+}
+
+static ssize_t receive_until(void *ctx, int handle, void *bytes, size_t size, int64_t deadline_us)
+{
+    struct disq_ready ready = {.handle = handle, .events = DISQ_READABLE};
+    int rc = wait_ready(ctx, &ready, 1, deadline_us);
+
+    if (rc < 0)
+        return rc;
+    return receive_bytes(ctx, handle, bytes, size);
+}
+
+bool network_poll(struct network *network, const struct disq *client, int64_t deadline_us)
+{
+    struct disq_ready ready[SOCKETS_MAX];
+    size_t count = disq_poll_handles(client, ready, SOCKETS_MAX);
+
+    return wait_ready(network, ready, count, deadline_us) > 0;
+}
+
+/* ---- Creating and freeing ---- */
+
+struct network *network_new(struct simulation *sim)
+{
+    static const int tick_percents[] = {0, 20, 100, 100};
+    static const int partial_percents[] = {0, 5, 50};
+    struct network *network = xcalloc(1, sizeof(*network));
+
+    network->sim = sim;
+    network->lab_env = mockd_lab_env(sim->lab, "tested");
+    network->tick_percent = SIM_PICK(sim, tick_percents);
+    network->partial_percent = SIM_PICK(sim, partial_percents);
+
+    network->env = (struct disq_env){
+        .ctx = network,
+        .now_us = read_clock,
+        .random = next_random,
+        .connect = connect_socket,
+        .send = send_bytes,
+        .recv = receive_bytes,
+        .close = close_socket,
+        .wait = wait_ready,
+    };
+    if (sim_chance(sim, 50))
+        network->env.recv_until = receive_until;
+    return network;
+}
+
+void network_free(struct network *network)
+{
+    finish_closing(network);
+    for (int handle = 0; handle < SOCKETS_MAX; handle++) {
+        if (network->sockets[handle].state == SOCKET_OPEN)
+            sim_fail(network->sim, "handle %d is still open after disq_free", handle);
+    }
+    free(network);
+}
+
+const struct disq_env *network_get_env(const struct network *network)
+{
+    return &network->env;
+}
+
+void network_observe_requests(struct network *network, request_observer_fn *observer, void *ctx)
+{
+    network->observer = observer;
+    network->observer_ctx = ctx;
+}

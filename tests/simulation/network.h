@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef TESTS_SIMULATION_NETWORK_H
+#define TESTS_SIMULATION_NETWORK_H
+
+/* The environment of the client under test. It adds to the lab's environment what a real system does: time
+ * passes between clock readings and in every wait, and reads and writes can be partial or fail with
+ * DISQ_AGAIN. It also parses the client's requests, and checks two properties of every workload:
+ * - The client sends HELLO only as often as disq.h explains.
+ * - The run ends, so no call or worker waits forever. */
+
+#include "tests/simulation/simulation.h"
+
+typedef void request_observer_fn(void *ctx, const struct bytes *argv, size_t argc);
+
+struct network *network_new(struct simulation *sim);
+
+/* Frees the network, and fails the run if the client has left a connection open. */
+void network_free(struct network *network);
+
+const struct disq_env *network_get_env(const struct network *network);
+
+/* Calls `observer` for each request that the client has written completely. */
+void network_observe_requests(struct network *network, request_observer_fn *observer, void *ctx);
+
+/* Waits as an event loop would, until one of the client's handles is ready or the client's clock reaches
+ * `deadline_us`. Returns true if a handle is ready. */
+bool network_poll(struct network *network, const struct disq *client, int64_t deadline_us);
+
+#endif

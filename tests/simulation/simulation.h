@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef TESTS_SIMULATION_SIMULATION_H
+#define TESTS_SIMULATION_SIMULATION_H
+
+/* Simulation testing of the client library. The seed determines everything about a run:
+ *
+ * 1. A cluster is created in a lab, and its faults are scheduled (faults.h).
+ * 2. The client under test gets random options and an environment in which time passes between any two clock
+ *    readings, and reads and writes can be partial (network.h).
+ * 3. A workload uses the client through its public API and checks the promises of disq.h (workloads.h).
+ * 4. The jobs that remain in the cluster are compared with what the application was told (tracker.h).
+ *
+ * The first broken promise ends the process with a message that names the seed. */
+
+#include "mockd/base/bytes.h"
+#include "mockd/lab.h"
+#include "mockd/sim/rng.h"
+
+#include <inttypes.h>
+
+#define MILLISECOND_US INT64_C(1000)
+#define SECOND_US      INT64_C(1000000)
+
+/* The 1.5 s that disq.h allows an unresponsive node in several places. */
+#define GRACE_US (1500 * MILLISECOND_US)
+
+/* Situations in which a check has something to verify. A range of seeds must reach every one of them. */
+enum coverage {
+    COVERED_CALL,
+    COVERED_TIMEOUT,
+    COVERED_CANCELLATION,
+    COVERED_RESEND,
+    COVERED_MEMORY,
+    COVERED_PARTIAL_IO,
+    COVERED_STORED_JOB,
+    COVERED_DEAD_LETTER,
+    COVERED_LONG_HOLD,
+    COVERED_THOUSAND_HELD,
+    COVERED_IDLE_WORKER,
+    COVERED_STOP_DURING_FAULT,
+    COVERAGE_COUNT,
+};
+
+enum fault_mode {
+    FAULTS_NONE,
+    FAULTS_ONE_NODE, /* one node crashes or freezes, and the others stay healthy */
+    FAULTS_ANY,
+};
+
+struct simulation {
+    uint64_t seed;
+    uint64_t *coverage; /* counters indexed by enum coverage, shared by all processes */
+    struct rng rng;
+    struct mockd_lab *lab;
+    int node_count;
+
+    enum fault_mode fault_mode;
+    int64_t faults_end_at_us;
+
+    struct network *network;
+    struct tracker *tracker;
+    struct disq_options options; /* options of the client under test, with every timeout set */
+    int64_t stalled_us;          /* total time for which the client's process was kept from running */
+};
+
+/* Returns the virtual time since the start of the run. Unlike the client's clock, this never advances it. */
+int64_t sim_now_us(const struct simulation *sim);
+
+/* Returns sim_now_us minus the time for which the process was stalled, which no deadline can account for. */
+int64_t sim_running_us(const struct simulation *sim);
+
+/* Lets the cluster run while the client's process does not. */
+void sim_stall(struct simulation *sim, int64_t duration_us);
+
+/* Random choices. Make at most one per statement, because C does not define the order of evaluation. */
+int64_t sim_between(struct simulation *sim, int64_t min, int64_t max);
+bool sim_chance(struct simulation *sim, int percent);
+#define SIM_PICK(sim, array) ((array)[sim_between(sim, 0, (int64_t)ARRAY_LEN(array) - 1)])
+
+void sim_cover(struct simulation *sim, enum coverage situation);
+
+/* Prints the seed, the time and the message, and exits with status 1. */
+_Noreturn void sim_fail(const struct simulation *sim, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+#endif

@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: MIT */
+#include "tests/simulation/tracker.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct tracker *tracker_new(struct simulation *sim)
+{
+    struct tracker *tracker = xcalloc(1, sizeof(*tracker));
+
+    tracker->sim = sim;
+    tracker->jobs = xmalloc(TRACKER_JOBS_MAX * sizeof(*tracker->jobs));
+    return tracker;
+}
+
+void tracker_free(struct tracker *tracker)
+{
+    buffer_fini(&tracker->body);
+    free(tracker->jobs);
+    free(tracker);
+}
+
+/* Returns the job's number, padded with spaces to its body size. Valid until the next call. */
+static struct bytes format_body(struct tracker *tracker, const struct job_record *job)
+{
+    tracker->body.size = 0;
+    buffer_printf(&tracker->body, "%-*zu", (int)job->body_size, job->number);
+    return buffer_bytes(&tracker->body);
+}
+
+struct job_record *tracker_find(struct tracker *tracker, struct bytes body)
+{
+    struct bytes padding = body;
+    int64_t number;
+
+    if (!bytes_to_integer(bytes_next_token(&padding, ' '), &number) || (uint64_t)number >= tracker->count)
+        sim_fail(tracker->sim, "no job was added with the body \"%.*s\"", BYTES_ARG(bytes_trim(body)));
+    if (!bytes_equal(body, format_body(tracker, &tracker->jobs[number])))
+        sim_fail(tracker->sim, "the body of job %" PRId64 " is corrupt", number);
+    return &tracker->jobs[number];
+}
+
+/* Records evidence that the job exists in the cluster with this ID. */
+static void record_id(struct tracker *tracker, struct job_record *job, const char *id)
+{
+    bool has_other_id = job->id[0] != '\0' && strcmp(job->id, id) != 0;
+
+    if (job->add_result == ADD_REJECTED)
+        sim_fail(tracker->sim, "job %zu exists as %s, but its ADDJOB returned a retriable error", job->number,
+                 id);
+    if (has_other_id && !job->allow_resend)
+        sim_fail(tracker->sim, "job %zu has two IDs, %s and %s", job->number, job->id, id);
+    memcpy(job->id, id, sizeof(job->id));
+}
+
+struct job_record *tracker_start_addjob(struct tracker *tracker, struct disq *client, size_t body_size,
+                                        int64_t retry_s)
+{
+    struct simulation *sim = tracker->sim;
+    struct job_record *job = &tracker->jobs[tracker->count];
+    const struct disq_addjob_options options = {
+        .replicate = sim->node_count > 1 ? 2 : 1,
+        .retry_s = retry_s,
+        .allow_resend = sim_chance(sim, 10),
+    };
+    struct bytes body;
+    int rc;
+
+    assert(tracker->count < TRACKER_JOBS_MAX);
+    *job = (struct job_record){
+        .number = tracker->count,
+        .body_size = body_size,
+        .retry_s = retry_s,
+        .allow_resend = options.allow_resend,
+        .added_at_us = sim_now_us(sim),
+    };
+    tracker->count++;
+
+    body = format_body(tracker, job);
+    rc = disq_addjob_start(client, WORK_QUEUE, body.data, body.size, &options);
+    if (rc != 0)
+        sim_fail(sim, "ADDJOB failed to start: %s", disq_error_text(client));
+    return job;
+}
+
+int tracker_finish_addjob(struct tracker *tracker, struct disq *client, struct job_record *job)
+{
+    char id[DISQ_ID_LEN + 1];
+    int rc = disq_finish_id(client, id);
+
+    if (rc == 0) {
+        job->add_result = ADD_CONFIRMED;
+        record_id(tracker, job, id);
+    } else if (disq_error_is_retriable(rc)) {
+        job->add_result = ADD_REJECTED;
+        if (job->id[0] != '\0')
+            sim_fail(tracker->sim, "job %zu was delivered, but its ADDJOB returned the retriable error %s",
+                     job->number, disq_error_name(rc));
+    }
+    return rc;
+}
+
+struct job_record *tracker_check_delivery(struct tracker *tracker, const struct disq_job *job)
+{
+    struct job_record *record = tracker_find(tracker, (struct bytes){job->body, job->body_size});
+
+    record_id(tracker, record, job->id);
+    return record;
+}
+
+/* ---- Audit ---- */
+
+static void audit_replica(struct tracker *tracker, const struct disq_reply *reply)
+{
+    struct disq_show_result replica;
+    struct job_record *job;
+
+    if (disq_show_parse(reply, &replica) != 0)
+        sim_fail(tracker->sim, "JSCAN returned a malformed job");
+    job = tracker_find(tracker, (struct bytes){replica.body.data, replica.body.size});
+
+    if (bytes_equal_text((struct bytes){replica.queue.data, replica.queue.size}, DEAD_QUEUE)) {
+        job->is_dead = true;
+        return;
+    }
+    record_id(tracker, job, replica.id);
+    job->is_stored = true;
+}
+
+static void audit_node(struct tracker *tracker, const char *node)
+{
+    const struct disq_jscan_options options = {
+        .states = DISQ_STATE_ACTIVE | DISQ_STATE_QUEUED, .full_jobs = true, .busyloop = true};
+    struct disq *auditor = disq_new(&(struct disq_options){.nodes = node, .env = &tracker->sim->lab->env});
+    struct disq_scan *scan = disq_jscan(auditor, &options);
+
+    for (;;) {
+        const struct disq_reply *replica;
+
+        if (disq_scan_next(scan, &replica) != 0)
+            sim_fail(tracker->sim, "cannot list the jobs on %s: %s", node, disq_error_text(auditor));
+        if (replica == NULL)
+            break;
+        audit_replica(tracker, replica);
+    }
+    disq_scan_free(scan);
+    disq_free(auditor);
+}
+
+void tracker_audit(struct tracker *tracker)
+{
+    struct simulation *sim = tracker->sim;
+
+    if (sim_now_us(sim) < sim->faults_end_at_us)
+        sim_stall(sim, sim->faults_end_at_us - sim_now_us(sim));
+    sim_stall(sim, SECOND_US); /* lets the messages between nodes arrive */
+
+    for (int i = 0; i < sim->node_count; i++)
+        audit_node(tracker, mockd_node_name(sim->lab->cluster, i));
+
+    for (size_t i = 0; i < tracker->count; i++) {
+        const struct job_record *job = &tracker->jobs[i];
+
+        if (job->add_result != ADD_CONFIRMED || job->is_finished)
+            continue;
+        if (!job->is_stored && !job->is_dead)
+            sim_fail(sim, "job %zu (%s) was confirmed and then lost", job->number, job->id);
+        sim_cover(sim, job->is_dead ? COVERED_DEAD_LETTER : COVERED_STORED_JOB);
+    }
+}

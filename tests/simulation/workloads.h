@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef TESTS_SIMULATION_WORKLOADS_H
+#define TESTS_SIMULATION_WORKLOADS_H
+
+/* Each workload creates a client with sim->options, uses it, frees it and calls tracker_audit. */
+
+#include "tests/simulation/simulation.h"
+
+/* Makes pipelined and blocking calls, and sometimes cancels them or switches nodes. Checks that:
+ * - Every call completes exactly once, in order, and receives its own reply.
+ * - A call completes by its deadline, and does not time out before it.
+ * - Without faults, a call fails only if it is canceled.
+ * - The client's memory stays within the bound documented for max_pending. */
+void call_workload_run(struct simulation *sim);
+
+/* Runs a worker with random options and handler outcomes, holding up to thousands of jobs. Checks that:
+ * - The worker keeps running, and handles every confirmed job once the faults have ended.
+ * - Every GETJOB has a timeout of at most poll_ms, and max_batch and max_in_flight are respected.
+ * - A job is acknowledged only after it was done or added to the dead-letter queue.
+ * - Without faults, no held job is redelivered and every completed job is acknowledged.
+ * - An idle worker sends one GETJOB per poll_ms.
+ * - The worker stops within the documented time, and its counters match what the handler saw. */
+void worker_workload_run(struct simulation *sim);
+
+#endif
