@@ -11,7 +11,7 @@ int main()
     disq_options options = {};
 
     cluster.nodes = 3;
-    lab *lab = mockd_lab_new(&cluster);
+    mockd_lab *lab = mockd_lab_new(&cluster);
     options.nodes = "A";
     options.env = &lab->env;
     disq *client = disq_new(&options);
