@@ -37,7 +37,8 @@ static const struct {
     {"mockd/", {"mockd/server/"}, "event2/", {0}, "in mockd, only mockd/server/ may use libevent"},
     {"client/", {"client/include/disq/libevent.h"}, "event2/", {0}, "only the adapter may use libevent"},
     {"scenarios/", {0}, "event2/", {0}, "scenarios/ must not use libevent"},
-    {"", {"client/"}, "hiredis/", {0}, "only client/ may use hiredis"},
+    /* scn bench prints the version of hiredis, because the instruction counts depend on it. */
+    {"", {"client/", "scenarios/scn/bench/listing.c"}, "hiredis/", {0}, "only client/ may use hiredis"},
     {"client/include/", {0}, "hiredis/", {0}, "the public client headers must not expose hiredis"},
     {"mockd/", {"mockd/include/mockd/lab.h"}, "disq/", {0}, "mockd must not depend on the client"},
     {"mockd/", {0}, "client/", {0}, "mockd must not depend on the client"},
