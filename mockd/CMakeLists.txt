@@ -66,11 +66,24 @@ set(core_sources
     cluster/missing_replicas.c
     cluster/process.c
     cluster/recording.c
+    why/duplicate_ack.c
+    why/duplicate_cause.c
+    why/duplicate_enqueue.c
+    why/duplicate_worker.c
+    why/event_filter.c
     why/history.c
+    why/history_getjob.c
+    why/history_messages.c
+    why/history_requests.c
     why/job_events.c
+    why/retry.c
+    why/undelivered_lost.c
+    why/undelivered_queued.c
+    why/undelivered_stored.c
     why/why.c
     why/why_clients.c
     why/why_duplicate.c
+    why/why_failures.c
     why/why_undelivered.c
     steps/args.c
     steps/background.c

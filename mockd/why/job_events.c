@@ -6,54 +6,6 @@
 
 #include <stdlib.h>
 
-bool is_one_of(const char *word, const char *words)
-{
-    return bytes_list_contains(bytes_of(words), ' ', word);
-}
-
-bool has_option(const struct event *request, const char *option)
-{
-    size_t queue_count;
-    const struct bytes *queues = command_get_queue_names(request->argv, request->argc, &queue_count);
-
-    for (const struct bytes *word = request->argv + 1; word < request->argv + request->argc; word++)
-        if ((word < queues || word >= queues + queue_count) && bytes_equal_text_nocase(*word, option))
-            return true;
-    return false;
-}
-
-static bool matches_optional_text(const char *text, const char *wanted)
-{
-    return wanted == NULL || strcmp(text, wanted) == 0;
-}
-
-bool event_matches(const struct event *event, const struct event_filter *filter)
-{
-    return event->kind == filter->kind && (filter->words == NULL || is_one_of(event->word, filter->words)) &&
-           (filter->by == NULL || is_one_of(event->by, filter->by)) &&
-           matches_optional_text(event->node, filter->node) &&
-           matches_optional_text(event->from, filter->from) &&
-           (filter->message == 0 || event->message == filter->message);
-}
-
-const struct event *event_find_first(const struct event *begin, const struct event *end,
-                                     struct event_filter filter)
-{
-    for (; begin < end; begin++)
-        if (event_matches(begin, &filter))
-            return begin;
-    return NULL;
-}
-
-const struct event *event_find_last(const struct event *begin, const struct event *end,
-                                    struct event_filter filter)
-{
-    while (end-- > begin)
-        if (event_matches(end, &filter))
-            return end;
-    return NULL;
-}
-
 /* ---- Indexing by job ---- */
 
 static struct bytes group_key(const void *entry)
@@ -64,8 +16,9 @@ static struct bytes group_key(const void *entry)
 /* Returns the event's subgroup key: its message number if it has one, or the client name otherwise. */
 static struct bytes subgroup_key(const struct event *event)
 {
-    return event->message != 0 ? (struct bytes){(const char *)&event->message, sizeof(event->message)}
-                               : bytes_of(event->from);
+    if (event->message != 0)
+        return (struct bytes){(const char *)&event->message, sizeof(event->message)};
+    return bytes_of(event->from);
 }
 
 static void add_event(struct job_events *events, struct event_group *group, const struct event *event)
@@ -87,8 +40,8 @@ static void add_subgroup_to_job(struct job_events *events, struct event_group *j
 /* Creates a group, replacing any earlier group with the same key in the map. */
 static struct event_group *create_event_group(struct job_events *events, struct bytes key)
 {
-    struct event_group *older = map_get(&events->groups, key),
-                       *group = arena_new(&events->arena, 1, sizeof(*group));
+    struct event_group *older = map_get(&events->groups, key);
+    struct event_group *group = arena_new(&events->arena, 1, sizeof(*group));
 
     if (older != NULL)
         map_remove(&events->groups, older);
@@ -111,9 +64,10 @@ static struct event_group *find_or_create_job_group(struct job_events *events, s
 /* Returns true if the request has received its reply or the message has arrived. */
 static bool is_exchange_complete(const struct event_group *part)
 {
-    for (size_t i = 0; i < part->event_count; i++)
+    for (size_t i = 0; i < part->event_count; i++) {
         if (part->events[i]->kind == EVENT_REPLY || part->events[i]->kind == EVENT_ARRIVED)
             return true;
+    }
     return false;
 }
 
@@ -129,10 +83,13 @@ static void add_getjob(struct job_events *events, struct bytes queue, struct eve
         group->key = queue;
         map_add(&events->queues, group);
     }
-    for (size_t i = 0; i < group->part_count; i++)
+
+    for (size_t i = 0; i < group->part_count; i++) {
         if (!is_exchange_complete(group->parts[i]))
             group->parts[kept++] = group->parts[i];
+    }
     group->part_count = kept;
+
     add_subgroup_to_job(events, group, request);
 }
 
@@ -141,38 +98,43 @@ static void attach_getjob_requests(struct job_events *events, struct event_group
 {
     const struct event_group *getjobs = map_get(&events->queues, job->events[0]->queue);
 
-    for (size_t i = 0; getjobs != NULL && i < getjobs->part_count; i++)
-        add_subgroup_to_job(events, job, getjobs->parts[i]);
+    if (getjobs != NULL) {
+        for (size_t i = 0; i < getjobs->part_count; i++)
+            add_subgroup_to_job(events, job, getjobs->parts[i]);
+    }
+
+    /* The last GETJOB may have named another queue by mistake. */
     if (events->last_getjob != NULL)
         add_subgroup_to_job(events, job, map_get(&events->groups, subgroup_key(events->last_getjob)));
 }
 
-static void index_getjob(struct job_events *events, const struct event *event, struct event_group *request)
-{
-    size_t count;
-    const struct bytes *queues = command_get_queue_names(event->argv, event->argc, &count);
-
-    events->last_getjob = event;
-    for (size_t i = 0; i < count; i++)
-        add_getjob(events, queues[i], request);
-}
-
-/* Attaches a request to the jobs named in its arguments. Other affected jobs are handled by index_event. */
+/* Attaches a request to the jobs and queues named in its arguments. index_state_change attaches it to any
+ * other job that it affects. */
 static void index_request(struct job_events *events, const struct event *event, struct event_group *request)
 {
-    struct job_id id;
-
     add_event(events, request, event);
-    for (size_t i = 1; i < event->argc; i++)
+
+    for (size_t i = 1; i < event->argc; i++) {
+        struct job_id id;
+
         if (job_id_parse(event->argv[i], &id))
             add_subgroup_to_job(events, map_get(&events->groups, event->argv[i]), request);
-    if (is_one_of(event->word, "GETJOB"))
-        index_getjob(events, event, request);
+    }
+
+    if (is_one_of(event->word, "GETJOB")) {
+        size_t queue_count;
+        const struct bytes *queues = command_get_queue_names(event->argv, event->argc, &queue_count);
+
+        events->last_getjob = event;
+        for (size_t i = 0; i < queue_count; i++)
+            add_getjob(events, queues[i], request);
+    }
+
     if (is_one_of(event->word, "PAUSE") && event->kind == EVENT_REQUEST)
         add_event(events, &events->shared, event);
 }
 
-/* Indexes a message. A YOURJOBS event names only its last job; the preceding events identify the others. */
+/* Attaches a message to the jobs that it concerns, or to its queue if it is a NEEDJOBS. */
 static void index_message(struct job_events *events, const struct event *event)
 {
     struct event_group *message = create_event_group(events, subgroup_key(event));
@@ -182,26 +144,44 @@ static void index_message(struct job_events *events, const struct event *event)
         add_subgroup_to_job(events, map_get(&events->queues, event->queue), message);
         return;
     }
+
     add_subgroup_to_job(events, find_or_create_job_group(events, bytes_of(event->job)), message);
-    if (strcmp(event->word, "YOURJOBS") == 0)
-        for (const struct event *at = event; at-- > events->first && strcmp(at->by, "NEEDJOBS") == 0;)
-            add_subgroup_to_job(events, find_or_create_job_group(events, bytes_of(at->job)), message);
+    if (strcmp(event->word, "YOURJOBS") != 0)
+        return;
+
+    /* A YOURJOBS event names only its last job. The others left the queue in the events just before it. */
+    for (const struct event *next = event; next > events->first; next--) {
+        const struct event *exported = next - 1;
+
+        if (strcmp(exported->by, "NEEDJOBS") != 0)
+            break;
+        add_subgroup_to_job(events, find_or_create_job_group(events, bytes_of(exported->job)), message);
+    }
 }
 
+/* Attaches an EVENT_JOB to its job, along with the request or message that caused it. */
+static void index_state_change(struct job_events *events, const struct event *event)
+{
+    struct event_group *cause = map_get(&events->groups, subgroup_key(event));
+    struct event_group *job = find_or_create_job_group(events, bytes_of(event->job));
+
+    add_event(events, job, event);
+
+    /* The request may have been dropped from the log, but its reply still needs a group. */
+    if (cause == NULL && event->from[0] != '\0')
+        cause = create_event_group(events, subgroup_key(event));
+    add_subgroup_to_job(events, job, cause);
+
+    if (strcmp(event->by, "TTL") == 0)
+        attach_getjob_requests(events, job);
+}
+
+/* Adds an event to the groups that it belongs to. Events must be indexed in log order. */
 static void index_event(struct job_events *events, const struct event *event)
 {
-    struct event_group *job, *cause = map_get(&events->groups, subgroup_key(event));
-
     switch (event->kind) {
     case EVENT_JOB:
-        job = find_or_create_job_group(events, bytes_of(event->job));
-        add_event(events, job, event);
-        /* The request may have been dropped from the log, but its reply still needs a group. */
-        if (cause == NULL && event->from[0] != '\0')
-            cause = create_event_group(events, subgroup_key(event));
-        add_subgroup_to_job(events, job, cause);
-        if (strcmp(event->by, "TTL") == 0)
-            attach_getjob_requests(events, job);
+        index_state_change(events, event);
         break;
     case EVENT_NODE:
     case EVENT_FAULT:
@@ -211,6 +191,7 @@ static void index_event(struct job_events *events, const struct event *event)
         index_request(events, event, create_event_group(events, subgroup_key(event)));
         break;
     case EVENT_UNREAD:
+        /* This group stays out of the map, because replies belong to requests that were read. */
         index_request(events, event, arena_new(&events->arena, 1, sizeof(struct event_group)));
         break;
     case EVENT_SENT:
@@ -218,7 +199,9 @@ static void index_event(struct job_events *events, const struct event *event)
             index_message(events, event);
         break;
     default:
-        add_event(events, cause, event);
+        /* Any other event joins the group of its message or of its client's latest request. */
+        add_event(events, map_get(&events->groups, subgroup_key(event)), event);
+        break;
     }
 }
 
@@ -231,8 +214,11 @@ void job_events_init(struct job_events *events, const struct log *log)
     map_init(&events->groups, group_key, offsetof(struct event_group, by_key));
     map_init(&events->queues, group_key, offsetof(struct event_group, by_key));
     list_init(&events->jobs);
+
     for (size_t i = 0; i < events->count; i++)
         index_event(events, &events->first[i]);
+
+    /* Any job may be left over because the last GETJOB named the wrong queue. */
     if (events->last_getjob != NULL)
         add_event(events, &events->shared, events->last_getjob);
 }
@@ -246,7 +232,8 @@ void job_events_fini(struct job_events *events)
 
 const struct event *job_events_lower_bound(const struct job_events *events, int64_t at_us)
 {
-    size_t low = 0, high = events->count;
+    size_t low = 0;
+    size_t high = events->count;
 
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -270,26 +257,37 @@ static void add_group(struct buffer *pointers, const struct event_group *group)
 
 static int compare_event_order(const void *a, const void *b)
 {
-    const struct event *one = *(const struct event *const *)a, *other = *(const struct event *const *)b;
+    const struct event *one = *(const struct event *const *)a;
+    const struct event *other = *(const struct event *const *)b;
 
-    return (one > other) - (one < other);
+    if (one == other)
+        return 0;
+    return one < other ? -1 : 1;
 }
 
 void job_events_collect(const struct job_events *events, const struct event_group *job, struct buffer *to)
 {
-    const struct event_group *getjobs =
-        job->event_count > 0 ? map_get(&events->queues, job->events[0]->queue) : NULL;
     struct buffer pointers = {0};
     const struct event **list;
+    size_t count;
 
     add_group(&pointers, &events->shared);
     add_group(&pointers, job);
-    if (getjobs != NULL)
-        add_group(&pointers, getjobs);
+    if (job->event_count > 0) {
+        const struct event_group *getjobs = map_get(&events->queues, job->events[0]->queue);
+
+        if (getjobs != NULL)
+            add_group(&pointers, getjobs);
+    }
+
     list = (const struct event **)(void *)pointers.data;
-    qsort(list, pointers.size / sizeof(*list), sizeof(*list), compare_event_order);
-    for (size_t i = 0; i < pointers.size / sizeof(*list); i++)
+    count = pointers.size / sizeof(*list);
+    qsort(list, count, sizeof(*list), compare_event_order);
+
+    /* An event can belong to several of the groups, so skip repeats. */
+    for (size_t i = 0; i < count; i++) {
         if (i == 0 || list[i] != list[i - 1])
-            buffer_add(to, list[i], sizeof(**list));
+            buffer_add(to, list[i], sizeof(struct event));
+    }
     buffer_fini(&pointers);
 }

@@ -4,9 +4,9 @@
 
 #include "mockd/base/list.h"
 #include "mockd/base/map.h"
-#include "mockd/sim/log.h"
+#include "mockd/why/event_filter.h"
 
-/* Indexes the event log by job and provides functions for searching it. */
+/* An index of the event log by job. */
 
 /* A set of related events. A job's group holds its state changes, with a subgroup in `parts` for each related
  * request or message. A subgroup holds the request or message and its outcome. */
@@ -42,31 +42,5 @@ const struct event *job_events_lower_bound(const struct job_events *events, int6
 
 /* Appends copies of the job's events, the shared events and its queue's last GETJOB to `to`, in log order. */
 void job_events_collect(const struct job_events *events, const struct event_group *job, struct buffer *to);
-
-/* Returns true if `word` appears in the space-separated list `words`, ignoring case. */
-bool is_one_of(const char *word, const char *words);
-
-bool has_option(const struct event *request, const char *option);
-
-/* Search criteria for events. A NULL or 0 field matches anything. `words` and `by` are space-separated. */
-struct event_filter {
-    enum event_kind kind;
-    const char *words;
-    const char *by;
-    const char *node;
-    const char *from;
-    uint64_t message;
-};
-
-/* Builds an event_filter, for example FILTER(EVENT_NODE, "down frozen", .node = name). */
-#define FILTER(...) ((struct event_filter){.kind = __VA_ARGS__})
-
-bool event_matches(const struct event *event, const struct event_filter *filter);
-
-/* These functions return the first and last matching event in [begin, end), or NULL if none matches. */
-const struct event *event_find_first(const struct event *begin, const struct event *end,
-                                     struct event_filter filter);
-const struct event *event_find_last(const struct event *begin, const struct event *end,
-                                    struct event_filter filter);
 
 #endif

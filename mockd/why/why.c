@@ -2,24 +2,80 @@
 #include "mockd/why/why.h"
 
 #include "mockd/cluster/cluster.h"
-#include "mockd/why/why_clients.h"
 #include "mockd/why/why_duplicate.h"
+#include "mockd/why/why_failures.h"
 #include "mockd/why/why_undelivered.h"
 
 #include <assert.h>
 #include <stdio.h>
 
+/* ---- Deciding which jobs need a diagnosis ---- */
+
+enum outcome {
+    OUTCOME_UNREMARKABLE, /* the job was completed normally, or too little of it is in the log */
+    OUTCOME_DUPLICATE,
+    OUTCOME_REMOVED,    /* acknowledged or deleted without having been delivered */
+    OUTCOME_UNFINISHED, /* lost, left over or still being processed */
+};
+
+struct job_summary {
+    enum outcome outcome;
+    int deliveries;
+    bool has_start;    /* false if the job's first events may have been dropped from the log */
+    bool is_requested; /* true if the user asked about this job in particular */
+};
+
 static bool has_addjob_request(const struct event_group *job)
 {
+    const struct event_filter addjob = FILTER(EVENT_REQUEST, "ADDJOB");
+
     for (size_t i = 0; i < job->part_count; i++) {
         const struct event_group *part = job->parts[i];
 
-        if (part->event_count > 0 && part->events[0]->kind == EVENT_REQUEST &&
-            is_one_of(part->events[0]->word, "ADDJOB"))
+        if (part->event_count > 0 && event_matches(part->events[0], &addjob))
             return true;
     }
     return false;
 }
+
+/* Returns true if the state change shows that a client acknowledged or deleted the job. */
+static bool is_completion(const struct event *change)
+{
+    /* Deleting a replica for one of these reasons does not mean that the job was completed. */
+    if (strcmp(change->word, "gone") == 0)
+        return !is_one_of(change->by, "TTL maxmemory NEEDJOBS ADDJOB GOTJOB");
+    return strcmp(change->word, "acked") == 0;
+}
+
+/* Classifies a job by its state changes alone, which is much cheaper than collecting its history. */
+static struct job_summary summarize_job(const struct job_events *events, const struct event_group *job)
+{
+    struct job_summary summary = {
+        .outcome = OUTCOME_UNREMARKABLE,
+        .has_start = events->is_complete || has_addjob_request(job),
+    };
+    bool has_queue = job->event_count > 0 && job->events[0]->queue.data != NULL;
+    bool is_completed = false;
+
+    for (size_t i = 0; i < job->event_count; i++) {
+        const struct event *change = job->events[i];
+
+        if (strcmp(change->word, "active") == 0 && is_one_of(change->by, "GETJOB"))
+            summary.deliveries++;
+        if (is_completion(change))
+            is_completed = true;
+    }
+
+    if (summary.deliveries > 1)
+        summary.outcome = OUTCOME_DUPLICATE;
+    else if (is_completed && summary.deliveries == 0)
+        summary.outcome = OUTCOME_REMOVED;
+    else if (!is_completed && has_queue && summary.has_start)
+        summary.outcome = OUTCOME_UNFINISHED;
+    return summary;
+}
+
+/* ---- Writing a job's diagnosis ---- */
 
 enum { CAUSES_MAX = 3 };
 
@@ -29,172 +85,248 @@ static void strip_client_name(const char *text, const char *client, struct buffe
     const char *name = strstr(text, client);
 
     key->size = 0;
-    if (name != NULL)
-        buffer_add(key, text, (size_t)(name - text));
-    buffer_printf(key, "%s", name != NULL ? name + strlen(client) : text);
+    if (name == NULL) {
+        buffer_printf(key, "%s", text);
+        return;
+    }
+    buffer_add(key, text, (size_t)(name - text));
+    buffer_printf(key, "%s", name + strlen(client));
 }
 
 /* Explains each redelivery in order, skipping repeated causes and stopping after CAUSES_MAX causes. */
 static void explain_redeliveries(const struct job_history *history)
 {
     const struct event_filter delivery = FILTER(EVENT_JOB, "active", .by = "GETJOB");
-    const struct event *prev = event_find_first(history->events, history->end, delivery), *cur;
-    struct buffer text = {0}, citations = {0}, key = {0}, keys = {0};
-    struct job_history next = *history;
+    const struct event *prev = event_find_first(history->events, history->end, delivery);
+    struct buffer text = {0};
+    struct buffer citations = {0};
+    struct buffer key = {0};
+    struct buffer printed_keys = {0};
+    struct job_history draft = *history;
     int causes = 0;
 
-    next.out = &text;
-    next.citations = &citations;
-    for (; causes < CAUSES_MAX && (cur = event_find_first(prev + 1, history->end, delivery)) != NULL;
-         prev = cur) {
-        text.size = citations.size = 0;
-        history_cite(&next, prev);
-        history_cite(&next, cur);
-        explain_duplicate(&next, prev, cur);
-        next.advice = NULL; /* only the first cause selects the advice */
+    /* Each cause is drafted separately, because a repeat can be recognized only once it is written. */
+    draft.out = &text;
+    draft.citations = &citations;
+
+    while (causes < CAUSES_MAX) {
+        const struct event *cur = event_find_first(prev + 1, history->end, delivery);
+
+        if (cur == NULL)
+            break;
+
+        text.size = 0;
+        citations.size = 0;
+        history_cite(&draft, prev);
+        history_cite(&draft, cur);
+        explain_duplicate(&draft, prev, cur);
+        draft.advice = NULL; /* only the first cause selects the advice */
+
         strip_client_name(text.data, prev->from, &key);
-        if (causes > 0 && strstr(keys.data, key.data) != NULL)
-            continue;
-        buffer_printf(&keys, "%s\n", key.data);
-        history_printf(history, "%s%s", causes++ > 0 ? "; then " : "", text.data);
-        buffer_add_bytes(history->citations, buffer_bytes(&citations));
+        if (causes == 0 || strstr(printed_keys.data, key.data) == NULL) {
+            history_printf(history, "%s%s", causes > 0 ? "; then " : "", text.data);
+            buffer_add_bytes(history->citations, buffer_bytes(&citations));
+            buffer_printf(&printed_keys, "%s\n", key.data);
+            causes++;
+        }
+        prev = cur;
     }
+
     buffer_fini(&text);
     buffer_fini(&citations);
     buffer_fini(&key);
-    buffer_fini(&keys);
+    buffer_fini(&printed_keys);
 }
 
 /* Names the client that acknowledged or deleted a job that was never delivered. */
 static void explain_removal(const struct job_history *history)
 {
-    const struct event *end =
+    const struct event *removal =
         event_find_first(history->events, history->end, FILTER(EVENT_JOB, "acked gone", .by = ACKS));
+    const char *verb;
 
-    if (end != NULL && end->from[0] != '\0')
-        history_report(history, end, "%s %s the job with %s", end->from,
-                       is_one_of(end->by, "DELJOB") ? "deleted" : "acknowledged", end->by);
+    if (removal == NULL || removal->from[0] == '\0')
+        return;
+
+    verb = is_one_of(removal->by, "DELJOB") ? "deleted" : "acknowledged";
+    history_report(history, removal, "%s %s the job with %s", removal->from, verb, removal->by);
 }
 
-/* Appends a job's diagnosis, if it needs one. If the user asked about this job (`is_requested`), also names
- * the client that holds it or removed it before delivery. Returns false if too few events remain. */
-static bool explain_job(const struct job_events *events, const struct event_group *job, bool is_requested,
-                        bool cite_events, struct buffer *out)
+/* Writes the diagnosis to the history's buffers. Returns its KIND (see why_explain), or NULL if there is
+ * none. */
+static const char *explain_outcome(const struct job_history *history, const struct job_summary *summary)
 {
-    bool has_start = events->is_complete || has_addjob_request(job), has_ended = false;
-    bool has_queue = job->event_count > 0 && job->events[0]->queue.data != NULL;
-    struct buffer all = {0}, text = {0}, citations = {0};
-    const char *kind = "duplicate", *advice = NULL;
-    struct job_history history = {.id = job->key,
-                                  .log = events,
-                                  .has_start = has_start,
-                                  .out = &text,
-                                  .citations = &citations,
-                                  .advice = &advice};
-    const struct event now = {
-        .at_us = events->now_us, .node = "", .from = "", .word = "", .by = "", .text = ""};
-    bool report_removal;
-    int deliveries = 0;
-
-    for (size_t i = 0; i < job->event_count; i++) {
-        const char *state = job->events[i]->word, *by = job->events[i]->by;
-
-        deliveries += strcmp(state, "active") == 0 && is_one_of(by, "GETJOB");
-        /* Deleting a replica for one of these reasons does not mean that the job was completed. */
-        has_ended |= strcmp(state, "acked") == 0 ||
-                     (strcmp(state, "gone") == 0 && !is_one_of(by, "TTL maxmemory NEEDJOBS ADDJOB GOTJOB"));
+    switch (summary->outcome) {
+    case OUTCOME_UNREMARKABLE:
+        break;
+    case OUTCOME_DUPLICATE:
+        explain_redeliveries(history);
+        if (summary->deliveries > 2) {
+            history_printf(history, "; the job was delivered %s%d times in total",
+                           summary->has_start ? "" : "at least ", summary->deliveries);
+        }
+        return "duplicate";
+    case OUTCOME_REMOVED:
+        explain_removal(history);
+        return "lost";
+    case OUTCOME_UNFINISHED:
+        return explain_undelivered_job(history, summary->is_requested);
     }
-    report_removal = is_requested && has_ended && deliveries == 0;
-    if (deliveries < 2 && !report_removal && (has_ended || !has_queue || !has_start))
-        return has_start;
-    job_events_collect(events, job, &all);
-    buffer_add(&all, &now, sizeof(now));
-    history.events = (const struct event *)(void *)all.data;
-    history.end = history.events + all.size / sizeof(now) - 1;
-    if (deliveries < 2)
-        kind = "lost";
-    if (deliveries > 1)
-        explain_redeliveries(&history);
-    else if (report_removal)
-        explain_removal(&history);
-    else
-        kind = explain_undelivered_job(&history, is_requested);
-    if (deliveries > 2)
-        history_printf(&history, "; the job was delivered %s%d times in total", has_start ? "" : "at least ",
-                       deliveries);
-    if (kind != NULL && text.size > 0)
-        buffer_printf(out, "%s %s: %s\n", kind, job->key.data, text.data);
-    if (advice != NULL)
-        buffer_printf(&citations, " advice=%s", advice);
-    if (kind != NULL && citations.size > 0 && cite_events)
-        buffer_printf(out, "events%s\n", citations.data);
+    return NULL;
+}
+
+/* Collects a job's history and appends its diagnosis to `out`, if there is one. */
+static void explain_job(const struct job_events *events, const struct event_group *job,
+                        const struct job_summary *summary, enum why_citations mode, struct buffer *out)
+{
+    const struct event sentinel = {
+        .at_us = events->now_us, .node = "", .from = "", .word = "", .by = "", .text = ""};
+    struct buffer collected = {0};
+    struct buffer text = {0};
+    struct buffer citations = {0};
+    const char *advice = NULL;
+    struct job_history history = {
+        .id = job->key,
+        .log = events,
+        .has_start = summary->has_start,
+        .out = &text,
+        .citations = &citations,
+        .advice = &advice,
+    };
+    size_t event_count;
+    const char *kind;
+
+    job_events_collect(events, job, &collected);
+    event_count = collected.size / sizeof(struct event);
+    buffer_add(&collected, &sentinel, sizeof(sentinel));
+    history.events = (const struct event *)(void *)collected.data;
+    history.end = history.events + event_count;
+
+    kind = explain_outcome(&history, summary);
+    if (kind != NULL) {
+        if (text.size > 0)
+            buffer_printf(out, "%s %s: %s\n", kind, job->key.data, text.data);
+        if (advice != NULL)
+            buffer_printf(&citations, " advice=%s", advice);
+        if (mode == WHY_LIST_CITATIONS && citations.size > 0)
+            buffer_printf(out, "events%s\n", citations.data);
+    }
+
     buffer_fini(&citations);
     buffer_fini(&text);
-    buffer_fini(&all);
-    return true;
+    buffer_fini(&collected);
 }
 
-static bool explain_jobs(const struct log *log, struct bytes id, bool cite_events, struct buffer *out)
-{
-    bool is_found = id.size == 0, is_explained = false;
-    struct job_events events;
-    struct job_id job_id;
+/* ---- Entry points ---- */
 
-    job_events_init(&events, log);
-    LIST_FOR_EACH (const struct event_group, job, &events.jobs, in_jobs) {
-        if (id.size > 0 && !bytes_equal(job->key, id))
-            continue;
-        is_explained = explain_job(&events, job, id.size > 0, cite_events, out);
-        is_found = true;
+static void explain_all_jobs(const struct job_events *events, enum why_citations mode, struct buffer *out)
+{
+    LIST_FOR_EACH (const struct event_group, job, &events->jobs, in_jobs) {
+        const struct job_summary summary = summarize_job(events, job);
+
+        /* A job that a client removed on purpose is explained only on request. */
+        if (summary.outcome == OUTCOME_DUPLICATE || summary.outcome == OUTCOME_UNFINISHED)
+            explain_job(events, job, &summary, mode, out);
     }
-    job_events_fini(&events);
-    if (id.size == 0 || is_explained || events.is_complete || !job_id_parse(id, &job_id))
-        return is_found;
-    buffer_printf(out, "unknown %.*s: the job may predate the log\n", BYTES_ARG(id));
-    return true;
+}
+
+/* Appends the diagnosis of the job `id`, if it needs one. Returns false if there is no such job. */
+static bool explain_requested_job(const struct job_events *events, struct bytes id, struct buffer *out)
+{
+    bool is_found = false;
+    struct job_id parsed;
+
+    LIST_FOR_EACH (const struct event_group, job, &events->jobs, in_jobs) {
+        struct job_summary summary;
+
+        if (!bytes_equal(job->key, id))
+            continue;
+        is_found = true;
+
+        summary = summarize_job(events, job);
+        summary.is_requested = true;
+        if (summary.outcome != OUTCOME_UNREMARKABLE) {
+            explain_job(events, job, &summary, WHY_OMIT_CITATIONS, out);
+            return true;
+        }
+        if (summary.has_start)
+            return true;
+    }
+
+    /* If events were dropped, the log cannot show that a job never existed or that it had no problem. */
+    if (!events->is_complete && job_id_parse(id, &parsed)) {
+        buffer_printf(out, "unknown %.*s: the job may predate the log\n", BYTES_ARG(id));
+        return true;
+    }
+    return is_found;
 }
 
 bool why_explain(const struct log *log, struct bytes id, struct buffer *out)
 {
-    return explain_jobs(log, id, false, out);
+    struct job_events events;
+    bool is_found = true;
+
+    job_events_init(&events, log);
+    if (id.size == 0)
+        explain_all_jobs(&events, WHY_OMIT_CITATIONS, out);
+    else
+        is_found = explain_requested_job(&events, id, out);
+    job_events_fini(&events);
+    return is_found;
 }
 
 void why_explain_failures_and_jobs(const struct log *log, struct buffer *out)
 {
-    why_explain_failures(log, true, out);
-    explain_jobs(log, bytes_of(""), true, out);
+    struct job_events events;
+
+    why_explain_failures(log, WHY_LIST_CITATIONS, out);
+
+    job_events_init(&events, log);
+    explain_all_jobs(&events, WHY_LIST_CITATIONS, out);
+    job_events_fini(&events);
 }
 
 void mockd_end_log(struct mockd *cluster)
 {
     struct buffer lines = {0};
+    struct buffer line = {0};
 
     assert(!cluster->log.in_callback);
     if (!log_is_enabled(&cluster->log))
         return;
+
+    /* Write all the diagnoses first, because logging an event invalidates the events that they read. */
     why_explain_failures_and_jobs(&cluster->log, &lines);
+
     for (struct bytes rest = buffer_bytes(&lines); rest.size > 0;) {
         struct bytes text = bytes_next_token(&rest, '\n');
 
-        lines.data[text.data + text.size - lines.data] = '\0';
-        log_event(&cluster->log, EVENT_NOTE, .word = "why", .text = text.data);
+        /* log_event needs a NUL-terminated string. */
+        line.size = 0;
+        buffer_printf(&line, "%.*s", BYTES_ARG(text));
+        log_event(&cluster->log, EVENT_NOTE, .word = "why", .text = line.data);
     }
+
+    buffer_fini(&line);
     buffer_fini(&lines);
     cluster->log.on_event = NULL;
 }
 
 int mockd_free(struct mockd *cluster)
 {
-    const char *step, *reason;
+    const char *step;
+    const char *reason;
     int rc = 0;
 
     if (cluster == NULL)
         return 0;
+
     step = mockd_unfinished(cluster, &reason);
     if (step != NULL && !cluster->options.allow_unfinished) {
         fprintf(stderr, "mockd: unfinished step: %s: %s\n", step, reason);
         rc = MOCKD_FAILED;
     }
+
     mockd_end_log(cluster);
     cluster_free(cluster);
     return rc;

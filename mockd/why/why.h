@@ -11,12 +11,14 @@ struct log;
  *
  * 1. job_events.c indexes the log by job, grouping state changes with the related requests and messages.
  * 2. why.c merges one job's events with the node and fault events into a job_history, and counts deliveries.
- * 3. If the job was delivered more than once, why_duplicate.c determines why it was requeued. Otherwise,
- *    why_undelivered.c determines why no client received it. The first matching rule writes the diagnosis.
- * 4. The rules call history.c to find the fault that stopped a message or request. A fault is named only if
+ * 3. If the job was delivered more than once, why_duplicate.c and duplicate_*.c explain why it was requeued.
+ *    Otherwise, why_undelivered.c and undelivered_*.c explain why no client received it. In each case, a
+ *    diagnose function returns the first cause that applies, and another function puts it into words.
+ * 4. The rules call history_*.c to find the fault that stopped a message or request. A fault is named only if
  *    the outcome would have differed without it. The events used as evidence are cited for the HTML report.
  *
- * Separately, why_clients.c writes notes about blocked clients, errors and jobs that were added twice. */
+ * Separately, why_clients.c writes notes about blocked clients, and why_failures.c about errors and jobs that
+ * were added twice. */
 
 /* Appends a "KIND ID: DIAGNOSIS" line for each job that needs one, or only for `id` if it is not empty. KIND
  * is `duplicate`, `lost` or `leftover`, or `unknown` if too many of the requested job's events were dropped

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_WHY_DUPLICATE_ACK_H
+#define MOCKD_WHY_DUPLICATE_ACK_H
+
+#include "mockd/why/history.h"
+
+/* Explains why an acknowledgment did not reach every node that held the job. */
+
+/* Explains why `delivery` happened even though a node had already executed `ack`. */
+void explain_unpropagated_ack(const struct job_history *history, const struct event *ack,
+                              const struct event *delivery);
+
+/* Explains why node `from` did not know by `end` that node `to` had a replica, and so never notified it. */
+void explain_unknown_holder(const struct job_history *history, const char *from, const char *to,
+                            const struct event *end);
+
+#endif

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/why/duplicate_worker.h"
+
+#include "mockd/why/retry.h"
+
+/* Returns the size of the job's GETJOB batch if the client acknowledged other jobs first, or 1 otherwise. */
+static int get_getjob_batch_size(const struct job_history *history, const struct event *delivery,
+                                 const struct event *requeue)
+{
+    const struct event_filter delivered = FILTER(EVENT_JOB, "active", .by = "GETJOB", .from = delivery->from);
+    const struct event_filter acknowledged = FILTER(EVENT_REQUEST, ACKS, .from = delivery->from);
+
+    /* The other jobs are not part of this job's history, so search the whole log. */
+    const struct event *batch_begin = job_events_lower_bound(history->log, delivery->at_us);
+    const struct event *batch_end = job_events_lower_bound(history->log, delivery->at_us + 1);
+    const struct event *deadline = job_events_lower_bound(history->log, requeue->at_us);
+    int size = 0;
+
+    for (const struct event *event = batch_begin; event < batch_end; event++) {
+        if (event_matches(event, &delivered))
+            size++;
+    }
+
+    if (size < 2 || event_find_first(batch_end, deadline, acknowledged) == NULL)
+        return 1;
+    return size;
+}
+
+/* The figures in the diagnosis of a slow worker. Durations start at the last WORKING, or else at the
+ * delivery. */
+struct worker_timing {
+    int batch_size;
+    int64_t available_us;   /* time until the retry timer expired */
+    int64_t taken_us;       /* time until the acknowledgment, or 0 if there was none */
+    bool had_partial_retry; /* true if the worker must be measured against available_us rather than RETRY */
+    bool is_visibly_late;   /* true if taken_us, as printed, exceeds the time that it is measured against */
+};
+
+/* Measures the time that the worker had and, unless `late_ack` is NULL, the time that it took. */
+static struct worker_timing measure_worker(const struct job_history *history,
+                                           const struct redelivery *redelivery, const struct event *late_ack)
+{
+    const int64_t precision_us = 1000; /* durations are printed in whole milliseconds */
+    const struct event *requeue = redelivery->first_requeue;
+    const struct event *start = redelivery->working != NULL ? redelivery->working : redelivery->prev;
+    int64_t retry_us = history_get_retry_us(history);
+    struct worker_timing timing = {
+        .batch_size = get_getjob_batch_size(history, redelivery->prev, requeue),
+        .available_us = requeue->at_us - start->at_us,
+    };
+
+    /* The timer of a frozen node expired some time before the node could act on it. */
+    if (retry_fired_on_thaw(history, requeue)) {
+        int64_t expiry_us = retry_nominal_time_us(history, requeue);
+
+        if (expiry_us > start->at_us)
+            timing.available_us = expiry_us - start->at_us;
+    }
+
+    /* The timer started at the enqueue, so a job that waited in the queue leaves less than RETRY. */
+    timing.had_partial_retry = timing.available_us < retry_us - history_get_tolerance_us(history) - JITTER_US;
+
+    if (late_ack == NULL)
+        return timing;
+    timing.taken_us = late_ack->at_us - start->at_us;
+
+    /* Never claim that a worker took longer than RETRY when the printed figures say otherwise. */
+    if (timing.taken_us < retry_us + precision_us)
+        timing.had_partial_retry = true;
+
+    if (timing.had_partial_retry)
+        timing.is_visibly_late = timing.taken_us >= timing.available_us + precision_us;
+    else
+        timing.is_visibly_late = true;
+    return timing;
+}
+
+static const char *get_slow_worker_advice(const struct redelivery *redelivery,
+                                          const struct worker_timing *timing)
+{
+    if (timing->batch_size > 1)
+        return "slow-batch";
+    if (redelivery->working != NULL)
+        return "working-expired";
+    if (!timing->is_visibly_late)
+        return "no-ack";
+    if (timing->had_partial_retry)
+        return "retry-partly-elapsed";
+    return "slow-worker";
+}
+
+/* Writes "RETRY 5 s" or "the remaining 2 s of RETRY 5 s". */
+static void print_time_limit(const struct job_history *history, const struct worker_timing *timing)
+{
+    if (timing->had_partial_retry)
+        history_printf(history, "the remaining %.*f s of ", SECONDS(timing->available_us));
+    history_print_retry(history);
+}
+
+void explain_slow_worker(const struct job_history *history, const struct redelivery *redelivery,
+                         const struct event *late_ack)
+{
+    const struct event *requeue = redelivery->first_requeue;
+    const struct worker_timing timing = measure_worker(history, redelivery, late_ack);
+    const char *after_working = redelivery->working != NULL ? " after WORKING" : "";
+    const char *job = "the job";
+
+    history_set_advice(history, get_slow_worker_advice(redelivery, &timing));
+
+    if (timing.available_us == 0) {
+        history_report(history, requeue, "the retry timer on %s expired at the same moment", requeue->node);
+        return;
+    }
+
+    history_report(history, redelivery->working, "%s", redelivery->prev->from);
+    if (timing.batch_size > 1) {
+        history_printf(history, " received a batch of %d jobs and", timing.batch_size);
+        job = "this one";
+    }
+
+    if (timing.is_visibly_late) {
+        history_report(history, late_ack, " took %.*f s to acknowledge %s%s, longer than ",
+                       SECONDS(timing.taken_us), job, after_working);
+        print_time_limit(history, &timing);
+    } else {
+        history_printf(history, " did not acknowledge %s within ", job);
+        print_time_limit(history, &timing);
+        history_printf(history, "%s", after_working);
+    }
+}

@@ -1,0 +1,74 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/why/event_filter.h"
+
+#include "mockd/command/command.h"
+
+bool is_one_of(const char *word, const char *words)
+{
+    return bytes_list_contains(bytes_of(words), ' ', word);
+}
+
+bool has_option(const struct event *request, const char *option)
+{
+    size_t queue_count;
+    const struct bytes *queues = command_get_queue_names(request->argv, request->argc, &queue_count);
+
+    for (size_t i = 1; i < request->argc; i++) {
+        const struct bytes *word = &request->argv[i];
+        bool is_queue_name = word >= queues && word < queues + queue_count;
+
+        if (!is_queue_name && bytes_equal_text_nocase(*word, option))
+            return true;
+    }
+    return false;
+}
+
+bool event_is_caused_by_fault(const struct event *event)
+{
+    return bytes_has_prefix(bytes_of(event->by), "fault ");
+}
+
+bool event_is_getjob(const struct event *event)
+{
+    bool is_request = event->kind == EVENT_REQUEST || event->kind == EVENT_UNREAD;
+
+    return is_request && is_one_of(event->word, "GETJOB");
+}
+
+bool event_matches(const struct event *event, const struct event_filter *filter)
+{
+    if (event->kind != filter->kind)
+        return false;
+    if (filter->words != NULL && !is_one_of(event->word, filter->words))
+        return false;
+    if (filter->by != NULL && !is_one_of(event->by, filter->by))
+        return false;
+    if (filter->node != NULL && strcmp(event->node, filter->node) != 0)
+        return false;
+    if (filter->from != NULL && strcmp(event->from, filter->from) != 0)
+        return false;
+    return filter->message == 0 || event->message == filter->message;
+}
+
+const struct event *event_find_first(const struct event *begin, const struct event *end,
+                                     struct event_filter filter)
+{
+    for (const struct event *event = begin; event < end; event++) {
+        if (event_matches(event, &filter))
+            return event;
+    }
+    return NULL;
+}
+
+const struct event *event_find_last(const struct event *begin, const struct event *end,
+                                    struct event_filter filter)
+{
+    const struct event *event = end;
+
+    while (event > begin) {
+        event--;
+        if (event_matches(event, &filter))
+            return event;
+    }
+    return NULL;
+}

@@ -1,0 +1,379 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/why/history_messages.h"
+
+#include "mockd/base/duration.h"
+
+/* ---- Finding the fault that stopped a message ---- */
+
+/* Returns the next event after `from` in which the same message was lost or held, or NULL. While a fault is
+ * holding the message, all causes except other faults are ignored, including a closed connection. */
+static const struct event *find_next_drop_or_hold(const struct event *from, const struct event *before)
+{
+    bool is_moving = from->kind == EVENT_SENT;
+
+    for (const struct event *event = from + 1; event < before; event++) {
+        if (event->message != from->message)
+            continue;
+
+        if (event->kind == EVENT_RELEASED) {
+            is_moving = true;
+        } else if (event->kind == EVENT_LOST || event->kind == EVENT_HELD) {
+            bool is_other_fault = event_is_caused_by_fault(event) && strcmp(event->by, from->by) != 0;
+
+            if (is_moving || is_other_fault)
+                return event;
+        }
+    }
+    return NULL;
+}
+
+/* Gets the delay of the link fault behind `stop`. Returns false if `stop` did not delay a message. */
+static bool get_link_delay(const struct job_history *history, const struct event *stop, int64_t *delay_us)
+{
+    static const char key[] = "delay=";
+    const char *option;
+    struct bytes rest;
+
+    if (strcmp(stop->word, "late") != 0)
+        return false;
+
+    /* The log records the delay only as part of the fault's step. */
+    option = strstr(history_describe_cause(history, stop), key);
+    if (option == NULL)
+        return false;
+    rest = bytes_of(option + strlen(key));
+    return duration_parse(bytes_next_token(&rest, ' '), delay_us);
+}
+
+/* Returns when a message sent at `sent` would have been read if `stop` had been the only fault. Returns 0 if
+ * the fault would not have affected the message, or INT64_MAX if it would never have been read. */
+static int64_t estimate_arrival_us(const struct job_history *history, const struct event *stop,
+                                   const struct event *sent)
+{
+    const int64_t unaffected = 0;
+    const int64_t never = INT64_MAX;
+    const struct event *begin = stop->kind == EVENT_NODE ? stop : history_find_fault_start(history, stop);
+    const struct event *end;
+    int64_t resumed_us;
+    int64_t delay_us;
+
+    /* Without a fault, the cause is a missing connection. A message sent before the receiver went down was
+     * safe. */
+    if (begin == NULL) {
+        const struct event *down =
+            event_find_first(sent, stop, FILTER(EVENT_NODE, "down", .node = stop->node));
+
+        return down != NULL ? unaffected : never;
+    }
+
+    if (begin->kind == EVENT_NODE)
+        end = event_find_first(begin, history->end, FILTER(EVENT_NODE, "thawed down", .node = begin->node));
+    else
+        end = event_find_first(begin, history->end, FILTER(EVENT_FAULT, "ends", .from = begin->from));
+    if (sent < begin || (end != NULL && sent >= end))
+        return unaffected;
+
+    /* A delayed or held message is released when the fault ends, unless its delay expires first. */
+    resumed_us = end != NULL ? end->at_us + MESSAGE_US : never;
+    if (get_link_delay(history, stop, &delay_us) && sent->at_us + delay_us < resumed_us)
+        return sent->at_us + delay_us;
+    return stop->kind == EVENT_LOST ? never : resumed_us;
+}
+
+/* Returns true if the receiver's `outage` was a freeze that kept it from reading the message `sent` when it
+ * mattered, which is by the event `before`. `outage` may be NULL. */
+static bool did_freeze_block_message(const struct job_history *history, const struct event *outage,
+                                     const struct event *sent, const struct event *before)
+{
+    enum { IMMEDIATE_DELIVERY_US = 20 * MESSAGE_US }; /* long enough for a transfer to another node */
+    const struct event *delivery;
+
+    if (outage == NULL || strcmp(outage->word, "frozen") != 0)
+        return false;
+    if (estimate_arrival_us(history, outage, sent) < before->at_us)
+        return false;
+    if (strcmp(before->word, "queued") != 0)
+        return true;
+
+    /* Before an enqueue, a freeze matters only if a client was already blocked in GETJOB. Otherwise, the
+     * thawed node reads the message before it serves the next GETJOB. */
+    delivery = event_find_first(before, history->end, FILTER(EVENT_JOB, "active", .by = "GETJOB"));
+    return delivery != NULL && delivery->at_us - before->at_us < IMMEDIATE_DELIVERY_US;
+}
+
+/* Returns the event that stopped a message: EVENT_LOST, EVENT_HELD, or the EVENT_NODE that froze the
+ * receiver. If there are several, returns the first that would have stopped it on its own. Returns `sent` if
+ * the message was merely in flight, or NULL if it had arrived. */
+static const struct event *find_message_blocker(const struct job_history *history, const struct event *sent,
+                                                const struct event *before)
+{
+    const struct event *first_stop;
+    const struct event *outage;
+    bool is_frozen;
+
+    if (event_find_first(sent, before, FILTER(EVENT_ARRIVED, .message = sent->message)) != NULL)
+        return NULL;
+
+    first_stop = find_next_drop_or_hold(sent, before);
+    outage = history_find_outage(history, sent->node, sent);
+
+    /* Nothing happened to the message itself, so only an outage of the receiver can have stopped it. */
+    if (first_stop == NULL) {
+        if (outage == NULL) /* one may have begun while the message was in flight */
+            outage = event_find_first(sent, before, FILTER(EVENT_NODE, "down frozen", .node = sent->node));
+        return outage != NULL ? outage : sent;
+    }
+
+    /* Blame a freeze if it started before the other fault. */
+    is_frozen = did_freeze_block_message(history, outage, sent, before);
+    if (is_frozen) {
+        const struct event *fault = history_find_fault_start(history, first_stop);
+
+        if (fault == NULL || outage < fault)
+            return outage;
+    }
+
+    for (const struct event *stop = first_stop; stop != NULL; stop = find_next_drop_or_hold(stop, before)) {
+        if (estimate_arrival_us(history, stop, sent) >= before->at_us)
+            return stop;
+    }
+
+    /* No drop or hold would have been enough on its own. */
+    return is_frozen ? outage : first_stop;
+}
+
+/* Like find_message_blocker, but also returns NULL if the message was merely in flight. */
+static const struct event *find_disruption(const struct job_history *history, const struct event *sent,
+                                           const struct event *before)
+{
+    const struct event *blocker = find_message_blocker(history, sent, before);
+
+    return blocker != sent ? blocker : NULL;
+}
+
+const struct event *history_find_missing_message(const struct job_history *history,
+                                                 struct event_filter filter, const struct event *begin,
+                                                 const struct event *end)
+{
+    const struct event *first_in_flight = NULL;
+
+    for (const struct event *sent = begin; sent < end; sent++) {
+        const struct event *blocker;
+
+        if (!event_matches(sent, &filter))
+            continue;
+
+        blocker = find_message_blocker(history, sent, end);
+        if (blocker == NULL)
+            continue; /* the message arrived */
+        if (blocker != sent)
+            return sent;
+        if (first_in_flight == NULL)
+            first_in_flight = sent;
+    }
+    return first_in_flight;
+}
+
+bool history_has_disrupted_message(const struct job_history *history, struct event_filter filter,
+                                   const struct event *begin, const struct event *end)
+{
+    const struct event *missing = history_find_missing_message(history, filter, begin, end);
+
+    return missing != NULL && find_disruption(history, missing, end) != NULL;
+}
+
+/* Returns true if the fault behind `stop` expired by stopping that message, as a `drop ... x1` does. */
+static bool was_fault_used_up(const struct job_history *history, const struct event *stop)
+{
+    const struct event *end =
+        event_find_first(stop, history->end, FILTER(EVENT_FAULT, "ends", .from = stop->by));
+
+    return end != NULL && end->at_us <= stop->at_us;
+}
+
+bool history_would_disrupt_message(const struct job_history *history, struct event_filter filter,
+                                   const struct event *begin, const struct event *then,
+                                   const struct event *end)
+{
+    const struct event *sent = history_find_missing_message(history, filter, begin, end);
+    const struct event *stop;
+
+    if (sent == NULL)
+        return false;
+
+    /* Try every fault that this message ran into, even after `end`, on a message sent at `then`. */
+    stop = find_message_blocker(history, sent, end);
+    if (stop == sent)
+        stop = find_next_drop_or_hold(sent, history->end);
+
+    while (stop != NULL) {
+        bool is_blocked_until_end = estimate_arrival_us(history, stop, then) >= end->at_us;
+
+        if (is_blocked_until_end && !was_fault_used_up(history, stop))
+            return true;
+        stop = find_next_drop_or_hold(stop, history->end);
+    }
+    return false;
+}
+
+/* Returns true if `outcome`, which stopped the message `sent`, was the only fault that would have done so.
+ * The other candidates are the faults that stopped matching messages in [begin, end). */
+static bool is_sole_cause(const struct job_history *history, const struct event *sent,
+                          const struct event *outcome, struct event_filter filter, const struct event *begin,
+                          const struct event *end)
+{
+    for (const struct event *other = begin; other < end; other++) {
+        const struct event *rival;
+        bool is_on_path;
+
+        if (!event_matches(other, &filter))
+            continue;
+
+        rival = find_disruption(history, other, end);
+        if (rival == NULL || strcmp(rival->by, outcome->by) == 0)
+            continue;
+
+        /* An outage affects every sender, but a link fault affects only one. */
+        is_on_path = rival->kind == EVENT_NODE || strcmp(other->from, sent->from) == 0;
+        if (is_on_path && estimate_arrival_us(history, rival, sent) >= end->at_us)
+            return false;
+    }
+    return true;
+}
+
+/* ---- Wording ---- */
+
+/* Describes why there was no connection for a message. Adds the cause to `named` if it is an outage. */
+static void print_missing_connection(const struct job_history *history, const struct event *lost,
+                                     struct buffer *named)
+{
+    const struct event *outage = history_find_outage(history, lost->node, lost);
+    const struct event *restart =
+        event_find_last(history->events, lost, FILTER(EVENT_NODE, "up", .node = lost->node));
+
+    if (outage != NULL) {
+        history_report(history, outage, "%s was %s", lost->node, outage->word);
+        buffer_printf(named, "%s\n", outage->word);
+        return;
+    }
+
+    /* The receiver is up again, but the sender was still using the connection from before the restart. */
+    if (restart != NULL && strcmp(lost->by, "closed") == 0) {
+        const struct event *down =
+            event_find_last(history->events, lost, FILTER(EVENT_NODE, "down", .node = lost->node));
+
+        history_report(history, down, "%s was down earlier", lost->node);
+        buffer_add_text(named, "down\n");
+        return;
+    }
+
+    history_printf(history, "%s had no connection to %s", lost->from, lost->node);
+}
+
+/* Describes why a message was lost or held. Adds the cause to `named` if it is a fault or a crash. */
+static void print_stop_cause(const struct job_history *history, const struct event *stop,
+                             struct buffer *named)
+{
+    if (stop->kind == EVENT_NODE) {
+        history_report(history, stop, "%s was frozen", stop->node);
+    } else if (strcmp(stop->by, "unknown") == 0) {
+        history_printf(history, "%s did not know %s", stop->node, stop->from);
+        history_set_advice(history, "forgotten-node");
+    } else if (is_one_of(stop->by, "down closed")) {
+        print_missing_connection(history, stop, named);
+    } else {
+        const char *fault = history_cite_cause(history, stop);
+
+        history_printf(history, "%s", fault);
+        buffer_printf(named, "%s\n", fault);
+    }
+}
+
+static const char *describe_message_fate(const struct event *stop)
+{
+    if (stop->kind == EVENT_NODE)
+        return "not read";
+    if (stop->kind == EVENT_LOST)
+        return "lost";
+    return strcmp(stop->word, "held") == 0 ? "blocked" : "delayed";
+}
+
+/* Describes a message that did not arrive, followed by the causes in parentheses. */
+static void print_missing_message(const struct job_history *history, const struct event *sent,
+                                  const struct event *end, struct buffer *named)
+{
+    const struct event *stop = find_message_blocker(history, sent, end);
+
+    history_report(history, sent, "%s from %s to %s was ", sent->word, sent->from, sent->node);
+    if (stop == sent) {
+        history_printf(history, "still in flight");
+        return;
+    }
+
+    history_report(history, stop, "%s (", describe_message_fate(stop));
+    print_stop_cause(history, stop, named);
+
+    /* Add later causes until one of them accounts for the message still being missing at `end`. */
+    while (estimate_arrival_us(history, stop, sent) < end->at_us) {
+        stop = find_next_drop_or_hold(stop, end);
+        if (stop == NULL)
+            break;
+        history_printf(history, ", then ");
+        print_stop_cause(history, stop, named);
+    }
+    history_printf(history, ")");
+}
+
+/* Returns true if `stop` has the same cause as the last one printed, or a cause that is listed in `named`. */
+static bool is_cause_repeated(const struct job_history *history, const struct event *stop,
+                              const struct event *last_printed, const struct buffer *named)
+{
+    if (last_printed == NULL)
+        return false;
+    if (strcmp(stop->by, last_printed->by) == 0)
+        return true;
+    if (stop->kind == EVENT_NODE)
+        return false;
+    return strstr(buffer_bytes(named).data, history_describe_cause(history, stop)) != NULL;
+}
+
+void history_print_missing_messages(const struct job_history *history, const char *prefix,
+                                    struct event_filter filter, const struct event *begin,
+                                    const struct event *end)
+{
+    const struct event *last_missing = history_find_missing_message(history, filter, begin, end);
+    const struct event *last_printed = NULL;
+    struct buffer named = {0};
+
+    if (last_missing == NULL)
+        return;
+    history_printf(history, "%s", prefix);
+
+    /* Describe one message for each distinct cause. */
+    for (const struct event *sent = begin; sent < end; sent++) {
+        const struct event *stop;
+
+        if (!event_matches(sent, &filter))
+            continue;
+        stop = find_disruption(history, sent, end);
+        if (stop == NULL)
+            continue;
+        last_missing = sent;
+
+        if (is_cause_repeated(history, stop, last_printed, &named))
+            continue;
+        if (!is_sole_cause(history, sent, stop, filter, begin, end))
+            continue;
+
+        if (last_printed != NULL)
+            history_printf(history, ", and ");
+        print_missing_message(history, sent, end, &named);
+        last_printed = stop;
+    }
+
+    /* No single cause was decisive, or the messages were merely in flight. */
+    if (last_printed == NULL)
+        print_missing_message(history, last_missing, end, &named);
+
+    buffer_fini(&named);
+}

@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/why/history_requests.h"
+
+#include "mockd/command/command.h"
+#include "mockd/why/history_messages.h"
+
+/* ---- Requests ---- */
+
+const struct event *history_find_result(const struct job_history *history, const struct event *request,
+                                        enum event_kind kind)
+{
+    const struct event *next =
+        event_find_first(request + 1, history->end, FILTER(EVENT_REQUEST, .from = request->from));
+
+    return event_find_first(request, next != NULL ? next : history->end, FILTER(kind, .from = request->from));
+}
+
+const struct event *history_find_unread_event(const struct job_history *history, const struct event *request)
+{
+    const struct event *last =
+        event_find_last(history->events, request, FILTER(EVENT_REQUEST, .from = request->from));
+
+    return event_find_last(last != NULL ? last : history->events, request,
+                           FILTER(EVENT_UNREAD, request->word, .from = request->from));
+}
+
+bool history_request_was_executed(const struct job_history *history, const struct event *request)
+{
+    const struct event *fault;
+    const struct event *reply;
+
+    if (request->kind == EVENT_UNREAD)
+        return false;
+
+    /* The listed fault actions let the request run. Any other prevents it, unless it starts with
+     * "execute-then". */
+    fault = history_find_result(history, request, EVENT_HIT);
+    if (fault != NULL && !is_one_of(fault->word, "truncate dribble delay late step"))
+        return bytes_has_prefix(bytes_of(fault->word), "execute-then");
+
+    /* An error reply means that the node rejected the request. */
+    reply = history_find_result(history, request, EVENT_REPLY);
+    return reply == NULL || reply->text[0] != '-';
+}
+
+/* Returns true if the client's last GETJOB before `event` never got a reply. */
+static bool is_blocked_in_getjob(const struct job_history *history, const struct event *event)
+{
+    const struct event *read =
+        event_find_last(history->events, event, FILTER(EVENT_REQUEST, "GETJOB", .from = event->from));
+    const struct event *since = read != NULL ? read : history->events;
+    const struct event *unread =
+        event_find_last(since, event, FILTER(EVENT_UNREAD, "GETJOB", .from = event->from));
+    const struct event *getjob = unread != NULL ? unread : read;
+
+    return getjob != NULL && history_find_result(history, getjob, EVENT_REPLY) == NULL;
+}
+
+bool history_event_is_ack(const struct job_history *history, const struct event *event)
+{
+    if (event->kind == EVENT_REQUEST)
+        return is_one_of(event->word, ACKS);
+    if (event->kind == EVENT_UNREAD)
+        return is_one_of(event->word, ACKS) && !is_blocked_in_getjob(history, event);
+    return false;
+}
+
+/* Explains an EVENT_UNREAD: why the node did not read a request when it was sent. */
+static void print_why_request_was_not_read(const struct job_history *history, const struct event *unread)
+{
+    const struct event *outage = history_find_outage(history, unread->node, unread);
+
+    history_cite(history, unread);
+    if (unread->is_refused) {
+        history_report(history, outage, "%s %s", unread->node,
+                       outage != NULL ? "was down" : "refused the connection");
+        return;
+    }
+    history_report(history, outage, "%s was frozen and did not read the request in time", unread->node);
+}
+
+void history_print_unexecuted_request(const struct job_history *history, const struct event *request)
+{
+    const struct event *fault = history_find_result(history, request, EVENT_HIT);
+    const struct event *unread = history_find_unread_event(history, request);
+    const struct event *fault_start;
+
+    history_cite(history, request);
+    if (request->kind == EVENT_UNREAD) {
+        print_why_request_was_not_read(history, request);
+        return;
+    }
+
+    if (fault == NULL) {
+        const struct event *reply = history_find_result(history, request, EVENT_REPLY);
+
+        history_report(history, reply, "%s rejected the request (%s)", request->node, reply->text);
+        return;
+    }
+
+    /* A request that arrived before the fault began ran into it only because it was read late. */
+    fault_start = history_find_fault_start(history, fault);
+    if (unread != NULL && fault_start != NULL && unread < fault_start) {
+        print_why_request_was_not_read(history, unread);
+        history_printf(history, ", and then did not execute it");
+    } else {
+        history_printf(history, "%s did not execute the request", request->node);
+    }
+    history_printf(history, " (%s)", history_cite_cause(history, fault));
+}
+
+/* Returns the EVENT_UNREAD of `request` if reading it late is to blame for the matching messages that were
+ * missing at `end`. Returns NULL otherwise. */
+static const struct event *find_decisive_late_read(const struct job_history *history,
+                                                   struct event_filter filter, const struct event *request,
+                                                   const struct event *end)
+{
+    const struct event_filter query = FILTER(EVENT_ARRIVED, "WILLQUEUE", .from = filter.node);
+    const struct event *unread = history_find_unread_event(history, request);
+
+    if (unread == NULL || history_find_missing_message(history, filter, request, end) == NULL)
+        return NULL;
+
+    /* A WILLQUEUE that arrived while the request was unread was a missed chance to notify its sender. */
+    if (event_find_first(unread, request, query) != NULL)
+        return unread;
+
+    /* The delay is irrelevant if the messages would have been blocked even without it. */
+    if (history_would_disrupt_message(history, filter, request, unread, end))
+        return NULL;
+    return unread;
+}
+
+void history_print_missed_notification(const struct job_history *history, const char *prefix,
+                                       struct event_filter filter, const struct event *request,
+                                       const struct event *end)
+{
+    const struct event *unread = find_decisive_late_read(history, filter, request, end);
+
+    if (unread == NULL) {
+        history_print_missing_messages(history, prefix, filter, request, end);
+        return;
+    }
+
+    history_printf(history, "%s", prefix);
+    history_print_unexecuted_request(history, unread);
+    history_print_missing_messages(history, ", and ", filter, request, end);
+}
+
+/* ---- Replies ---- */
+
+/* Returns the EVENT_HIT of the request that caused the state change `job`, or NULL if there is none. */
+static const struct event *find_reply_fault(const struct job_history *history, const struct event *job)
+{
+    const struct event *request =
+        event_find_last(history->events, job, FILTER(EVENT_REQUEST, job->by, .from = job->from));
+
+    return request != NULL ? history_find_result(history, request, EVENT_HIT) : NULL;
+}
+
+static bool is_delaying_fault(const struct event *fault)
+{
+    return fault != NULL && is_one_of(fault->word, "delay late dribble");
+}
+
+/* Moves `end` past the events at the time of `job`, because a reply is logged last among them. */
+static const struct event *extend_to_reply(const struct job_history *history, const struct event *job,
+                                           const struct event *end)
+{
+    while (end < history->end && end->at_us == job->at_us)
+        end++;
+    return end;
+}
+
+bool history_is_reply_lost(const struct job_history *history, const struct event *job,
+                           const struct event *end)
+{
+    const struct event *fault = find_reply_fault(history, job);
+    const struct event *deadline = extend_to_reply(history, job, end);
+
+    /* A delayed reply reaches the client only when the fault releases it. */
+    if (is_delaying_fault(fault))
+        return event_find_first(job, deadline, FILTER(EVENT_CONTINUED, .from = job->from)) == NULL;
+
+    /* Every other fault destroys the reply, except one that merely runs a step. */
+    if (fault != NULL && !is_one_of(fault->word, "step"))
+        return true;
+
+    return event_find_first(job, deadline, FILTER(EVENT_REPLY, .from = job->from)) == NULL;
+}
+
+void history_print_lost_reply(const struct job_history *history, const struct event *job,
+                              const struct event *end)
+{
+    const struct event *fault = find_reply_fault(history, job);
+    const struct event *outage = history_find_outage(history, job->node, extend_to_reply(history, job, end));
+
+    if (is_one_of(job->by, "ADDJOB"))
+        history_report(history, job, "%s's reply with %s", job->node, job->job);
+    else
+        history_report(history, job, "%s's reply to GETJOB", job->node);
+
+    if (is_delaying_fault(fault)) {
+        history_set_advice(history, "reply-late");
+        history_printf(history, " did not reach %s in time", job->from);
+    } else {
+        history_set_advice(history, "reply-lost");
+        history_printf(history, " did not reach %s", job->from);
+    }
+
+    if (fault != NULL)
+        history_printf(history, " (%s)", history_cite_cause(history, fault));
+    else if (outage != NULL)
+        history_report(history, outage, " (%s %s)", job->node, history_describe_outage(outage));
+    else
+        history_printf(history, " (the connection was closed)");
+}
+
+/* ---- PAUSE ---- */
+
+const struct event *history_find_pause(const struct job_history *history, const struct event *then,
+                                       const char *node, const char *direction)
+{
+    const struct bytes queue = history_find_creation_event(history)->queue;
+    const struct event *in_effect = NULL;
+
+    for (const struct event *request = history->events; request < then; request++) {
+        if (request->kind != EVENT_REQUEST || !is_one_of(request->word, "PAUSE"))
+            continue;
+        if (!command_uses_queue(request->argv, request->argc, queue))
+            continue;
+        if (strcmp(request->node, node) != 0 && !has_option(request, "BCAST"))
+            continue;
+
+        /* Each PAUSE replaces the previous one, except for PAUSE STATE, which is only a query. */
+        if (has_option(request, direction) || has_option(request, "all"))
+            in_effect = request;
+        else if (!has_option(request, "state"))
+            in_effect = NULL;
+    }
+    return in_effect;
+}
+
+void history_print_pause(const struct job_history *history, const char *verb, const struct event *pause)
+{
+    history_set_advice(history, "paused");
+    history_report(history, pause, "the queue %s paused (", verb);
+    for (size_t i = 0; i < pause->argc; i++)
+        history_printf(history, "%.*s ", BYTES_ARG(pause->argv[i]));
+    history_printf(history, "by %s)", pause->from);
+}

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_WHY_HISTORY_REQUESTS_H
+#define MOCKD_WHY_HISTORY_REQUESTS_H
+
+#include "mockd/why/history.h"
+
+/* Finds and describes what became of client requests and their replies. */
+
+/* ---- Requests ---- */
+
+/* Returns the request's EVENT_REPLY or EVENT_HIT, as selected by `kind`, or NULL if there is none. */
+const struct event *history_find_result(const struct job_history *history, const struct event *request,
+                                        enum event_kind kind);
+
+/* Returns the EVENT_UNREAD that marks the request's arrival if the node read it late, or NULL otherwise. */
+const struct event *history_find_unread_event(const struct job_history *history, const struct event *request);
+
+/* Returns true if the node executed the request, and false if it was unread, intercepted or rejected. */
+bool history_request_was_executed(const struct job_history *history, const struct event *request);
+
+/* Returns true if the event acknowledges the job. An unread acknowledgment is ignored if the client was still
+ * blocked in GETJOB, because it must have been pipelined before the job was delivered. */
+bool history_event_is_ack(const struct job_history *history, const struct event *event);
+
+/* Explains why the node did not execute a request, for which history_request_was_executed must be false. */
+void history_print_unexecuted_request(const struct job_history *history, const struct event *request);
+
+/* Like history_print_missing_messages, but for the messages triggered by `request`. If those messages were
+ * missing only because the node read the request late, also reports that delay. */
+void history_print_missed_notification(const struct job_history *history, const char *prefix,
+                                       struct event_filter filter, const struct event *request,
+                                       const struct event *end);
+
+/* ---- Replies ---- */
+
+/* Returns true if the reply to GETJOB or ADDJOB had not reached the client by `end`. `job` is the state
+ * change caused by that command. */
+bool history_is_reply_lost(const struct job_history *history, const struct event *job,
+                           const struct event *end);
+
+/* Explains why such a reply was lost. history_is_reply_lost must be true for the same arguments. */
+void history_print_lost_reply(const struct job_history *history, const struct event *job,
+                              const struct event *end);
+
+/* ---- PAUSE ---- */
+
+/* Returns the PAUSE request in effect for the job's queue on `node` at `then`, for `direction` ("in" or
+ * "out"), or NULL. */
+const struct event *history_find_pause(const struct job_history *history, const struct event *then,
+                                       const char *node, const char *direction);
+
+/* Writes, for example, "the queue is paused (PAUSE mail out by A.admin)". `verb` is "is" or "was". */
+void history_print_pause(const struct job_history *history, const char *verb, const struct event *pause);
+
+#endif

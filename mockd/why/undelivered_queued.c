@@ -1,0 +1,386 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/why/undelivered_queued.h"
+
+#include "mockd/command/command.h"
+#include "mockd/why/history_getjob.h"
+#include "mockd/why/history_messages.h"
+#include "mockd/why/history_requests.h"
+
+/* The longest time between the NEEDJOBS broadcasts for a blocked GETJOB (S-13). */
+#define NEEDJOBS_INTERVAL_MAX_US (30 * SECOND_US)
+
+static bool is_null_reply(const struct event *reply)
+{
+    return reply != NULL && bytes_has_prefix(bytes_of(reply->text), "*-1");
+}
+
+/* ---- GETJOB on another node ---- */
+
+/* A GETJOB that went to a node other than the one that has the job queued. */
+struct remote_getjob {
+    const struct event *getjob;
+    const struct event *queued;
+    const struct event *reply; /* NULL if there was none */
+    int64_t waited_us;         /* time until the reply, or else until the last event */
+
+    const struct event *outage; /* the outage that the client's node is still in, or NULL */
+    const struct event *down;   /* the first time that the client's node went down after GETJOB, or NULL */
+
+    struct event_filter needjobs; /* selects the NEEDJOBS messages that ask for the job */
+    const struct event *resent;   /* the first of them after the enqueue, if GETJOB preceded it; or NULL */
+    const struct event *since;    /* the first event from which they matter */
+};
+
+enum remote_cause {
+    REMOTE_NODE_UNAVAILABLE, /* the client's node is down or frozen */
+    REMOTE_NODE_WENT_DOWN,   /* the client's node went down without replying */
+    REMOTE_NEEDJOBS_DISRUPTED,
+    REMOTE_NOT_JOINED, /* the client's node does not know the node with the job */
+    REMOTE_SHORT_TIMEOUT,
+    REMOTE_NEEDJOBS_PENDING, /* the next NEEDJOBS is not due yet */
+    REMOTE_UNKNOWN,
+};
+
+/* Gathers the events that followed `getjob`, which went to a node other than that of the enqueue `queued`. */
+static struct remote_getjob collect_remote_getjob(const struct job_history *history,
+                                                  const struct event *getjob, const struct event *queued)
+{
+    struct remote_getjob remote = {
+        .getjob = getjob,
+        .queued = queued,
+        .reply = history_find_result(history, getjob, EVENT_REPLY),
+        .outage = history_find_outage(history, getjob->node, history->end),
+        .down = history_find_next_down_event(history, getjob),
+        .needjobs = FILTER(EVENT_SENT, "NEEDJOBS", .from = getjob->node, .node = queued->node),
+        .since = getjob,
+    };
+    const struct event *end_of_wait = remote.reply != NULL ? remote.reply : history->end - 1;
+
+    remote.waited_us = end_of_wait->at_us - getjob->at_us;
+
+    /* If GETJOB arrived before the job was queued, only a NEEDJOBS sent after the enqueue matters. */
+    if (getjob < queued)
+        remote.resent = event_find_first(queued, history->end, remote.needjobs);
+
+    if (remote.resent != NULL) {
+        remote.since = remote.resent;
+    } else if (event_find_first(getjob, history->end, remote.needjobs) == NULL) {
+        /* With no NEEDJOBS of its own, the request depended on one that was sent for an earlier GETJOB. */
+        const struct event *shared = event_find_last(history->events, getjob, remote.needjobs);
+
+        if (shared != NULL)
+            remote.since = shared;
+    }
+    return remote;
+}
+
+/* Returns why the job was not transferred to the client's node. */
+static enum remote_cause diagnose_remote_getjob(const struct job_history *history,
+                                                const struct remote_getjob *remote)
+{
+    const struct event *end = history->end;
+    bool has_asked_since_getjob = event_find_first(remote->getjob, end, remote->needjobs) != NULL;
+    bool has_asked_since_enqueue = event_find_first(remote->queued, end, remote->needjobs) != NULL;
+
+    /* An outage of the client's node is irrelevant if a fault still separates the two nodes. */
+    if (!history_would_disrupt_message(history, remote->needjobs, remote->since, end, end)) {
+        if (remote->outage != NULL)
+            return REMOTE_NODE_UNAVAILABLE;
+        if (remote->reply == NULL && remote->down != NULL)
+            return REMOTE_NODE_WENT_DOWN;
+    }
+
+    if (history_has_disrupted_message(history, remote->needjobs, remote->since, end))
+        return REMOTE_NEEDJOBS_DISRUPTED;
+
+    /* In this much time, the client's node would have asked every node that it knows. */
+    if (remote->waited_us >= NEEDJOBS_INTERVAL_MAX_US && !has_asked_since_getjob)
+        return REMOTE_NOT_JOINED;
+
+    if (remote->waited_us > 0 && is_null_reply(remote->reply))
+        return REMOTE_SHORT_TIMEOUT;
+    if (remote->reply == NULL && !has_asked_since_enqueue)
+        return REMOTE_NEEDJOBS_PENDING;
+    return REMOTE_UNKNOWN;
+}
+
+/* Returns the advice for a remote GETJOB whose cause has no advice of its own. */
+static const char *get_remote_getjob_advice(const struct job_history *history,
+                                            const struct remote_getjob *remote)
+{
+    if (has_option(remote->getjob, "NOHANG"))
+        return "nohang";
+    if (remote->outage != NULL || remote->down != NULL)
+        return "getjob-failed";
+    if (history_has_disrupted_message(history, remote->needjobs, remote->since, history->end))
+        return "getjob-failed";
+    return "still-queued";
+}
+
+/* Describes the NEEDJOBS messages that did not arrive, and the other replica holders that had gone down. */
+static void print_disrupted_needjobs(const struct job_history *history, const struct remote_getjob *remote)
+{
+    if (remote->resent != NULL)
+        history_print_missing_messages(history, ", and ", remote->needjobs, remote->since, history->end);
+    else
+        history_print_missed_notification(history, ", and ", remote->needjobs, remote->since, history->end);
+
+    /* Another holder might have requeued the job where the client's node could reach it. */
+    for (const struct event *event = history->events; event < remote->getjob; event++) {
+        const struct event *down;
+
+        if (is_same_node(event, remote->queued) || !history_is_first_on_node(history, event))
+            continue;
+
+        down = history_find_replica_loss(history, event->node, remote->getjob);
+        if (down != NULL)
+            history_report(history, down, ", and replica holder %s %s", event->node,
+                           history_describe_outage(down));
+    }
+}
+
+/* Explains why `getjob` did not receive the job from the other node on which it was `queued`. */
+static void explain_remote_getjob(const struct job_history *history, const struct event *getjob,
+                                  const struct event *queued)
+{
+    const struct remote_getjob remote = collect_remote_getjob(history, getjob, queued);
+    bool is_last = event_find_first(getjob + 1, history->end, FILTER(EVENT_REQUEST, "GETJOB")) == NULL;
+    const char *which = is_last ? "the last" : "an earlier";
+    const char *nohang = has_option(getjob, "NOHANG") ? ", with NOHANG" : "";
+
+    history_report(history, getjob, "but %s GETJOB (from %s%s) went to %s", which, getjob->from, nohang,
+                   getjob->node);
+    history_set_advice(history, get_remote_getjob_advice(history, &remote));
+
+    switch (diagnose_remote_getjob(history, &remote)) {
+    case REMOTE_NODE_UNAVAILABLE:
+        history_report(history, remote.outage, ", which %s %s", history_select_tense(history, "is", "was"),
+                       remote.outage->word);
+        break;
+    case REMOTE_NODE_WENT_DOWN:
+        history_report(history, remote.down, ", which %s", history_describe_outage(remote.down));
+        break;
+    case REMOTE_NEEDJOBS_DISRUPTED:
+        print_disrupted_needjobs(history, &remote);
+        break;
+    case REMOTE_NOT_JOINED:
+        history_set_advice(history, "not-joined");
+        history_printf(history, ", which does not know %s", queued->node);
+        break;
+    case REMOTE_SHORT_TIMEOUT:
+        history_set_advice(history, "short-timeout");
+        history_printf(history, " and waited only %.*f s", SECONDS(remote.waited_us));
+        break;
+    case REMOTE_NEEDJOBS_PENDING:
+        history_set_advice(history, "transfer-pending");
+        history_printf(history, ", which %s not resent NEEDJOBS yet",
+                       history_select_tense(history, "has", "had"));
+        break;
+    case REMOTE_UNKNOWN:
+        break;
+    }
+}
+
+/* ---- Choosing the cause ---- */
+
+enum cause {
+    CAUSE_FROZEN,           /* the node with the job is frozen */
+    CAUSE_GETJOB_NODE_DOWN, /* the client's node went down before the job was queued */
+    CAUSE_GETJOB_NOT_EXECUTED,
+    CAUSE_PAUSED,
+    CAUSE_REMOTE_GETJOB, /* GETJOB went to another node */
+    CAUSE_PAUSED_AT_GETJOB,
+    CAUSE_OTHER_JOBS, /* GETJOB returned other jobs */
+    CAUSE_WRONG_QUEUE,
+    CAUSE_IMPORTED_TOO_LATE, /* the job arrived after the GETJOB that asked for it had returned */
+    CAUSE_NO_GETJOB,
+};
+
+struct diagnosis {
+    enum cause cause;
+    const struct event *culprit; /* the outage, PAUSE or GETJOB to blame, if any */
+};
+
+/* Returns the GETJOB that had the best chance of receiving the job, or NULL if none named its queue. This is
+ * the last one, unless an earlier one says more about the enqueue `queued`. */
+static const struct event *find_relevant_getjob(const struct job_history *history, const struct event *queued)
+{
+    const struct event *end = history->end;
+    const struct event *best = NULL;
+
+    for (const struct event *getjob = history->events; getjob < end; getjob++) {
+        if (!history_is_getjob_for_queue(history, getjob))
+            continue;
+        if (best == NULL) {
+            best = getjob;
+            continue;
+        }
+
+        /* Prefer a GETJOB that was still blocked when the job was queued. */
+        if (history_is_getjob_complete(history, getjob, queued) &&
+            !history_is_getjob_complete(history, best, queued))
+            continue;
+
+        /* Ignore an unread GETJOB if the fault that stopped the earlier one would have stopped it too. */
+        if (getjob->kind == EVENT_UNREAD && is_same_node(getjob, best)) {
+            const struct event_filter needjobs =
+                FILTER(EVENT_SENT, "NEEDJOBS", .from = getjob->node, .node = queued->node);
+
+            if (history_would_disrupt_message(history, needjobs, best, end, end))
+                continue;
+        }
+
+        best = getjob;
+    }
+    return best;
+}
+
+/* Diagnoses a job that no GETJOB has asked for since it was `queued`. */
+static struct diagnosis diagnose_unrequested_job(const struct job_history *history,
+                                                 const struct event *queued)
+{
+    const struct event *completed = find_relevant_getjob(history, queued);
+    const struct event *last_for_any_queue = NULL;
+
+    for (const struct event *event = queued; event < history->end; event++) {
+        if (event_is_getjob(event))
+            last_for_any_queue = event;
+    }
+    if (last_for_any_queue != NULL && has_option(last_for_any_queue, "FROM"))
+        return (struct diagnosis){CAUSE_WRONG_QUEUE, last_for_any_queue};
+
+    /* A GETJOB that found the queue empty may have started the transfer without waiting for it. */
+    if (completed != NULL && is_same_node(completed, queued)) {
+        bool was_imported = strcmp(queued->by, "YOURJOBS") == 0;
+
+        if (was_imported && is_null_reply(history_find_result(history, completed, EVENT_REPLY)))
+            return (struct diagnosis){CAUSE_IMPORTED_TOO_LATE, completed};
+    }
+
+    return (struct diagnosis){CAUSE_NO_GETJOB, NULL};
+}
+
+/* Returns why the job is still `queued`. `getjob` is the request that should have received it, or NULL.
+ * Several causes may apply, so they are tried in order of precedence. */
+static struct diagnosis diagnose(const struct job_history *history, const struct event *queued,
+                                 const struct event *getjob)
+{
+    const struct event *outage = history_find_outage(history, queued->node, history->end);
+    const struct event *pause;
+
+    /* The replica has survived, so this can only be a freeze. */
+    if (outage != NULL)
+        return (struct diagnosis){CAUSE_FROZEN, outage};
+
+    if (getjob != NULL) {
+        const struct event *down = history_find_next_down_event(history, getjob);
+
+        if (down != NULL && down < queued)
+            return (struct diagnosis){CAUSE_GETJOB_NODE_DOWN, down};
+        if (!history_request_was_executed(history, getjob))
+            return (struct diagnosis){CAUSE_GETJOB_NOT_EXECUTED, getjob};
+    }
+
+    pause = history_find_pause(history, history->end, queued->node, "out");
+    if (pause != NULL)
+        return (struct diagnosis){CAUSE_PAUSED, pause};
+
+    if (getjob == NULL)
+        return diagnose_unrequested_job(history, queued);
+    if (!is_same_node(getjob, queued))
+        return (struct diagnosis){CAUSE_REMOTE_GETJOB, getjob};
+
+    pause = history_find_pause(history, getjob, queued->node, "out");
+    if (pause != NULL)
+        return (struct diagnosis){CAUSE_PAUSED_AT_GETJOB, pause};
+
+    return (struct diagnosis){CAUSE_OTHER_JOBS, getjob};
+}
+
+/* ---- Wording ---- */
+
+static void print_wrong_queue(const struct job_history *history, const struct event *getjob)
+{
+    size_t count;
+    const struct bytes *queues = command_get_queue_names(getjob->argv, getjob->argc, &count);
+
+    history_report(history, getjob, "but the last GETJOB (from %s) requested jobs from", getjob->from);
+    for (size_t i = 0; i < count; i++) {
+        history_printf(history, " ");
+        buffer_add_quoted(history->out, queues[i], SIZE_MAX);
+    }
+}
+
+/* Completes the sentence "the job is queued on A, " with the result of diagnose. */
+static void print_cause(const struct job_history *history, const struct diagnosis *diagnosis,
+                        const struct event *queued, const struct event *getjob)
+{
+    const struct event *culprit = diagnosis->culprit;
+
+    switch (diagnosis->cause) {
+    case CAUSE_FROZEN:
+        history_set_advice(history, "frozen");
+        history_report(history, culprit, "which %s frozen", history_select_tense(history, "is", "was"));
+        break;
+    case CAUSE_GETJOB_NODE_DOWN:
+        history_set_advice(history, "getjob-failed");
+        history_report(history, culprit, "but the last GETJOB (from %s) went to %s, which %s", getjob->from,
+                       getjob->node, history_describe_outage(culprit));
+        break;
+    case CAUSE_GETJOB_NOT_EXECUTED:
+        history_set_advice(history, "getjob-failed");
+        history_printf(history, "but when %s sent GETJOB, ", getjob->from);
+        history_print_unexecuted_request(history, getjob);
+        break;
+    case CAUSE_PAUSED:
+        history_printf(history, "but ");
+        history_print_pause(history, history_select_tense(history, "is", "was"), culprit);
+        break;
+    case CAUSE_REMOTE_GETJOB:
+        explain_remote_getjob(history, getjob, queued);
+        break;
+    case CAUSE_PAUSED_AT_GETJOB:
+        history_printf(history, "but when %s sent GETJOB, ", getjob->from);
+        history_print_pause(history, "was", culprit);
+        break;
+    case CAUSE_OTHER_JOBS:
+        history_printf(history, "but the last GETJOB (from %s) returned other jobs", getjob->from);
+        break;
+    case CAUSE_WRONG_QUEUE:
+        history_set_advice(history, "wrong-queue");
+        print_wrong_queue(history, culprit);
+        break;
+    case CAUSE_IMPORTED_TOO_LATE:
+        history_set_advice(history, "nohang");
+        history_report(history, culprit, "but it arrived via YOURJOBS only after %s's GETJOB had returned",
+                       culprit->from);
+        break;
+    case CAUSE_NO_GETJOB:
+        history_printf(history, "and no client %s sent GETJOB since",
+                       history_select_tense(history, "has", "had"));
+        break;
+    }
+}
+
+void explain_queued_job(const struct job_history *history, const struct event *queued)
+{
+    const struct event *getjob = find_relevant_getjob(history, queued);
+    struct diagnosis diagnosis;
+    bool is_paused;
+
+    /* A GETJOB that returned before the job was queued could not have received it. */
+    if (getjob != NULL && history_is_getjob_complete(history, getjob, queued))
+        getjob = NULL;
+    diagnosis = diagnose(history, queued, getjob);
+
+    history_set_advice(history, "still-queued"); /* most causes override this */
+    history_report(history, queued, "the job %s queued on %s, ", history_select_tense(history, "is", "was"),
+                   queued->node);
+    history_cite(history, getjob);
+    print_cause(history, &diagnosis, queued, getjob);
+
+    /* A pause is explanation enough, whatever happened to earlier requests. */
+    is_paused = diagnosis.cause == CAUSE_PAUSED || diagnosis.cause == CAUSE_PAUSED_AT_GETJOB;
+    if (getjob != NULL && !is_paused)
+        history_print_earlier_getjobs(history, queued, getjob, history->end);
+}

@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/why/why_failures.h"
+
+#include "mockd/cluster/cluster.h"
+#include "mockd/cluster/missing_replicas.h"
+#include "mockd/why/history_requests.h"
+
+/* ---- Errors ---- */
+
+#define TOO_FEW_NODES "-NOREPL Not enough reachable nodes"
+
+/* Suggested fixes for Disque errors. The first row whose `error` occurs in the reply applies. */
+static const struct {
+    const char *error;
+    const char *hint;
+} hints[] = {
+    {"-ERR wrong number of arguments for 'hello'",
+     "Disque does not support RESP3: set \"protocol: 2\" in ioredis, or the equivalent in other clients"},
+    {"-OOM command", "the node is out of memory: acknowledge jobs or raise maxmemory"},
+    {"I'm out of memory", "ADDJOB found no node with free memory: acknowledge jobs or raise maxmemory"},
+    {"I'm leaving the cluster", "a leaving node does not store new jobs: add them on another node"},
+    {TOO_FEW_NODES,
+     "ADDJOB needs more replicas than there are available nodes: start more nodes or lower REPLICATE"},
+};
+
+/* Returns the note text for an error reply or a failed replication, or NULL for any other event. */
+static const char *find_failure(const struct event *event)
+{
+    if (event->kind == EVENT_CLIENT && bytes_has_prefix(bytes_of(event->word), REPLICATION_FAILED_PREFIX))
+        return event->word + strlen(REPLICATION_FAILED_PREFIX);
+
+    if (event->kind != EVENT_REPLY || event->text[0] != '-')
+        return NULL;
+
+    for (size_t i = 0; i < ARRAY_LEN(hints); i++) {
+        if (strstr(event->text, hints[i].error) != NULL)
+            return hints[i].hint;
+    }
+    return NULL;
+}
+
+/* Returns the REPLICATE option of the ADDJOB that `reply` answers, or 0 if it is absent or not in the log. */
+static int64_t get_replicate_option(const struct job_history *history, const struct event *reply)
+{
+    const size_t first_option = 4; /* ADDJOB QUEUE BODY TIMEOUT [OPTION ...] */
+    const struct event *addjob =
+        event_find_last(history->events, reply, FILTER(EVENT_REQUEST, "ADDJOB", .from = reply->from));
+    int64_t replicas = 0;
+
+    if (addjob == NULL)
+        return 0;
+
+    for (size_t i = first_option; i + 1 < addjob->argc; i++) {
+        if (bytes_equal_text_nocase(addjob->argv[i], "REPLICATE"))
+            bytes_to_integer(addjob->argv[i + 1], &replicas);
+    }
+    return replicas;
+}
+
+/* Lists the peers that the node had marked as failed when it sent `rejection`. */
+static void print_failed_nodes(const struct job_history *history, const struct event *rejection,
+                               struct buffer *out)
+{
+    for (const struct event *peer = history->events; peer < rejection; peer++) {
+        const struct event_filter same_peer = FILTER(EVENT_PEER, .node = rejection->node, .from = peer->from);
+        const struct event *outage;
+
+        if (peer->kind != EVENT_PEER || !is_one_of(peer->word, "fail? fail"))
+            continue;
+
+        /* Only the rejecting node's latest view of each peer counts. */
+        if (event_find_last(history->events, rejection, same_peer) != peer)
+            continue;
+
+        outage = history_find_outage(history, peer->from, rejection);
+        buffer_printf(out, "%s is %s, and ", peer->from, outage != NULL ? outage->word : "unreachable");
+    }
+}
+
+/* Returns the number of events at or after `begin` whose note text is `failure`. */
+static int count_failures(const struct job_history *history, const struct event *begin, const char *failure)
+{
+    int count = 0;
+
+    for (const struct event *event = begin; event < history->end; event++) {
+        const char *other = find_failure(event);
+
+        if (other != NULL && strcmp(other, failure) == 0)
+            count++;
+    }
+    return count;
+}
+
+/* Writes a note if `event` is the first occurrence of an error. `node_count` is the size of the cluster. */
+static void note_failure(const struct job_history *history, const struct event *event, int node_count,
+                         struct buffer *out)
+{
+    const char *failure = find_failure(event);
+    bool has_too_few_nodes;
+    int count;
+
+    if (failure == NULL)
+        return;
+
+    /* Background producers continue after errors, so repeats are counted rather than listed. */
+    if (out->size > 0 && strstr(out->data, failure) != NULL)
+        return;
+    count = count_failures(history, event, failure);
+
+    history_cite(history, event);
+    buffer_printf(out, "note %s: ", event->from);
+
+    /* Failed nodes are not to blame if REPLICATE exceeds the size of the whole cluster. */
+    has_too_few_nodes = event->kind == EVENT_REPLY && strstr(event->text, TOO_FEW_NODES) != NULL;
+    if (has_too_few_nodes && get_replicate_option(history, event) <= node_count)
+        print_failed_nodes(history, event, out);
+
+    buffer_add_text(out, failure);
+    if (count > 1)
+        buffer_printf(out, " (%d times)", count);
+    buffer_add_char(out, '\n');
+}
+
+/* ---- Jobs that were added twice ---- */
+
+static bool requests_equal(const struct event *request, const struct event *other)
+{
+    if (request->argc != other->argc)
+        return false;
+
+    for (size_t i = 0; i < request->argc; i++) {
+        if (!bytes_equal(request->argv[i], other->argv[i]))
+            return false;
+    }
+    return true;
+}
+
+/* Returns the event that ended the client's wait for the reply to `addjob`, such as its next request or a
+ * disconnection. Returns NULL if it got the reply or is still waiting. `job` is the job's creation. */
+static const struct event *find_abandonment(const struct job_history *history, const struct event *addjob,
+                                            const struct event *job)
+{
+    bool has_hit_fault = event_find_first(addjob, job, FILTER(EVENT_HIT, .from = job->from)) != NULL;
+
+    for (const struct event *event = job + 1; event < history->end; event++) {
+        if (!is_same_client(event, job))
+            continue;
+        if (event->kind == EVENT_REQUEST || event->kind == EVENT_CLIENT)
+            return event;
+
+        /* If the request hit a fault, a logged reply may not have reached the client. */
+        if (event->kind == EVENT_REPLY && !has_hit_fault)
+            return NULL;
+    }
+    return NULL;
+}
+
+/* Returns the creation of a second job by a copy of `addjob` that was sent at or after `since`, or NULL.
+ * `job` is the creation of the first job. */
+static const struct event *find_second_job(const struct job_history *history, const struct event *addjob,
+                                           const struct event *job, const struct event *since)
+{
+    for (const struct event *event = since; event < history->end; event++) {
+        bool is_first_job = event->kind == EVENT_JOB && strcmp(event->job, job->job) == 0;
+
+        /* The node discarded the first job, so a resent ADDJOB is no duplicate. */
+        if (is_first_job && is_one_of(event->by, "closed timeout"))
+            return NULL;
+
+        if (event->kind == EVENT_REQUEST && requests_equal(event, addjob))
+            return event_find_first(event, history->end,
+                                    FILTER(EVENT_JOB, .by = "ADDJOB", .from = event->from));
+    }
+    return NULL;
+}
+
+/* Writes a note if the event `job` is the creation of a job whose ADDJOB was sent again because the reply was
+ * lost or late. */
+static void note_resent_job(const struct job_history *history, const struct event *job, struct buffer *out)
+{
+    const struct event *addjob;
+    const struct event *abandoned;
+    const struct event *second;
+
+    if (job->kind != EVENT_JOB || job->queue.data == NULL || !is_one_of(job->by, "ADDJOB"))
+        return;
+
+    addjob = event_find_last(history->events, job, FILTER(EVENT_REQUEST, "ADDJOB", .from = job->from));
+    if (addjob == NULL)
+        return;
+
+    abandoned = find_abandonment(history, addjob, job);
+    if (abandoned == NULL || !history_is_reply_lost(history, job, abandoned))
+        return;
+
+    second = find_second_job(history, addjob, job, abandoned);
+    if (second == NULL)
+        return;
+
+    history_print_lost_reply(history, job, abandoned);
+    history_cite(history, second);
+    buffer_printf(out, "note %s: %s, so %s added the job again: %s\n", job->from, history->out->data,
+                  second->from, second->job);
+}
+
+void why_explain_failures(const struct log *log, enum why_citations mode, struct buffer *out)
+{
+    size_t count;
+    const struct event *events = log_events(log, &count);
+    struct buffer text = {0};
+    struct buffer citations = {0};
+    const struct job_history history = {
+        .events = events,
+        .end = events + count,
+        .out = &text,
+        .citations = &citations,
+    };
+
+    for (const struct event *event = events; event < history.end; event++) {
+        size_t size_before = out->size;
+
+        text.size = 0;
+        citations.size = 0;
+        note_failure(&history, event, log->port_count, out);
+        note_resent_job(&history, event, out);
+
+        if (mode == WHY_LIST_CITATIONS && out->size > size_before)
+            buffer_printf(out, "events%s\n", citations.data);
+    }
+
+    buffer_fini(&text);
+    buffer_fini(&citations);
+}

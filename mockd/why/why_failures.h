@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_WHY_WHY_FAILURES_H
+#define MOCKD_WHY_WHY_FAILURES_H
+
+#include "mockd/sim/log.h"
+
+/* Notes that explain obscure error replies and jobs that were added twice. Each note is one line of the form
+ * "note CLIENT: TEXT". See docs/troubleshooting.md. */
+
+/* Whether each note or diagnosis is followed by an "events TIME ..." line (see
+ * why_explain_failures_and_jobs). */
+enum why_citations { WHY_OMIT_CITATIONS, WHY_LIST_CITATIONS };
+
+/* Appends a note for each distinct error in the log and for each job that was added twice. */
+void why_explain_failures(const struct log *log, enum why_citations mode, struct buffer *out);
+
+#endif
