@@ -66,6 +66,7 @@ static int64_t estimate_arrival_us(const struct job_history *history, const stru
         return down != NULL ? unaffected : never;
     }
 
+    /* The outage or fault affects only the messages that are sent while it lasts. */
     if (begin->kind == EVENT_NODE)
         end = event_find_first(begin, history->end, FILTER(EVENT_NODE, "thawed down", .node = begin->node));
     else
@@ -360,6 +361,7 @@ void history_print_missing_messages(const struct job_history *history, const cha
             continue;
         last_missing = sent;
 
+        /* Skip a cause that was already named, or without which the message would still be missing. */
         if (is_cause_repeated(history, stop, last_printed, &named))
             continue;
         if (!is_sole_cause(history, sent, stop, filter, begin, end))

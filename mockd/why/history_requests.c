@@ -208,6 +208,7 @@ void history_print_lost_reply(const struct job_history *history, const struct ev
         history_printf(history, " did not reach %s", job->from);
     }
 
+    /* With no fault or outage to blame, the reply can only have been lost with its connection. */
     if (fault != NULL)
         history_printf(history, " (%s)", history_cite_cause(history, fault));
     else if (outage != NULL)
