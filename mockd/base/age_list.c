@@ -40,14 +40,23 @@ struct age_node *age_list_next(const struct age_list *list, const struct age_nod
     return list_node_to_entry(list, entry->in_list.next);
 }
 
+/* Returns true if the cached position is the first entry whose sequence number is at least `number`. */
+static bool is_mark_at(const struct age_list *list, uint64_t number)
+{
+    const struct age_node *previous;
+
+    if (list->mark == NULL || list->mark->number < number)
+        return false;
+    previous = list_node_to_entry(list, list->mark->in_list.prev);
+    return previous == NULL || previous->number < number;
+}
+
 struct age_node *age_list_seek(const struct age_list *list, uint64_t number)
 {
-    struct age_node *entry = list->mark;
+    struct age_node *entry = age_list_first(list);
 
-    /* Use the cached position if it is the entry we want. Otherwise, search from the head. */
-    if (entry == NULL || entry->number < number || list_node_to_entry(list, entry->in_list.prev) == NULL ||
-        list_node_to_entry(list, entry->in_list.prev)->number >= number)
-        entry = age_list_first(list);
+    if (is_mark_at(list, number))
+        return list->mark;
     while (entry != NULL && entry->number < number)
         entry = age_list_next(list, entry);
     return entry;

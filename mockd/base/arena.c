@@ -27,22 +27,28 @@ void arena_fini(struct arena *arena)
 /* Byte arrays are stored without padding. All other allocations are aligned to max_align_t. */
 void *arena_new(struct arena *arena, size_t count, size_t size)
 {
-    size_t align = size == 1 ? 1 : alignof(max_align_t);
     struct arena_block *block = arena->blocks;
-    size_t at = block != NULL ? (block->used + align - 1) / align * align : 0;
+    size_t align = size == 1 ? 1 : alignof(max_align_t);
+    size_t total = count * size;
+    size_t offset = 0;
 
     assert(size > 0 && count < SIZE_MAX / 2 / size);
-    if (block == NULL || at + count * size > block->size) {
-        size_t capacity = count * size > BLOCK_SIZE ? count * size : BLOCK_SIZE;
+    if (block != NULL)
+        offset = (block->used + align - 1) / align * align;
+
+    /* Only the newest block is allocated from, so any space left in the previous one is abandoned. */
+    if (block == NULL || offset + total > block->size) {
+        size_t capacity = total > BLOCK_SIZE ? total : BLOCK_SIZE;
 
         block = xcalloc(1, sizeof(*block) + capacity);
         block->size = capacity;
         block->next = arena->blocks;
         arena->blocks = block;
-        at = 0;
+        offset = 0;
     }
-    block->used = at + count * size;
-    return block->bytes + at;
+
+    block->used = offset + total;
+    return block->bytes + offset;
 }
 
 struct bytes arena_copy(struct arena *arena, struct bytes bytes)
@@ -64,11 +70,13 @@ struct bytes arena_move_buffer(struct arena *arena, struct buffer *buffer)
 
 void *arena_grow(struct arena *arena, void *array, size_t count, size_t size)
 {
+    bool is_full = (count & (count - 1)) == 0; /* count is 0 or a power of two */
     void *larger;
 
     assert(count == 0 || array != NULL);
-    if (count != 0 && (count & (count - 1)) != 0)
+    if (!is_full)
         return array;
+
     larger = arena_new(arena, count == 0 ? 1 : count * 2, size);
     if (count > 0)
         memcpy(larger, array, count * size);

@@ -17,12 +17,16 @@ struct bytes bytes_trim(struct bytes bytes)
 
 struct bytes bytes_next_token(struct bytes *bytes, char separator)
 {
-    const char *at = bytes->size > 0 ? memchr(bytes->data, separator, bytes->size) : NULL;
-    struct bytes part = {bytes->data, at != NULL ? (size_t)(at - bytes->data) : bytes->size};
-    size_t used = part.size + (at != NULL);
+    const char *found = bytes->size > 0 ? memchr(bytes->data, separator, bytes->size) : NULL;
+    struct bytes token = *bytes;
 
-    *bytes = bytes_skip_prefix(*bytes, used);
-    return part;
+    if (found == NULL) {
+        *bytes = bytes_skip_prefix(*bytes, token.size);
+        return token;
+    }
+    token.size = (size_t)(found - token.data);
+    *bytes = bytes_skip_prefix(*bytes, token.size + 1);
+    return token;
 }
 
 bool bytes_list_contains(struct bytes list, char separator, const char *word)
@@ -35,21 +39,36 @@ bool bytes_list_contains(struct bytes list, char separator, const char *word)
 
 bool bytes_differ_by_typo(struct bytes a, struct bytes b)
 {
-    size_t matched = 0; /* length of the common prefix */
+    size_t common = 0; /* length of the common prefix */
+    struct bytes a_rest;
+    struct bytes b_rest;
 
     if (a.size > b.size)
         return bytes_differ_by_typo(b, a);
-    while (matched < a.size && a.data[matched] == b.data[matched])
-        matched++;
-    a = bytes_skip_prefix(a, matched);
-    b = bytes_skip_prefix(b, matched);
-    if (a.size == 0 || is_digit(a.data[0]) || is_digit(b.data[0]))
+
+    while (common < a.size && a.data[common] == b.data[common])
+        common++;
+    a_rest = bytes_skip_prefix(a, common);
+    b_rest = bytes_skip_prefix(b, common);
+
+    /* Words that differ in a digit or only by a suffix, such as job and jobs, are likely to be distinct. */
+    if (a_rest.size == 0 || is_digit(a_rest.data[0]) || is_digit(b_rest.data[0]))
         return false;
-    if (a.size == b.size)
-        return a.size >= 2 && ((a.data[0] == b.data[1] && a.data[1] == b.data[0] &&
-                                memcmp(a.data + 2, b.data + 2, a.size - 2) == 0) ||
-                               (matched > 0 && memcmp(a.data + 1, b.data + 1, a.size - 1) == 0));
-    return b.size == a.size + 1 && memcmp(a.data, b.data + 1, a.size) == 0;
+
+    /* A letter is missing from the shorter word. */
+    if (a.size != b.size)
+        return bytes_equal(a_rest, bytes_skip_prefix(b_rest, 1));
+
+    /* Only the last letter differs. */
+    if (a_rest.size == 1)
+        return false;
+
+    /* Two adjacent letters are transposed. */
+    if (a_rest.data[0] == b_rest.data[1] && a_rest.data[1] == b_rest.data[0])
+        return bytes_equal(bytes_skip_prefix(a_rest, 2), bytes_skip_prefix(b_rest, 2));
+
+    /* One letter other than the first differs. */
+    return common > 0 && bytes_equal(bytes_skip_prefix(a_rest, 1), bytes_skip_prefix(b_rest, 1));
 }
 
 bool bytes_split(struct bytes *bytes, char separator, struct bytes *part)
@@ -77,6 +96,7 @@ bool bytes_match(struct bytes bytes, const char *regex, char error[REGEX_ERROR_S
         regerror(rc, &compiled, error, REGEX_ERROR_SIZE);
         return false;
     }
+
     buffer_add_bytes(&text, bytes);
     is_match = regexec(&compiled, text.data, 0, NULL, 0) == 0;
     buffer_fini(&text);
@@ -86,22 +106,27 @@ bool bytes_match(struct bytes bytes, const char *regex, char error[REGEX_ERROR_S
 
 bool bytes_to_integer(struct bytes text, int64_t *value)
 {
-    bool is_negative = text.size > 0 && text.data[0] == '-';
-    uint64_t limit = (uint64_t)INT64_MAX + is_negative;
-    size_t i = text.size > 0 && (is_negative || text.data[0] == '+');
-    uint64_t sum = 0;
     enum { SAFE_DIGITS = 18 }; /* an 18-digit number cannot overflow int64_t */
+    bool is_negative = text.size > 0 && text.data[0] == '-';
+    bool has_sign = is_negative || (text.size > 0 && text.data[0] == '+');
+    uint64_t magnitude_max = is_negative ? (uint64_t)INT64_MAX + 1 : INT64_MAX;
+    uint64_t magnitude = 0;
 
-    if (i == text.size && i > 0)
+    if (has_sign && text.size == 1)
         return false;
-    for (; i < text.size; i++) {
-        unsigned digit = (unsigned)(unsigned char)text.data[i] - '0';
 
-        if (digit > 9 || (i >= SAFE_DIGITS && sum > (limit - digit) / 10))
+    for (size_t i = has_sign ? 1 : 0; i < text.size; i++) {
+        unsigned digit = (unsigned)(unsigned char)text.data[i] - '0'; /* wraps around below '0' */
+
+        if (digit > 9)
             return false;
-        sum = sum * 10 + digit;
+        if (i >= SAFE_DIGITS && magnitude > (magnitude_max - digit) / 10)
+            return false;
+        magnitude = magnitude * 10 + digit;
     }
-    *value = (int64_t)(is_negative ? 0 - sum : sum);
+
+    /* Negate before converting, because the magnitude of INT64_MIN does not fit in an int64_t. */
+    *value = (int64_t)(is_negative ? 0 - magnitude : magnitude);
     return true;
 }
 
@@ -153,11 +178,13 @@ void buffer_vprintf(struct buffer *buffer, const char *format, va_list args)
     va_list args_copy;
     int size;
 
+    /* Measure the text first. This consumes the arguments, so it needs a copy of them. */
     va_copy(args_copy, args);
     size = vsnprintf(NULL, 0, format, args_copy);
     va_end(args_copy);
     if (size < 0)
         abort();
+
     vsnprintf(buffer_reserve(buffer, (size_t)size), (size_t)size + 1, format, args);
     buffer->size += (size_t)size;
 }
@@ -173,14 +200,14 @@ void buffer_printf(struct buffer *buffer, const char *format, ...)
 
 void buffer_add_escaped(struct buffer *buffer, struct bytes bytes)
 {
-    static const char names[256] = {
+    static const char escape_letters[256] = {
         ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't', ['\a'] = 'a', ['\b'] = 'b', ['\\'] = '\\', ['"'] = '"'};
 
     for (size_t i = 0; i < bytes.size; i++) {
         unsigned char c = (unsigned char)bytes.data[i];
 
-        if (names[c] != '\0')
-            buffer_printf(buffer, "\\%c", names[c]);
+        if (escape_letters[c] != '\0')
+            buffer_printf(buffer, "\\%c", escape_letters[c]);
         else if (c < ' ' || c > '~')
             buffer_printf(buffer, "\\x%02x", c);
         else
@@ -190,9 +217,11 @@ void buffer_add_escaped(struct buffer *buffer, struct bytes bytes)
 
 void buffer_add_quoted(struct buffer *buffer, struct bytes bytes, size_t limit)
 {
+    bool is_truncated = bytes.size > limit;
+
     buffer_add_char(buffer, '"');
-    buffer_add_escaped(buffer, (struct bytes){bytes.data, bytes.size > limit ? limit : bytes.size});
-    buffer_add_text(buffer, bytes.size > limit ? "\"..." : "\"");
+    buffer_add_escaped(buffer, (struct bytes){bytes.data, is_truncated ? limit : bytes.size});
+    buffer_add_text(buffer, is_truncated ? "\"..." : "\"");
 }
 
 void buffer_add_json(struct buffer *buffer, struct bytes text)
@@ -211,28 +240,36 @@ void buffer_add_json(struct buffer *buffer, struct bytes text)
     buffer_add_char(buffer, '"');
 }
 
+/* Returns the number of UTF-8 characters on the buffer's last line. */
 static size_t current_column(const struct buffer *buffer)
 {
     size_t column = 0;
 
-    for (size_t i = buffer->size; i > 0 && buffer->data[i - 1] != '\n'; i--)
-        column += (buffer->data[i - 1] & 0xc0) != 0x80;
+    for (size_t i = buffer->size; i > 0 && buffer->data[i - 1] != '\n'; i--) {
+        bool is_continuation_byte = (buffer->data[i - 1] & 0xc0) == 0x80;
+
+        if (!is_continuation_byte)
+            column++;
+    }
     return column;
 }
 
 void buffer_add_wrapped_text(struct buffer *buffer, const char *text, size_t indent, size_t width)
 {
     while (*text != '\0') {
-        bool is_break = *text == '\n';
-        size_t spaces = strspn(text + is_break, " "), size = strcspn(text + is_break + spaces, " \n");
+        bool has_newline = *text == '\n';
+        const char *spaces = has_newline ? text + 1 : text;
+        size_t space_count = strspn(spaces, " ");
+        const char *word = spaces + space_count;
+        size_t word_size = strcspn(word, " \n");
 
-        text += is_break + spaces;
-        if (is_break || current_column(buffer) + spaces + size > width)
+        /* At a line break, the indentation replaces the spaces before the word. */
+        if (has_newline || current_column(buffer) + space_count + word_size > width)
             buffer_printf(buffer, "\n%*s", (int)indent, "");
         else
-            buffer_printf(buffer, "%*s", (int)spaces, "");
-        buffer_add(buffer, text, size);
-        text += size;
+            buffer_add(buffer, spaces, space_count);
+        buffer_add(buffer, word, word_size);
+        text = word + word_size;
     }
 }
 
@@ -259,42 +296,61 @@ int hex_digit_value(char c)
 {
     if (c >= '0' && c <= '9')
         return c - '0';
-    c = (char)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+    if (c >= 'a' && c <= 'f')
+        return c - 'a' + 10;
+    if (c >= 'A' && c <= 'F')
+        return c - 'A' + 10;
+    return -1;
 }
 
 size_t bytes_decode_escape(struct bytes bytes, char *c)
 {
-    static const char names[] = "nrtab\\\"", decoded[] = "\n\r\t\a\b\\\"";
-    const char *text = bytes.data, *name;
+    static const char decoded[256] = {
+        ['n'] = '\n', ['r'] = '\r', ['t'] = '\t', ['a'] = '\a', ['b'] = '\b', ['\\'] = '\\', ['"'] = '"'};
+    unsigned char letter;
 
-    if (bytes.size >= 3 && text[0] == 'x' && hex_digit_value(text[1]) >= 0 && hex_digit_value(text[2]) >= 0) {
-        *c = (char)(hex_digit_value(text[1]) << 4 | hex_digit_value(text[2]));
+    if (bytes.size == 0)
+        return 0;
+    letter = (unsigned char)bytes.data[0];
+
+    if (letter == 'x' && bytes.size >= 3) {
+        int high = hex_digit_value(bytes.data[1]);
+        int low = hex_digit_value(bytes.data[2]);
+
+        if (high < 0 || low < 0)
+            return 0;
+        *c = (char)(high << 4 | low);
         return 3;
     }
-    name = bytes.size > 0 ? memchr(names, text[0], strlen(names)) : NULL;
-    if (name == NULL)
+
+    if (decoded[letter] == '\0')
         return 0;
-    *c = decoded[name - names];
+    *c = decoded[letter];
     return 1;
 }
 
-/* Decodes one byte of a quoted word. Inside single quotes, the only escape sequence is \'. Inside double
- * quotes, an unknown escape sequence yields the byte after the backslash. */
+/* Consumes and decodes one byte or escape sequence of a word that is enclosed in `quote`. */
 static char decode_quoted_byte(struct line_words *line, char quote)
 {
     char c = *line->at++;
-    size_t size;
+    size_t escape_size;
 
-    if (c != '\\' || line->at == line->end || (quote == '\'' && *line->at != '\''))
+    if (c != '\\' || line->at == line->end)
         return c;
-    c = *line->at;
-    size = bytes_decode_escape((struct bytes){line->at, (size_t)(line->end - line->at)}, &c);
-    line->at += size > 0 ? size : 1;
+
+    /* Inside single quotes, the only escape sequence is \'. */
+    if (quote == '\'' && *line->at != '\'')
+        return c;
+
+    escape_size = bytes_decode_escape((struct bytes){line->at, (size_t)(line->end - line->at)}, &c);
+    if (escape_size == 0)
+        return *line->at++; /* any other byte stands for itself after a backslash */
+    line->at += escape_size;
     return c;
 }
 
-/* Decodes a quoted string. The closing quote must be followed by whitespace or the end of the line. */
+/* Decodes a quoted string to *out and advances *out past it. Returns false unless there is a closing quote
+ * that is followed by whitespace or the end of the line. */
 static bool decode_quoted(struct line_words *line, char **out)
 {
     char quote = *line->at++;
@@ -309,18 +365,28 @@ static bool decode_quoted(struct line_words *line, char **out)
 
 enum line_result line_next_word(struct line_words *line, struct bytes *word)
 {
-    char *start, *out;
+    char *start;
+    char *out;
 
     assert(line->at <= line->end);
     while (line->at < line->end && is_space(*line->at))
         line->at++;
     if (line->at == line->end)
         return LINE_END;
-    start = out = line->at;
-    while (line->at < line->end && !is_word_terminator(*line->at) && *line->at != '"' && *line->at != '\'')
+
+    /* Decoding never lengthens the text, so the word can overwrite its own source. */
+    start = line->at;
+    out = start;
+    while (line->at < line->end && !is_word_terminator(*line->at)) {
+        /* A quote can open in the middle of a word, but the closing quote always ends the word. */
+        if (*line->at == '"' || *line->at == '\'') {
+            if (!decode_quoted(line, &out))
+                return LINE_BAD;
+            break;
+        }
         *out++ = *line->at++;
-    if (line->at < line->end && !is_word_terminator(*line->at) && !decode_quoted(line, &out))
-        return LINE_BAD;
+    }
+
     *word = (struct bytes){start, (size_t)(out - start)};
     return LINE_WORD;
 }

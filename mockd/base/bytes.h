@@ -20,6 +20,12 @@ static inline bool is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
+/* Returns true if `c` is one of `characters`. Unlike strchr, this does not match the terminating NUL. */
+static inline bool is_char_in_set(char c, const char *characters)
+{
+    return c != '\0' && strchr(characters, c) != NULL;
+}
+
 /* Returns the value of a hexadecimal digit, or -1 if `c` is not a hexadecimal digit. */
 int hex_digit_value(char c);
 
@@ -153,8 +159,11 @@ void buffer_add_json(struct buffer *buffer, struct bytes text);
 
 enum { TEXT_WIDTH = 80 }; /* line width for wrapped text, in columns */
 
+/* Appends `text`, starting a new line at each newline and before each word that would extend past column
+ * `width`. New lines are indented by `indent` spaces. */
 void buffer_add_wrapped_text(struct buffer *buffer, const char *text, size_t indent, size_t width);
 
+/* Removes the first `size` bytes. */
 void buffer_consume(struct buffer *buffer, size_t size);
 
 /* Decodes an escape sequence (\xHH, \n, \r, \t, \a, \b, \\ or \") into *c. `bytes` starts after the

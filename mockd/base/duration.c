@@ -15,18 +15,23 @@ static const struct {
 
 bool duration_parse(struct bytes text, int64_t *duration_us)
 {
-    size_t digits = 0;
+    struct bytes digits = {text.data, 0};
+    struct bytes unit;
     int64_t number;
 
-    while (digits < text.size && is_digit(text.data[digits]))
-        digits++;
-    if (digits == 0 || !bytes_to_integer((struct bytes){text.data, digits}, &number))
+    while (digits.size < text.size && is_digit(text.data[digits.size]))
+        digits.size++;
+    if (digits.size == 0 || !bytes_to_integer(digits, &number))
         return false;
+
+    unit = bytes_skip_prefix(text, digits.size);
     for (size_t i = 0; i < ARRAY_LEN(units); i++) {
-        if (!bytes_equal_text(bytes_skip_prefix(text, digits), units[i].name))
+        if (!bytes_equal_text(unit, units[i].name))
             continue;
-        *duration_us = number <= DURATION_MAX_US / units[i].us ? number * units[i].us : 0;
-        return number <= DURATION_MAX_US / units[i].us;
+        if (number > DURATION_MAX_US / units[i].us)
+            return false;
+        *duration_us = number * units[i].us;
+        return true;
     }
     return false;
 }
@@ -35,7 +40,13 @@ void duration_print(int64_t duration_us, struct buffer *out)
 {
     size_t i = 0;
 
-    while (duration_us % units[i].us != 0 || (duration_us == 0 && units[i].us > 1000))
+    if (duration_us == 0) {
+        buffer_add_text(out, "0ms");
+        return;
+    }
+
+    /* The units are in descending order, and the last one divides every duration. */
+    while (duration_us % units[i].us != 0)
         i++;
     buffer_printf(out, "%" PRId64 "%s", duration_us / units[i].us, units[i].name);
 }

@@ -63,6 +63,8 @@ static inline void list_move_all(struct list_node *to, struct list_node *from)
     list_init(to);
     if (list_is_empty(from))
         return;
+
+    /* Link `to` into the ring next to the old head, so that it takes over when that head is removed. */
     list_append(from, to);
     list_remove(from);
 }

@@ -4,6 +4,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define FNV_OFFSET_BASIS UINT64_C(0xcbf29ce484222325)
+#define FNV_PRIME        UINT64_C(0x100000001b3)
+
 void map_init(struct map *map, struct bytes (*key_of)(const void *entry), size_t link_offset)
 {
     *map = (struct map){.key_of = key_of, .link_offset = link_offset};
@@ -20,16 +23,18 @@ void map_fini(struct map *map)
  * most keys are 40-byte job IDs. */
 static struct map_link **find_bucket(const struct map *map, struct bytes key)
 {
-    uint64_t hash = UINT64_C(0xcbf29ce484222325) ^ key.size;
+    uint64_t hash = FNV_OFFSET_BASIS ^ key.size;
     uint64_t word;
 
     for (; key.size >= sizeof(word); key.data += sizeof(word), key.size -= sizeof(word)) {
         memcpy(&word, key.data, sizeof(word));
-        hash = (hash ^ word) * UINT64_C(0x100000001b3);
+        hash = (hash ^ word) * FNV_PRIME;
         hash ^= hash >> 32;
     }
     for (; key.size > 0; key.data++, key.size--)
-        hash = (hash ^ (unsigned char)*key.data) * UINT64_C(0x100000001b3);
+        hash = (hash ^ (unsigned char)*key.data) * FNV_PRIME;
+
+    /* Only the low bits select the bucket, so mix the high bits into them. */
     hash = (hash ^ (hash >> 29)) * UINT64_C(0xbf58476d1ce4e5b9);
     hash ^= hash >> 32;
     return &map->buckets[hash & (map->size - 1)];
@@ -63,20 +68,26 @@ static void insert_link(struct map *map, struct map_link *link)
     *head = link;
 }
 
+/* Doubles the number of buckets and rehashes every entry. */
 static void grow_map(struct map *map)
 {
-    struct map_link **old = map->buckets;
+    struct map_link **old_buckets = map->buckets;
     size_t old_size = map->size;
 
     map->size = old_size == 0 ? 8 : old_size * 2;
     map->buckets = xcalloc(map->size, sizeof(struct map_link *));
+
     for (size_t i = 0; i < old_size; i++) {
-        for (struct map_link *link = old[i], *next; link != NULL; link = next) {
-            next = link->next;
+        struct map_link *link = old_buckets[i];
+
+        while (link != NULL) {
+            struct map_link *next = link->next;
+
             insert_link(map, link);
+            link = next;
         }
     }
-    free(old);
+    free(old_buckets);
 }
 
 void map_add(struct map *map, void *entry)

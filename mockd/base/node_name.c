@@ -3,26 +3,32 @@
 
 #include <ctype.h>
 
+/* A name is the node's 1-based number in bijective base 26, whose digits are A = 1 to Z = 26. */
+enum { LETTER_COUNT = 26 };
+
 void node_name_format(int index, char name[NODE_NAME_SIZE])
 {
-    char *at = name + NODE_NAME_SIZE - 1;
-    size_t size = 1;
+    size_t start = NODE_NAME_SIZE - 1;
 
-    *at = '\0';
-    for (int rest = index + 1; rest > 0; rest = (rest - 1) / 26, size++)
-        *--at = (char)('A' + (rest - 1) % 26);
-    memmove(name, at, size);
+    /* The letters are produced last to first, so build the name at the end of the array. */
+    name[start] = '\0';
+    for (int number = index + 1; number > 0; number = (number - 1) / LETTER_COUNT)
+        name[--start] = (char)('A' + (number - 1) % LETTER_COUNT);
+    memmove(name, name + start, NODE_NAME_SIZE - start);
 }
 
 int node_name_parse(struct bytes name)
 {
-    int index = 0;
+    enum { SAFE_LETTERS = 6 }; /* a six-letter name cannot overflow an int */
+    int number = 0;
 
-    for (size_t i = 0; i < name.size; i++) {
+    for (size_t i = 0; i < name.size; i++)
         if (!isalpha((unsigned char)name.data[i]))
             return -1;
-        if (i < NODE_NAME_SIZE - 2)
-            index = index * 26 + toupper((unsigned char)name.data[i]) - 'A' + 1;
-    }
-    return name.size < NODE_NAME_SIZE - 1 ? index - 1 : INT_MAX;
+    if (name.size > SAFE_LETTERS)
+        return INT_MAX;
+
+    for (size_t i = 0; i < name.size; i++)
+        number = number * LETTER_COUNT + toupper((unsigned char)name.data[i]) - 'A' + 1;
+    return number - 1;
 }

@@ -8,33 +8,43 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#define DEPTH_MAX 32 /* maximum bracket nesting depth; same limit as in value_parse */
+#define DEPTH_MAX   32 /* maximum bracket nesting depth; same limit as in value_parse */
+#define EXCERPT_MAX 40 /* maximum size of the input quoted in an error message, in bytes */
 
 /* ---- POSIX regular expressions with ${name} substitution ---- */
 
 #define METACHARACTERS "\\^$.[]|()*+?{}" /* extended regex metacharacters */
 
+/* Appends `bytes` to a regex, escaped so that they match only themselves. */
 static void add_literal(struct buffer *expression, struct bytes bytes)
 {
     for (size_t i = 0; i < bytes.size; i++) {
-        if (bytes.data[i] != '\0' && strchr(METACHARACTERS, bytes.data[i]) != NULL)
+        if (is_char_in_set(bytes.data[i], METACHARACTERS))
             buffer_add_char(expression, '\\');
         buffer_add_char(expression, bytes.data[i]);
     }
 }
 
+/* Parses a backslash and the character after it in a regex. */
 static bool parse_escape(struct word *regex, struct cursor *cursor)
 {
-    const char *at = cursor->at;
-    char escaped = cursor->end - at > 1 ? at[1] : '\n';
+    const char *backslash = cursor->at;
+    char escaped;
 
-    if (escaped == '\n')
-        return cursor_fail(cursor, at, "missing closing /");
-    if (isalpha((unsigned char)escaped)) /* undefined in POSIX, and behavior varies between C libraries */
-        return cursor_fail(cursor, at, "\\%c is not valid in a POSIX regex; use a class such as [[:digit:]]",
-                           escaped);
-    word_add(regex, cursor,
-             strchr(METACHARACTERS, escaped) != NULL ? (struct bytes){at, 2} : (struct bytes){at + 1, 1});
+    if (backslash + 1 == cursor->end || backslash[1] == '\n')
+        return cursor_fail(cursor, backslash, "missing closing /");
+    escaped = backslash[1];
+
+    /* POSIX leaves escapes such as \d undefined, and their behavior varies between C libraries. */
+    if (isalpha((unsigned char)escaped))
+        return cursor_fail(cursor, backslash,
+                           "\\%c is not valid in a POSIX regex; use a class such as [[:digit:]]", escaped);
+
+    /* Only a metacharacter keeps its backslash, so \/ becomes a plain slash. */
+    if (strchr(METACHARACTERS, escaped) != NULL)
+        word_add(regex, cursor, (struct bytes){backslash, 2});
+    else
+        word_add(regex, cursor, (struct bytes){backslash + 1, 1});
     cursor->at += 2;
     return true;
 }
@@ -46,14 +56,15 @@ bool regex_matches(const struct word *regex, const struct vars *vars, struct byt
     bool is_match = false;
 
     for (size_t i = 0; i < regex->count; i++) {
-        struct bytes part = regex->parts[i].text;
+        const struct word_part *part = &regex->parts[i];
+        struct bytes value;
 
-        if (!regex->parts[i].is_name)
-            buffer_add_bytes(&expression, part);
+        if (!part->is_name)
+            buffer_add_bytes(&expression, part->text);
         else if (vars == NULL)
-            buffer_add_char(&expression, 'x');
-        else if (vars_get(vars, part, &part))
-            add_literal(&expression, part);
+            buffer_add_char(&expression, 'x'); /* dummy value, for checking the syntax */
+        else if (vars_get(vars, part->text, &value))
+            add_literal(&expression, value);
     }
 
     /* regcomp and regexec stop at the first NUL, so a match would say nothing about the remaining bytes. */
@@ -71,44 +82,60 @@ static bool parse_regex(struct word *regex, struct cursor *cursor)
     const char *begin = cursor->at++;
     char error[REGEX_ERROR_SIZE];
 
-    while (cursor->at < cursor->end && *cursor->at != '/' && *cursor->at != '\n')
-        if (!(*cursor->at == '\\' ? parse_escape(regex, cursor) : word_parse_char(regex, cursor, NAME_PLAIN)))
+    while (!cursor_consume(cursor, "/")) {
+        bool ok;
+
+        if (cursor_is_at_end(cursor) || *cursor->at == '\n')
+            return cursor_fail(cursor, begin, "missing closing /");
+        if (*cursor->at == '\\')
+            ok = parse_escape(regex, cursor);
+        else
+            ok = word_parse_char(regex, cursor, NAME_PLAIN);
+        if (!ok)
             return false;
-    if (cursor_peek(cursor) != '/')
-        return cursor_fail(cursor, begin, "missing closing /");
-    cursor->at++;
+    }
+
+    /* Try the regex once, so that a syntax error is reported before the scenario runs. */
     regex_matches(regex, NULL, bytes_of(""), error);
-    return error[0] == '\0' || cursor_fail(cursor, begin, "invalid regex: %s", error);
+    if (error[0] != '\0')
+        return cursor_fail(cursor, begin, "invalid regex: %s", error);
+    return true;
 }
 
 /* ---- Patterns ---- */
 
-/* Parses the text of a status or error. Inside an array, the text ends at a comma or closing bracket. */
+/* Parses a status or error and returns its text, without the leading + or - and any trailing whitespace. */
 static struct bytes parse_status_or_error_text(struct cursor *cursor, bool is_in_array)
 {
-    const char *begin = ++cursor->at, *end;
+    const char *terminators = is_in_array ? "\n,]}" : "\n";
+    struct bytes text;
 
-    assert(begin <= cursor->end);
-    while (cursor->at < cursor->end && memchr("\n,]}", *cursor->at, is_in_array ? 4 : 1) == NULL)
+    assert(cursor->at < cursor->end);
+    cursor->at++;
+
+    text.data = cursor->at;
+    while (cursor->at < cursor->end && !is_char_in_set(*cursor->at, terminators))
         cursor->at++;
-    for (end = cursor->at; end > begin && is_space(end[-1]);)
-        end--;
-    return (struct bytes){begin, (size_t)(end - begin)};
+    text.size = (size_t)(cursor->at - text.data);
+
+    while (text.size > 0 && is_space(text.data[text.size - 1]))
+        text.size--;
+    return text;
 }
 
 static bool is_at_value_end(const struct cursor *cursor)
 {
     char c = cursor_peek(cursor);
 
-    return cursor_is_at_end(cursor) || is_space(c) || c == ',' || c == ']' || c == '}' || c == ':';
+    return cursor_is_at_end(cursor) || is_space(c) || is_char_in_set(c, ",]}:");
 }
 
-/* Returns up to 40 bytes of the word starting at `at`, for use in an error message. */
+/* Returns the beginning of the word at `at`, for use in an error message. */
 static struct bytes error_excerpt(const struct cursor *cursor, const char *at)
 {
     const char *end = at;
 
-    while (end < cursor->end && end - at < 40 && !is_space(*end))
+    while (end < cursor->end && end - at < EXCERPT_MAX && !is_space(*end))
         end++;
     return (struct bytes){at, (size_t)(end - at)};
 }
@@ -126,6 +153,7 @@ static bool parse_value(struct pattern *pattern, struct cursor *cursor, int dept
 /* The parsers below may return false on malformed input without recording an error, in which case parse_value
  * reports a generic "expected a value" error. */
 
+/* Parses _, nil or nil[]. */
 static bool parse_constant(struct pattern *pattern, struct cursor *cursor)
 {
     static const struct {
@@ -134,9 +162,10 @@ static bool parse_constant(struct pattern *pattern, struct cursor *cursor)
     } constants[] = {{"_", PATTERN_ANY}, {"nil[]", PATTERN_NIL_ARRAY}, {"nil", PATTERN_NIL}};
 
     for (size_t i = 0; i < ARRAY_LEN(constants); i++) {
-        pattern->kind = constants[i].kind;
-        if (cursor_consume(cursor, constants[i].text))
+        if (cursor_consume(cursor, constants[i].text)) {
+            pattern->kind = constants[i].kind;
             return is_at_value_end(cursor);
+        }
     }
     return false;
 }
@@ -152,6 +181,7 @@ static bool bind_capture_variable(struct pattern *pattern, struct cursor *cursor
     return true;
 }
 
+/* Parses $name. */
 static bool parse_variable(struct pattern *pattern, struct cursor *cursor)
 {
     const char *at = cursor->at++;
@@ -159,40 +189,62 @@ static bool parse_variable(struct pattern *pattern, struct cursor *cursor)
     pattern->kind = PATTERN_NAME;
     pattern->text = scan_variable_name(cursor->at, cursor->end);
     cursor->at += pattern->text.size;
-    return pattern->text.size > 0 && is_at_value_end(cursor) && bind_capture_variable(pattern, cursor, at);
-}
-
-static bool parse_status(struct pattern *pattern, struct cursor *cursor, int depth)
-{
-    const char *at = cursor->at;
-    struct bytes text = parse_status_or_error_text(cursor, depth > 0), name = {0};
-
-    if (cursor->names != NULL && text.size > 1 && text.data[0] == '$')
-        name = scan_variable_name(text.data + 1, text.data + text.size);
-    if (name.size == 0 || name.size != text.size - 1) {
-        pattern->kind = PATTERN_STATUS;
-        pattern->text = text;
-        return true;
-    }
-    pattern->kind = PATTERN_STATUS_NAME;
-    pattern->text = name;
+    if (pattern->text.size == 0 || !is_at_value_end(cursor))
+        return false;
     return bind_capture_variable(pattern, cursor, at);
 }
 
+/* Parses +text or +$name. A $ is literal unless the variable makes up the whole status. */
+static bool parse_status(struct pattern *pattern, struct cursor *cursor, int depth)
+{
+    const char *at = cursor->at;
+    struct bytes text = parse_status_or_error_text(cursor, depth > 0);
+
+    if (cursor->names != NULL && text.size > 1 && text.data[0] == '$') {
+        struct bytes name = scan_variable_name(text.data + 1, text.data + text.size);
+
+        if (name.size == text.size - 1) {
+            pattern->kind = PATTERN_STATUS_NAME;
+            pattern->text = name;
+            return bind_capture_variable(pattern, cursor, at);
+        }
+    }
+
+    pattern->kind = PATTERN_STATUS;
+    pattern->text = text;
+    return true;
+}
+
+/* Parses -CODE or -CODE text. */
+static bool parse_error(struct pattern *pattern, struct cursor *cursor, int depth)
+{
+    struct bytes text = parse_status_or_error_text(cursor, depth > 0);
+    bool has_message = memchr(text.data, ' ', text.size) != NULL;
+
+    pattern->kind = has_message ? PATTERN_ERROR : PATTERN_ERROR_CODE;
+    pattern->text = text;
+    return true;
+}
+
+/* Parses !name, which stands for a client library error and therefore cannot be part of a reply. */
 static bool parse_failure_pattern(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     const char *at = cursor->at++;
+    const char *name = cursor->at;
 
-    while (islower((unsigned char)cursor_peek(cursor)) || cursor_peek(cursor) == '-' ||
-           cursor_peek(cursor) == '_')
+    while (islower((unsigned char)cursor_peek(cursor)) || is_char_in_set(cursor_peek(cursor), "-_"))
         cursor->at++;
     pattern->kind = PATTERN_FAILURE;
-    pattern->text = (struct bytes){at + 1, (size_t)(cursor->at - at) - 1};
-    return pattern->text.size > 0 && is_at_value_end(cursor) &&
-           (depth == 0 ||
-            cursor_fail(cursor, at, "!%.*s is not allowed inside an array", BYTES_ARG(pattern->text)));
+    pattern->text = (struct bytes){name, (size_t)(cursor->at - name)};
+
+    if (pattern->text.size == 0 || !is_at_value_end(cursor))
+        return false;
+    if (depth > 0)
+        return cursor_fail(cursor, at, "!%.*s is not allowed inside an array", BYTES_ARG(pattern->text));
+    return true;
 }
 
+/* Parses an integer or a range such as 3..5. */
 static bool parse_range(struct pattern *pattern, struct cursor *cursor)
 {
     const char *at = cursor->at;
@@ -200,12 +252,16 @@ static bool parse_range(struct pattern *pattern, struct cursor *cursor)
     pattern->kind = PATTERN_INTEGER;
     if (!cursor_parse_integer(cursor, &pattern->low))
         return false;
+
     pattern->high = pattern->low;
-    if ((cursor_consume(cursor, "..") && !cursor_parse_integer(cursor, &pattern->high)) ||
-        !is_at_value_end(cursor))
+    if (cursor_consume(cursor, "..") && !cursor_parse_integer(cursor, &pattern->high))
         return false;
-    return pattern->low <= pattern->high ||
-           cursor_fail(cursor, at, "invalid range: lower bound is greater than upper bound");
+
+    if (!is_at_value_end(cursor))
+        return false;
+    if (pattern->low > pattern->high)
+        return cursor_fail(cursor, at, "invalid range: lower bound is greater than upper bound");
+    return true;
 }
 
 static struct pattern *add_item(struct pattern *pattern, struct cursor *cursor)
@@ -218,73 +274,92 @@ static struct pattern *add_item(struct pattern *pattern, struct cursor *cursor)
     return item;
 }
 
-/* Parses one array or set element, or one key-value pair. A pattern in braces is a map if its first element
- * is followed by a colon. */
+/* Parses one element of an array or set, or one key-value pair of a map. */
 static bool parse_item(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     bool is_first = pattern->count == 0;
-    struct pattern *key = add_item(pattern, cursor);
-    size_t mark = cursor->names != NULL ? vars_checkpoint(cursor->names) : 0;
-    const char *at = cursor->at, *end;
+    struct pattern *item = add_item(pattern, cursor);
+    size_t checkpoint = cursor->names != NULL ? vars_checkpoint(cursor->names) : 0;
+    const char *item_begin = cursor->at;
+    const char *item_end;
 
-    if (!parse_value(key, cursor, depth))
+    if (!parse_value(item, cursor, depth))
         return false;
-    end = cursor->at;
+    item_end = cursor->at;
     cursor_skip_spaces(cursor);
+
+    /* A pattern in braces is a map if its first item is followed by a colon. */
     if (is_first && pattern->kind == PATTERN_SET && cursor_peek(cursor) == ':')
         pattern->kind = PATTERN_MAP;
     if (pattern->kind != PATTERN_MAP)
         return true;
-    if (key->kind == PATTERN_NAME && vars_checkpoint(cursor->names) > mark) { /* keys cannot bind variables */
-        vars_rollback(cursor->names, mark);
-        return cursor_check_variable_defined(cursor, at, key->text);
+
+    /* The item is a key, which cannot capture. If it declared a variable, report that as undefined. */
+    if (item->kind == PATTERN_NAME && vars_checkpoint(cursor->names) > checkpoint) {
+        vars_rollback(cursor->names, checkpoint);
+        return cursor_check_variable_defined(cursor, item_begin, item->text);
     }
     if (!cursor_consume(cursor, ":"))
-        return cursor_fail(cursor, end, "expected \":\" and a value after the map key");
-    if (key->kind != PATTERN_BULK && key->kind != PATTERN_NAME && cursor->names != NULL)
-        return cursor_fail(cursor, at, "a map key must be \"text\" or $name");
+        return cursor_fail(cursor, item_end, "expected \":\" and a value after the map key");
+    if (item->kind != PATTERN_BULK && item->kind != PATTERN_NAME && cursor->names != NULL)
+        return cursor_fail(cursor, item_begin, "a map key must be \"text\" or $name");
+
     return parse_value(add_item(pattern, cursor), cursor, depth);
 }
 
+/* Consumes the comma that precedes every item but the first. Fails if the comma is missing, or if the
+ * collection continues after `...`. `close` is the closing bracket, for the error message. */
+static bool parse_separator(const struct pattern *pattern, struct cursor *cursor, char close)
+{
+    struct bytes next = error_excerpt(cursor, cursor->at);
+
+    if (pattern->has_more)
+        return cursor_fail(cursor, cursor->at, "expected %c before %.*s", close, BYTES_ARG(next));
+    if (pattern->count > 0 && !cursor_consume(cursor, ","))
+        return cursor_fail(cursor, cursor->at, "expected , or %c before %.*s", close, BYTES_ARG(next));
+    cursor_skip_spaces(cursor);
+    return true;
+}
+
+/* Parses an array, set or map, including its brackets. */
 static bool parse_collection(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     const char *begin = cursor->at++;
-    char close = *begin == '[' ? ']' : '}';
+    bool is_array = *begin == '[';
+    char close = is_array ? ']' : '}';
 
-    pattern->kind = *begin == '[' ? PATTERN_ARRAY : PATTERN_SET;
     if (depth == DEPTH_MAX)
         return cursor_fail(cursor, begin, "brackets are nested more than %d levels deep", DEPTH_MAX);
-    for (;;) {
-        cursor_skip_spaces(cursor);
-        if (cursor_peek(cursor) == close) {
-            cursor->at++;
-            return true;
-        }
-        if (!cursor_is_at_end(cursor) && (pattern->has_more || (pattern->count > 0 && *cursor->at != ','))) {
-            struct bytes next = error_excerpt(cursor, cursor->at);
+    pattern->kind = is_array ? PATTERN_ARRAY : PATTERN_SET; /* parse_item may turn a set into a map */
 
-            return cursor_fail(cursor, cursor->at, "expected %s%c before %.*s",
-                               pattern->has_more ? "" : ", or ", close, BYTES_ARG(next));
-        }
-        if (!cursor_is_at_end(cursor) && pattern->count > 0)
-            cursor->at++;
-        cursor_skip_spaces(cursor);
+    cursor_skip_spaces(cursor);
+    while (cursor_peek(cursor) != close) {
+        if (!cursor_is_at_end(cursor) && !parse_separator(pattern, cursor, close))
+            return false;
         if (cursor_is_at_end(cursor))
             return cursor_fail(cursor, begin, "missing closing %c", close);
+
         if (cursor->names != NULL && cursor_consume(cursor, "..."))
             pattern->has_more = true;
         else if (!parse_item(pattern, cursor, depth + 1))
             return false;
+        cursor_skip_spaces(cursor);
     }
+
+    cursor->at++;
+    return true;
 }
 
+/* Calls the parser that the first character selects. The cursor must not be at the end of the input. */
 static bool parse_value_by_prefix(struct pattern *pattern, struct cursor *cursor, int depth)
 {
-    bool is_error = cursor->end - cursor->at > 1 && isupper((unsigned char)cursor->at[1]);
+    char prefix = *cursor->at;
 
-    if (cursor->names == NULL && strchr("/$!", *cursor->at) != NULL)
+    /* Without variables, the pattern is a reply to inject, which cannot be a regex, variable or failure. */
+    if (cursor->names == NULL && is_char_in_set(prefix, "/$!"))
         return false;
-    switch (*cursor->at) {
+
+    switch (prefix) {
     case '"':
         pattern->kind = PATTERN_BULK;
         return word_parse_quoted(&pattern->string, cursor);
@@ -296,27 +371,29 @@ static bool parse_value_by_prefix(struct pattern *pattern, struct cursor *cursor
     case '+':
         return parse_status(pattern, cursor, depth);
     case '-':
-        if (!is_error)
-            return parse_range(pattern, cursor);
-        pattern->text = parse_status_or_error_text(cursor, depth > 0);
-        pattern->kind =
-            memchr(pattern->text.data, ' ', pattern->text.size) != NULL ? PATTERN_ERROR : PATTERN_ERROR_CODE;
-        return true;
+        /* An uppercase letter distinguishes an error code from a negative number. */
+        if (cursor->end - cursor->at > 1 && isupper((unsigned char)cursor->at[1]))
+            return parse_error(pattern, cursor, depth);
+        return parse_range(pattern, cursor);
     case '!':
         return parse_failure_pattern(pattern, cursor, depth);
     case '[':
     case '{':
         return parse_collection(pattern, cursor, depth);
     default:
-        return is_digit(*cursor->at) ? parse_range(pattern, cursor) : parse_constant(pattern, cursor);
+        if (is_digit(prefix))
+            return parse_range(pattern, cursor);
+        return parse_constant(pattern, cursor);
     }
 }
 
+/* Parses any pattern and records its source text. `depth` is the number of enclosing brackets. */
 static bool parse_value(struct pattern *pattern, struct cursor *cursor, int depth)
 {
     cursor_skip_spaces(cursor);
     if (cursor_is_at_end(cursor))
         return cursor_fail(cursor, cursor->at, "expected a value");
+
     pattern->source.data = cursor->at;
     if (!parse_value_by_prefix(pattern, cursor, depth))
         return report_missing_value(cursor, pattern->source.data); /* does not overwrite an earlier error */
@@ -330,13 +407,13 @@ bool pattern_parse(struct pattern *pattern, struct cursor *cursor)
     if (!parse_value(pattern, cursor, 0))
         return false;
     cursor_skip_spaces(cursor);
-    return cursor_is_at_end(cursor) || cursor_fail(cursor, cursor->at, "unexpected text after the value");
+    if (!cursor_is_at_end(cursor))
+        return cursor_fail(cursor, cursor->at, "unexpected text after the value");
+    return true;
 }
 
 bool pattern_to_reply(const struct pattern *pattern, struct cursor *cursor, struct buffer *out)
 {
-    bool is_literal = pattern->low == pattern->high;
-
     switch (pattern->kind) {
     case PATTERN_NIL:
         reply_nil(out);
@@ -345,6 +422,8 @@ bool pattern_to_reply(const struct pattern *pattern, struct cursor *cursor, stru
         reply_nil_array(out);
         break;
     case PATTERN_INTEGER:
+        if (pattern->low != pattern->high)
+            return report_missing_value(cursor, pattern->source.data);
         reply_integer(out, pattern->low);
         break;
     case PATTERN_BULK:
@@ -366,7 +445,7 @@ bool pattern_to_reply(const struct pattern *pattern, struct cursor *cursor, stru
                 return false;
         break;
     default:
-        is_literal = false;
+        return report_missing_value(cursor, pattern->source.data);
     }
-    return is_literal || report_missing_value(cursor, pattern->source.data);
+    return true;
 }

@@ -24,9 +24,9 @@ bool cursor_fail(struct cursor *cursor, const char *at, const char *format, ...)
 void error_add_suggestion(char *error, size_t size, struct bytes word, const char *(*usage)(int index))
 {
     size_t used = strlen(error);
-    const char *line;
 
-    for (int i = 0; (line = usage(i)) != NULL; i++) {
+    for (int i = 0; usage(i) != NULL; i++) {
+        const char *line = usage(i);
         struct bytes name = {line, strcspn(line, " =")};
 
         if (bytes_differ_by_typo(word, name))
@@ -71,19 +71,20 @@ static bool is_name_start(char c)
 /* Variable names are C identifiers with an optional lowercase suffix after a dot, as in $A.port. */
 struct bytes scan_variable_name(const char *at, const char *end)
 {
-    const char *dot, *p = at;
+    const char *next = at;
 
-    if (p == end || !is_name_start(*p))
+    if (next == end || !is_name_start(*next))
         return (struct bytes){at, 0};
-    while (p < end && (is_name_start(*p) || is_digit(*p)))
-        p++;
-    dot = p;
-    if (p < end && *p == '.')
-        for (p++; p < end && islower((unsigned char)*p);)
-            p++;
-    if (p == dot + 1)
-        p = dot;
-    return (struct bytes){at, (size_t)(p - at)};
+    while (next < end && (is_name_start(*next) || is_digit(*next)))
+        next++;
+
+    /* A dot is part of the name only if a suffix follows it. */
+    if (end - next >= 2 && next[0] == '.' && islower((unsigned char)next[1])) {
+        next++;
+        while (next < end && islower((unsigned char)*next))
+            next++;
+    }
+    return (struct bytes){at, (size_t)(next - at)};
 }
 
 size_t scan_lowercase_name(const char *text)
@@ -94,27 +95,30 @@ size_t scan_lowercase_name(const char *text)
 bool cursor_check_variable_defined(struct cursor *cursor, const char *at, struct bytes name)
 {
     assert(cursor->names != NULL);
-    return vars_get(cursor->names, name, NULL) ||
-           cursor_fail(cursor, at, "undefined variable $%.*s", BYTES_ARG(name));
+    if (vars_get(cursor->names, name, NULL))
+        return true;
+    return cursor_fail(cursor, at, "undefined variable $%.*s", BYTES_ARG(name));
 }
 
 bool cursor_parse_integer(struct cursor *cursor, int64_t *integer)
 {
-    const char *begin = cursor->at, *digits;
+    const char *begin = cursor->at;
 
     cursor_consume(cursor, "-");
-    digits = cursor->at;
+    if (!is_digit(cursor_peek(cursor)))
+        return false;
     while (is_digit(cursor_peek(cursor)))
         cursor->at++;
-    return cursor->at > digits &&
-           bytes_to_integer((struct bytes){begin, (size_t)(cursor->at - begin)}, integer);
+    return bytes_to_integer((struct bytes){begin, (size_t)(cursor->at - begin)}, integer);
 }
 
 bool cursor_parse_bounded_integer(struct cursor *cursor, struct bytes word, const char *what, int64_t low,
                                   int64_t high, int64_t *number)
 {
-    if (word.size > 0 && word.data[0] != '+' && bytes_to_integer(word, number) && *number >= low &&
-        *number <= high)
+    /* bytes_to_integer follows Disque in accepting an empty string and a plus sign, but scenarios do not. */
+    bool is_integer = word.size > 0 && word.data[0] != '+' && bytes_to_integer(word, number);
+
+    if (is_integer && *number >= low && *number <= high)
         return true;
     return cursor_fail(cursor, word.data, "%s must be a number from %" PRId64 " to %" PRId64 ", got \"%.*s\"",
                        what, low, high, BYTES_ARG(word));
@@ -122,8 +126,9 @@ bool cursor_parse_bounded_integer(struct cursor *cursor, struct bytes word, cons
 
 bool cursor_parse_duration(struct cursor *cursor, struct bytes word, int64_t *duration_us)
 {
-    return duration_parse(word, duration_us) ||
-           cursor_fail(cursor, word.data,
+    if (duration_parse(word, duration_us))
+        return true;
+    return cursor_fail(cursor, word.data,
                        "expected a duration with a unit, such as 50ms, 10s, 5m, 2h or 1d, got \"%.*s\"",
                        BYTES_ARG(word));
 }
@@ -156,13 +161,17 @@ static bool add_variable_reference(struct word *word, struct cursor *cursor, con
 /* Returns the name in a ${name} reference at the cursor, or an empty string if there is no reference. */
 static struct bytes peek_braced_name(const struct cursor *cursor)
 {
-    struct bytes name = {0};
+    struct bytes rest = {cursor->at, (size_t)(cursor->end - cursor->at)};
+    struct bytes name;
+    const char *name_end;
 
-    if (cursor->names != NULL && cursor->end - cursor->at >= 4 && cursor->at[0] == '$' &&
-        cursor->at[1] == '{')
-        name = scan_variable_name(cursor->at + 2, cursor->end);
-    if (name.size > 0 && (name.data + name.size == cursor->end || name.data[name.size] != '}'))
-        name.size = 0;
+    if (cursor->names == NULL || !bytes_has_prefix(rest, "${"))
+        return bytes_of("");
+
+    name = scan_variable_name(cursor->at + strlen("${"), cursor->end);
+    name_end = name.data + name.size;
+    if (name_end == cursor->end || *name_end != '}')
+        return bytes_of("");
     return name;
 }
 
@@ -173,12 +182,15 @@ bool word_parse_char(struct word *word, struct cursor *cursor, enum name_form fo
 
     assert(!cursor_is_at_end(cursor));
     if (name.size > 0) {
-        cursor->at = name.data + name.size + 1;
+        cursor->at = name.data + name.size + strlen("}");
         return add_variable_reference(word, cursor, at, name, form);
     }
+
+    /* \$ is a literal dollar sign, so skip the backslash. */
     if (at[0] == '\\' && cursor->end - at > 1 && at[1] == '$')
         cursor->at++;
-    word_add(word, cursor, (struct bytes){cursor->at++, 1});
+    word_add(word, cursor, (struct bytes){cursor->at, 1});
+    cursor->at++;
     return true;
 }
 
@@ -195,19 +207,23 @@ static void parse_escape(struct word *word, struct cursor *cursor)
 bool word_parse_quoted(struct word *word, struct cursor *cursor)
 {
     const char *begin = cursor->at++;
+    char quote = *begin;
 
-    assert(*begin == '"' || *begin == '\'');
+    assert(quote == '"' || quote == '\'');
+
     /* Start with an empty part, so that even "" produces a word with one part. */
     add_word_part(word, cursor, (struct word_part){.text = {cursor->at, 0}});
+
     while (cursor->at < cursor->end && *cursor->at != '\n') {
         const char *at = cursor->at;
         bool is_escape = *at == '\\' && cursor->end - at > 1 && at[1] != '\n';
 
-        if (*at == *begin) {
+        if (*at == quote) {
             cursor->at++;
             return true;
         }
-        if (is_escape && *begin == '"') {
+
+        if (is_escape && quote == '"') {
             cursor->at++;
             parse_escape(word, cursor);
         } else if (is_escape && at[1] == '\'') {
@@ -248,17 +264,23 @@ void string_print(struct bytes string, struct buffer *out)
     buffer_add_char(out, '"');
 }
 
+/* Returns true if `word` is empty, looks like a comment or contains a special or invisible character. */
+static bool needs_quotes(struct bytes word)
+{
+    if (word.size == 0 || word.data[0] == '#')
+        return true;
+    for (size_t i = 0; i < word.size; i++)
+        if (!isgraph((unsigned char)word.data[i]) || is_char_in_set(word.data[i], "\"'\\$"))
+            return true;
+    return false;
+}
+
 void word_print(struct bytes word, struct buffer *out)
 {
-    size_t plain = 0;
-
-    while (plain < word.size && isgraph((unsigned char)word.data[plain]) &&
-           strchr("\"'\\$", word.data[plain]) == NULL)
-        plain++;
-    if (plain == word.size && plain > 0 && word.data[0] != '#')
-        buffer_add_bytes(out, word);
-    else
+    if (needs_quotes(word))
         string_print(word, out);
+    else
+        buffer_add_bytes(out, word);
 }
 
 void word_expand(const struct word *word, const struct vars *vars, struct buffer *out)
@@ -267,8 +289,10 @@ void word_expand(const struct word *word, const struct vars *vars, struct buffer
         const struct word_part *part = &word->parts[i];
         struct bytes text = part->text;
 
+        /* An unbound variable expands to nothing. */
         if (part->is_name && !vars_get(vars, part->text, &text))
             continue;
+
         if (part->form == NAME_PLAIN)
             buffer_add_bytes(out, text);
         else if (part->form == NAME_ESCAPED)
@@ -317,51 +341,79 @@ struct word *words_add(struct words *words, struct cursor *cursor)
 /* Returns the variable name if the word at the cursor is exactly $name, or an empty string otherwise. */
 static struct bytes peek_bare_name(const struct cursor *cursor)
 {
-    struct bytes name = {0};
+    struct bytes name;
+    const char *name_end;
 
-    if (cursor->names != NULL && cursor_peek(cursor) == '$')
-        name = scan_variable_name(cursor->at + 1, cursor->end);
-    if (name.size > 0 && name.data + name.size < cursor->end && !is_space(name.data[name.size]))
-        name.size = 0;
+    if (cursor->names == NULL || cursor_peek(cursor) != '$')
+        return bytes_of("");
+
+    name = scan_variable_name(cursor->at + 1, cursor->end);
+    name_end = name.data + name.size;
+    if (name_end < cursor->end && !is_space(*name_end))
+        return bytes_of("");
     return name;
+}
+
+static bool is_key_char(char c)
+{
+    return islower((unsigned char)c) || is_digit(c) || is_char_in_set(c, "_-.");
 }
 
 /* Returns the key if the cursor is at a KEY=VALUE option, or an empty string otherwise. */
 static struct bytes peek_option_key(const struct cursor *cursor)
 {
-    const char *p = cursor->at;
+    const char *key_end = cursor->at;
 
-    while (p < cursor->end &&
-           (islower((unsigned char)*p) || is_digit(*p) || *p == '_' || *p == '-' || *p == '.'))
-        p++;
-    return (struct bytes){cursor->at, p < cursor->end && *p == '=' ? (size_t)(p - cursor->at) : 0};
+    while (key_end < cursor->end && is_key_char(*key_end))
+        key_end++;
+    if (key_end == cursor->end || *key_end != '=')
+        return (struct bytes){cursor->at, 0};
+    return (struct bytes){cursor->at, (size_t)(key_end - cursor->at)};
 }
 
-/* Parses one word and skips any trailing whitespace. The cursor must be at the start of the word. */
+static bool is_at_word_end(const struct cursor *cursor)
+{
+    return cursor_is_at_end(cursor) || is_space(*cursor->at);
+}
+
+static bool is_at_quote(const struct cursor *cursor)
+{
+    return cursor_peek(cursor) == '"' || cursor_peek(cursor) == '\'';
+}
+
+/* Parses one word and skips any trailing whitespace. The cursor must be at the start of the word. If
+ * `allow_key` is true, a KEY= prefix is stored in word->key. */
 static bool parse_word(struct words *words, struct cursor *cursor, bool allow_key)
 {
     struct word *word = words_add(words, cursor);
     struct bytes name;
 
-    assert(!cursor_is_at_end(cursor) && !is_space(*cursor->at));
-    word->is_quoted = *cursor->at == '"' || *cursor->at == '\'';
+    assert(!is_at_word_end(cursor));
+    word->is_quoted = is_at_quote(cursor);
     word->key = allow_key ? peek_option_key(cursor) : bytes_of("");
     if (word->key.size > 0)
-        cursor->at += word->key.size + 1;
+        cursor->at += word->key.size + strlen("=");
+
+    /* A variable needs no braces if it is the whole value. */
     name = peek_bare_name(cursor);
     if (name.size > 0) {
+        if (!add_variable_reference(word, cursor, cursor->at, name, NAME_PLAIN))
+            return false;
         cursor->at = name.data + name.size;
-        if (!add_variable_reference(word, cursor, name.data - 1, name, NAME_PLAIN))
-            return false;
     }
-    while (cursor->at < cursor->end && !is_space(*cursor->at)) {
-        bool is_quoted = *cursor->at == '"' || *cursor->at == '\'';
 
-        if (!(is_quoted ? word_parse_quoted(word, cursor) : word_parse_char(word, cursor, NAME_PLAIN)))
+    while (!is_at_word_end(cursor) && !is_at_quote(cursor))
+        if (!word_parse_char(word, cursor, NAME_PLAIN))
             return false;
-        if (is_quoted && cursor->at < cursor->end && !is_space(*cursor->at))
+
+    /* A quote can open in the middle of a word, but the closing quote must end the word. */
+    if (is_at_quote(cursor)) {
+        if (!word_parse_quoted(word, cursor))
+            return false;
+        if (!is_at_word_end(cursor))
             return cursor_fail(cursor, cursor->at, "expected a space after the closing quote");
     }
+
     cursor_skip_spaces(cursor);
     return true;
 }
@@ -398,78 +450,115 @@ enum lex_state {
     IN_OTHER, /* after a string, or inside or after any other value */
 };
 
-static bool is_char_in_set(char c, const char *characters)
-{
-    return c != '\0' && strchr(characters, c) != NULL;
-}
-
+/* Returns the state that follows the character `c` of a pattern, and updates the bracket nesting depth. */
 static enum lex_state next_lexer_state(enum lex_state state, char c, int *depth)
 {
     bool ends_line = *depth > 0 && is_char_in_set(c, ",]}");
 
-    if (state == IN_REGEX || is_space(c) || (state == IN_LINE && !ends_line))
+    /* Punctuation has no structural meaning inside a regex, status, error or string. */
+    if (state == IN_REGEX || is_space(c))
         return state;
+    if (state == IN_LINE && !ends_line)
+        return IN_LINE;
     if (state == IN_STRING)
         return c == '"' ? IN_OTHER : IN_STRING;
-    *depth += (c == '[' || c == '{') - (c == ']' || c == '}');
-    if (is_char_in_set(c, "[{,:"))
+
+    switch (c) {
+    case '[':
+    case '{':
+        (*depth)++;
         return AT_VALUE;
-    if (state == AT_VALUE && is_char_in_set(c, "\"+-/"))
-        return c == '"' ? IN_STRING : c == '/' ? IN_REGEX : IN_LINE;
-    return IN_OTHER;
+    case ']':
+    case '}':
+        (*depth)--;
+        return IN_OTHER;
+    case ',':
+    case ':':
+        return AT_VALUE;
+    case '"':
+        return state == AT_VALUE ? IN_STRING : IN_OTHER;
+    case '/':
+        return state == AT_VALUE ? IN_REGEX : IN_OTHER;
+    case '+':
+    case '-':
+        return state == AT_VALUE ? IN_LINE : IN_OTHER;
+    default:
+        return IN_OTHER;
+    }
+}
+
+/* Returns true if the rest of the line is whitespace followed by `for DURATION`. */
+static bool is_at_for_clause(const struct cursor *cursor)
+{
+    struct cursor ahead = *cursor;
+    int64_t duration_us;
+
+    if (!is_space(cursor_peek(&ahead)) || !bytes_equal_text(cursor_next_word(&ahead), "for"))
+        return false;
+    if (!duration_parse(cursor_next_word(&ahead), &duration_us))
+        return false;
+    return cursor_next_word(&ahead).size == 0;
 }
 
 /* Returns the end of a status or error, which extends to a trailing `for DURATION` or the end of the line. */
 static const char *find_status_end(const struct cursor *cursor)
 {
-    struct cursor at = *cursor;
-    int64_t duration_us;
+    struct cursor ahead = *cursor;
 
-    for (; !cursor_is_at_end(&at); at.at++) {
-        struct cursor end = at;
-
-        if (is_space(*at.at) && bytes_equal_text(cursor_next_word(&end), "for") &&
-            duration_parse(cursor_next_word(&end), &duration_us) && cursor_next_word(&end).size == 0)
-            break;
-    }
-    return at.at;
+    while (!cursor_is_at_end(&ahead) && !is_at_for_clause(&ahead))
+        ahead.at++;
+    return ahead.at;
 }
 
 /* Parses a variable in a pattern. $name stands for a whole string or status, and ${name} for a substring. */
 static bool parse_pattern_variable(struct word *word, struct cursor *cursor, enum lex_state state)
 {
-    const char *at = cursor->at;
+    const char *dollar = cursor->at;
+    bool starts_status = state == IN_LINE && dollar[-1] == '+';
     struct bytes name = {0};
 
-    if (cursor->names != NULL && (state == AT_VALUE || (state == IN_LINE && at[-1] == '+')))
-        name = scan_variable_name(at + 1, cursor->end);
+    if (cursor->names != NULL && (state == AT_VALUE || starts_status))
+        name = scan_variable_name(dollar + 1, cursor->end);
     if (name.size == 0)
         return word_parse_char(word, cursor, state == IN_STRING ? NAME_ESCAPED : NAME_PLAIN);
+
     cursor->at = name.data + name.size;
-    return add_variable_reference(word, cursor, at, name, state == AT_VALUE ? NAME_QUOTED : NAME_PLAIN);
+    return add_variable_reference(word, cursor, dollar, name, starts_status ? NAME_PLAIN : NAME_QUOTED);
 }
 
+/* Parses a pattern as a single word. Its text is kept verbatim for pattern_parse, except for variables. */
 static bool parse_pattern_word(struct words *words, struct cursor *cursor)
 {
     struct word *word = words_add(words, cursor);
-    bool is_line = is_char_in_set(*cursor->at, "+-");
-    const char *end = is_line ? find_status_end(cursor) : cursor->end;
+    bool is_status_or_error = is_char_in_set(*cursor->at, "+-");
+    const char *end = is_status_or_error ? find_status_end(cursor) : cursor->end;
     enum lex_state state = AT_VALUE;
     int depth = 0;
 
-    while (cursor->at < end && (is_line || state == IN_STRING || depth > 0 || !is_space(*cursor->at))) {
+    while (cursor->at < end) {
         const char *at = cursor->at;
-        size_t size = state != IN_LINE && *at == '\\' && end - at > 1 ? 2 : 1;
+        bool allows_spaces = is_status_or_error || state == IN_STRING || depth > 0;
 
-        if (*at != '$') {
-            word_add(word, cursor, (struct bytes){at, size});
-            cursor->at += size;
-        } else if (!parse_pattern_variable(word, cursor, state)) {
-            return false;
+        if (is_space(*at) && !allows_spaces)
+            break;
+
+        /* An escaped character does not affect the state. Statuses and errors have no escapes. */
+        if (*at == '\\' && state != IN_LINE && end - at > 1) {
+            word_add(word, cursor, (struct bytes){at, 2});
+            cursor->at += 2;
+            continue;
         }
-        if (size == 1)
-            state = next_lexer_state(state, *at, &depth);
+
+        if (*at == '$') {
+            if (!parse_pattern_variable(word, cursor, state))
+                return false;
+        } else {
+            word_add(word, cursor, (struct bytes){at, 1});
+            cursor->at++;
+        }
+        state = next_lexer_state(state, *at, &depth);
     }
+
     cursor_skip_spaces(cursor);
     return true;
 }
@@ -495,13 +584,18 @@ static bool is_pattern_expected(const struct words *words, char next)
 
 bool words_parse_step_args(struct words *words, struct cursor *cursor)
 {
-    bool ok = true;
-
     cursor_skip_spaces(cursor);
-    while (ok && !cursor_is_at_end(cursor))
-        ok = is_pattern_expected(words, *cursor->at) ? parse_pattern_word(words, cursor)
-                                                     : parse_word(words, cursor, false);
-    return ok;
+    while (!cursor_is_at_end(cursor)) {
+        bool ok;
+
+        if (is_pattern_expected(words, *cursor->at))
+            ok = parse_pattern_word(words, cursor);
+        else
+            ok = parse_word(words, cursor, false);
+        if (!ok)
+            return false;
+    }
+    return true;
 }
 
 bool words_contain_nul(const struct words *words, const struct vars *vars)
