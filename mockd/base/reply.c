@@ -5,16 +5,20 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { HEADER_MAX = 24 };
+enum {
+    HEADER_MAX = 24, /* room for a type byte, a 64-bit integer and CRLF */
+    CRLF_SIZE = 2,
+};
 
 void reply_status_bytes(struct buffer *out, struct bytes text)
 {
-    char *line = buffer_reserve(out, text.size + 3);
+    size_t size = 1 + text.size + CRLF_SIZE;
+    char *line = buffer_reserve(out, size);
 
     line[0] = '+';
     memcpy(line + 1, text.data, text.size);
-    memcpy(line + 1 + text.size, "\r\n", 2);
-    out->size += text.size + 3;
+    memcpy(line + 1 + text.size, "\r\n", CRLF_SIZE);
+    out->size += size;
 }
 
 void reply_status(struct buffer *out, const char *text)
@@ -50,22 +54,29 @@ void reply_error(struct buffer *out, const char *format, ...)
  * than executing most commands. */
 static size_t format_header(char header[HEADER_MAX], char type, int64_t value)
 {
-    char digits[HEADER_MAX];
-    uint64_t rest = value < 0 ? -(uint64_t)value : (uint64_t)value;
-    size_t count = 0, size = 0;
+    char reversed_digits[HEADER_MAX];
+    uint64_t magnitude = value < 0 ? -(uint64_t)value : (uint64_t)value;
+    size_t digit_count = 0;
+    size_t size = 0;
 
-    if (value >= 0 && value < 10) { /* fast path for a single digit */
-        memcpy(header, (char[]){type, (char)('0' + value), '\r', '\n'}, 4);
-        return 4;
+    /* Fast path for a single digit. */
+    if (value >= 0 && value < 10) {
+        const char line[] = {type, (char)('0' + value), '\r', '\n'};
+
+        memcpy(header, line, sizeof(line));
+        return sizeof(line);
     }
-    do
-        digits[count++] = (char)('0' + rest % 10);
-    while ((rest /= 10) > 0);
+
+    do {
+        reversed_digits[digit_count++] = (char)('0' + magnitude % 10);
+        magnitude /= 10;
+    } while (magnitude > 0);
+
     header[size++] = type;
     if (value < 0)
         header[size++] = '-';
-    while (count > 0)
-        header[size++] = digits[--count];
+    while (digit_count > 0)
+        header[size++] = reversed_digits[--digit_count];
     header[size++] = '\r';
     header[size++] = '\n';
     return size;
@@ -81,11 +92,11 @@ void reply_bulk(struct buffer *out, struct bytes bytes)
     char *end;
 
     out->size += format_header(buffer_reserve(out, HEADER_MAX), '$', (int64_t)bytes.size);
-    end = buffer_reserve(out, bytes.size + 2);
+    end = buffer_reserve(out, bytes.size + CRLF_SIZE);
     if (bytes.size > 0)
         memcpy(end, bytes.data, bytes.size);
-    memcpy(end + bytes.size, "\r\n", 2);
-    out->size += bytes.size + 2;
+    memcpy(end + bytes.size, "\r\n", CRLF_SIZE);
+    out->size += bytes.size + CRLF_SIZE;
 }
 
 void reply_text(struct buffer *out, const char *text)
@@ -151,7 +162,8 @@ void reply_bulk_array(struct buffer *out, const struct bytes *list, size_t count
 
 void reply_lines(struct buffer *out, struct bytes text)
 {
-    size_t at = out->size, count = 0;
+    size_t at = out->size;
+    size_t count = 0;
 
     for (; text.size > 0; count++)
         reply_bulk(out, bytes_next_token(&text, '\n'));
@@ -160,16 +172,20 @@ void reply_lines(struct buffer *out, struct bytes text)
 
 void reply_lines_truncated(struct buffer *out, struct bytes text, uint64_t count, const char *gap)
 {
-    size_t at = out->size, line_count = 0;
+    size_t at = out->size;
+    size_t line_count = 0;
 
     for (struct bytes rest = text; rest.size > 0; line_count++)
         bytes_next_token(&rest, '\n');
+
     for (size_t i = 0; i < line_count; i++) {
         struct bytes line = bytes_next_token(&text, '\n');
+        bool is_in_head = i < count;
+        bool is_in_tail = line_count - i <= count;
 
-        if (i < count || line_count - i <= count)
+        if (is_in_head || is_in_tail)
             reply_bulk(out, line);
-        else if (i == count)
+        else if (i == count) /* the first omitted line */
             reply_text(out, gap);
     }
     reply_wrap_in_array(out, at);
@@ -194,31 +210,38 @@ void reply_add_integer_field(struct buffer *out, const char *name, int64_t value
 
 /* ---- Reply parsing for background clients and transcripts ---- */
 
-enum { CRLF_SIZE = 2 }; /* length of the CRLF terminator */
-
 int token_parse(struct bytes *bytes, struct token *token)
 {
-    const char *end;
+    const char *line_end;
     struct bytes rest;
 
     if (bytes->size == 0)
         return 0;
-    if (memchr("+-:$*", bytes->data[0], 5) == NULL)
+    if (!is_char_in_set(bytes->data[0], "+-:$*"))
         return -1;
-    if ((end = memmem(bytes->data, bytes->size, "\r\n", CRLF_SIZE)) == NULL)
+
+    /* Every token starts with a line that consists of the type byte and some text. */
+    line_end = memmem(bytes->data, bytes->size, "\r\n", CRLF_SIZE);
+    if (line_end == NULL)
         return 0;
     token->type = bytes->data[0];
-    token->text = (struct bytes){bytes->data + 1, (size_t)(end - bytes->data) - 1};
-    rest = bytes_skip_prefix(*bytes, token->text.size + 1 + CRLF_SIZE);
-    if (strchr(":$*", token->type) != NULL &&
-        (token->text.size == 0 || !bytes_to_integer(token->text, &token->number)))
-        return -1;
+    token->text = (struct bytes){bytes->data + 1, (size_t)(line_end - bytes->data) - 1};
+    rest = bytes_skip_prefix(*bytes, 1 + token->text.size + CRLF_SIZE);
+
+    /* Except in a status or error, the text is a number. */
+    if (token->type != '+' && token->type != '-') {
+        if (token->text.size == 0 || !bytes_to_integer(token->text, &token->number))
+            return -1;
+    }
+
+    /* Unless it is null, a bulk string continues with its payload. */
     if (token->type == '$' && token->number >= 0) {
         token->text = (struct bytes){rest.data, (size_t)token->number};
         if (rest.size < token->text.size + CRLF_SIZE)
             return 0;
         rest = bytes_skip_prefix(rest, token->text.size + CRLF_SIZE);
     }
+
     *bytes = rest;
     return 1;
 }
@@ -226,17 +249,22 @@ int token_parse(struct bytes *bytes, struct token *token)
 ssize_t reply_size(struct bytes bytes)
 {
     struct bytes rest = bytes;
-    struct token token;
+    int64_t tokens_left = 1;
 
-    for (int64_t remaining = 1; remaining > 0; remaining--) {
+    while (tokens_left > 0) {
+        struct token token;
         int rc = token_parse(&rest, &token);
 
         if (rc <= 0)
             return rc;
-        if (token.type == '*' && token.number > (int64_t)rest.size)
-            return 0; /* incomplete, because each element needs at least one byte */
-        if (token.type == '*' && token.number > 0)
-            remaining += token.number;
+        tokens_left--;
+
+        if (token.type == '*' && token.number > 0) {
+            /* Each element needs at least one byte. This check also keeps tokens_left from overflowing. */
+            if (token.number > (int64_t)rest.size)
+                return 0;
+            tokens_left += token.number;
+        }
     }
     return (ssize_t)(bytes.size - rest.size);
 }

@@ -11,6 +11,7 @@ enum {
     RETAINED_ARGS_MAX = 1024,   /* largest argv capacity retained between requests */
     HEADER_MAX = 32,            /* maximum size of a length header, in bytes */
     FAST_HEADER_MAX = 10,       /* maximum header size for the fast path, excluding CRLF */
+    CRLF_SIZE = 2,
 };
 
 void resp_fini(struct resp *resp)
@@ -20,19 +21,21 @@ void resp_fini(struct resp *resp)
     *resp = (struct resp){0};
 }
 
-/* Compacts a full buffer only if at least half has been consumed, which keeps the cost per byte constant. */
 void resp_feed(struct resp *resp, const void *bytes, size_t size)
 {
     struct buffer *in = &resp->in;
+    bool is_full = in->capacity - in->size <= size;
 
-    if (in->capacity - in->size <= size && resp->start >= in->size - resp->start) {
+    /* Compact the buffer only if at least half has been consumed, which keeps the cost per byte constant. */
+    if (is_full && resp->start >= resp_unread_size(resp)) {
         buffer_consume(in, resp->start);
         resp->start = 0;
     }
     buffer_add(in, bytes, size);
 }
 
-#define UNBALANCED_QUOTES "ERR Protocol error: unbalanced quotes in request"
+#define UNBALANCED_QUOTES   "ERR Protocol error: unbalanced quotes in request"
+#define INVALID_BULK_LENGTH "ERR Protocol error: invalid bulk length"
 
 struct bytes resp_get_invalid_input(const struct resp *resp)
 {
@@ -57,90 +60,142 @@ static void add_arg(struct resp *resp, struct bytes arg)
     resp->argv[resp->argc++] = arg;
 }
 
+/* Parses a request that is a line of words, as typed into telnet. */
 static enum resp_result parse_inline_request(struct resp *resp)
 {
-    char *start = resp->in.data + resp->start, *end = memchr(start, '\n', resp_unread_size(resp));
-    struct line_words line = {start, end};
-    enum line_result next;
-    struct bytes word;
+    char *start = resp->in.data + resp->start;
+    char *newline = memchr(start, '\n', resp_unread_size(resp));
+    struct line_words line = {start, newline};
 
-    if (end == NULL)
-        return resp_unread_size(resp) <= RESP_LINE_MAX
-                   ? RESP_MORE
-                   : protocol_error(resp, "ERR Protocol error: too big inline request");
-    if (end > start && end[-1] == '\r')
+    if (newline == NULL) {
+        if (resp_unread_size(resp) > RESP_LINE_MAX)
+            return protocol_error(resp, "ERR Protocol error: too big inline request");
+        return RESP_MORE;
+    }
+    if (newline > start && newline[-1] == '\r')
         line.end--;
-    while ((next = line_next_word(&line, &word)) == LINE_WORD)
+    resp->start += (size_t)(newline + 1 - start);
+
+    for (;;) {
+        struct bytes word;
+        enum line_result result = line_next_word(&line, &word);
+
+        if (result == LINE_END)
+            return RESP_REQUEST;
+        if (result == LINE_BAD)
+            return protocol_error(resp, UNBALANCED_QUOTES);
         if (word.size > 0) /* Disque drops empty inline arguments (S-02) */
             add_arg(resp, word);
-    resp->start += (size_t)(end + 1 - start);
-    return next == LINE_END ? RESP_REQUEST : protocol_error(resp, UNBALANCED_QUOTES);
+    }
 }
 
-/* Parses an array or bulk length header, such as "*3\r\n", into *count. */
-static enum resp_result parse_length(struct resp *resp, struct bytes *rest, int64_t max, int64_t *count,
+/* The fast path of parse_length, which takes a third as many instructions. Returns false without consuming
+ * anything unless the header is short, complete and valid. */
+static bool parse_short_length(struct bytes *rest, int64_t max, int64_t *length)
+{
+    int64_t number = 0;
+    size_t i = 1; /* skip the type byte */
+
+    for (; i < rest->size && i < FAST_HEADER_MAX && is_digit(rest->data[i]); i++)
+        number = number * 10 + rest->data[i] - '0';
+    if (i == 1 || number > max)
+        return false;
+    if (i + 1 >= rest->size || rest->data[i] != '\r')
+        return false;
+
+    *length = number;
+    *rest = bytes_skip_prefix(*rest, i + CRLF_SIZE);
+    return true;
+}
+
+/* Consumes an array or bulk length header, such as "*3\r\n", from *rest. Returns RESP_REQUEST once the header
+ * is complete. Fails with `error` if the length is not an integer or exceeds `max`. */
+static enum resp_result parse_length(struct resp *resp, struct bytes *rest, int64_t max, int64_t *length,
                                      const char *error)
 {
-    int64_t sum = 0;
-    const char *end;
+    const char *line_end;
     struct bytes digits;
-    size_t i = 1;
+    size_t header_size;
 
-    /* Fast path for short, well-formed headers. It takes a third as many instructions as the code below. */
-    for (; i < rest->size && i < FAST_HEADER_MAX && rest->data[i] >= '0' && rest->data[i] <= '9'; i++)
-        sum = sum * 10 + rest->data[i] - '0';
-    if (i > 1 && i + 1 < rest->size && rest->data[i] == '\r' && sum <= max) {
-        *count = sum;
-        *rest = bytes_skip_prefix(*rest, i + 2);
+    if (parse_short_length(rest, max, length))
         return RESP_REQUEST;
-    }
-    end = memchr(rest->data, '\r', rest->size < HEADER_MAX ? rest->size : HEADER_MAX);
-    digits = (struct bytes){rest->data + 1, end != NULL ? (size_t)(end - rest->data - 1) : 0};
-    if (end == NULL ? rest->size < HEADER_MAX : digits.size + 3 > rest->size)
+
+    line_end = memchr(rest->data, '\r', rest->size < HEADER_MAX ? rest->size : HEADER_MAX);
+    if (line_end == NULL) {
+        if (rest->size >= HEADER_MAX)
+            return protocol_error(resp, error);
         return RESP_MORE;
-    if (digits.size == 0 || !bytes_to_integer(digits, count) || *count > max)
+    }
+
+    digits = (struct bytes){rest->data + 1, (size_t)(line_end - rest->data) - 1};
+    header_size = 1 + digits.size + CRLF_SIZE;
+    if (rest->size < header_size)
+        return RESP_MORE;
+    if (digits.size == 0 || !bytes_to_integer(digits, length) || *length > max)
         return protocol_error(resp, error);
-    *rest = bytes_skip_prefix(*rest, digits.size + 3);
+
+    *rest = bytes_skip_prefix(*rest, header_size);
     return RESP_REQUEST;
 }
 
-/* Parses the arguments received so far, first adjusting argv if the input buffer has moved. */
+/* Consumes one bulk string from *rest and adds it to argv. Returns RESP_REQUEST once it is complete. */
+static enum resp_result parse_argument(struct resp *resp, struct bytes *rest)
+{
+    enum resp_result result;
+    int64_t size;
+
+    if (rest->size > 0 && rest->data[0] != '$') {
+        snprintf(resp->error_text, sizeof(resp->error_text), "ERR Protocol error: expected '$', got '%c'",
+                 rest->data[0]);
+        return protocol_error(resp, resp->error_text);
+    }
+
+    result = parse_length(resp, rest, RESP_BULK_MAX, &size, INVALID_BULK_LENGTH);
+    if (result != RESP_REQUEST)
+        return result;
+    if (size < 0)
+        return protocol_error(resp, INVALID_BULK_LENGTH);
+    if (rest->size < (size_t)size + CRLF_SIZE)
+        return RESP_MORE;
+
+    add_arg(resp, (struct bytes){rest->data, (size_t)size});
+    *rest = bytes_skip_prefix(*rest, (size_t)size + CRLF_SIZE);
+    return RESP_REQUEST;
+}
+
+/* Parses a request that is an array of bulk strings. If the request is incomplete, the next call resumes at
+ * the first argument that is missing from argv. */
 static enum resp_result parse_multibulk(struct resp *resp)
 {
     const char *request = resp->in.data + resp->start;
     struct bytes rest = bytes_skip_prefix(buffer_bytes(&resp->in), resp->start + resp->at);
-    enum resp_result result = RESP_REQUEST;
-    int64_t size;
+    enum resp_result result;
 
-    for (size_t i = 0; resp->request != request && i < resp->argc; i++)
-        resp->argv[i].data = request + (resp->argv[i].data - resp->request);
-    resp->request = request;
-    if (resp->at == 0)
+    /* argv points into the input buffer, which resp_feed may have moved since the last call. */
+    if (request != resp->request) {
+        for (size_t i = 0; i < resp->argc; i++)
+            resp->argv[i].data = request + (resp->argv[i].data - resp->request);
+        resp->request = request;
+    }
+
+    if (resp->at == 0) {
         result = parse_length(resp, &rest, RESP_ARGS_MAX, &resp->args_left,
                               "ERR Protocol error: invalid multibulk length");
-    while (result == RESP_REQUEST && resp->args_left > 0) {
-        resp->at = (size_t)(rest.data - request);
-        if (rest.size > 0 && rest.data[0] != '$') {
-            snprintf(resp->error_text, sizeof(resp->error_text), "ERR Protocol error: expected '$', got '%c'",
-                     rest.data[0]);
-            return protocol_error(resp, resp->error_text);
-        }
-        result = parse_length(resp, &rest, RESP_BULK_MAX, &size, "ERR Protocol error: invalid bulk length");
         if (result != RESP_REQUEST)
             return result;
-        if (size < 0)
-            return protocol_error(resp, "ERR Protocol error: invalid bulk length");
-        if (rest.size < (size_t)size + 2)
-            return RESP_MORE;
-        add_arg(resp, (struct bytes){rest.data, (size_t)size});
-        rest = bytes_skip_prefix(rest, (size_t)size + 2);
+    }
+
+    while (resp->args_left > 0) {
+        resp->at = (size_t)(rest.data - request);
+        result = parse_argument(resp, &rest);
+        if (result != RESP_REQUEST)
+            return result;
         resp->args_left--;
     }
-    if (result == RESP_REQUEST) {
-        resp->start = resp->in.size - rest.size;
-        resp->at = 0;
-    }
-    return result;
+
+    resp->start = resp->in.size - rest.size;
+    resp->at = 0;
+    return RESP_REQUEST;
 }
 
 /* Resets the parser for the next request. Buffers are reused unless they have grown too large. */
@@ -152,9 +207,12 @@ static void reset_request(struct resp *resp)
         resp->capacity = 0;
     }
     resp->argc = 0;
+
+    /* Keep the input if it holds the start of another request. */
     if (resp->start < resp->in.size)
         return;
-    resp->start = resp->in.size = 0;
+    resp->start = 0;
+    resp->in.size = 0;
     if (resp->in.capacity > RETAINED_BYTES_MAX)
         buffer_fini(&resp->in);
 }
@@ -165,13 +223,20 @@ enum resp_result resp_next_request(struct resp *resp, const struct bytes **argv,
 
     if (resp->error != NULL)
         return RESP_ERROR;
+
+    /* Repeat to skip empty requests, such as blank lines. */
     do {
-        if (resp->at == 0)
+        if (resp->at == 0) /* no request is partly parsed */
             reset_request(resp);
         if (resp->in.size == 0)
             return RESP_MORE;
-        result = resp->in.data[resp->start] == '*' ? parse_multibulk(resp) : parse_inline_request(resp);
+
+        if (resp->in.data[resp->start] == '*')
+            result = parse_multibulk(resp);
+        else
+            result = parse_inline_request(resp);
     } while (result == RESP_REQUEST && resp->argc == 0);
+
     *argv = resp->argv;
     *argc = resp->argc;
     return result;

@@ -29,7 +29,7 @@ enum {
 };
 
 enum resp_result {
-    RESP_REQUEST, /* a complete request was parsed (or, within resp.c, a complete header) */
+    RESP_REQUEST, /* a complete request was parsed (or, within resp.c, a part of one) */
     RESP_MORE,    /* more input is needed */
     RESP_ERROR,   /* protocol error; all subsequent calls also return RESP_ERROR */
 };

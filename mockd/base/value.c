@@ -24,31 +24,52 @@ struct value value_make_array(struct arena *arena, size_t count)
         .kind = VALUE_ARRAY, .items = arena_new(arena, count, sizeof(struct value)), .count = count};
 }
 
-/* Parses one reply. Returns 1 on success, 0 on incomplete input or -1 on invalid input. */
+/* Converts any token other than the header of a non-null array to a value. */
+static struct value make_scalar(struct arena *arena, const struct token *token)
+{
+    switch (token->type) {
+    case ':':
+        return value_make_integer(token->number);
+    case '+':
+        return value_make_string(arena, VALUE_STATUS, token->text);
+    case '-':
+        return value_make_string(arena, VALUE_ERROR, token->text);
+    case '$':
+        if (token->number < 0)
+            return (struct value){.kind = VALUE_NIL};
+        return value_make_string(arena, VALUE_BULK, token->text);
+    default:
+        assert(token->type == '*' && token->number < 0);
+        return (struct value){.kind = VALUE_NIL_ARRAY};
+    }
+}
+
+/* Consumes one reply, which is nested in `depth` arrays. Returns 1 on success, 0 on incomplete input or -1 on
+ * invalid input. */
 static int parse_reply(struct bytes *bytes, struct arena *arena, struct value *value, int depth)
 {
-    static const enum value_kind kinds[] = {['+'] = VALUE_STATUS, ['-'] = VALUE_ERROR, ['$'] = VALUE_BULK};
     struct token token;
     int rc = token_parse(bytes, &token);
 
     if (rc <= 0)
         return rc;
-    if (token.type == ':') {
-        *value = value_make_integer(token.number);
-    } else if (token.type != '*' && (token.type != '$' || token.number >= 0)) {
-        *value = value_make_string(arena, kinds[(int)token.type], token.text);
-    } else if (token.number < 0) {
-        *value = (struct value){.kind = token.type == '$' ? VALUE_NIL : VALUE_NIL_ARRAY};
-    } else {
-        *value = (struct value){.kind = VALUE_ARRAY};
-        rc = depth < DEPTH_MAX ? 1 : -1;
-        /* Grow the array as elements are parsed, so that a huge declared length cannot exhaust memory. */
-        while (rc == 1 && (int64_t)value->count < token.number) {
-            value->items = arena_grow(arena, value->items, value->count, sizeof(*value->items));
-            rc = parse_reply(bytes, arena, &value->items[value->count++], depth + 1);
-        }
+    if (token.type != '*' || token.number < 0) {
+        *value = make_scalar(arena, &token);
+        return 1;
     }
-    return rc;
+
+    *value = (struct value){.kind = VALUE_ARRAY};
+    if (depth >= DEPTH_MAX)
+        return -1;
+
+    /* Grow the array as elements are parsed, so that a huge declared length cannot exhaust memory. */
+    while ((int64_t)value->count < token.number) {
+        value->items = arena_grow(arena, value->items, value->count, sizeof(*value->items));
+        rc = parse_reply(bytes, arena, &value->items[value->count++], depth + 1);
+        if (rc <= 0)
+            return rc;
+    }
+    return 1;
 }
 
 ssize_t value_parse(struct bytes bytes, struct arena *arena, struct value *value)
@@ -75,12 +96,20 @@ const struct value *value_get_field(const struct value *map, const char *key)
 /* Returns true if `line` can be written verbatim as a status or error in a scenario. */
 static bool is_plain_line(struct bytes line, bool is_in_array)
 {
-    bool is_plain = line.size > 0 && line.data[line.size - 1] != ' ' && line.data[0] != '$';
+    if (line.size == 0)
+        return false;
 
-    for (size_t i = 0; i < line.size; i++)
-        is_plain &=
-            (unsigned char)line.data[i] >= ' ' && (!is_in_array || strchr(",]}", line.data[i]) == NULL);
-    return is_plain;
+    /* The pattern parser would trim a trailing space, and could take a leading $ for a variable. */
+    if (line.data[line.size - 1] == ' ' || line.data[0] == '$')
+        return false;
+
+    for (size_t i = 0; i < line.size; i++) {
+        if ((unsigned char)line.data[i] < ' ')
+            return false;
+        if (is_in_array && is_char_in_set(line.data[i], ",]}"))
+            return false;
+    }
+    return true;
 }
 
 struct style {
@@ -92,6 +121,7 @@ struct style {
 /* Prints a status, error or failure, escaping control characters to make them visible. */
 static void print_line(char type, struct bytes line, struct style style, struct buffer *out)
 {
+    /* If a pattern cannot express the line, match an error by its code and anything else by a wildcard. */
     if (style.as_pattern && !is_plain_line(line, style.is_in_array)) {
         if (type != '-') {
             buffer_add_char(out, '_');
@@ -99,6 +129,7 @@ static void print_line(char type, struct bytes line, struct style style, struct 
         }
         line = bytes_next_token(&line, ' ');
     }
+
     buffer_add_char(out, type);
     for (size_t i = 0; i < line.size; i++) {
         unsigned char c = (unsigned char)line.data[i];
@@ -112,25 +143,32 @@ static void print_line(char type, struct bytes line, struct style style, struct 
 
 static bool is_wildcard_key(const struct value *key, const char *const *wildcard_keys)
 {
-    for (; wildcard_keys != NULL && *wildcard_keys != NULL; wildcard_keys++)
-        if (key->kind == VALUE_BULK && bytes_equal_text(key->text, *wildcard_keys))
+    if (wildcard_keys == NULL || key->kind != VALUE_BULK)
+        return false;
+    for (size_t i = 0; wildcard_keys[i] != NULL; i++)
+        if (bytes_equal_text(key->text, wildcard_keys[i]))
             return true;
     return false;
 }
 
+/* Appends `value` in scenario syntax, such as [+OK, 42, "text", nil]. */
 static void print_value_with_style(const struct value *value, struct style style, struct buffer *out)
 {
-    static const char types[] = {[VALUE_STATUS] = '+', [VALUE_ERROR] = '-', [VALUE_FAILURE] = '!'};
-
     switch (value->kind) {
     case VALUE_NIL:
+        buffer_add_text(out, "nil");
+        break;
     case VALUE_NIL_ARRAY:
-        buffer_add_text(out, value->kind == VALUE_NIL ? "nil" : "nil[]");
+        buffer_add_text(out, "nil[]");
         break;
     case VALUE_STATUS:
+        print_line('+', value->text, style, out);
+        break;
     case VALUE_ERROR:
+        print_line('-', value->text, style, out);
+        break;
     case VALUE_FAILURE:
-        print_line(types[value->kind], value->text, style, out);
+        print_line('!', value->text, style, out);
         break;
     case VALUE_INTEGER:
         buffer_printf(out, "%" PRId64, value->integer);
@@ -142,7 +180,8 @@ static void print_value_with_style(const struct value *value, struct style style
         style.is_in_array = true;
         buffer_add_char(out, '[');
         for (size_t i = 0; i < value->count; i++) {
-            buffer_add_text(out, i > 0 ? ", " : "");
+            if (i > 0)
+                buffer_add_text(out, ", ");
             if (i > 0 && is_wildcard_key(&value->items[i - 1], style.wildcard_keys))
                 buffer_add_char(out, '_');
             else
@@ -161,11 +200,11 @@ void value_print(const struct value *value, struct buffer *out)
 void reply_print(struct bytes bytes, const char *const *wildcard_keys, struct buffer *out)
 {
     struct arena arena = {0};
+    struct style style = {.as_pattern = true, .wildcard_keys = wildcard_keys};
     struct value value;
 
     if (value_parse(bytes, &arena, &value) > 0)
-        print_value_with_style(&value, (struct style){.as_pattern = true, .wildcard_keys = wildcard_keys},
-                               out);
+        print_value_with_style(&value, style, out);
     else
         string_print(bytes, out);
     arena_fini(&arena);
