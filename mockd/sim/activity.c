@@ -47,14 +47,16 @@ struct activity *activity_add(struct activity_list *activity, const char *name, 
     /* The new entry shadows any older entry with the same name, so free the older one if it is done. */
     if (older != NULL && older->done && older->unfinished == NULL)
         free_entry(older);
+
     entry->log = activity->log;
     entry->name = name != NULL ? xmemdup(name, strlen(name) + 1) : NULL;
     entry->text = xmemdup(text, strlen(text) + 1);
     entry->unfinished = unfinished;
     entry->owner = owner;
     entry->stop = stop;
-    list_prepend(&activity->entries, &entry->in_list);
     entry->number = ++activity->count;
+
+    list_prepend(&activity->entries, &entry->in_list);
     log_activity(entry, "begins", text);
     return entry;
 }

@@ -9,6 +9,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* Indexes of connection.ends. FORWARD is the direction away from the node that opened the channel. */
 enum { FORWARD, BACK };
 
 static void init_node(struct bus *bus, int index, const char *name, const char *host)
@@ -24,15 +25,20 @@ struct bus *bus_new(struct clock *clock, int node_count, int64_t delay_us,
                     const struct bus_transport *transport)
 {
     struct bus *bus = xcalloc(1, sizeof(*bus));
-    size_t size = (size_t)node_count + (transport != NULL ? BUS_REMOTE_MAX : 0);
-    char name[NODE_NAME_SIZE];
+    size_t remote_max = transport != NULL ? BUS_REMOTE_MAX : 0;
 
-    *bus =
-        (struct bus){.clock = clock, .node_count = node_count, .delay_us = delay_us, .transport = transport};
-    bus->nodes = xcalloc(size, sizeof(*bus->nodes)); /* never reallocated, because lists point into it */
+    bus->clock = clock;
+    bus->node_count = node_count;
+    bus->delay_us = delay_us;
+    bus->transport = transport;
     list_init(&bus->messages);
     list_init(&bus->waiting);
+
+    /* Lists point into this array, so it cannot be reallocated when remote nodes are added. */
+    bus->nodes = xcalloc((size_t)node_count + remote_max, sizeof(*bus->nodes));
     for (int i = 0; i < node_count; i++) {
+        char name[NODE_NAME_SIZE];
+
         node_name_format(i, name);
         init_node(bus, i, name, "");
     }
@@ -47,14 +53,21 @@ static bool is_remote(const struct bus *bus, int index)
 void bus_log_message(const struct bus_message *message, const char *what, const char *cause)
 {
     const struct bus *bus = message->bus;
-    enum event_kind kind = strcmp(what, "lost") == 0       ? EVENT_LOST
-                           : strcmp(what, "released") == 0 ? EVENT_RELEASED
-                                                           : EVENT_HELD;
+    enum event_kind kind;
 
-    if (message->number != 0 && bus->log != NULL)
-        log_event(bus->log, kind, .node = bus_node_name(bus, message->to),
-                  .from = bus_node_name(bus, message->from), .word = what, .by = cause,
-                  .message = message->number);
+    if (message->number == 0 || bus->log == NULL)
+        return;
+
+    if (strcmp(what, "lost") == 0)
+        kind = EVENT_LOST;
+    else if (strcmp(what, "released") == 0)
+        kind = EVENT_RELEASED;
+    else
+        kind = EVENT_HELD; /* "held" or "late" */
+
+    log_event(bus->log, kind, .node = bus_node_name(bus, message->to),
+              .from = bus_node_name(bus, message->from), .word = what, .by = cause,
+              .message = message->number);
 }
 
 static void unref_connection(struct connection *connection)
@@ -97,40 +110,47 @@ void bus_free(struct bus *bus)
         drop_message(message);
     if (bus->transport != NULL)
         bus->transport->shutdown(bus->transport->ctx);
+
     for (int i = 0; i < bus->node_count + bus->remote_count; i++) {
         free(bus->nodes[i].name);
         if (is_remote(bus, i))
-            free((char *)(uintptr_t)bus->nodes[i].host);
+            free((char *)(uintptr_t)bus->nodes[i].host); /* const because local nodes borrow theirs */
     }
     free(bus->nodes);
     free(bus);
 }
 
+static bool is_local(const struct bus *bus, int index)
+{
+    return index >= 0 && index < bus->node_count;
+}
+
 /* Returns true if both endpoints are local nodes. Faults do not apply to other links. */
 static bool is_local_message(const struct bus_message *message)
 {
-    int count = message->bus->node_count;
-
-    return message->from >= 0 && message->from < count && message->to >= 0 && message->to < count;
+    return is_local(message->bus, message->from) && is_local(message->bus, message->to);
 }
 
 static const void *find_holding_fault(const struct bus *bus, const struct bus_message *message)
 {
-    return bus->faults.find_holder != NULL && is_local_message(message)
-               ? bus->faults.find_holder(bus->faults.ctx, message)
-               : NULL;
+    if (bus->faults.find_holder == NULL || !is_local_message(message))
+        return NULL;
+    return bus->faults.find_holder(bus->faults.ctx, message);
 }
 
-/* Returns the message's latency in the absence of faults. Remote messages get none because they cross a real
- * network, and a refused connection is reported immediately. */
+/* Returns the message's latency in the absence of faults. */
 static int64_t base_latency_us(const struct bus_message *message)
 {
     const struct bus *bus = message->bus;
 
-    return is_remote(bus, message->from) || is_remote(bus, message->to) ||
-                   message->connection->state == CONNECTION_REFUSED
-               ? 0
-               : bus->delay_us;
+    /* Remote messages cross a real network, which adds its own latency. */
+    if (is_remote(bus, message->from) || is_remote(bus, message->to))
+        return 0;
+
+    /* A refused connection is reported immediately. */
+    if (message->connection->state == CONNECTION_REFUSED)
+        return 0;
+    return bus->delay_us;
 }
 
 /* Arms the message's arrival timer. To preserve ordering, a message is never scheduled earlier than its
@@ -152,6 +172,8 @@ static void free_signal_message(struct bus_message *message)
 
 static void on_message_arrival(struct timer *timer);
 
+/* Adds a message to the bus and its connection, without scheduling its arrival. `is_reverse` is true if the
+ * message travels toward the node that opened the channel. */
 static void enqueue_message(struct connection *connection, struct bus_message *message, bool is_reverse)
 {
     assert(message->free != NULL);
@@ -164,6 +186,7 @@ static void enqueue_message(struct connection *connection, struct bus_message *m
     message->held_by = NULL;
     message->late = (struct message_delay){0};
     message->timer = (struct timer){.fire = on_message_arrival};
+
     connection->refcount++;
     list_append(&connection->bus->messages, &message->on_bus);
     list_append(&connection->messages, &message->on_connection);
@@ -181,6 +204,7 @@ static void transmit_message(struct bus_message *message)
         drop_message(message);
         return;
     }
+
     message->late = verdict.late;
     message->due_us = clock_now_us(message->bus->clock) + base_latency_us(message) + verdict.late.us;
     schedule_arrival(message);
@@ -216,12 +240,14 @@ static void deliver_message(struct bus_message *message)
 
     assert(!message->is_reverse || channel != NULL);
     unlink_message(message);
+
     if (message->kind == BUS_SIGNAL) {
         message->free(message);
         bus_close(channel);
         if (channel->on_lost != NULL)
             channel->on_lost(channel);
     } else if (!message->is_reverse && connection->state != CONNECTION_OPEN) {
+        /* The connection was refused or lost, so the sender gets a reset instead. */
         bus_log_message(message, "lost", "closed");
         notify_connection_lost(connection);
         message->free(message);
@@ -230,9 +256,11 @@ static void deliver_message(struct bus_message *message)
     } else {
         receiver->deliver(receiver->receiver, message);
     }
-    unref_connection(connection);
+
+    unref_connection(connection); /* the message's reference */
 }
 
+/* Delivers a message, or leaves it unread if its node has a backlog. */
 static void on_message_arrival(struct timer *timer)
 {
     struct bus_message *message = container_of(timer, struct bus_message, timer);
@@ -247,12 +275,15 @@ static void on_message_arrival(struct timer *timer)
     inbox_add(inbox, &get_receiver_endpoint(message)->input);
 }
 
+/* Returns the oldest message that has arrived at `end` but has not been delivered, or NULL. */
 static struct bus_message *first_unread_message(const struct bus_end *end)
 {
-    LIST_FOR_EACH (struct bus_message, message, &end->connection->messages, on_connection)
-        if (get_receiver_endpoint(message) == end && message->held_by == NULL &&
-            !timer_is_armed(&message->timer))
+    LIST_FOR_EACH (struct bus_message, message, &end->connection->messages, on_connection) {
+        bool is_unread = message->held_by == NULL && !timer_is_armed(&message->timer);
+
+        if (is_unread && get_receiver_endpoint(message) == end)
             return message;
+    }
     return NULL;
 }
 
@@ -260,40 +291,51 @@ static struct bus_message *first_unread_message(const struct bus_end *end)
 static void read_pending_messages(struct input *input)
 {
     const struct bus_end *end = container_of(input, const struct bus_end, input);
-    struct bus_message *message;
 
+    /* A delivery can close the channel and drop other messages, so hold a reference and search afresh. */
     end->connection->refcount++;
-    while ((message = first_unread_message(end)) != NULL)
+    for (;;) {
+        struct bus_message *message = first_unread_message(end);
+
+        if (message == NULL)
+            break;
         deliver_message(message);
+    }
     unref_connection(end->connection);
 }
 
+/* Establishes a waiting connection, or refuses it if the target node is unknown or down. */
 static void connect_nodes(struct connection *connection)
 {
     struct bus *bus = connection->bus;
     int to = connection->to;
+    bool is_down = is_local(bus, to) && bus->nodes[to].deliver == NULL;
 
     assert(connection->state == CONNECTION_WAITING);
     list_remove(&connection->in_list);
     if (to >= 0)
         list_append(&bus->nodes[to].connections, &connection->in_list);
-    connection->state = CONNECTION_OPEN;
-    if (to < 0 || (!is_remote(bus, to) && bus->nodes[to].deliver == NULL)) {
+
+    if (to < 0 || is_down) {
         connection->state = CONNECTION_REFUSED;
         notify_connection_lost(connection);
-    } else if (is_remote(bus, to)) {
-        bus->transport->open(bus->transport->ctx, connection);
-    } else if (bus->nodes[to].inbox != NULL) {
-        inbox_open(bus->nodes[to].inbox, &connection->ends[FORWARD].input);
+        return;
     }
+
+    connection->state = CONNECTION_OPEN;
+    if (is_remote(bus, to))
+        bus->transport->open(bus->transport->ctx, connection);
+    else if (bus->nodes[to].inbox != NULL)
+        inbox_open(bus->nodes[to].inbox, &connection->ends[FORWARD].input);
 }
 
+/* Returns true if a fault would hold the packet that opens the connection. */
 static bool is_connection_held(const struct connection *connection)
 {
-    return find_holding_fault(connection->bus, &(struct bus_message){.from = connection->from,
-                                                                     .to = connection->to,
-                                                                     .kind = BUS_SIGNAL,
-                                                                     .bus = connection->bus}) != NULL;
+    const struct bus_message probe = {
+        .from = connection->from, .to = connection->to, .kind = BUS_SIGNAL, .bus = connection->bus};
+
+    return find_holding_fault(connection->bus, &probe) != NULL;
 }
 
 /* Returns true if the message has reached its node, read or not. Link faults can no longer hold it. */
@@ -302,54 +344,72 @@ static bool message_has_arrived(const struct bus_message *message)
     return message->held_by == NULL && message->timer.at_us <= clock_now_us(message->bus->clock);
 }
 
+/* Sends a message on its way once no fault holds it. */
+static void release_message(struct bus_message *message)
+{
+    int64_t earliest_us = clock_now_us(message->bus->clock) + base_latency_us(message);
+
+    bus_log_message(message, "released", NULL);
+
+    /* A message that has been held since it was sent has yet to face the loss and delay faults. */
+    if (message->due_us == CLOCK_NEVER) {
+        transmit_message(message);
+        return;
+    }
+
+    if (message->due_us < earliest_us)
+        message->due_us = earliest_us;
+    schedule_arrival(message);
+}
+
 void bus_update_held_messages(struct bus *bus)
 {
     LIST_FOR_EACH_SAFE (struct connection, connection, &bus->waiting, in_list)
         if (!is_connection_held(connection))
             connect_nodes(connection);
+
     LIST_FOR_EACH_SAFE (struct bus_message, message, &bus->messages, on_bus) {
-        int64_t earliest_us = clock_now_us(bus->clock) + base_latency_us(message);
         bool was_held = message->held_by != NULL;
 
         if (message_has_arrived(message))
             continue;
         message->held_by = find_holding_fault(bus, message);
-        if (message->held_by != NULL) {
+        if (message->held_by != NULL)
             clock_disarm(bus->clock, &message->timer);
-        } else if (was_held) {
-            bus_log_message(message, "released", NULL);
-            if (message->due_us == CLOCK_NEVER) {
-                transmit_message(message);
-                continue;
-            }
-            if (message->due_us < earliest_us)
-                message->due_us = earliest_us;
-            schedule_arrival(message);
-        }
+        else if (was_held)
+            release_message(message);
     }
 }
 
-/* Reschedules every in-flight message, because removing one delay can unblock the messages behind it. */
+/* Takes back the delay that a fault added to a message. The message still needs the normal latency. */
+static void remove_delay(struct bus_message *message)
+{
+    int64_t earliest_us = clock_now_us(message->bus->clock) + base_latency_us(message);
+
+    message->due_us -= message->late.us;
+    if (message->due_us < earliest_us)
+        message->due_us = earliest_us;
+    message->late = (struct message_delay){0};
+}
+
 void bus_cancel_delay(struct bus *bus, const void *cause)
 {
     LIST_FOR_EACH (struct bus_message, message, &bus->messages, on_bus) {
-        int64_t earliest_us = clock_now_us(bus->clock) + base_latency_us(message);
+        bool is_delayed = message->late.cause != NULL;
 
-        get_receiver_endpoint(message)->last_at_us = 0;
-        if (message->late.cause == NULL || (cause != NULL && message->late.cause != cause))
-            continue;
-        message->due_us -= message->late.us;
-        if (message->due_us < earliest_us)
-            message->due_us = earliest_us;
-        message->late = (struct message_delay){0};
+        if (is_delayed && (cause == NULL || message->late.cause == cause))
+            remove_delay(message);
+        get_receiver_endpoint(message)->last_at_us = 0; /* recomputed by schedule_arrival */
     }
+
+    /* Reschedule every in-flight message, because removing one delay can unblock the messages behind it. */
     LIST_FOR_EACH (struct bus_message, message, &bus->messages, on_bus) {
-        int64_t at_us = message->timer.at_us;
+        int64_t old_at_us = message->timer.at_us;
 
         if (message->held_by != NULL || message_has_arrived(message))
             continue;
         schedule_arrival(message);
-        if (message->timer.at_us < at_us)
+        if (message->timer.at_us < old_at_us)
             bus_log_message(message, "released", NULL);
     }
 }
@@ -362,29 +422,35 @@ const char *bus_node_name(const struct bus *bus, int index)
 
 int bus_find_or_add_node(struct bus *bus, const char *host, int port)
 {
-    for (int i = 0; i < bus->node_count; i++)
-        if (bus->nodes[i].port == port && (strcmp(bus->nodes[i].host, host) == 0 ||
-                                           (bus->is_alias != NULL && bus->is_alias(bus->alias_ctx, host))))
+    for (int i = 0; i < bus->node_count; i++) {
+        if (bus->nodes[i].port != port)
+            continue;
+        if (strcmp(bus->nodes[i].host, host) == 0)
             return i;
+        if (bus->is_alias != NULL && bus->is_alias(bus->alias_ctx, host))
+            return i;
+    }
     return bus_find_or_add_remote_node(bus, host, port);
 }
 
 int bus_find_or_add_remote_node(struct bus *bus, const char *host, int port)
 {
-    int index = bus->node_count + bus->remote_count;
+    int new_index = bus->node_count + bus->remote_count;
     struct buffer name = {0};
 
-    for (int i = bus->node_count; i < index; i++)
+    for (int i = bus->node_count; i < new_index; i++)
         if (bus->nodes[i].port == port && strcmp(bus->nodes[i].host, host) == 0)
             return i;
+
     if (bus->transport == NULL || bus->remote_count == BUS_REMOTE_MAX)
         return -1;
+
     buffer_printf(&name, "%s:%d", host, port);
-    init_node(bus, index, name.data, xmemdup(host, strlen(host) + 1));
-    bus->nodes[index].port = port;
+    init_node(bus, new_index, name.data, xmemdup(host, strlen(host) + 1));
+    bus->nodes[new_index].port = port;
     bus->remote_count++;
     buffer_fini(&name);
-    return index;
+    return new_index;
 }
 
 void bus_attach(struct bus *bus, int index, bus_deliver_fn *deliver, void *receiver)
@@ -398,12 +464,15 @@ void bus_detach(struct bus *bus, int index)
 {
     bus->nodes[index].inbox = NULL;
     bus_attach(bus, index, NULL, NULL);
+
+    /* Messages on a waiting connection survive, because it may still connect after the node restarts. */
     LIST_FOR_EACH_SAFE (struct bus_message, message, &bus->messages, on_bus) {
         if (message->to != index || message->connection->state == CONNECTION_WAITING)
             continue;
         bus_log_message(message, "lost", "down");
         drop_message(message);
     }
+
     LIST_FOR_EACH (struct connection, connection, &bus->nodes[index].connections, in_list) {
         if (connection->state != CONNECTION_OPEN)
             continue;
@@ -419,6 +488,7 @@ void bus_open(struct bus *bus, struct channel *channel, int from, int to)
     assert(from >= 0 && from < bus->node_count + bus->remote_count);
     assert(to < bus->node_count + bus->remote_count);
     assert(!bus_is_open(channel));
+
     channel->connection = connection;
     *connection = (struct connection){.bus = bus, .channel = channel, .from = from, .to = to, .refcount = 1};
     for (int i = FORWARD; i <= BACK; i++) {
@@ -426,6 +496,9 @@ void bus_open(struct bus *bus, struct channel *channel, int from, int to)
         input_init(&connection->ends[i].input, read_pending_messages);
     }
     list_init(&connection->messages);
+
+    /* Every connection starts out waiting. If a fault holds it, bus_update_held_messages connects it later.
+     */
     list_append(&bus->waiting, &connection->in_list);
     if (!is_connection_held(connection))
         connect_nodes(connection);
@@ -439,6 +512,8 @@ void bus_close(struct channel *channel)
         return;
     channel->connection = NULL;
     connection->channel = NULL;
+
+    /* As with a TCP socket, only what was sent on an established connection is still delivered. */
     LIST_FOR_EACH_SAFE (struct bus_message, message, &connection->messages, on_connection) {
         if (connection->state == CONNECTION_OPEN && !message->is_reverse)
             continue;

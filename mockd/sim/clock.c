@@ -35,9 +35,12 @@ static struct timer *heap_top(const struct heap *heap)
 
 static bool heap_slot_precedes(const struct heap_slot *a, const struct heap_slot *b)
 {
-    return a->at_us != b->at_us ? a->at_us < b->at_us : a->timer->order < b->timer->order;
+    if (a->at_us != b->at_us)
+        return a->at_us < b->at_us;
+    return a->timer->order < b->timer->order;
 }
 
+/* Indexes are 1-based, so the children of slot 1 are 2 to 5, those of slot 2 are 6 to 9, and so on. */
 static size_t heap_parent_index(size_t index)
 {
     return (index + CHILDREN - 2) / CHILDREN;
@@ -49,32 +52,45 @@ static void heap_set_slot(struct heap *heap, size_t index, struct heap_slot slot
     slot.timer->heap_index = (uint32_t)index;
 }
 
+/* Returns the index of the child that expires first, or 0 if the slot at `index` has no children. */
 static size_t find_earliest_child(const struct heap *heap, size_t index)
 {
-    size_t first = CHILDREN * index - (CHILDREN - 2), due = first;
+    size_t first = CHILDREN * (index - 1) + 2;
+    size_t earliest = first;
 
     if (first > heap->count)
         return 0;
     for (size_t child = first + 1; child < first + CHILDREN && child <= heap->count; child++)
-        if (heap_slot_precedes(&heap->slots[child], &heap->slots[due]))
-            due = child;
-    return due;
+        if (heap_slot_precedes(&heap->slots[child], &heap->slots[earliest]))
+            earliest = child;
+    return earliest;
 }
 
 /* Inserts `slot` at the vacant position `index`, sifting it up or down to restore the heap order. */
 static void heap_sift(struct heap *heap, size_t index, struct heap_slot slot)
 {
-    size_t child;
-
     assert(index > 0 && index <= heap->count);
-    for (; index > 1 && heap_slot_precedes(&slot, &heap->slots[heap_parent_index(index)]);
-         index = heap_parent_index(index))
-        heap_set_slot(heap, index, heap->slots[heap_parent_index(index)]);
-    while ((child = find_earliest_child(heap, index)) != 0 &&
-           heap_slot_precedes(&heap->slots[child], &slot)) {
+
+    /* Move the vacancy up past later parents. */
+    while (index > 1) {
+        size_t parent = heap_parent_index(index);
+
+        if (!heap_slot_precedes(&slot, &heap->slots[parent]))
+            break;
+        heap_set_slot(heap, index, heap->slots[parent]);
+        index = parent;
+    }
+
+    /* Move it down past earlier children. */
+    for (;;) {
+        size_t child = find_earliest_child(heap, index);
+
+        if (child == 0 || !heap_slot_precedes(&heap->slots[child], &slot))
+            break;
         heap_set_slot(heap, index, heap->slots[child]);
         index = child;
     }
+
     heap_set_slot(heap, index, slot);
 }
 
@@ -156,10 +172,13 @@ int64_t clock_read(struct clock *clock, int64_t real_us)
 
 int64_t clock_to_real_time_us(const struct clock *clock, int64_t at_us)
 {
-    double left_us = (double)(at_us + clock->behind_us - clock->base_us) / clock->speed;
+    double since_base_us = (double)(at_us + clock->behind_us - clock->base_us) / clock->speed;
+    int64_t real_us = clock->base_real_us + (int64_t)since_base_us;
 
     assert(clock_is_real(clock));
-    return clock->base_real_us + (int64_t)left_us + !clock->is_exact;
+
+    /* The conversion truncates, so add a microsecond to avoid waking up just before `at_us`. */
+    return clock->is_exact ? real_us : real_us + 1;
 }
 
 static struct heap *get_timer_heap(struct clock *clock, const struct timer *timer)
@@ -191,11 +210,14 @@ void clock_disarm(struct clock *clock, struct timer *timer)
 
 struct timer *clock_peek_timer(const struct clock *clock)
 {
-    const struct heap *soon = &clock->timers[TIMER_SOON], *later = &clock->timers[TIMER_LATER];
+    const struct heap *soon = &clock->timers[TIMER_SOON];
+    const struct heap *later = &clock->timers[TIMER_LATER];
 
-    if (soon->count == 0 || later->count == 0)
-        return heap_top(soon->count > 0 ? soon : later);
-    return heap_top(heap_slot_precedes(&later->slots[1], &soon->slots[1]) ? later : soon);
+    if (soon->count == 0)
+        return heap_top(later);
+    if (later->count > 0 && heap_slot_precedes(&later->slots[1], &soon->slots[1]))
+        return heap_top(later);
+    return heap_top(soon);
 }
 
 int64_t clock_next_deadline_us(const struct clock *clock)
@@ -207,19 +229,26 @@ int64_t clock_next_deadline_us(const struct clock *clock)
 
 size_t clock_fire_due_timers(struct clock *clock)
 {
-    uint64_t armed_before = clock->armed;
-    struct timer *first;
+    uint64_t last_order = clock->armed;
     size_t fired = 0;
 
-    while ((first = clock_peek_timer(clock)) != NULL && first->at_us <= clock->now_us &&
-           first->order <= armed_before) {
-        if (first->group != NULL && first->group->paused > 0) {
-            move_timer(clock, first, TIMER_DUE);
-            continue;
+    for (;;) {
+        struct timer *timer = clock_peek_timer(clock);
+
+        if (timer == NULL || timer->at_us > clock->now_us)
+            break;
+
+        /* A timer that was armed by one of the callbacks waits for the next call. */
+        if (timer->order > last_order)
+            break;
+
+        if (timer->group != NULL && timer->group->paused > 0) {
+            move_timer(clock, timer, TIMER_DUE); /* timer_group_resume will rearm it */
+        } else {
+            clock_disarm(clock, timer);
+            timer->fire(timer);
+            fired++;
         }
-        clock_disarm(clock, first);
-        first->fire(first);
-        fired++;
     }
     return fired;
 }

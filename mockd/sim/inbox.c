@@ -45,23 +45,29 @@ void inbox_add(struct inbox *inbox, struct input *input)
 bool inbox_read(struct inbox *inbox)
 {
     inbox->is_stopped = false;
+
+    /* Unless a pass is in progress, mark where this one ends. Later input waits for the next pass. */
     if (list_is_empty(&inbox->pass_end))
         list_append(&inbox->unread, &inbox->pass_end);
-    while (!inbox->is_stopped && inbox->unread.next != &inbox->pass_end) {
+
+    while (inbox->unread.next != &inbox->pass_end) {
         struct input *input = container_of(inbox->unread.next, struct input, in_inbox);
 
         list_remove(&input->in_inbox);
         input->read(input);
+        if (inbox->is_stopped)
+            return false;
     }
-    if (inbox->is_stopped)
-        return false;
     list_remove(&inbox->pass_end);
+
+    /* New connections are accepted in this pass, so they can be read in the next. */
     while (!list_is_empty(&inbox->opened)) {
         struct list_node *first = inbox->opened.next;
 
         list_remove(first);
         list_append(&inbox->unread, first);
     }
+
     inbox->is_behind = !list_is_empty(&inbox->unread);
     return inbox->is_behind;
 }

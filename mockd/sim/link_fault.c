@@ -65,24 +65,43 @@ void link_faults_free(struct link_faults *faults)
     free(faults);
 }
 
+/* Returns true if two endpoints can refer to the same node. A negative endpoint stands for any node. */
+static bool endpoints_overlap(int one, int other)
+{
+    return one < 0 || other < 0 || one == other;
+}
+
+/* Returns true if the rule's forward direction includes a link from `from` to `to`. */
 static bool matches_link(const struct link_rule *rule, int from, int to)
 {
-    return (rule->from < 0 || rule->from == from) && (rule->to < 0 || rule->to == to);
+    return endpoints_overlap(rule->from, from) && endpoints_overlap(rule->to, to);
+}
+
+/* A BUS_SIGNAL has no message type, so only a rule for all types matches it. */
+static bool matches_kind(const struct link_rule *rule, int kind)
+{
+    if (kind == BUS_SIGNAL)
+        return rule->kinds == LINK_ALL_KINDS;
+    return (rule->kinds & (1u << kind)) != 0;
 }
 
 static bool matches_message(const struct rule *rule, const struct bus_message *message)
 {
     const struct link_rule *spec = &rule->spec;
-    bool kind_matches =
-        message->kind == BUS_SIGNAL ? spec->kinds == LINK_ALL_KINDS : (spec->kinds >> message->kind & 1) != 0;
 
+    /* A partition separates different groups, except that group 0 can reach every node. */
     if (spec->groups != NULL) {
-        int from = spec->groups[message->from], to = spec->groups[message->to];
+        int from_group = spec->groups[message->from];
+        int to_group = spec->groups[message->to];
 
-        return from != 0 && to != 0 && from != to;
+        return from_group != 0 && to_group != 0 && from_group != to_group;
     }
-    return kind_matches && (matches_link(spec, message->from, message->to) ||
-                            (spec->is_both_ways && matches_link(spec, message->to, message->from)));
+
+    if (!matches_kind(spec, message->kind))
+        return false;
+    if (matches_link(spec, message->from, message->to))
+        return true;
+    return spec->is_both_ways && matches_link(spec, message->to, message->from);
 }
 
 static struct rule *find_rule(const struct link_faults *faults, enum link_effect effect,
@@ -94,6 +113,8 @@ static struct rule *find_rule(const struct link_faults *faults, enum link_effect
     return NULL;
 }
 
+/* Returns a random number below `bound`. Each link has its own stream, so that traffic on one link does not
+ * change what happens on another. */
 static uint64_t next_random_for_link(struct link_faults *faults, const struct bus_message *message,
                                      uint64_t bound)
 {
@@ -121,20 +142,29 @@ static void record_hit(const struct rule *rule, enum link_effect effect, const s
     bus_log_message(message, words[effect], cause);
 }
 
+/* Finds the rule that applies `effect` to the message and records a hit. Returns NULL if no rule matches, or
+ * if a loss rule happens to spare the message. */
 static struct rule *try_trigger_rule(struct link_faults *faults, enum link_effect effect,
                                      const struct bus_message *message)
 {
     struct rule *rule = find_rule(faults, effect, message);
-    uint32_t probability = effect == LINK_LOSS && rule != NULL ? rule->spec.loss : PROBABILITY_ONE;
 
-    if (rule == NULL || probability == 0 ||
-        (probability < PROBABILITY_ONE &&
-         next_random_for_link(faults, message, PROBABILITY_ONE) >= probability))
+    if (rule == NULL)
         return NULL;
+
+    /* Draw a random number only if the outcome is uncertain. */
+    if (effect == LINK_LOSS && rule->spec.loss < PROBABILITY_ONE) {
+        if (rule->spec.loss == 0)
+            return NULL;
+        if (next_random_for_link(faults, message, PROBABILITY_ONE) >= rule->spec.loss)
+            return NULL;
+    }
+
     record_hit(rule, effect, message);
     return rule;
 }
 
+/* Returns the partition or, failing that, the hold rule that holds the message. Returns NULL if none does. */
 static const void *find_rule_holding_message(void *ctx, const struct bus_message *message)
 {
     static const enum link_effect holders[] = {LINK_PARTITION, LINK_HOLD};
@@ -144,6 +174,8 @@ static const void *find_rule_holding_message(void *ctx, const struct bus_message
 
         if (rule == NULL)
             continue;
+
+        /* A held message is checked again whenever the faults change, which is not another hit. */
         if (rule != message->held_by && message->kind != BUS_SIGNAL)
             record_hit(rule, holders[i], message);
         return rule;
@@ -151,52 +183,64 @@ static const void *find_rule_holding_message(void *ctx, const struct bus_message
     return NULL;
 }
 
-/* Applies the drop, loss and delay rules to a message, counting and logging each hit. A drop rule is removed
- * once its count is exhausted. */
-static struct message_verdict apply_rules(void *ctx, const struct bus_message *message, int64_t delay_us)
+/* Applies the drop, loss and delay rules to a message, in that order, counting and logging each hit.
+ * `bus_delay_us` is the message's latency in the absence of faults. */
+static struct message_verdict apply_rules(void *ctx, const struct bus_message *message, int64_t bus_delay_us)
 {
-    static const enum link_effect losses[] = {LINK_DROP, LINK_LOSS};
     struct link_faults *faults = ctx;
-    struct message_verdict verdict = {0};
-    struct rule *rule;
-    int64_t range_us, late_us;
+    struct rule *drop = try_trigger_rule(faults, LINK_DROP, message);
+    struct rule *delay;
+    int64_t delay_us;
+    int64_t range_us;
 
-    for (size_t i = 0; i < ARRAY_LEN(losses); i++) {
-        if ((rule = try_trigger_rule(faults, losses[i], message)) == NULL)
-            continue;
-        if (losses[i] == LINK_DROP && --rule->spec.left == 0)
-            free_rule(rule);
+    if (drop != NULL) {
+        drop->spec.left--;
+        if (drop->spec.left == 0)
+            free_rule(drop);
         return (struct message_verdict){.is_lost = true};
     }
-    if ((rule = try_trigger_rule(faults, LINK_DELAY, message)) != NULL) {
-        late_us = rule->spec.delay_min_us - delay_us;
-        range_us = rule->spec.delay_max_us - rule->spec.delay_min_us;
-        if (range_us > 0)
-            late_us += (int64_t)next_random_for_link(faults, message, (uint64_t)range_us + 1);
-        verdict.late = (struct message_delay){rule, late_us};
-    }
-    return verdict;
+
+    if (try_trigger_rule(faults, LINK_LOSS, message) != NULL)
+        return (struct message_verdict){.is_lost = true};
+
+    delay = try_trigger_rule(faults, LINK_DELAY, message);
+    if (delay == NULL)
+        return (struct message_verdict){0};
+
+    delay_us = delay->spec.delay_min_us;
+    range_us = delay->spec.delay_max_us - delay->spec.delay_min_us;
+    if (range_us > 0)
+        delay_us += (int64_t)next_random_for_link(faults, message, (uint64_t)range_us + 1);
+
+    /* The rule's delay replaces the normal latency instead of adding to it. */
+    return (struct message_verdict){.late = {.cause = delay, .us = delay_us - bus_delay_us}};
 }
 
 void link_faults_add_rule(struct link_faults *faults, const struct link_rule *spec, const char *name,
                           const char *text)
 {
     struct rule *rule = xcalloc(1, sizeof(*rule));
-    /* A rule for specific message types is expected to trigger, unless it drops messages at random. */
-    bool must_hit = spec->kinds != LINK_ALL_KINDS &&
-                    (!(spec->effects & LINK_EFFECT(LOSS)) || spec->loss == PROBABILITY_ONE);
+    bool is_random = (spec->effects & LINK_EFFECT(LOSS)) && spec->loss != PROBABILITY_ONE;
 
     assert(spec->effects != 0 && spec->delay_min_us <= spec->delay_max_us);
     *rule = (struct rule){.faults = faults, .spec = *spec};
     if (spec->groups != NULL)
         rule->spec.groups = xmemdup(spec->groups, (size_t)faults->bus->node_count * sizeof(*spec->groups));
     rule->entry = activity_add(faults->activity, name, text, NULL, rule, cancel_rule);
-    if (must_hit)
-        activity_require_hits(rule->entry, spec->left > 0 && !spec->is_timed ? spec->left : 1);
+
+    /* A rule for specific message types is expected to trigger, unless it drops messages at random. */
+    if (spec->kinds != LINK_ALL_KINDS && !is_random) {
+        bool must_reach_count = spec->left > 0 && !spec->is_timed;
+
+        activity_require_hits(rule->entry, must_reach_count ? spec->left : 1);
+    }
+
+    /* The first match in the list applies: the oldest of the partitions, but the newest of other rules. */
     if (spec->effects & LINK_EFFECT(PARTITION))
         list_append(&faults->rules, &rule->in_list);
     else
         list_prepend(&faults->rules, &rule->in_list);
+
     faults->bus->faults =
         (struct bus_faults){.ctx = faults, .find_holder = find_rule_holding_message, .apply = apply_rules};
     bus_update_held_messages(faults->bus);
@@ -204,11 +248,13 @@ void link_faults_add_rule(struct link_faults *faults, const struct link_rule *sp
 
 bool link_is_blocked(const struct link_faults *faults, int from, int to)
 {
-    const struct bus_message any = {.from = from, .to = to, .kind = BUS_SIGNAL};
-    const struct rule *loss = find_rule(faults, LINK_LOSS, &any);
+    /* Only the rules that apply to every message type match a BUS_SIGNAL. */
+    const struct bus_message probe = {.from = from, .to = to, .kind = BUS_SIGNAL};
+    const struct rule *loss = find_rule(faults, LINK_LOSS, &probe);
 
-    return find_rule(faults, LINK_PARTITION, &any) != NULL || find_rule(faults, LINK_HOLD, &any) != NULL ||
-           (loss != NULL && loss->spec.loss == PROBABILITY_ONE);
+    if (loss != NULL && loss->spec.loss == PROBABILITY_ONE)
+        return true;
+    return find_rule(faults, LINK_PARTITION, &probe) != NULL || find_rule(faults, LINK_HOLD, &probe) != NULL;
 }
 
 bool link_faults_are_inactive_since(const struct link_faults *faults, int64_t since_us)
@@ -216,22 +262,19 @@ bool link_faults_are_inactive_since(const struct link_faults *faults, int64_t si
     return list_is_empty(&faults->rules) && faults->ended_at_us < since_us;
 }
 
-static bool endpoints_overlap(int one, int other)
+/* Returns true if there is a link that both rules apply to. */
+static bool links_overlap(const struct link_rule *a, const struct link_rule *b)
 {
-    return one < 0 || other < 0 || one == other;
+    if (matches_link(a, b->from, b->to))
+        return true;
+    return (a->is_both_ways || b->is_both_ways) && matches_link(a, b->to, b->from);
 }
 
 void link_faults_release_holds(struct link_faults *faults, const struct link_rule *link)
 {
-    LIST_FOR_EACH_SAFE (struct rule, rule, &faults->rules, in_list) {
-        const struct link_rule *held = &rule->spec;
-
-        if ((held->effects & LINK_EFFECT(HOLD)) != 0 &&
-            ((endpoints_overlap(held->from, link->from) && endpoints_overlap(held->to, link->to)) ||
-             ((held->is_both_ways || link->is_both_ways) && endpoints_overlap(held->from, link->to) &&
-              endpoints_overlap(held->to, link->from))))
+    LIST_FOR_EACH_SAFE (struct rule, rule, &faults->rules, in_list)
+        if ((rule->spec.effects & LINK_EFFECT(HOLD)) && links_overlap(&rule->spec, link))
             free_rule(rule);
-    }
     bus_update_held_messages(faults->bus);
 }
 

@@ -20,8 +20,8 @@ void log_fini(struct log *log)
 {
     free(log->first);
     buffer_fini(&log->events);
-    arena_fini(&log->strings[0]);
-    arena_fini(&log->strings[1]);
+    arena_fini(&log->older_strings);
+    arena_fini(&log->newer_strings);
     buffer_fini(&log->line);
 }
 
@@ -35,53 +35,78 @@ static void print_prefixed_if_nonempty(struct buffer *out, const char *prefix, c
     buffer_add_text(out, text);
 }
 
+/* Appends the text of a job event, such as: A job D-... queued in "mail" by c1 ADDJOB. */
+static void print_job_event(const struct event *event, struct buffer *out)
+{
+    bool has_client = event->from[0] != '\0';
+
+    buffer_printf(out, "%s job %.*s %s", event->node, EVENT_JOB_SIZE, event->job, event->word);
+    print_prefixed_if_nonempty(out, " in ", event->text);
+    print_prefixed_if_nonempty(out, " by ", event->from);
+    print_prefixed_if_nonempty(out, has_client ? " " : " by ", event->by);
+}
+
+/* Appends the text of an event that concerns a bus message, such as: A->B REPLJOB D-... */
+static void print_message_event(const struct event *event, struct buffer *out)
+{
+    const char *arrow = event->kind == EVENT_ARRIVED ? "=>" : "->";
+
+    buffer_printf(out, "%s%s%s %s", event->from, arrow, event->node, event->word);
+    print_prefixed_if_nonempty(out, " ", event->text);
+    if (event->job[0] != '\0')
+        buffer_printf(out, " %.*s", EVENT_JOB_SIZE, event->job);
+}
+
+/* Appends the part of an event's line that follows the timestamp. mockd.h documents the format. */
 static void print_event_text(const struct event *event, struct buffer *out)
 {
     switch (event->kind) {
     case EVENT_NOTE:
         buffer_printf(out, "%s %s", event->word, event->text);
         break;
-    case EVENT_FAULT:
     case EVENT_NODE:
+        buffer_printf(out, "%s %s", event->node, event->word);
+        print_prefixed_if_nonempty(out, " ", event->text);
+        break;
+    case EVENT_FAULT:
     case EVENT_CLIENT:
     case EVENT_CONTINUED:
-        buffer_printf(out, "%s %s", event->kind == EVENT_NODE ? event->node : event->from, event->word);
+        buffer_printf(out, "%s %s", event->from, event->word);
         print_prefixed_if_nonempty(out, " ", event->text);
         break;
     case EVENT_PEER:
+        buffer_printf(out, "%s node %s %s", event->node, event->from, event->word);
+        break;
     case EVENT_LINK:
-        buffer_printf(out, "%s %s %s %s", event->node, event->kind == EVENT_PEER ? "node" : "link",
-                      event->from, event->word);
+        buffer_printf(out, "%s link %s %s", event->node, event->from, event->word);
         break;
     case EVENT_QUEUE:
         buffer_printf(out, "%s queue %s %s", event->node, event->text, event->word);
         break;
     case EVENT_JOB:
-        buffer_printf(out, "%s job %.*s %s", event->node, EVENT_JOB_SIZE, event->job, event->word);
-        print_prefixed_if_nonempty(out, " in ", event->text);
-        print_prefixed_if_nonempty(out, " by ", event->from);
-        print_prefixed_if_nonempty(out, event->from[0] != '\0' ? " " : " by ", event->by);
+        print_job_event(event, out);
         break;
     case EVENT_UNREAD:
         buffer_printf(out, "%s %s with %s", event->from, event->is_refused ? "refused" : "waits",
                       event->text);
         break;
     case EVENT_REQUEST:
+        buffer_printf(out, "%s > %s", event->from, event->text);
+        break;
     case EVENT_REPLY:
-        buffer_printf(out, "%s %c %s", event->from, event->kind == EVENT_REQUEST ? '>' : '<', event->text);
+        buffer_printf(out, "%s < %s", event->from, event->text);
         break;
     case EVENT_HIT:
         buffer_printf(out, "%s fault %s by %s", event->from, event->word, event->by);
         break;
     default:
-        buffer_printf(out, "%s%s%s %s", event->from, event->kind == EVENT_ARRIVED ? "=>" : "->", event->node,
-                      event->word);
-        print_prefixed_if_nonempty(out, " ", event->text);
-        if (event->job[0] != '\0')
-            buffer_printf(out, " %.*s", EVENT_JOB_SIZE, event->job);
+        print_message_event(event, out);
     }
+
     if (event->message != 0)
         buffer_printf(out, " #%" PRIu64, event->message);
+
+    /* A message that was lost, held or released names the cause after its number. */
     if (event->kind >= EVENT_LOST)
         print_prefixed_if_nonempty(out, " by ", event->by);
 }
@@ -94,6 +119,7 @@ static void print_event(const struct event *event, struct buffer *out)
     buffer_printf(out, "%" PRId64 ".%06" PRId64 " ", event->at_us / 1000000, event->at_us % 1000000);
     start = out->size;
     print_event_text(event, out);
+
     if (out->size > start + LINE_MAX_SIZE)
         out->size = start + LINE_MAX_SIZE;
     for (size_t i = start; i < out->size; i++)
@@ -103,10 +129,11 @@ static void print_event(const struct event *event, struct buffer *out)
 
 void log_print(const struct log *log, size_t count, char end, struct buffer *out)
 {
-    size_t all;
-    const struct event *events = log_events(log, &all);
+    size_t retained;
+    const struct event *events = log_events(log, &retained);
+    size_t first = count < retained ? retained - count : 0;
 
-    for (size_t i = count < all ? all - count : 0; i < all; i++) {
+    for (size_t i = first; i < retained; i++) {
         print_event(&events[i], out);
         buffer_add_char(out, end);
     }
@@ -114,13 +141,14 @@ void log_print(const struct log *log, size_t count, char end, struct buffer *out
 
 void log_print_with_header(const struct log *log, size_t count, char end, struct buffer *out)
 {
-    size_t known = log->events.size / sizeof(struct event);
-    uint64_t older = log->count - (count < known ? count : known);
+    size_t retained = log->events.size / sizeof(struct event);
+    size_t printed = count < retained ? count : retained;
+    uint64_t omitted = log->count - printed;
 
-    if (older > 0)
+    if (omitted > 0)
         buffer_printf(out, "%s%c", log->first, end);
-    if (older > 1)
-        buffer_printf(out, "# %" PRIu64 " events are missing here%c", older - 1, end);
+    if (omitted > 1)
+        buffer_printf(out, "# %" PRIu64 " events are missing here%c", omitted - 1, end);
     log_print(log, count, end, out);
 }
 
@@ -132,28 +160,37 @@ const struct event *log_events(const struct log *log, size_t *count)
     return (const struct event *)(const void *)log->events.data;
 }
 
+/* Copies up to `size_max` bytes of `text` into `arena`. NULL is treated as "". */
+static const char *copy_string(struct arena *arena, const char *text, size_t size_max)
+{
+    if (text == NULL || text[0] == '\0')
+        return "";
+    return arena_copy(arena, (struct bytes){text, strnlen(text, size_max)}).data;
+}
+
 /* Copies the event's strings into `arena`. Returns the size of the copied request arguments in bytes. */
 static size_t copy_strings(struct event *event, struct arena *arena)
 {
+    const size_t unlimited = SIZE_MAX / 2; /* compilers warn about a bound that no object can reach */
     struct bytes *argv = arena_new(arena, event->argc, sizeof(*argv));
     size_t request_size = 0;
-    const char **strings[] = {&event->node, &event->from, &event->word,
-                              &event->by,   &event->job,  &event->text};
 
-    for (size_t i = 0; i < ARRAY_LEN(strings); i++) {
-        size_t size_max = strings[i] == &event->job ? EVENT_JOB_SIZE : SIZE_MAX / 2;
-        struct bytes text = {*strings[i], *strings[i] != NULL ? strnlen(*strings[i], size_max) : 0};
-
-        *strings[i] = text.size > 0 ? arena_copy(arena, text).data : "";
-    }
+    event->node = copy_string(arena, event->node, unlimited);
+    event->from = copy_string(arena, event->from, unlimited);
+    event->word = copy_string(arena, event->word, unlimited);
+    event->by = copy_string(arena, event->by, unlimited);
+    event->job = copy_string(arena, event->job, EVENT_JOB_SIZE);
+    event->text = copy_string(arena, event->text, unlimited);
     if (event->queue.data != NULL)
         event->queue = arena_copy(arena, event->queue);
-    for (size_t i = 0; i < event->argc; i++) {
-        struct bytes word = event->argv[i];
 
-        word.size = word.size < EVENT_WORD_SIZE ? word.size : EVENT_WORD_SIZE;
-        argv[i] = arena_copy(arena, word);
-        request_size += word.size;
+    for (size_t i = 0; i < event->argc; i++) {
+        struct bytes arg = event->argv[i];
+
+        if (arg.size > EVENT_WORD_SIZE)
+            arg.size = EVENT_WORD_SIZE;
+        argv[i] = arena_copy(arena, arg);
+        request_size += arg.size;
     }
     event->argv = argv;
     if (event->argc > 0)
@@ -165,37 +202,88 @@ static size_t copy_strings(struct event *event, struct arena *arena)
 static void add_request(const struct event *event, struct buffer *out)
 {
     for (size_t i = 0; i < event->argc && out->size < LINE_MAX_SIZE; i++) {
-        if (out->size >= REQUEST_SIZE_MAX &&
-            (event->argv[i].size != EVENT_JOB_SIZE || !bytes_has_prefix(event->argv[i], "D-")))
+        struct bytes arg = event->argv[i];
+        bool is_job_id = arg.size == EVENT_JOB_SIZE && bytes_has_prefix(arg, "D-");
+
+        if (out->size >= REQUEST_SIZE_MAX && !is_job_id)
             continue;
-        buffer_add_text(out, i > 0 ? " " : "");
-        buffer_add_quoted(out, event->argv[i], QUOTED_SIZE_MAX);
+        if (i > 0)
+            buffer_add_char(out, ' ');
+        buffer_add_quoted(out, arg, QUOTED_SIZE_MAX);
     }
+}
+
+/* Returns the index of the node whose port number is `word`, or -1 if there is none. */
+static int find_node_by_port(const struct log *log, struct bytes word)
+{
+    int64_t port;
+
+    if (word.size == 0 || !bytes_to_integer(word, &port))
+        return -1;
+    for (int node = 0; node < log->port_count; node++)
+        if (log->ports[node] == port)
+            return node;
+    return -1;
 }
 
 /* Appends `text`, replacing each node's port number with a placeholder such as $A.port. */
 static void substitute_port_names(const struct log *log, const char *text, struct buffer *out)
 {
-    char name[NODE_NAME_SIZE];
-
     while (*text != '\0') {
-        size_t size = 0;
-        int node = 0;
+        struct bytes word = {text, 0};
+        int node;
 
-        while (isalnum((unsigned char)text[size]))
-            size++;
-        while (node < log->port_count && (size == 0 || strtol(text, NULL, 10) != log->ports[node]))
-            node++;
-        if (node < log->port_count && strspn(text, "0123456789") == size) {
+        /* Take a whole alphanumeric word, so that digits inside an ID are not mistaken for a port. */
+        while (isalnum((unsigned char)text[word.size]))
+            word.size++;
+        text += word.size;
+
+        node = find_node_by_port(log, word);
+        if (node >= 0) {
+            char name[NODE_NAME_SIZE];
+
             node_name_format(node, name);
             buffer_printf(out, "$%s.port", name);
         } else {
-            buffer_add(out, text, size);
+            buffer_add_bytes(out, word);
         }
-        if (text[size] != '\0')
-            buffer_add_char(out, text[size++]);
-        text += size;
+
+        if (*text != '\0')
+            buffer_add_char(out, *text++);
     }
+}
+
+/* Generates the event's final text, and replaces its borrowed strings with copies that the log owns. */
+static void store_strings(struct log *log, struct event *event)
+{
+    struct buffer generated = {0};
+    struct buffer with_port_names = {0};
+
+    if (event->queue.data != NULL)
+        buffer_add_quoted(&generated, event->queue, QUOTED_SIZE_MAX);
+    add_request(event, &generated);
+    if (generated.size > 0)
+        event->text = generated.data;
+
+    if (log->ports != NULL && event->text != NULL && event->text[0] != '\0') {
+        substitute_port_names(log, event->text, &with_port_names);
+        event->text = with_port_names.data;
+    }
+
+    log->newer_size += copy_strings(event, &log->newer_strings);
+    buffer_fini(&generated);
+    buffer_fini(&with_port_names);
+}
+
+/* Discards the older half of the log. The newer half takes its place, and a new half begins. */
+static void discard_older_half(struct log *log)
+{
+    buffer_consume(&log->events, log->newer_at);
+    arena_fini(&log->older_strings);
+    log->older_strings = log->newer_strings;
+    log->newer_strings = (struct arena){0};
+    log->newer_at = log->events.size;
+    log->newer_size = 0;
 }
 
 void log_add(struct log *log, const struct event *event)
@@ -203,10 +291,15 @@ void log_add(struct log *log, const struct event *event)
     struct event copy = *event;
     size_t count;
     const struct event *events = log_events(log, &count);
-    struct buffer text = {0}, named = {0};
+    const struct event *previous = count > 0 ? &events[count - 1] : NULL;
 
     assert(log_is_enabled(log) && !log->in_callback);
+
+    /* Complete the event and store it. */
     copy.at_us = clock_now_us(log->clock);
+    copy.nth = 0;
+    if (previous != NULL && previous->at_us == copy.at_us)
+        copy.nth = previous->nth + 1;
     if (copy.kind == EVENT_JOB && log->cause_count > 0) {
         const struct event_cause *cause = &log->causes[log->cause_count - 1];
 
@@ -214,35 +307,22 @@ void log_add(struct log *log, const struct event *event)
         copy.by = cause->by;
         copy.message = cause->message;
     }
-    if (event->queue.data != NULL)
-        buffer_add_quoted(&text, event->queue, QUOTED_SIZE_MAX);
-    add_request(event, &text);
-    if (text.size > 0)
-        copy.text = text.data;
-    if (log->ports != NULL && copy.text != NULL && copy.text[0] != '\0') {
-        substitute_port_names(log, copy.text, &named);
-        copy.text = named.data;
-    }
-    log->newer_size += copy_strings(&copy, &log->strings[1]);
-    buffer_fini(&text);
-    buffer_fini(&named);
-    copy.nth = count > 0 && events[count - 1].at_us == copy.at_us ? events[count - 1].nth + 1 : 0;
+    store_strings(log, &copy);
     buffer_add(&log->events, &copy, sizeof(copy));
+
+    /* Format its line. The first line is kept for log_print_with_header. */
     log->line.size = 0;
     print_event(&copy, &log->line);
-    buffer_add(&log->line, "", 1);
-    log->newer_size += log->line.size;
-    /* A cluster can run for days, so bound memory use by discarding the older half of the log. */
-    if (log->newer_size > log->half_size_max) {
-        buffer_consume(&log->events, log->newer_at);
-        arena_fini(&log->strings[0]);
-        log->strings[0] = log->strings[1];
-        log->strings[1] = (struct arena){0};
-        log->newer_at = log->events.size;
-        log->newer_size = 0;
-    }
-    if (log->count++ == 0)
+    buffer_add_char(&log->line, '\0');
+    if (log->count == 0)
         log->first = xmemdup(log->line.data, log->line.size);
+    log->count++;
+
+    /* A cluster can run for days, so its log must not grow without bound. */
+    log->newer_size += log->line.size;
+    if (log->newer_size > log->half_size_max)
+        discard_older_half(log);
+
     log->in_callback = true;
     log->on_event(log->ctx, log->line.data);
     log->in_callback = false;

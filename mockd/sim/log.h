@@ -79,7 +79,8 @@ struct log {
     uint64_t count;                            /* total number of events logged */
     char *first;                               /* formatted line of the first event */
     struct buffer events;                      /* recent events, as an array of struct event */
-    struct arena strings[2];                   /* strings of the older and newer halves of `events` */
+    struct arena older_strings;                /* strings of the older half of `events` */
+    struct arena newer_strings;                /* strings of the newer half of `events` */
     size_t newer_at;                           /* byte offset of the newer half in `events` */
     size_t newer_size;                         /* bytes of lines and requests in the newer half */
     size_t half_size_max;                      /* limit for `newer_size`, normally LOG_HALF_SIZE_MAX */
