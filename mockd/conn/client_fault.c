@@ -31,6 +31,12 @@ struct client_faults {
     struct list_node list; /* all faults, newest first */
 };
 
+/* Returns true unless the fault has ended or has used up its hits. */
+static bool can_trigger(const struct client_fault *fault)
+{
+    return fault->entry != NULL && fault->rule.times > 0;
+}
+
 /* Keeps only the first `size` bytes of the reply that starts at offset `start`. */
 static void cut_reply(struct session *session, size_t start, size_t size)
 {
@@ -69,9 +75,10 @@ static void inject_truncation(struct session *session, struct client_fault *faul
 
 /* ---- Delays ---- */
 
+/* Frees the fault once it can no longer trigger and no session references it. */
 static void free_fault_if_done(struct client_fault *fault)
 {
-    if ((fault->entry != NULL && fault->rule.times > 0) || !list_is_empty(&fault->sessions))
+    if (can_trigger(fault) || !list_is_empty(&fault->sessions))
         return;
     if (fault->entry != NULL)
         activity_end(fault->entry);
@@ -80,17 +87,20 @@ static void free_fault_if_done(struct client_fault *fault)
     free(fault);
 }
 
+/* Removes the throttle from its session, which releases all of the held output. */
 static void free_throttle(struct throttle *throttle)
 {
-    const struct session *session = throttle->session;
+    struct session *session = throttle->session;
 
     clock_disarm(session->loop->clock, &throttle->timer);
-    session->loop->timed_faults -= !throttle->ends_with_input;
-    throttle->session->throttle = NULL;
+    if (!throttle->ends_with_input)
+        session->loop->timed_faults--;
+    session->throttle = NULL;
+    free(throttle);
+
     if (!session->is_closed)
         log_event(session->client.node->log, EVENT_CONTINUED, .node = session->client.node->name,
                   .from = session->client.label, .word = "released");
-    free(throttle);
 }
 
 void client_fault_detach(struct session *session)
@@ -113,6 +123,7 @@ static void arm_throttle_timer(struct throttle *throttle)
     clock_arm(clock, &throttle->timer, clock_now_us(clock) + throttle->interval_us);
 }
 
+/* Releases the next part of the held output, and ends the throttle if that was the last. */
 static void on_throttle_timer(struct timer *timer)
 {
     struct throttle *throttle = container_of(timer, struct throttle, timer);
@@ -127,8 +138,7 @@ static void on_throttle_timer(struct timer *timer)
     arm_throttle_timer(throttle);
 }
 
-/* Holds the last `size` bytes of output and releases them `step` bytes at a time. Does nothing if the fault
- * was canceled while the command was blocked. */
+/* Holds the last `size` bytes of output and releases them `step` bytes at a time. */
 static void throttle_output(struct session *session, struct client_fault *fault, size_t size, size_t step)
 {
     const struct client_fault_rule *rule = &fault->rule;
@@ -136,8 +146,11 @@ static void throttle_output(struct session *session, struct client_fault *fault,
     struct throttle *throttle;
 
     assert(session->throttle == NULL && size + session->sent <= session->client.out.size);
+
+    /* The fault may have been canceled while the command was blocked. */
     if (fault->entry == NULL)
         return;
+
     throttle = xcalloc(1, sizeof(*throttle));
     *throttle = (struct throttle){.session = session,
                                   .open = session->client.out.size - size - session->sent,
@@ -147,6 +160,7 @@ static void throttle_output(struct session *session, struct client_fault *fault,
                                   .timer.fire = on_throttle_timer};
     if (range_us > 0)
         throttle->interval_us += (int64_t)rng_next_below(&fault->rng, range_us + 1);
+
     session->throttle = throttle;
     session->loop->timed_faults++;
     arm_throttle_timer(throttle);
@@ -159,6 +173,7 @@ static void inject_delay(struct session *session, struct client_fault *fault, si
     throttle_output(session, fault, size, size);
 }
 
+/* Holds the reply until the client sends more input, rather than for a duration. */
 static void inject_late_reply(struct session *session, struct client_fault *fault, size_t start)
 {
     inject_delay(session, fault, start);
@@ -169,9 +184,11 @@ static void inject_late_reply(struct session *session, struct client_fault *faul
     session->loop->timed_faults--;
 }
 
+/* Sends the first `count` bytes of the reply now, and as many again after each interval. */
 static void inject_slow_reply(struct session *session, struct client_fault *fault, size_t start)
 {
-    size_t size = session->client.out.size - start, step = fault->rule.count;
+    size_t size = session->client.out.size - start;
+    size_t step = fault->rule.count;
 
     if (size > step)
         throttle_output(session, fault, size - step, step);
@@ -228,9 +245,12 @@ static void end_fault(void *owner)
 
     activity_end(fault->entry);
     fault->entry = NULL;
+
     LIST_FOR_EACH_SAFE (struct session, session, &fault->sessions, in_fault) {
         if (session->throttle == NULL)
             continue;
+
+        /* client_fault_detach would do the same, but could free the fault during this loop. */
         free_throttle(session->throttle);
         session->client_fault = NULL;
         list_remove(&session->in_fault);
@@ -243,83 +263,114 @@ static void end_fault(void *owner)
  * unnamed session), or the name set with CLIENT SETNAME. */
 static bool matches_client_name(const struct session *session, const char *name)
 {
-    char number[SESSION_NAME_SIZE + 24];
+    const char *separator = session->name[0] != '\0' ? "." : "";
+    char numbered_name[SESSION_NAME_SIZE + 24];
 
-    snprintf(number, sizeof(number), "%s%s%" PRIu64, session->name, session->name[0] != '\0' ? "." : "",
+    snprintf(numbered_name, sizeof(numbered_name), "%s%s%" PRIu64, session->name, separator,
              session->client.number);
-    return strcmp(name, session->name) == 0 || strcmp(name, number) == 0 ||
+    return strcmp(name, session->name) == 0 || strcmp(name, numbered_name) == 0 ||
            bytes_equal_text(buffer_bytes(&session->client.name), name);
 }
 
-/* Returns true if the request matches the rule. `argc` is 0 if the request is already blocked. */
-static bool matches_request(const struct client_fault_rule *rule, const struct session *session,
-                            const struct bytes *argv, size_t argc)
+/* Returns true if the session matches the rule's node, connection and client. */
+static bool matches_session(const struct client_fault_rule *rule, const struct session *session)
 {
-    const struct client *client = &session->client;
-
-    return (rule->command == NULL || rule->command == (argc > 0 ? command_find(argv[0]) : client->command)) &&
-           (rule->node < 0 || rule->node == client->node->self->address.bus_index) &&
-           (rule->connection == 0 || rule->connection == session->connection) &&
-           (rule->client[0] == '\0' || matches_client_name(session, rule->client)) &&
-           (rule->queue == NULL || (argc > 0 ? command_uses_queue(argv, argc, bytes_of(rule->queue))
-                                             : client_is_blocked_on(client, bytes_of(rule->queue))));
+    if (rule->node >= 0 && rule->node != session->client.node->self->address.bus_index)
+        return false;
+    if (rule->connection != 0 && rule->connection != session->connection)
+        return false;
+    return rule->client[0] == '\0' || matches_client_name(session, rule->client);
 }
 
-/* Returns true if the request triggers the fault. The first `after` matches are counted but skipped. */
-static bool should_trigger_fault(struct client_fault *fault, const struct session *session,
-                                 const struct bytes *argv, size_t argc)
+static bool matches_new_request(const struct client_fault_rule *rule, const struct session *session,
+                                const struct bytes *argv, size_t argc)
+{
+    if (rule->command != NULL && rule->command != command_find(argv[0]))
+        return false;
+    if (!matches_session(rule, session))
+        return false;
+    return rule->queue == NULL || command_uses_queue(argv, argc, bytes_of(rule->queue));
+}
+
+/* Like matches_new_request, but for the request that the client is blocked in, whose arguments are gone. */
+static bool matches_blocked_request(const struct client_fault_rule *rule, const struct session *session)
+{
+    if (rule->command != NULL && rule->command != session->client.command)
+        return false;
+    if (!matches_session(rule, session))
+        return false;
+    return rule->queue == NULL || client_is_blocked_on(&session->client, bytes_of(rule->queue));
+}
+
+/* Counts a matching request, and returns true if it triggers the fault. The first `after` matches never do,
+ * and the rest do with the rule's probability. */
+static bool count_match(struct client_fault *fault)
 {
     struct client_fault_rule *rule = &fault->rule;
 
-    if (fault->entry == NULL || rule->times == 0 || !matches_request(rule, session, argv, argc))
-        return false;
     if (rule->after > 0) {
         rule->after--;
         return false;
     }
-    return rule->probability == PROBABILITY_ONE ||
-           rng_next_below(&fault->rng, PROBABILITY_ONE) < rule->probability;
+    if (rule->probability == PROBABILITY_ONE)
+        return true;
+    return rng_next_below(&fault->rng, PROBABILITY_ONE) < rule->probability;
 }
 
 void client_fault_expand_step(const char *step, const char *node, struct buffer *out)
 {
-    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
+    static const char word_chars[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_";
 
     while (*step != '\0') {
-        size_t size = strspn(step, letters);
-        bool is_here = size == 4 && memcmp(step, "here", size) == 0;
+        struct bytes word = {step, strspn(step, word_chars)};
 
-        size += size == 0; /* copy a separator as a single character */
-        buffer_add_bytes(out, is_here ? bytes_of(node) : (struct bytes){step, size});
-        step += size;
+        if (word.size == 0) {
+            buffer_add_char(out, *step++);
+            continue;
+        }
+        buffer_add_bytes(out, bytes_equal_text(word, "here") ? bytes_of(node) : word);
+        step += word.size;
     }
+}
+
+static void log_hit(const struct client_fault *fault, const struct session *session)
+{
+    const struct client *client = &session->client;
+    const struct client_fault_rule *rule = &fault->rule;
+    bool discards_real_reply = rule->run_command && !rule->action->sends_reply;
+    char action[32];
+    char by[32];
+
+    snprintf(action, sizeof(action), "%s%s", discards_real_reply ? "execute-then " : "", rule->action->name);
+    snprintf(by, sizeof(by), "fault %" PRIu64, fault->entry->number);
+    log_event(client->node->log, EVENT_HIT, .node = client->node->name, .from = client->label, .word = action,
+              .by = by);
 }
 
 /* Injects the fault into the session's current request, which may be new or already blocked. */
 static void inject_fault(struct client_faults *faults, struct client_fault *fault, struct session *session)
 {
-    struct buffer step = {0};
-    char action[32], by[32];
-
     assert(session->client_fault == NULL);
-    snprintf(action, sizeof(action), "%s%s",
-             fault->rule.run_command && !fault->rule.action->sends_reply ? "execute-then " : "",
-             fault->rule.action->name);
-    snprintf(by, sizeof(by), "fault %" PRIu64, fault->entry->number);
-    log_event(session->client.node->log, EVENT_HIT, .node = session->client.node->name,
-              .from = session->client.label, .word = action, .by = by);
+
+    log_hit(fault, session);
     activity_record_hit(fault->entry);
     if (fault->rule.times != UINT64_MAX)
         fault->rule.times--;
+
     session->client_fault = fault;
     list_append(&fault->sessions, &session->in_fault);
-    if (fault->rule.action != &client_fault_step)
-        return;
-    session_report_change(session, SESSION_FAULTED);
-    client_fault_expand_step(fault->rule.bytes.data, session->client.node->name, &step);
-    /* On a later hit, the step may find its work already done, such as a node that is still down. */
-    fault->rule.run_step(faults->ctx, step.data, fault->rule.must_hit && fault->entry->hits == 1);
-    buffer_fini(&step);
+
+    /* A step is scheduled now. Other actions wait for client_fault_apply_to_reply. */
+    if (fault->rule.action == &client_fault_step) {
+        /* On a later hit, the step may find its work already done, such as a node that is still down. */
+        bool must_succeed = fault->rule.must_hit && fault->entry->hits == 1;
+        struct buffer step = {0};
+
+        session_report_change(session, SESSION_FAULTED);
+        client_fault_expand_step(fault->rule.bytes.data, session->client.node->name, &step);
+        fault->rule.run_step(faults->ctx, step.data, must_succeed);
+        buffer_fini(&step);
+    }
 }
 
 /* Injects a new fault into matching requests that are already blocked. Used only for rules with `on COMMAND`,
@@ -329,10 +380,19 @@ static void inject_into_blocked_requests(struct loop *loop, struct client_fault 
     LIST_FOR_EACH (struct session, session, &loop->sessions, in_loop) {
         const struct client_fault *older = session->client_fault;
 
-        if (session->client.node == NULL || !client_is_blocked(&session->client) ||
-            (older != NULL && older->entry != NULL) || !should_trigger_fault(fault, session, NULL, 0))
+        if (session->client.node == NULL || !client_is_blocked(&session->client))
             continue;
-        client_fault_detach(session); /* detach any older fault, which has already ended */
+
+        /* A request has at most one fault, so an older one is replaced only if it has ended. */
+        if (older != NULL && older->entry != NULL)
+            continue;
+
+        if (!can_trigger(fault) || !matches_blocked_request(&fault->rule, session))
+            continue;
+        if (!count_match(fault))
+            continue;
+
+        client_fault_detach(session);
         inject_fault(loop->client_faults, fault, session);
         loop_wake(loop, session);
     }
@@ -345,16 +405,22 @@ void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, c
     struct client_fault *fault = xcalloc(1, sizeof(*fault));
 
     assert(rule->duration_min_us <= rule->duration_max_us && rule->times > 0);
+
     fault->rule = *rule;
     fault->rule.bytes = arena_copy(&fault->arena, rule->bytes);
     fault->text = arena_copy(&fault->arena, bytes_of(text)).data;
     if (rule->queue != NULL)
         fault->rule.queue = arena_copy(&fault->arena, bytes_of(rule->queue)).data;
     fault->rng = rng_derive_stream(faults->seed, "client fault", faults->count++);
-    fault->entry = activity_add(faults->activity, name, text, NULL, fault, end_fault);
-    if (rule->must_hit)
-        activity_require_hits(fault->entry, rule->times == UINT64_MAX || rule->is_timed ? 1 : rule->times);
     list_init(&fault->sessions);
+
+    fault->entry = activity_add(faults->activity, name, text, NULL, fault, end_fault);
+    if (rule->must_hit) {
+        bool must_reach_count = rule->times != UINT64_MAX && !rule->is_timed;
+
+        activity_require_hits(fault->entry, must_reach_count ? rule->times : 1);
+    }
+
     list_prepend(&faults->list, &fault->in_list);
     if (rule->command != NULL)
         inject_into_blocked_requests(loop, fault);
@@ -363,12 +429,17 @@ void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, c
 void client_fault_check_request(struct client_faults *faults, struct session *session,
                                 const struct bytes *argv, size_t argc)
 {
-    faults->requests += session->observer != NULL;
+    if (session->observer != NULL)
+        faults->requests++;
+
+    /* The list is newest first, and only the first fault to trigger applies. */
     LIST_FOR_EACH (struct client_fault, fault, &faults->list, in_list) {
-        if (!should_trigger_fault(fault, session, argv, argc))
+        if (!can_trigger(fault) || !matches_new_request(&fault->rule, session, argv, argc))
             continue;
-        inject_fault(faults, fault, session);
-        return;
+        if (count_match(fault)) {
+            inject_fault(faults, fault, session);
+            return;
+        }
     }
 }
 
@@ -384,10 +455,15 @@ bool client_fault_should_run_command(const struct client_fault *fault)
 
 void client_fault_apply_to_reply(struct session *session)
 {
+    struct client_fault *fault = session->client_fault;
+
     assert(session->fault_offset >= session->sent && session->fault_offset <= session->client.out.size);
-    if (session->client_fault->rule.action != &client_fault_step)
+
+    /* A step was already reported when the request triggered it. */
+    if (fault->rule.action != &client_fault_step)
         session_report_change(session, SESSION_FAULTED);
-    session->client_fault->rule.action->act(session, session->client_fault, session->fault_offset);
+
+    fault->rule.action->act(session, fault, session->fault_offset);
     if (session->throttle == NULL)
         client_fault_detach(session);
 }

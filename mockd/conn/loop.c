@@ -12,9 +12,9 @@ enum {
     ROUNDS_MAX = 100000,    /* rounds allowed at one virtual instant before reporting a livelock */
     SERVED_ROUNDS_MAX = 16, /* maximum rounds between socket polls */
     SERVED_MAX = 64,        /* maximum sessions served between socket polls */
-    TASKS_SOON_US = 1000,
-    FOLLOW_US = 1000,
-    PAUSE_US = 100000, /* lag that indicates a suspended process (see skip_suspended_time) */
+    TASKS_SOON_US = 1000,   /* delay for loop_run_tasks_soon */
+    FOLLOW_US = 1000,       /* granularity with which a virtual clock follows real time */
+    PAUSE_US = 100000,      /* lag that indicates a suspended process (see skip_suspended_time) */
 };
 
 #define LIVELOCK_BACKOFF_US INT64_C(1000000)
@@ -61,7 +61,11 @@ void loop_close_sessions(struct loop *loop, const struct node *node, bool is_cra
 void loop_wake(struct loop *loop, struct session *session)
 {
     assert(!session->is_closed);
-    loop->wakes += session->client.node != NULL;
+    if (session->client.node != NULL)
+        loop->wakes++;
+
+    /* catch_up_clock may have set the session aside, but a timer's reply must be served at the timer's time.
+     */
     if (loop->is_catching_up)
         list_remove(&session->in_woken);
     if (list_is_empty(&session->in_woken))
@@ -80,15 +84,19 @@ void loop_wake_with_priority(struct loop *loop, struct session *session)
 static size_t fire_timers(struct loop *loop)
 {
     size_t fired = clock_fire_due_timers(loop->clock);
-    struct timer *next;
 
-    loop->idle_rounds = fired > 0 ? loop->idle_rounds + 1 : 0;
-    if (loop->idle_rounds < ROUNDS_MAX || clock_next_deadline_us(loop->clock) > clock_now_us(loop->clock))
-        return fired;
-    next = clock_peek_timer(loop->clock);
-    if (loop->on_livelock != NULL)
-        loop->on_livelock();
-    clock_arm(loop->clock, next, clock_now_us(loop->clock) + LIVELOCK_BACKOFF_US);
+    if (fired > 0)
+        loop->idle_rounds++;
+    else
+        loop->idle_rounds = 0;
+
+    if (loop->idle_rounds >= ROUNDS_MAX && clock_next_deadline_us(loop->clock) <= clock_now_us(loop->clock)) {
+        struct timer *next = clock_peek_timer(loop->clock);
+
+        if (loop->on_livelock != NULL)
+            loop->on_livelock();
+        clock_arm(loop->clock, next, clock_now_us(loop->clock) + LIVELOCK_BACKOFF_US);
+    }
     return fired;
 }
 
@@ -100,11 +108,13 @@ static size_t serve_woken_sessions(struct loop *loop, bool with_timers)
     size_t served = 0;
 
     list_append(&loop->woken, &loop->pass_end);
-    for (; loop->woken.next != &loop->pass_end; served++) {
+    while (loop->woken.next != &loop->pass_end) {
         struct session *session = container_of(loop->woken.next, struct session, in_woken);
 
         list_remove(&session->in_woken);
         session_serve(session);
+        served++;
+
         while (with_timers && fire_timers(loop) > 0)
             continue;
     }
@@ -119,8 +129,12 @@ static bool run_loop_iteration(struct loop *loop)
 
     if (loop->host != NULL)
         loop->host->poll(loop->host);
-    served = serve_woken_sessions(loop, false);
-    if (!list_is_empty(&loop->woken) || (served > 0 && loop->host != NULL))
+    served = serve_woken_sessions(loop, false /* with_timers */);
+    if (!list_is_empty(&loop->woken))
+        return true;
+
+    /* A socket client may already have answered a reply, so poll again before firing timers. */
+    if (served > 0 && loop->host != NULL)
         return true;
     return clock_fire_due_timers(loop->clock) > 0;
 }
@@ -131,18 +145,24 @@ int loop_run(struct loop *loop, int64_t deadline_us, bool (*done)(void *ctx), vo
         int64_t next_us;
         int rounds = 0;
 
-        while (run_loop_iteration(loop))
-            if (++rounds == ROUNDS_MAX)
+        /* Complete all work at the current instant. */
+        while (run_loop_iteration(loop)) {
+            rounds++;
+            if (rounds == ROUNDS_MAX)
                 return MOCKD_LIVELOCK;
+        }
         if (loop->on_instant != NULL)
             loop->on_instant(loop->instant_ctx);
+
         if (done != NULL && done(ctx))
             return 0;
+
         next_us = clock_next_deadline_us(loop->clock);
         if (next_us > deadline_us)
             break;
         clock_jump_to(loop->clock, next_us);
     }
+
     clock_jump_to(loop->clock, deadline_us);
     return done != NULL ? MOCKD_TIMEOUT : 0;
 }
@@ -156,7 +176,8 @@ static void move_clock(struct loop *loop, int64_t now_us)
 
 void loop_sync_clock(struct loop *loop, int64_t real_us)
 {
-    int64_t now_us, next_us = clock_next_deadline_us(loop->clock);
+    int64_t next_us = clock_next_deadline_us(loop->clock);
+    int64_t now_us;
 
     loop->real_us = real_us;
     if (!clock_is_real(loop->clock))
@@ -165,84 +186,105 @@ void loop_sync_clock(struct loop *loop, int64_t real_us)
     move_clock(loop, now_us < next_us ? now_us : next_us - 1);
 }
 
-/* Returns the cluster time at which to serve clients. While timed faults are active, a virtual clock follows
- * real time in whole milliseconds, which keeps recordings readable. */
+/* Returns the cluster time at which to serve clients. A time in the past leaves the clock where it is. */
 static int64_t read_clock(struct loop *loop)
 {
-    int64_t elapsed_us, now_us;
+    int64_t elapsed_us;
+    int64_t now_us;
 
     if (clock_is_real(loop->clock))
         return clock_read(loop->clock, loop->real_us);
+
+    /* A virtual clock follows real time only while timed faults are active. */
     if (loop->timed_faults == 0) {
         loop->followed_real_us = 0;
         return 0;
     }
     if (loop->followed_real_us == 0)
         loop->followed_real_us = loop->real_us;
+
+    /* Advance in whole milliseconds, which keeps recordings readable. The remainder carries over. */
     elapsed_us = loop->real_us - loop->followed_real_us;
     elapsed_us -= elapsed_us % FOLLOW_US;
     loop->followed_real_us += elapsed_us;
+
     now_us = clock_now_us(loop->clock) + elapsed_us;
     return now_us < loop->follow_until_us ? now_us : loop->follow_until_us;
 }
 
 /* Advances the clock to `now_us`, stopping at each due timer so that the resulting replies carry the timer's
- * timestamp, as in a replay. New client input is deferred until the clock has caught up. */
+ * timestamp, as in a replay. */
 static void catch_up_clock(struct loop *loop, int64_t now_us)
 {
-    struct list_node arrived;
+    struct list_node set_aside;
 
-    list_move_all(&arrived, &loop->woken);
+    /* Sessions that were woken by new input wait until the clock has caught up. */
+    list_move_all(&set_aside, &loop->woken);
     loop->is_catching_up = true;
+
     while (clock_next_deadline_us(loop->clock) <= now_us) {
         move_clock(loop, clock_next_deadline_us(loop->clock));
-        do
+        do {
             fire_timers(loop);
-        while (serve_woken_sessions(loop, true) > 0);
+        } while (serve_woken_sessions(loop, true /* with_timers */) > 0);
     }
+
     loop->is_catching_up = false;
-    list_move_all(&loop->woken, &arrived);
+    list_move_all(&loop->woken, &set_aside);
     move_clock(loop, now_us);
 }
 
-/* Checks whether the process was suspended or starved of CPU while a timer was due. If so, jumps the clock to
- * the present and returns true, so that pending input is read before timers fire. Otherwise, a node would
- * suspect remote peers whose replies are merely unread.
- *
- * A recording cannot replay a jump, so without remote nodes only pauses over one second are skipped. That is
- * the minimum RETRY, so a longer pause could redeliver a job whose ACKJOB arrived in time. */
-static bool skip_suspended_time(struct loop *loop, int64_t real_us)
+/* Reads the clock, and returns true if the process was suspended or starved of CPU while a timer was due. */
+static bool detect_suspension(struct loop *loop, int64_t real_us)
 {
+    /* A recording cannot replay a jump, so without remote nodes only pauses over one second count. That is
+     * the minimum RETRY, so a longer pause could redeliver a job whose ACKJOB arrived in time. */
     bool has_remote_nodes = loop->bus != NULL && loop->bus->remote_count > 0;
     int64_t limit_us = has_remote_nodes ? PAUSE_US : LONG_PAUSE_US;
-    bool was_paused = !loop->has_skipped && clock_is_real(loop->clock) &&
-                      real_us - loop->real_us > limit_us &&
-                      clock_next_deadline_us(loop->clock) < clock_read(loop->clock, real_us - limit_us);
 
-    loop->has_skipped = was_paused; /* never skip twice in a row, since reading can also be slow */
-    loop->real_us = real_us;
-    if (was_paused)
-        move_clock(loop, clock_read(loop->clock, real_us));
-    return was_paused;
+    if (!clock_is_real(loop->clock) || real_us - loop->real_us <= limit_us)
+        return false;
+    return clock_next_deadline_us(loop->clock) < clock_read(loop->clock, real_us - limit_us);
 }
 
-/* In virtual time, bus messages can arrive instantly, so sessions execute one request at a time. This makes
- * the replies to a pipeline reproducible and independent of TCP segmentation. */
+/* Records the real time. If the process was suspended, jumps the clock to the present and returns true, so
+ * that pending input is read before timers fire. Otherwise, a node would suspect remote peers whose replies
+ * are merely unread. */
+static bool skip_suspended_time(struct loop *loop, int64_t real_us)
+{
+    /* Never skip twice in a row, since reading the input can also be slow. */
+    bool should_skip = !loop->has_skipped && detect_suspension(loop, real_us);
+
+    loop->has_skipped = should_skip;
+    loop->real_us = real_us;
+    if (should_skip)
+        move_clock(loop, clock_read(loop->clock, real_us));
+    return should_skip;
+}
+
 bool loop_run_pass(struct loop *loop)
 {
-    size_t moved = 1, served = 0;
-    int round;
+    size_t total_served = 0;
 
+    /* In virtual time, bus messages can arrive instantly, so sessions execute one request at a time. This
+     * makes the replies to a pipeline reproducible and independent of TCP segmentation. */
     loop->single_request_mode = !clock_is_real(loop->clock);
-    for (round = 0; round < SERVED_ROUNDS_MAX && served < SERVED_MAX && moved > 0; round++) {
+
+    for (int round = 0; round < SERVED_ROUNDS_MAX && total_served < SERVED_MAX; round++) {
         /* Use the same order as a replay, which fires all due timers before each request. */
-        moved = serve_woken_sessions(loop, true);
-        served += moved;
-        if (moved > 0)
+        size_t served = serve_woken_sessions(loop, true /* with_timers */);
+        size_t fired;
+
+        if (served > 0)
             loop->idle_rounds = 0;
-        moved += fire_timers(loop);
+        total_served += served;
+        fired = fire_timers(loop);
+
+        /* No work remains. If an earlier round did any, let clients react before a virtual clock advances. */
+        if (served == 0 && fired == 0)
+            return round > 0 && !clock_is_real(loop->clock);
     }
-    return moved > 0 || (round > 1 && !clock_is_real(loop->clock));
+    return true;
 }
 
 void loop_start_task(struct loop *loop, struct task *task)
@@ -257,6 +299,7 @@ static int64_t run_tasks(struct loop *loop)
     int64_t next_us = CLOCK_NEVER;
     struct list_node tasks;
 
+    /* Detach the list, so that a task that is put back does not run again in this call. */
     list_move_all(&tasks, &loop->tasks);
     while (!list_is_empty(&tasks)) {
         struct task *task = container_of(tasks.next, struct task, in_loop);
@@ -280,39 +323,56 @@ void loop_run_tasks_soon(struct loop *loop)
 /* Runs the tasks and advances a virtual clock as far as they allow. Returns when to wake, in real time. */
 static int64_t advance_time(struct loop *loop)
 {
-    int64_t until_us, next_us;
+    int64_t task_at_us;
+    int64_t timer_at_us;
+    int64_t next_at_us;
 
-    loop->tasks_at_real_us = CLOCK_NEVER;
-    until_us = run_tasks(loop);
-    next_us = clock_next_deadline_us(loop->clock);
-    if (!list_is_empty(&loop->woken) || next_us <= clock_now_us(loop->clock))
+    loop->tasks_at_real_us = CLOCK_NEVER; /* unless a task calls loop_run_tasks_soon */
+    task_at_us = run_tasks(loop);
+    timer_at_us = clock_next_deadline_us(loop->clock);
+    next_at_us = timer_at_us < task_at_us ? timer_at_us : task_at_us;
+
+    /* Work remains at the current instant. */
+    if (!list_is_empty(&loop->woken) || timer_at_us <= clock_now_us(loop->clock))
         return loop->real_us;
-    next_us = next_us < until_us ? next_us : until_us;
-    if (clock_is_real(loop->clock))
-        return next_us != CLOCK_NEVER ? clock_to_real_time_us(loop->clock, next_us) : CLOCK_NEVER;
-    if (until_us == CLOCK_NEVER)
+
+    if (clock_is_real(loop->clock)) {
+        if (next_at_us == CLOCK_NEVER)
+            return CLOCK_NEVER;
+        return clock_to_real_time_us(loop->clock, next_at_us);
+    }
+
+    /* Timers alone do not advance a virtual clock. A task must be waiting for a time. */
+    if (task_at_us == CLOCK_NEVER)
         return loop->tasks_at_real_us;
-    catch_up_clock(loop, next_us);
+    catch_up_clock(loop, next_at_us);
     return loop->real_us;
 }
 
 int64_t loop_run_once(struct loop *loop, int64_t real_us)
 {
+    int64_t wake_at_us = real_us;
     bool has_more;
-    int64_t next_at_us = real_us;
 
     if (skip_suspended_time(loop, real_us))
         return real_us;
+
     catch_up_clock(loop, read_clock(loop));
     has_more = loop_run_pass(loop);
     if (!has_more && loop->on_instant != NULL)
         loop->on_instant(loop->instant_ctx);
+
+    /* A virtual clock waits until the loop is idle. Real time does not, so its tasks run on every call. */
     if (!has_more || clock_is_real(loop->clock))
-        next_at_us = advance_time(loop);
-    for (; loop->has_yielded; has_more = true) {
+        wake_at_us = advance_time(loop);
+
+    /* A task that yielded resumes after one pass, before the caller can feed new input. */
+    while (loop->has_yielded) {
         loop->has_yielded = false;
         loop_run_pass(loop);
         run_tasks(loop);
+        has_more = true;
     }
-    return has_more ? real_us : next_at_us;
+
+    return has_more ? real_us : wake_at_us;
 }

@@ -114,8 +114,10 @@ void loop_close_sessions(struct loop *loop, const struct node *node, bool is_cra
 
 /* ---- Session scheduling ---- */
 
+/* Schedules the session to be served, unless it is already scheduled. */
 void loop_wake(struct loop *loop, struct session *session);
 
+/* Like loop_wake, but moves the session ahead of all others. */
 void loop_wake_with_priority(struct loop *loop, struct session *session);
 
 #endif

@@ -26,21 +26,26 @@ static void notify_if_readable(struct session *session)
         conn->on_readable(conn->ctx);
 }
 
+/* Moves the output that can be sent now to the buffer that mockd_recv reads. */
 static void memory_conn_send(struct session *session)
 {
     struct mockd_conn *conn = container_of(session, struct mockd_conn, session);
-    struct buffer *received = &conn->received, *out = &session->client.out, empty = *received;
     struct bytes output = session_peek_output(session);
 
-    if (received->size == 0 && output.size == out->size) { /* swap buffers to avoid a copy */
-        *received = *out;
-        *out = empty;
-        session->finished = session->fault_offset = 0;
+    /* If all of the output goes to an empty buffer, swap the buffers to avoid a copy. */
+    if (conn->received.size == 0 && output.size == session->client.out.size) {
+        struct buffer empty = conn->received;
+
+        conn->received = session->client.out;
+        session->client.out = empty;
+        session->finished = 0;
+        session->fault_offset = 0;
         client_count_output_bytes(&session->client, output.size);
     } else {
-        buffer_add_bytes(received, output);
+        buffer_add_bytes(&conn->received, output);
         session_consume_output(session, output.size);
     }
+
     notify_if_readable(session);
 }
 
@@ -88,19 +93,22 @@ static ssize_t get_recv_status(const struct session *session)
 
 ssize_t mockd_recv(struct mockd_conn *conn, void *bytes, size_t size)
 {
-    size_t left = conn->received.size - conn->consumed;
+    size_t available = conn->received.size - conn->consumed;
+    size_t copied = size < available ? size : available;
 
     assert(conn->consumed <= conn->received.size);
-    if (left == 0)
+    if (available == 0)
         return get_recv_status(&conn->session);
-    if (size == 0)
+    if (copied == 0)
         return 0;
-    size = size < left ? size : left;
-    memcpy(bytes, conn->received.data + conn->consumed, size);
-    conn->consumed += size;
-    if (size == left)
-        conn->received.size = conn->consumed = 0;
-    return (ssize_t)size;
+
+    memcpy(bytes, conn->received.data + conn->consumed, copied);
+    conn->consumed += copied;
+    if (conn->consumed == conn->received.size) {
+        conn->received.size = 0;
+        conn->consumed = 0;
+    }
+    return (ssize_t)copied;
 }
 
 bool mockd_is_readable(const struct mockd_conn *conn)

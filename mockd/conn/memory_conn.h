@@ -11,7 +11,7 @@ struct request_handler;
  * mockd_recv and the related functions in mockd.h, and close it with mockd_close. */
 struct mockd_conn *memory_conn_open(struct loop *loop, struct node *node, const char *name);
 
-/* Like memory_connect, but requests are served by `handler` instead of a node. `handler` is borrowed. */
+/* Like memory_conn_open, but requests are served by `handler` instead of a node. `handler` is borrowed. */
 struct mockd_conn *memory_conn_open_with_handler(struct loop *loop, const struct request_handler *handler);
 
 /* Registers a callback that runs when the connection is readable, and hides the connection from the loop's

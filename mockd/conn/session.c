@@ -41,29 +41,37 @@ static void truncate_output(struct session *session, size_t start)
         session->finished = start;
 }
 
-static void rewind_offset(size_t *offset, size_t size)
+/* Returns the new position of `offset` after `size` bytes are removed from the front of the buffer. */
+static size_t rewind_offset(size_t offset, size_t size)
 {
-    *offset -= *offset > size ? size : *offset;
+    return offset > size ? offset - size : 0;
 }
 
-/* Compacts the buffer only once half of it has been sent, which keeps the cost per byte constant. */
 void session_consume_output(struct session *session, size_t size)
 {
     struct buffer *out = &session->client.out;
 
-    assert(size <= get_unsent_size(session) &&
-           (session->throttle == NULL || size <= session->throttle->open));
-    if (session->throttle != NULL)
+    assert(size <= get_unsent_size(session));
+    if (session->throttle != NULL) {
+        assert(size <= session->throttle->open);
         session->throttle->open -= size;
+    }
     session->sent += size;
-    if (session->sent == out->size) { /* common case: everything was sent */
-        out->size = session->sent = session->finished = session->fault_offset = 0;
+
+    if (session->sent == out->size) {
+        /* In the common case, everything was sent. */
+        out->size = 0;
+        session->sent = 0;
+        session->finished = 0;
+        session->fault_offset = 0;
     } else if (session->sent >= get_unsent_size(session)) {
+        /* Compact the buffer only once half of it has been sent, which keeps the cost per byte constant. */
         buffer_consume(out, session->sent);
-        rewind_offset(&session->finished, session->sent);
-        rewind_offset(&session->fault_offset, session->sent);
+        session->finished = rewind_offset(session->finished, session->sent);
+        session->fault_offset = rewind_offset(session->fault_offset, session->sent);
         session->sent = 0;
     }
+
     if (out->size == 0 && out->capacity > RETAINED_BYTES_MAX)
         buffer_fini(out);
     client_count_output_bytes(&session->client, size);
@@ -102,30 +110,33 @@ void session_log_unread(struct log *log, const char *node, const char *label, bo
     resp_fini(&reader);
 }
 
-/* Logs the reply on a single line, replacing each CRLF with a space. */
+/* Logs the start of the reply on a single line, with a space in place of each CRLF but the last. */
 static void log_reply(const struct session *session, struct bytes reply)
 {
     struct buffer line = {0};
-    size_t i;
+    struct bytes rest = reply;
 
-    if (session->client.label == NULL)
+    if (session->client.label == NULL) /* logging is disabled, or this is a control session */
         return;
-    if (reply.size >= 2 && memcmp(reply.data + reply.size - 2, "\r\n", 2) == 0)
-        reply.size -= 2;
-    for (i = 0; i < reply.size && line.size < LOGGED_REPLY_MAX; i++) {
-        unsigned char c = (unsigned char)reply.data[i];
+    if (rest.size >= 2 && memcmp(rest.data + rest.size - 2, "\r\n", 2) == 0)
+        rest.size -= 2;
 
-        if (c == '\r' && i + 1 < reply.size && reply.data[i + 1] == '\n') {
-            buffer_add_text(&line, " ");
-            i++;
-        } else if (c < ' ' || c == '\\' || c >= 0x7f) {
+    while (rest.size > 0 && line.size < LOGGED_REPLY_MAX) {
+        unsigned char c = (unsigned char)rest.data[0];
+        bool is_crlf = bytes_has_prefix(rest, "\r\n");
+
+        if (is_crlf)
+            buffer_add_char(&line, ' ');
+        else if (c < ' ' || c > '~' || c == '\\')
             buffer_printf(&line, "\\x%02x", c);
-        } else {
-            buffer_add(&line, &reply.data[i], 1);
-        }
+        else
+            buffer_add_char(&line, (char)c);
+        rest = bytes_skip_prefix(rest, is_crlf ? 2 : 1);
     }
-    buffer_add_text(&line, i < reply.size ? "..." : "");
-    log_client_event(session, EVENT_REPLY, "", line.data);
+    if (rest.size > 0)
+        buffer_add_text(&line, "...");
+
+    log_client_event(session, EVENT_REPLY, "", buffer_bytes(&line).data);
     buffer_fini(&line);
 }
 
@@ -169,22 +180,26 @@ void session_init(struct session *session, struct loop *loop, struct node *node,
                   const struct transport *transport, const char *name)
 {
     *session = (struct session){.loop = loop, .transport = transport};
-    session->observer = node != NULL ? loop->observer : NULL;
-    if (node != NULL)
-        client_faults_on_connect(loop->client_faults, session);
+    snprintf(session->name, sizeof(session->name), "%s", name);
     input_init(&session->input, read_deferred_input);
-    if (node != NULL)
-        inbox_open(&node->inbox, &session->input);
     list_init(&session->in_woken);
     list_init(&session->in_fault);
     list_append(&loop->sessions, &session->in_loop);
     client_init(&session->client, node, session_on_wake);
-    snprintf(session->name, sizeof(session->name), "%s", name);
-    if (node != NULL && log_is_enabled(node->log))
+
+    /* A control session is not observed, logged or subject to faults. */
+    if (node == NULL)
+        return;
+
+    session->observer = loop->observer;
+    client_faults_on_connect(loop->client_faults, session);
+    inbox_open(&node->inbox, &session->input);
+    if (log_is_enabled(node->log))
         session->client.label = make_label(session);
     log_client_event(session, EVENT_CLIENT, "connected", "");
 }
 
+/* Disconnects the client and releases everything but the session itself. Does nothing the second time. */
 static void close_session(struct session *session)
 {
     const struct node *node = session->client.node;
@@ -192,15 +207,22 @@ static void close_session(struct session *session)
     if (session->is_closed)
         return;
     session->is_closed = true;
-    session->loop->wakes += node != NULL; /* makes `--clock auto` recheck which clients are waiting */
+
     log_client_event(session, EVENT_CLIENT, session->end == SESSION_RESET ? "reset" : "closed", "");
     client_fault_detach(session);
     session_report_change(session, SESSION_CLOSED);
-    if (node != NULL)
+
+    if (node != NULL) {
+        session->loop->wakes++; /* makes `--clock auto` recheck which clients are waiting */
+
+        /* Dropping a blocked client can cause job events, which the log attributes to the close. */
         log_begin_cause(node->log, session->client.label, bytes_of("closed"), 0);
-    client_fini(&session->client);
-    if (node != NULL)
+        client_fini(&session->client);
         log_end_cause(node->log);
+    } else {
+        client_fini(&session->client);
+    }
+
     free(session->client.label);
     session->client.label = NULL;
     resp_fini(&session->reader);
@@ -253,14 +275,22 @@ void session_feed(struct session *session, const void *bytes, size_t size)
 
     if (client->is_closing)
         return;
-    if (client->label != NULL && client_is_frozen(client) && !client_is_blocked(client) &&
-        session_unread_size(session) == 0)
-        session_log_unread(client->node->log, client->node->name, client->label, false /* is_refused */,
-                           (struct bytes){bytes, size});
+
+    /* Log the request that a frozen node leaves waiting, unless an earlier one is still pending. */
+    if (client->label != NULL && client_is_frozen(client)) {
+        bool has_pending_request = client_is_blocked(client) || session_unread_size(session) > 0;
+
+        if (!has_pending_request)
+            session_log_unread(client->node->log, client->node->name, client->label, false /* is_refused */,
+                               (struct bytes){bytes, size});
+    }
+
     if (defer_input_if_backlogged(session))
         buffer_add(&session->unread, bytes, size);
     else
         feed_parser(session, bytes, size);
+
+    /* New input releases a reply that a `late` fault is holding. */
     if (session->throttle != NULL && session->throttle->ends_with_input)
         client_fault_detach(session);
     loop_wake(session->loop, session);
@@ -304,7 +334,9 @@ bool session_is_waiting(const struct session *session)
     bool is_delayed = session->throttle != NULL && !session->throttle->ends_with_input;
     bool has_work = session_unread_size(session) > 0 || get_unsent_size(session) > 0;
 
-    return client_is_blocked(client) || is_delayed || (has_work && client_is_suspended(client));
+    if (client_is_blocked(client) || is_delayed)
+        return true;
+    return has_work && client_is_suspended(client);
 }
 
 bool session_output_is_full(const struct session *session)
@@ -317,6 +349,23 @@ bool session_accepts_input(const struct session *session)
     return !session_output_is_full(session) && session->unread.size < SESSION_WAITING_MAX;
 }
 
+/* Applies the session's fault to the reply, unless the client is still waiting for that reply. */
+static void apply_fault(struct session *session)
+{
+    struct client *client = &session->client;
+
+    /* A fault that prevents the command from running may have been added while the request was blocked. */
+    if (client_is_blocked(client) && !client_fault_should_run_command(session->client_fault)) {
+        log_begin_cause(client->node->log, client->label, bytes_of("fault"), 0);
+        client_cancel_wait(client);
+        log_end_cause(client->node->log);
+    }
+
+    /* If the session has a throttle, the fault has already been applied. */
+    if (session->throttle == NULL && !client_is_blocked(client))
+        client_fault_apply_to_reply(session);
+}
+
 /* Applies any fault to the new reply and logs the result. Runs after each request and on each wakeup. */
 static void finish_reply(struct session *session)
 {
@@ -325,26 +374,22 @@ static void finish_reply(struct session *session)
 
     /* A command produces at most one reply, except for MONITOR, which streams replies. */
     assert(client->node == NULL || client->is_monitor || reply_size(reply) == (ssize_t)reply.size);
-    if (session->client_fault != NULL && client_is_blocked(client) &&
-        !client_fault_should_run_command(session->client_fault)) {
-        log_begin_cause(client->node->log, client->label, bytes_of("fault"), 0);
-        client_cancel_wait(client); /* the fault was added while the request was blocked */
-        log_end_cause(client->node->log);
+
+    if (session->client_fault != NULL) {
+        apply_fault(session);
+        reply = get_output_slice(session, session->finished);
     }
-    if (session->client_fault != NULL && session->throttle == NULL && !client_is_blocked(client))
-        client_fault_apply_to_reply(session);
-    reply = get_output_slice(session, session->finished);
     if (reply.size == 0)
         return;
+
     session->finished += reply.size;
     receipts_seal(&client->receipts, get_unsent_size(session));
     if (session->observer != NULL)
         session->observer->on_output(session->observer->ctx, session, reply);
     log_reply(session, reply);
-    if (client->node == NULL)
-        return;
+
     /* Disconnect a slow MONITOR client, because its output grows even when it sends no requests. */
-    if (client->is_monitor && session_output_is_full(session))
+    if (client->node != NULL && client->is_monitor && session_output_is_full(session))
         client_kill(client);
 }
 
@@ -358,6 +403,7 @@ static void run_request(struct session *session, const struct bytes *argv, size_
         session->observer->on_request(session->observer->ctx, session, argv, argc);
     log_event(client->node->log, EVENT_REQUEST, .node = client->node->name, .from = client->label,
               .argv = argv, .argc = argc);
+
     log_begin_cause(client->node->log, client->label, argv[0], 0);
     session->fault_offset = client->out.size;
     client_fault_check_request(session->loop->client_faults, session, argv, argc);
@@ -368,46 +414,59 @@ static void run_request(struct session *session, const struct bytes *argv, size_
     log_end_cause(client->node->log);
 }
 
-/* Handles one parsed request or protocol error. Input after an error or QUIT is discarded (§1.1, §1.2). */
-static void handle_parse_result(struct session *session, enum resp_result result, const struct bytes *argv,
-                                size_t argc)
+/* Replies to invalid input with an error, after which the connection closes (§1.1). */
+static void reject_input(struct session *session)
 {
-    struct client *client = &session->client;
+    if (session->observer != NULL)
+        session->observer->on_bad_input(session->observer->ctx, session,
+                                        resp_get_invalid_input(&session->reader));
+    reply_error(&session->client.out, "%s", session->reader.error);
+    session->client.is_closing = true;
+}
 
-    if (result == RESP_ERROR) {
-        if (session->observer != NULL)
-            session->observer->on_bad_input(session->observer->ctx, session,
-                                            resp_get_invalid_input(&session->reader));
-        reply_error(&client->out, "%s", session->reader.error);
-        client->is_closing = true;
-    } else if (client->node == NULL) {
-        session->handler->on_request(session->handler->ctx, client, argv, argc);
-    } else {
-        run_request(session, argv, argc);
-    }
-    finish_reply(session);
-    if (client->is_closing)
-        resp_fini(&session->reader);
+/* Returns true unless the session is ending, or must wait for its node or for a delayed reply. */
+static bool can_run_requests(const struct session *session)
+{
+    const struct client *client = &session->client;
+
+    if (client->is_closing || client->is_killed || session->end != SESSION_ACTIVE)
+        return false;
+    return !client_is_suspended(client) && session->throttle == NULL;
 }
 
 /* Executes buffered requests. Returns true if it stopped at the output limit and requests may remain. */
 static bool run_buffered_requests(struct session *session)
 {
     struct client *client = &session->client;
-    const struct bytes *argv = NULL;
-    enum resp_result result;
-    size_t argc = 0, output_limit;
+    size_t output_limit;
 
     finish_reply(session); /* a blocked client may have received its reply */
-    output_limit = client->out.size + (session->loop->single_request_mode ? 1 /* one reply */ : YIELD_BYTES);
+
+    /* A limit of one byte ends the loop after the first reply. */
+    output_limit = client->out.size + (session->loop->single_request_mode ? 1 : YIELD_BYTES);
+
     while (!session_output_is_full(session) && client->out.size < output_limit) {
-        if (client->is_closing || client->is_killed || client_is_suspended(client) ||
-            session->throttle != NULL || session->end != SESSION_ACTIVE)
+        const struct bytes *argv;
+        size_t argc;
+        enum resp_result result;
+
+        if (!can_run_requests(session))
             return false;
         result = resp_next_request(&session->reader, &argv, &argc);
         if (result == RESP_MORE)
             return false;
-        handle_parse_result(session, result, argv, argc);
+
+        if (result == RESP_ERROR)
+            reject_input(session);
+        else if (client->node == NULL)
+            session->handler->on_request(session->handler->ctx, client, argv, argc);
+        else
+            run_request(session, argv, argc);
+        finish_reply(session);
+
+        /* Input after an error or QUIT is discarded (§1.1, §1.2). */
+        if (client->is_closing)
+            resp_fini(&session->reader);
     }
     return true;
 }
@@ -415,56 +474,73 @@ static bool run_buffered_requests(struct session *session)
 static bool should_close_session(const struct session *session)
 {
     const struct client *client = &session->client;
-    bool has_input_ended = session->has_input_ended && session->unread.size == 0;
+    bool has_read_eof = session->has_input_ended && session->unread.size == 0;
 
     if (!session_can_send(session) || client->is_killed)
         return true;
+
     /* Like Disque, drop a blocked client as soon as it closes its connection. */
-    if (has_input_ended && (client_is_blocked(client) || session->throttle != NULL))
+    if (has_read_eof && (client_is_blocked(client) || session->throttle != NULL))
         return true;
-    return (client->is_closing || has_input_ended) && get_unsent_size(session) == 0;
+
+    /* Otherwise, the remaining replies are sent first. */
+    return (client->is_closing || has_read_eof) && get_unsent_size(session) == 0;
 }
 
 void session_serve(struct session *session)
 {
-    bool has_more;
+    bool has_more = false;
 
     assert(!session->is_closed);
-    has_more = !client_is_frozen(&session->client) && run_buffered_requests(session);
+    if (!client_is_frozen(&session->client))
+        has_more = run_buffered_requests(session);
+
+    /* A frozen node sends nothing. Check again, because a request such as DEBUG SLEEP can freeze it. */
     if (client_is_frozen(&session->client)) {
         defer_input_if_backlogged(session);
         return;
     }
+
     session->transport->send(session);
     if (get_unsent_size(session) == 0)
         session_report_change(session, SESSION_SENT);
-    if (has_more && !session_output_is_full(session))
-        (session->loop->single_request_mode ? loop_wake_with_priority : loop_wake)(session->loop, session);
-    else if (should_close_session(session))
-        session_close(session, false);
+
+    if (has_more && !session_output_is_full(session)) {
+        /* In single-request mode, the session stopped only to let timers fire, so it keeps its turn. */
+        if (session->loop->single_request_mode)
+            loop_wake_with_priority(session->loop, session);
+        else
+            loop_wake(session->loop, session);
+    } else if (should_close_session(session)) {
+        session_close(session, false /* is_reset */);
+    }
 }
 
-/* Reads the next chunk of input that accumulated while the node was stopped. A client disconnect is detected
- * only after all of its input has been read. */
+/* Reads the next chunk of input that accumulated while the node was stopped, and executes its requests. */
 static void read_deferred_input(struct input *input)
 {
     struct session *session = container_of(input, struct session, input);
-    size_t left = session->unread.size - session->unread_start,
-           size = left < RESP_READ_SIZE ? left : RESP_READ_SIZE;
+    size_t left = session->unread.size - session->unread_start;
+    bool is_last_chunk = left <= RESP_READ_SIZE;
+    size_t size = is_last_chunk ? left : RESP_READ_SIZE;
 
     if (size > 0)
         feed_parser(session, session->unread.data + session->unread_start, size);
-    session->unread_start += size;
-    if (size < left) {
-        inbox_add(&session->client.node->inbox, input);
-    } else {
+    if (is_last_chunk) {
         buffer_fini(&session->unread);
         session->unread_start = 0;
+    } else {
+        session->unread_start += size;
+        inbox_add(&session->client.node->inbox, input);
     }
+
+    /* Execute the whole chunk without yielding, so that connections are served in the inbox's order. */
     while (run_buffered_requests(session) && !session_output_is_full(session))
         continue;
-    if (size == left && !session->has_input_ended)
+    if (is_last_chunk && !session->has_input_ended)
         session_report_change(session, SESSION_READ);
+
+    /* A disconnect is detected right away only if no input preceded it. */
     if (size > 0)
         loop_wake(session->loop, session);
     else
