@@ -7,6 +7,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdlib.h>
 
 struct expect_step {
     int node; /* node index, or -1 for any node */
@@ -156,6 +157,24 @@ static bool parse_argument(struct args *args, struct expect_step *expected)
     return args_parse_text(args, &expected->patterns[expected->pattern_count++]);
 }
 
+/* Rejects patterns that no valid request can match, as in `expect A ADDJOB mail x0`, which could never fail.
+ */
+static bool check_arity(const struct args *args, const struct expect_step *expected)
+{
+    const struct command *command = expected->command;
+    bool is_exact = command->arity > 0;
+    int required = abs(command->arity) - 1;
+    int given = (int)expected->pattern_count;
+    bool has_too_few = given < required && !expected->allows_more;
+    bool has_too_many = given > required && is_exact;
+
+    if (!has_too_few && !has_too_many)
+        return true;
+    return args_fail(args, "%s takes %s %d argument%s, got %d; use ... to match the remaining ones",
+                     command->name, is_exact ? "exactly" : "at least", required, required == 1 ? "" : "s",
+                     given);
+}
+
 bool step_parse_expect(struct args *args, struct mockd_step *step)
 {
     struct expect_step *expected =
@@ -176,6 +195,9 @@ bool step_parse_expect(struct args *args, struct mockd_step *step)
         expected->allows_more = true;
 
     if (!args_parse_repeat(args, 0, &expected->count))
+        return false;
+    /* With any other count, the test may be checking that a client sent an invalid request. */
+    if (expected->count == 0 && !check_arity(args, expected))
         return false;
     return args_check_count_can_wait(args, expected->count);
 }

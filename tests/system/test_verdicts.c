@@ -3,7 +3,10 @@
  *
  * Each row of the table is one way of getting a verdict, with a case that must fail and a similar one that
  * must pass. Both cases run unchanged, and then with each variation inserted before the row's check. The
- * verdict must stay the same unless the row says why it changes. When you add a check, add a row. */
+ * verdict must stay the same unless the row says why it changes. When you add a check, add a row.
+ *
+ * The same variations are applied to `scn sweep` in client_sweep.sh and to `scn survive` in
+ * tests/unit/test_survive.c. */
 #include "mockd/cluster/ledger.h"
 #include "mockd/cluster/recording.h"
 #include "scenarios/scn/runner/run.h"
@@ -437,6 +440,9 @@ static void ignored_input_is_rejected(void **state)
         {"", "tests nothing"},
         {"A> ADDJOB q a 0 RETRY 5\nexpect A ADDJOB q ... RETRY 7\n", "no argument after ..."},
         {"expect A ADDJOB x0 within 10s\n", "count of 0"},
+        {"A> ADDJOB q a 0\nexpect A ADDJOB q x0\n", "at least 3 arguments"},
+        {"A> QLEN q\nexpect A QLEN q _ x0\n", "exactly 1 argument"},
+        {"A> QLEN q\nexpect A QLEN q _ ... x0\n", "exactly 1 argument"},
         {"fault f = A optional : close\nhits f 0 within 10s\n", "count of 0"},
         {"fault A on PING on QLEN optional : close\n", "earlier condition"},
         {"fault A after 1 after 2 optional : close\n", "earlier condition"},
