@@ -92,6 +92,10 @@ expect 1 "^never triggered: fault any on QLEN : close$" --fault "fault any on QL
     --fault "fault any on PING : close" -- bash -c "$ping"
 [ "$(grep -c "^never triggered" "$dir/output")" = 1 ] || { cat "$dir/output"; exit 1; }
 
+# The test's own fault takes the only PING, so the sweep's fault is missed.
+expect 2 "^closed  *1 missed$" --only PING,closed -- \
+    bash -c ". fixtures/shell/mockd.sh; disque 'fault any on PING : reply 1'; disque command A PING"
+
 # The report says once that a test skipped part of its script, even if the test hides its output.
 expect 0 "^skipped by the test: the rest of the script .* --cluster '5'$" --only PING,closed -- \
     bash -c ". fixtures/shell/mockd.sh; disque command A PING; disque new 5 2>/dev/null; false"
@@ -138,6 +142,13 @@ expect 0 "^crash-restart  *ok$" --only crash-restart,ACKJOB -- $job_bugs replica
 # The size of a test does not affect its results. 70,000 jobs are enough to overflow mockd's recording.
 expect 1 "^closed  *1 lost$" --quick --only closed,ADDJOB -- $job_bugs drop 70000
 expect 0 "^closed  *ok$" --quick --only closed,ACKJOB -- $job_bugs drop 70000
+
+# Neither does the passing of several days or a restart at the end of the test.
+for variation in "advance 3d" "stop A then restart A"; do
+    script="$job_bugs drop; . fixtures/shell/mockd.sh; disque $variation"
+    expect 1 "^closed  *1 lost$" --cluster 1 --quick --only closed,ADDJOB -- bash -ec "$script"
+    expect 0 "^closed  *ok$" --cluster 1 --quick --only closed,ACKJOB -- bash -ec "$script"
+done
 
 # A sweep that cannot compare jobs has no verdict, unless it is told not to compare them.
 expect 2 "track_jobs" --cluster "3 track_jobs=no" --quick --only closed,ADDJOB -- $job_bugs drop

@@ -115,6 +115,19 @@ TEST_NO_FIXTURE(report_says_if_bodies_are_not_compared)
     sweep_fixture_fini(&f);
 }
 
+/* A timestamp in seconds can be the same in both baseline runs, and different in all later ones. */
+TEST_NO_FIXTURE(bodies_that_change_over_time_are_not_reported_as_lost)
+{
+    static const struct behavior script[] = {{.fault = "", .from = 1, .to = 2, DISQUE},
+                                             {DISQUE, .digest = "1"}};
+    struct sweep_fixture f = {0};
+
+    run_sweep(&f, script, "--only closed,ADDJOB", 2);
+    assert_contains_match(f.errors.data, "fault-free run*different body*--compare-jobs counts");
+    run_sweep(&f, script, "--only closed,ADDJOB --compare-jobs counts", 0);
+    sweep_fixture_fini(&f);
+}
+
 /* ---- Scheduling ---- */
 
 TEST_NO_FIXTURE(next_trial_starts_when_slot_is_free)

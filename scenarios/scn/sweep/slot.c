@@ -97,9 +97,18 @@ static enum trial_result classify_exit_status(const struct slot *slot, int statu
  * any other step, such as `refuse`, is assumed to have triggered if the test sent a request. */
 static bool fault_was_triggered(const struct value *requests, const struct trial *trial)
 {
-    for (size_t i = 0; i < requests->count; i++)
-        if (value_get_field(&requests->items[i], "fault")->text.size > 0)
+    bool is_custom = trial->fault.kind == NULL;
+
+    for (size_t i = 0; i < requests->count; i++) {
+        struct bytes fault = value_get_field(&requests->items[i], "fault")->text;
+
+        /* The test may inject faults of its own. The steps given with --fault are checked one by one later.
+         */
+        if (bytes_equal_text(fault, trial->step) && !is_custom)
             return true;
+        if (fault.size > 0 && is_custom)
+            return true;
+    }
     return requests->count > 0 && !bytes_has_prefix(bytes_of(trial->step), "fault ");
 }
 

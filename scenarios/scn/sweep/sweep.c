@@ -261,6 +261,30 @@ static bool load_allow_file(struct sweep *sweep)
     return sweep->error.size == 0 && results_mark_allowed(sweep); /* validates the entries */
 }
 
+static bool has_lost_a_job(const struct plan *plan)
+{
+    for (size_t i = 0; i < plan->count; i++)
+        if (plan->trials[i].result == TRIAL_LOST)
+            return true;
+    return false;
+}
+
+/* Runs the test without a fault once more, and sets sweep->error if its jobs now differ from the baseline.
+ * The baseline runs follow each other so closely that they can agree on a timestamp in a body or a queue
+ * name, in which case every later run seems to lose jobs. */
+static void confirm_baseline(struct sweep *sweep)
+{
+    struct trial run = {.title = "", .step = ""};
+
+    if (scheduler_run_one(sweep, &run) && run.result == TRIAL_LOST)
+        buffer_printf(
+            &sweep->error,
+            "cannot detect lost jobs, because a later fault-free run also differs from the baseline "
+            "(%s); make the test repeatable, or use --compare-jobs counts or none",
+            run.failure_summary.data);
+    trial_reset(&run);
+}
+
 static int sweep_faults(struct sweep *sweep)
 {
     struct plan *plan = &sweep->plan;
@@ -272,6 +296,8 @@ static int sweep_faults(struct sweep *sweep)
     if (plan->count == 0)
         buffer_printf(&sweep->error, "no faults match --only %s", plan->only);
     scheduler_run_all(sweep);
+    if (sweep->error.size == 0 && !scheduler_is_stopped(sweep) && has_lost_a_job(plan))
+        confirm_baseline(sweep);
     return sweep->error.size > 0 ? EXIT_INVALID : report_sweep(sweep);
 }
 
