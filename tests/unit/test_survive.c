@@ -348,6 +348,30 @@ TEST(jobs_are_followed_however_they_are_added)
     }
 }
 
+/* See tests/system/test_verdicts.c, which applies these variations to the other checks. */
+TEST(outcome_does_not_change_as_evidence_ages)
+{
+    static const char *const variations[] = {
+        "",
+        /* More jobs than the ledger keeps by default. They are cheap, because their IDs are not returned. */
+        "fault noise always : execute-then error -ERR\n"
+        "repeat 4200\nA.noise> ADDJOB noise x 0 TTL 1\n  -ERR\nend\nwait 5s\n",
+        "wait 3d\n",
+        "stop A\nrestart A\n",
+    };
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < ARRAY_LEN(variations); i++) {
+        f->text.size = 0;
+        buffer_add_text(&f->text, "A> ADDJOB q b 0\n  $job\nA.w> GETJOB NOHANG FROM q\nA.w> ACKJOB $job\n");
+        buffer_add_text(&f->text, variations[i]);
+        load_scenario_with_cluster(f, "cluster 1", f->text.data);
+
+        assert_int_equal(outcome_with_fault(f, 2, "crash A for 1us"), JOB_OUTCOME_LOST);
+        assert_int_equal(outcome_with_fault(f, 2, "freeze A for 1ms"), JOB_OUTCOME_ONCE);
+    }
+}
+
 TEST(pipelined_replies_are_matched_to_their_commands)
 {
     struct fixture *f = *state;
