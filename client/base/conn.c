@@ -17,12 +17,17 @@ int disq_conn_open(const struct disq_env *env, const char *address, const char *
                    const struct disq_options *options, struct disq_conn **conn)
 {
     struct disq_conn *new_conn = calloc(1, sizeof(*new_conn));
-    int handle = new_conn != NULL ? env->connect(env->ctx, host) : DISQ_NO_MEMORY;
+    int handle;
 
+    if (new_conn == NULL)
+        return DISQ_NO_MEMORY;
+
+    handle = env->connect(env->ctx, host);
     if (handle < 0) {
         free(new_conn);
         return handle;
     }
+
     new_conn->handle = handle;
     new_conn->reader.max_reply_bytes = (uint64_t)options->max_reply_bytes;
     new_conn->reader.max_reply_elements = (uint64_t)options->max_reply_elements;
@@ -31,26 +36,31 @@ int disq_conn_open(const struct disq_env *env, const char *address, const char *
     return 0;
 }
 
-/* Reserves `size` bytes in the output buffer. To amortize the cost of copying, the buffer is compacted only
- * if at least half of its contents have already been sent. */
+/* Reserves `size` bytes in the output buffer. Returns false if out of memory. */
 static bool reserve_output(struct disq_conn *conn, size_t size)
 {
     size_t pending = conn->out_end - conn->out_begin;
     char *out;
 
-    if (pending == 0)
-        conn->out_begin = conn->out_end = 0;
+    if (pending == 0) {
+        conn->out_begin = 0;
+        conn->out_end = 0;
+    }
     if (size <= conn->out_capacity - conn->out_end)
         return true;
+
+    /* To amortize the cost of copying, compact the buffer only if at least half of it has been sent. */
     if (pending > 0 && conn->out_begin >= pending) {
         memmove(conn->out, conn->out + conn->out_begin, pending);
         conn->out_begin = 0;
         conn->out_end = pending;
     }
+
     out = disq_buffer_grow(conn->out, &conn->out_capacity, conn->out_end + size);
-    if (out != NULL)
-        conn->out = out;
-    return out != NULL;
+    if (out == NULL)
+        return false;
+    conn->out = out;
+    return true;
 }
 
 int disq_conn_enqueue(struct disq_conn *conn, struct disq_expected *expected, const char *bytes, size_t size)
@@ -58,6 +68,7 @@ int disq_conn_enqueue(struct disq_conn *conn, struct disq_expected *expected, co
     assert(size > 0);
     if (!reserve_output(conn, size))
         return DISQ_NO_MEMORY;
+
     expected->next = NULL;
     expected->stream_offset = conn->sent + (conn->out_end - conn->out_begin);
     if (conn->expected == NULL)
@@ -65,10 +76,13 @@ int disq_conn_enqueue(struct disq_conn *conn, struct disq_expected *expected, co
     else
         conn->expected_last->next = expected;
     conn->expected_last = expected;
+
+    /* Only the oldest reply with a deadline can time out, because the node executes requests in order. */
     if (conn->due == NULL && expected->deadline_us != DISQ_NEVER)
         conn->due = expected;
     if (expected->request == NULL)
         conn->setup_replies++;
+
     memcpy(conn->out + conn->out_end, bytes, size);
     conn->out_end += size;
     return 0;
@@ -82,22 +96,27 @@ static int map_io_error(ssize_t rc)
 
 int disq_conn_write(struct disq_conn *conn, const struct disq_env *env)
 {
-    while (conn->out_begin < conn->out_end) {
-        ssize_t n =
-            env->send(env->ctx, conn->handle, conn->out + conn->out_begin, conn->out_end - conn->out_begin);
+    while (disq_conn_has_output(conn)) {
+        size_t pending = conn->out_end - conn->out_begin;
+        ssize_t n = env->send(env->ctx, conn->handle, conn->out + conn->out_begin, pending);
 
         if (n == DISQ_AGAIN)
             return 0;
         if (n <= 0)
             return map_io_error(n);
-        assert((size_t)n <= conn->out_end - conn->out_begin);
+
+        assert((size_t)n <= pending);
         conn->out_begin += (size_t)n;
         conn->sent += (uint64_t)n;
     }
+
+    /* Do not let one large request pin its memory for the lifetime of the connection. */
     if (conn->out_capacity > RETAINED_BUFFER_MAX) {
         free(conn->out);
         conn->out = NULL;
-        conn->out_begin = conn->out_end = conn->out_capacity = 0;
+        conn->out_begin = 0;
+        conn->out_end = 0;
+        conn->out_capacity = 0;
     }
     return 0;
 }
@@ -105,31 +124,42 @@ int disq_conn_write(struct disq_conn *conn, const struct disq_env *env)
 /* Processes the result of recv. Returns the same values as disq_conn_read. */
 static int handle_recv_result(struct disq_conn *conn, const char *bytes, ssize_t n)
 {
+    if (n == DISQ_AGAIN)
+        return DISQ_AGAIN;
     if (n <= 0)
-        return n == DISQ_AGAIN ? DISQ_AGAIN : map_io_error(n);
+        return map_io_error(n);
+
     assert(n <= RECEIVE_SIZE);
     if (disq_reader_feed(&conn->reader, bytes, (size_t)n) != 0)
         return DISQ_NO_MEMORY;
+
+    /* A short read means that the socket is drained, which saves another system call. */
     return n == RECEIVE_SIZE ? 0 : DISQ_AGAIN;
 }
 
 int disq_conn_read(struct disq_conn *conn, const struct disq_env *env)
 {
     char bytes[RECEIVE_SIZE];
-    int rc = conn->receive_result;
+    int saved_result = conn->receive_result;
+    ssize_t n;
 
+    /* If disq_conn_wait has already done the read, only its result remains to be reported. */
     conn->receive_result = 0;
-    return rc != 0 ? rc
-                   : handle_recv_result(conn, bytes, env->recv(env->ctx, conn->handle, bytes, sizeof(bytes)));
+    if (saved_result != 0)
+        return saved_result;
+
+    n = env->recv(env->ctx, conn->handle, bytes, sizeof(bytes));
+    return handle_recv_result(conn, bytes, n);
 }
 
 int disq_conn_wait(struct disq_conn *conn, const struct disq_env *env, int64_t deadline_us)
 {
     char bytes[RECEIVE_SIZE];
     ssize_t n = env->recv_until(env->ctx, conn->handle, bytes, sizeof(bytes), deadline_us);
+    bool is_conn_status = n == DISQ_AGAIN || n == DISQ_REFUSED || n == DISQ_RESET;
 
     assert(conn->receive_result == 0 && !disq_conn_has_output(conn));
-    if (n < 0 && n != DISQ_AGAIN && n != DISQ_REFUSED && n != DISQ_RESET)
+    if (n < 0 && !is_conn_status)
         return (int)n;
     conn->receive_result = handle_recv_result(conn, bytes, n);
     return 0;
@@ -138,22 +168,30 @@ int disq_conn_wait(struct disq_conn *conn, const struct disq_env *env, int64_t d
 int disq_conn_next_reply(struct disq_conn *conn, struct disq_expected **expected,
                          const struct disq_reply **reply)
 {
+    struct disq_expected *oldest;
     int rc;
 
     if (conn->expected == NULL)
         return DISQ_AGAIN;
+
+    /* A malformed reply is dequeued too, so that the caller knows which request to fail. */
     rc = disq_reader_next(&conn->reader, reply);
     if (rc != 0 && rc != DISQ_PROTOCOL)
         return rc;
-    *expected = conn->expected;
-    conn->expected = (*expected)->next;
-    if ((*expected)->request == NULL)
+
+    oldest = conn->expected;
+    conn->expected = oldest->next;
+    if (oldest->request == NULL)
         conn->setup_replies--;
-    if (conn->due == *expected) {
-        do
+
+    /* The next reply that has a deadline becomes the one that can time out. */
+    if (conn->due == oldest) {
+        conn->due = oldest->next;
+        while (conn->due != NULL && conn->due->deadline_us == DISQ_NEVER)
             conn->due = conn->due->next;
-        while (conn->due != NULL && conn->due->deadline_us == DISQ_NEVER);
     }
+
+    *expected = oldest;
     return rc;
 }
 

@@ -83,7 +83,8 @@ static int connect_unix(const char *path)
     return connect_socket((const struct sockaddr *)&address, sizeof(address));
 }
 
-/* Splits "host:port" or "[ipv6]:port" into strings stored in `text`. The port defaults to 7711. */
+/* Splits "host:port" or "[ipv6]:port" into strings stored in `text`. The port defaults to 7711. Returns false
+ * if the address is too long or either part is empty. */
 static bool split_host_port(const char *address, char text[DISQ_ADDRESS_SIZE], const char **host,
                             const char **port)
 {
@@ -92,18 +93,23 @@ static bool split_host_port(const char *address, char text[DISQ_ADDRESS_SIZE], c
     if (strlen(address) >= DISQ_ADDRESS_SIZE)
         return false;
     strcpy(text, address);
-    *host = text;
+
+    /* The port follows the last colon, unless that colon is inside the brackets of an IPv6 address. */
     *port = "7711";
     colon = strrchr(text, ':');
-    if (colon != NULL && strchr(colon, ']') == NULL) { /* ignore colons in a bracketed IPv6 address */
+    if (colon != NULL && strchr(colon, ']') == NULL) {
         *colon = '\0';
         *port = colon + 1;
     }
+
+    /* getaddrinfo expects an IPv6 address without brackets. */
+    *host = text;
     bracket = strchr(text, ']');
     if (text[0] == '[' && bracket != NULL && bracket[1] == '\0') {
         *bracket = '\0';
         *host = text + 1;
     }
+
     return **host != '\0' && **port != '\0';
 }
 
@@ -118,14 +124,20 @@ bool disq_env_is_valid_address(const char *address)
     const char *path = unix_socket_path(address);
     char text[DISQ_ADDRESS_SIZE];
     const char *host, *port;
-    long number;
+    long port_number;
 
     if (path != NULL)
-        return path[0] != '\0' && strlen(address) < sizeof(text);
-    if (!split_host_port(address, text, &host, &port) || port[strspn(port, "0123456789")] != '\0')
+        return path[0] != '\0' && strlen(address) < DISQ_ADDRESS_SIZE;
+
+    if (!split_host_port(address, text, &host, &port))
         return false;
-    number = strtol(port, NULL, 10);
-    return number >= 1 && number <= UINT16_MAX && host[strcspn(host, "[]; \t\r\n")] == '\0';
+    if (strpbrk(host, "[]; \t\r\n") != NULL)
+        return false;
+
+    if (strspn(port, "0123456789") != strlen(port))
+        return false;
+    port_number = strtol(port, NULL, 10);
+    return port_number >= 1 && port_number <= UINT16_MAX;
 }
 
 /* Resolves `address` with getaddrinfo. Pass AI_NUMERICHOST in `flags` to reject host names. */
@@ -134,60 +146,98 @@ static int get_addrinfo(const char *address, int flags, struct addrinfo **found)
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV | flags};
     char text[DISQ_ADDRESS_SIZE];
     const char *host, *port;
-    int rc;
 
     if (!split_host_port(address, text, &host, &port))
         return DISQ_INVALID;
-    rc = getaddrinfo(host, port, &hints, found);
-    if (rc != 0)
-        return rc == EAI_MEMORY ? DISQ_NO_MEMORY : rc == EAI_SERVICE ? DISQ_INVALID : DISQ_REFUSED;
-    return 0;
+
+    switch (getaddrinfo(host, port, &hints, found)) {
+    case 0:
+        return 0;
+    case EAI_MEMORY:
+        return DISQ_NO_MEMORY;
+    case EAI_SERVICE:
+        return DISQ_INVALID;
+    default:
+        return DISQ_REFUSED;
+    }
 }
 
-/* Implements env->connect. Enables TCP keepalive so that a blocked GETJOB detects a dead node. */
-static int connect_address(void *ctx, const char *address)
+/* Disables Nagle's algorithm, and enables keepalive so that a blocked GETJOB detects a dead node. Failures
+ * are ignored, because the connection works without these options. */
+static void set_tcp_options(int fd)
 {
     static const struct {
         int level;
         int name;
         int value;
     } options[] = {
-        {IPPROTO_TCP, TCP_NODELAY, 1},    {SOL_SOCKET, SO_KEEPALIVE, 1}, {IPPROTO_TCP, TCP_KEEPIDLE, 60},
-        {IPPROTO_TCP, TCP_KEEPINTVL, 20}, {IPPROTO_TCP, TCP_KEEPCNT, 3},
+        {IPPROTO_TCP, TCP_NODELAY, 1},    {SOL_SOCKET, SO_KEEPALIVE, 1},
+        {IPPROTO_TCP, TCP_KEEPIDLE, 60},  /* seconds of silence before the first probe */
+        {IPPROTO_TCP, TCP_KEEPINTVL, 20}, /* seconds between probes */
+        {IPPROTO_TCP, TCP_KEEPCNT, 3},    /* unanswered probes before the connection fails */
     };
-    struct addrinfo *found;
-    int fd = DISQ_REFUSED, rc;
 
-    if (unix_socket_path(address) != NULL)
-        return connect_unix(unix_socket_path(address));
-    if ((rc = get_addrinfo(address, 0, &found)) != 0)
+    for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
+        setsockopt(fd, options[i].level, options[i].name, &options[i].value, sizeof(options[i].value));
+}
+
+/* Implements env->connect. Returns the socket or a negative error code. */
+static int connect_address(void *ctx, const char *address)
+{
+    const char *path = unix_socket_path(address);
+    struct addrinfo *found;
+    int fd = DISQ_REFUSED;
+    int rc;
+
+    if (path != NULL)
+        return connect_unix(path);
+
+    rc = get_addrinfo(address, 0, &found);
+    if (rc != 0)
         return rc;
+
     for (const struct addrinfo *info = found; info != NULL && fd < 0; info = info->ai_next)
         fd = connect_socket(info->ai_addr, info->ai_addrlen);
     freeaddrinfo(found);
-    for (size_t i = 0; fd >= 0 && i < sizeof(options) / sizeof(options[0]); i++)
-        setsockopt(fd, options[i].level, options[i].name, &options[i].value, sizeof(options[i].value));
+
+    if (fd >= 0)
+        set_tcp_options(fd);
     return fd;
 }
 
+/* Stores up to `size` numeric forms of `address` in `found`. Returns their number or a negative error code.
+ * `flags` is passed to getaddrinfo. */
 static int resolve_with_flags(const char *address, int flags, char (*found)[DISQ_ADDRESS_SIZE], int size)
 {
-    char host[64], port[8]; /* `host` has room for an IPv6 address with a zone ID */
     struct addrinfo *list;
-    int count = 0, rc;
+    int count = 0;
+    int rc;
 
     if (unix_socket_path(address) != NULL) {
         snprintf(found[0], DISQ_ADDRESS_SIZE, "%s", address);
         return 1;
     }
-    if ((rc = get_addrinfo(address, flags, &list)) != 0)
+
+    rc = get_addrinfo(address, flags, &list);
+    if (rc != 0)
         return rc;
-    for (const struct addrinfo *info = list; info != NULL && count < size; info = info->ai_next)
-        if (getnameinfo(info->ai_addr, info->ai_addrlen, host, sizeof(host), port, sizeof(port),
-                        NI_NUMERICHOST | NI_NUMERICSERV) == 0)
-            snprintf(found[count++], DISQ_ADDRESS_SIZE, strchr(host, ':') != NULL ? "[%s]:%s" : "%s:%s", host,
-                     port);
+
+    for (const struct addrinfo *info = list; info != NULL && count < size; info = info->ai_next) {
+        char host[64]; /* has room for an IPv6 address with a zone ID */
+        char port[8];
+        bool is_ipv6;
+
+        rc = getnameinfo(info->ai_addr, info->ai_addrlen, host, sizeof(host), port, sizeof(port),
+                         NI_NUMERICHOST | NI_NUMERICSERV);
+        if (rc != 0)
+            continue;
+
+        is_ipv6 = strchr(host, ':') != NULL;
+        snprintf(found[count], DISQ_ADDRESS_SIZE, is_ipv6 ? "[%s]:%s" : "%s:%s", host, port);
+        count++;
+    }
     freeaddrinfo(list);
+
     return count > 0 ? count : DISQ_REFUSED;
 }
 
@@ -217,15 +267,15 @@ static void *run_lookup(void *ctx)
     return NULL;
 }
 
-/* Starts a resolver thread with all signals blocked, so that signals still go to the application's threads.
- * Returns a socket that receives the result, or DISQ_NO_MEMORY. */
+/* Starts a resolver thread. Returns a socket that receives the result, or DISQ_NO_MEMORY. */
 static int start_lookup(const char *address)
 {
     const struct timeval timeout = {.tv_usec = LOOKUP_WAIT_US};
     struct lookup *lookup = calloc(1, sizeof(*lookup));
-    sigset_t all, old_mask;
+    sigset_t all_signals, old_mask;
     pthread_t thread;
-    int fds[2], rc;
+    int fds[2];
+    int rc;
 
     if (lookup == NULL || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds) != 0) {
         free(lookup);
@@ -234,18 +284,22 @@ static int start_lookup(const char *address)
     setsockopt(fds[0], SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
     strcpy(lookup->address, address);
     lookup->socket = fds[1];
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &old_mask);
+
+    /* The thread inherits a full signal mask, so that signals still go to the application's threads. */
+    sigfillset(&all_signals);
+    pthread_sigmask(SIG_SETMASK, &all_signals, &old_mask);
     rc = pthread_create(&thread, NULL, run_lookup, lookup);
     pthread_sigmask(SIG_SETMASK, &old_mask, NULL);
-    if (rc == 0) {
-        pthread_detach(thread);
-        return fds[0];
+    if (rc != 0) {
+        close(fds[0]);
+        close(fds[1]);
+        free(lookup);
+        return DISQ_NO_MEMORY;
     }
-    close(fds[0]);
-    close(fds[1]);
-    free(lookup);
-    return DISQ_NO_MEMORY;
+
+    /* The thread now owns `lookup` and its socket. */
+    pthread_detach(thread);
+    return fds[0];
 }
 
 /* Waits briefly for the result of a lookup, and returns like recv.
@@ -274,16 +328,20 @@ int disq_env_resolve_async(int *pending, const char *address, char (*found)[DISQ
 
     if (rc != DISQ_REFUSED) /* only host names need a resolver thread */
         return rc;
-    if (*pending < 0)
+
+    if (*pending < 0) {
         *pending = start_lookup(address);
-    if (*pending < 0)
-        return *pending;
+        if (*pending < 0)
+            return *pending;
+    }
 
     n = receive_lookup(*pending, &lookup);
     if (n < 0)
         return DISQ_AGAIN;
     disq_env_cancel_lookup(*pending);
     *pending = -1;
+
+    /* An earlier call may have started the lookup for a different address. */
     if (n != sizeof(lookup) || strcmp(lookup.address, address) != 0)
         return DISQ_REFUSED;
     memcpy(found, lookup.found, sizeof(lookup.found));
@@ -300,7 +358,9 @@ static int map_errno(int error)
 {
     if (error == EAGAIN || error == EINTR)
         return DISQ_AGAIN;
-    return error == ECONNREFUSED || error == EHOSTUNREACH || error == ENETUNREACH ? DISQ_REFUSED : DISQ_RESET;
+    if (error == ECONNREFUSED || error == EHOSTUNREACH || error == ENETUNREACH)
+        return DISQ_REFUSED;
+    return DISQ_RESET;
 }
 
 static ssize_t send_nonblocking(void *ctx, int handle, const void *bytes, size_t size)
@@ -327,39 +387,62 @@ static void close_handle(void *ctx, int handle)
 static int poll_timeout_ms(int64_t deadline_us)
 {
     int64_t left_us = deadline_us - now_us(NULL);
-    int64_t left_ms = left_us > 0 ? (left_us - 1) / 1000 + 1 : 0;
+    int64_t left_ms;
 
     if (deadline_us == DISQ_NEVER)
         return -1;
+    if (left_us <= 0)
+        return 0;
+
+    left_ms = (left_us - 1) / 1000 + 1;
     return left_ms < INT_MAX ? (int)left_ms : INT_MAX;
+}
+
+/* Implements env->wait, using `fds` as scratch space for `count` entries. Returns the number of ready
+ * handles, 0 after a timeout or signal, or a negative error code. */
+static int poll_handles(struct pollfd *fds, struct disq_ready *ready, size_t count, int64_t deadline_us)
+{
+    /* A failed socket counts as ready, so that the next read or write reports the error. */
+    const short failure_events = POLLHUP | POLLERR | POLLNVAL;
+    int ready_count;
+
+    for (size_t i = 0; i < count; i++) {
+        fds[i] = (struct pollfd){.fd = ready[i].handle};
+        if (ready[i].events & DISQ_READABLE)
+            fds[i].events |= POLLIN;
+        if (ready[i].events & DISQ_WRITABLE)
+            fds[i].events |= POLLOUT;
+        ready[i].revents = 0;
+    }
+
+    ready_count = poll(fds, count, poll_timeout_ms(deadline_us));
+    if (ready_count < 0 && errno == EINTR)
+        return 0;
+    if (ready_count < 0)
+        return errno == ENOMEM ? DISQ_NO_MEMORY : DISQ_INVALID;
+
+    for (size_t i = 0; i < count; i++) {
+        if (fds[i].revents & (POLLIN | failure_events))
+            ready[i].revents |= DISQ_READABLE;
+        if (fds[i].revents & (POLLOUT | failure_events))
+            ready[i].revents |= DISQ_WRITABLE;
+    }
+    return ready_count;
 }
 
 static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
     struct pollfd stack_fds[STACK_POLL_MAX];
     struct pollfd *fds = count > STACK_POLL_MAX ? calloc(count, sizeof(*fds)) : stack_fds;
-    int n;
+    int rc;
 
     if (fds == NULL)
         return DISQ_NO_MEMORY;
-    for (size_t i = 0; i < count; i++)
-        fds[i] = (struct pollfd){
-            .fd = ready[i].handle,
-            .events = (short)((ready[i].events & DISQ_READABLE ? POLLIN : 0) |
-                              (ready[i].events & DISQ_WRITABLE ? POLLOUT : 0)),
-        };
-    n = poll(fds, count, poll_timeout_ms(deadline_us));
-    if (n < 0)
-        n = errno == EINTR ? 0 : errno == ENOMEM ? DISQ_NO_MEMORY : DISQ_INVALID;
-    for (size_t i = 0; i < count; i++) {
-        short events = n > 0 ? fds[i].revents : 0;
 
-        ready[i].revents = (events & (POLLIN | POLLHUP | POLLERR | POLLNVAL) ? DISQ_READABLE : 0) |
-                           (events & (POLLOUT | POLLHUP | POLLERR | POLLNVAL) ? DISQ_WRITABLE : 0);
-    }
+    rc = poll_handles(fds, ready, count, deadline_us);
     if (fds != stack_fds)
         free(fds);
-    return n;
+    return rc;
 }
 
 /* Implements env->recv_until. Signals interrupt the wait so that a worker can stop promptly. */
@@ -368,6 +451,7 @@ static ssize_t receive_with_deadline(void *ctx, int handle, void *bytes, size_t 
     struct disq_ready ready = {.handle = handle, .events = DISQ_READABLE};
     int rc;
 
+    /* A blocking recv saves the poll, but is safe only if the socket's timeout expires by the deadline. */
     if (deadline_us - now_us(ctx) >= RECEIVE_TIMEOUT_US) {
         ssize_t n = recv(handle, bytes, size, 0);
 
@@ -376,10 +460,13 @@ static ssize_t receive_with_deadline(void *ctx, int handle, void *bytes, size_t 
         if (errno != EAGAIN)
             return map_errno(errno);
     }
+
     rc = wait_ready(ctx, &ready, 1, deadline_us);
-    if (rc > 0)
-        return receive_nonblocking(ctx, handle, bytes, size);
-    return rc == 0 ? DISQ_AGAIN : rc;
+    if (rc < 0)
+        return rc;
+    if (rc == 0)
+        return DISQ_AGAIN;
+    return receive_nonblocking(ctx, handle, bytes, size);
 }
 
 void disq_env_default(struct disq_env *env)

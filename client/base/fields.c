@@ -7,22 +7,34 @@
 
 const struct disq_reply *disq_reply_field(const struct disq_reply *reply, const char *name)
 {
-    const struct disq_reply *field = reply != NULL ? reply->first : NULL;
+    const struct disq_reply *key = reply != NULL ? reply->first : NULL;
 
-    for (; field != NULL && field->next != NULL; field = field->next->next)
-        if (disq_reply_equals(field, name))
-            return field->next;
+    while (key != NULL && key->next != NULL) {
+        const struct disq_reply *value = key->next;
+
+        if (disq_reply_equals(key, name))
+            return value;
+        key = value->next;
+    }
     return NULL;
 }
 
 struct disq_bytes disq_info_field(const struct disq_reply *text, const char *name)
 {
     const char *line = text != NULL && text->text != NULL ? text->text : "";
-    size_t size = strlen(name);
+    size_t name_size = strlen(name);
 
-    for (; *line != '\0'; line += strcspn(line, "\n"), line += *line == '\n')
-        if (strncmp(line, name, size) == 0 && line[size] == ':')
-            return (struct disq_bytes){.data = line + size + 1, .size = strcspn(line + size + 1, "\r\n")};
+    while (*line != '\0') {
+        if (strncmp(line, name, name_size) == 0 && line[name_size] == ':') {
+            const char *value = line + name_size + 1;
+
+            return (struct disq_bytes){.data = value, .size = strcspn(value, "\r\n")};
+        }
+
+        line += strcspn(line, "\n");
+        if (*line == '\n')
+            line++;
+    }
     return (struct disq_bytes){0};
 }
 
@@ -85,9 +97,12 @@ static int parse_value(enum field_type type, const struct disq_reply *value, voi
     case NUMBER:
         return value->type == DISQ_REPLY_NIL ? 0 : disq_reply_get_number(value, to);
     case BYTES:
-        if (value->type == DISQ_REPLY_STRING)
-            *(struct disq_bytes *)to = (struct disq_bytes){.data = value->text, .size = value->size};
-        return value->type == DISQ_REPLY_STRING || value->type == DISQ_REPLY_NIL ? 0 : DISQ_PROTOCOL;
+        if (value->type == DISQ_REPLY_NIL)
+            return 0;
+        if (value->type != DISQ_REPLY_STRING)
+            return DISQ_PROTOCOL;
+        *(struct disq_bytes *)to = (struct disq_bytes){.data = value->text, .size = value->size};
+        return 0;
     case WORD:
         *(const char **)to = value->text;
         return value->type == DISQ_REPLY_STRING ? 0 : DISQ_PROTOCOL;
@@ -98,6 +113,7 @@ static int parse_value(enum field_type type, const struct disq_reply *value, voi
     return DISQ_PROTOCOL;
 }
 
+/* Fills in the struct at `to` from a reply of name-value pairs. Returns 0 or DISQ_PROTOCOL. */
 static int parse_fields(const struct field *fields, size_t count, const struct disq_reply *reply, void *to)
 {
     int rc = 0;
@@ -122,8 +138,15 @@ int disq_show_parse(const struct disq_reply *reply, struct disq_show_result *sho
         return DISQ_INVALID;
     if (reply->type == DISQ_REPLY_NIL)
         return DISQ_NOJOB;
+
     rc = parse_fields(show_fields, DISQ_ARRAY_LEN(show_fields), reply, show);
-    return rc == 0 && (show->id == NULL || show->state == NULL) ? DISQ_PROTOCOL : rc;
+    if (rc != 0)
+        return rc;
+
+    /* All other fields are optional. */
+    if (show->id == NULL || show->state == NULL)
+        return DISQ_PROTOCOL;
+    return 0;
 }
 
 int disq_qstat_parse(const struct disq_reply *reply, struct disq_qstat_result *qstat)

@@ -9,8 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Option value types. NO_YES is an inverted boolean, which is true if the option is set to "no". NUMBER and
- * all later types are stored as int64_t. */
+/* Option value types. NO_YES is an inverted boolean, which is true if the option is set to "no". */
 enum kind { TEXT, YES_NO, NO_YES, NUMBER, DURATION };
 
 /* The meaning of -1 in a numeric field, where 0 selects the default. */
@@ -50,6 +49,12 @@ static const struct option table[] = {
 
 #define OPTION_COUNT (sizeof(table) / sizeof(table[0]))
 
+/* Returns true if the option is stored as an int64_t. */
+static bool is_numeric(const struct option *option)
+{
+    return option->kind == NUMBER || option->kind == DURATION;
+}
+
 static int64_t *get_number_field(const struct disq_number *number, void *options)
 {
     return (int64_t *)(void *)((char *)options + number->offset);
@@ -74,9 +79,10 @@ static int64_t duration_unit_to_ms(const char *unit)
         int64_t ms;
     } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
 
-    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
         if (strcmp(units[i].name, unit) == 0)
             return units[i].ms;
+    }
     return 0;
 }
 
@@ -94,17 +100,21 @@ static int parse_amount(const struct option *option, const char *text, int64_t *
     if (errno != 0)
         return DISQ_INVALID;
 
-    if (option->kind == DURATION && strcmp(text, "0") != 0)
+    if (option->kind == DURATION && strcmp(text, "0") != 0) {
         unit = duration_unit_to_ms(suffix);
-    else if (*suffix != '\0')
+        if (unit == 0)
+            return DISQ_INVALID;
+    } else if (*suffix != '\0') {
         return DISQ_INVALID;
+    }
 
-    if (unit == 0 || number > option->field.max / unit)
+    if (number > option->field.max / unit)
         return DISQ_INVALID;
     *amount = number * unit;
     return 0;
 }
 
+/* Parses `text` into the field of a numeric option. Returns 0 or DISQ_INVALID. */
 static int set_number(const struct option *option, const char *text, int64_t *field)
 {
     int64_t amount;
@@ -116,35 +126,40 @@ static int set_number(const struct option *option, const char *text, int64_t *fi
     if (parse_amount(option, text, &amount) != 0)
         return DISQ_INVALID;
 
-    /* Storing 0 would silently select the default. */
+    /* Storing 0 would select the default, so the options that accept zero represent it as -1. */
     if (amount == 0 && option->minus_one != IS_ZERO)
         return DISQ_INVALID;
     *field = amount == 0 ? -1 : amount;
     return 0;
 }
 
+/* Parses `value` and stores it in the option's field. A string is not copied. Returns 0 or DISQ_INVALID. */
 static int set_field(struct disq_options *options, const struct option *option, const char *value)
 {
     void *field = (char *)options + option->field.offset;
     bool is_yes = strcmp(value, "yes") == 0 || strcmp(value, "1") == 0;
+    bool is_no = strcmp(value, "no") == 0 || strcmp(value, "0") == 0;
 
-    if (option->kind >= NUMBER)
+    if (is_numeric(option))
         return set_number(option, value, field);
+
     if (option->kind == TEXT) {
         *(const char **)field = value;
         return 0;
     }
-    if (!is_yes && strcmp(value, "no") != 0 && strcmp(value, "0") != 0)
+
+    if (!is_yes && !is_no)
         return DISQ_INVALID;
-    *(bool *)field = is_yes == (option->kind == YES_NO);
+    *(bool *)field = option->kind == YES_NO ? is_yes : is_no;
     return 0;
 }
 
 static const struct option *find_option(const char *name)
 {
-    for (size_t i = 0; i < OPTION_COUNT; i++)
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
         if (strcmp(table[i].name, name) == 0)
             return &table[i];
+    }
     return NULL;
 }
 
@@ -178,11 +193,12 @@ static bool normalize_numbers(struct disq_options *options, char *error)
         const struct option *option = &table[i];
         int64_t *value;
 
-        if (option->kind < NUMBER)
+        if (!is_numeric(option))
             continue;
         if (!disq_normalize_number_option(&option->field, options, error))
             return false;
 
+        /* Now that 0 no longer selects the default, an explicit zero can be stored as itself. */
         value = get_number_field(&option->field, options);
         if (*value == -1 && option->minus_one == IS_ZERO)
             *value = 0;
@@ -201,47 +217,59 @@ const char *disq_address_list_next(const char *list, char *address)
     address[0] = '\0';
     if (list[0] == '\0')
         return NULL;
+
     if (size < DISQ_ADDRESS_SIZE) {
         memcpy(address, list, size);
         address[size] = '\0';
     }
-    return list + size + (list[size] == ',');
+    return list[size] == ',' ? list + size + 1 : list + size;
 }
 
 /* Validates an address list. Skips the syntax check for a custom environment, which may use other formats. */
 static int check_addresses(const char *list, bool is_default_env, char *error)
 {
-    char address[DISQ_ADDRESS_SIZE];
-    const char *next;
+    const char *entry = list;
 
     if (list[0] == '\0' || list[strlen(list) - 1] == ',')
         return disq_format_error(error, DISQ_INVALID, "nodes: missing address at the end of \"%s\"", list);
-    for (; (next = disq_address_list_next(list, address)) != NULL; list = next)
-        if (address[0] == '\0' || (is_default_env && !disq_env_is_valid_address(address)))
+
+    while (*entry != '\0') {
+        char address[DISQ_ADDRESS_SIZE];
+        const char *next = disq_address_list_next(entry, address);
+
+        if (address[0] == '\0' || (is_default_env && !disq_env_is_valid_address(address))) {
             return disq_format_error(
                 error, DISQ_INVALID,
                 "nodes: expected host, host:port, [ipv6]:port or unix:/path, got \"%.*s\"",
-                (int)strcspn(list, ","), list);
+                (int)strcspn(entry, ","), entry);
+        }
+        entry = next;
+    }
     return 0;
 }
 
 /* Decodes percent-encoded characters in place. Returns DISQ_INVALID for a malformed escape or %00. */
 static int decode_percent(char *text)
 {
+    const char *from = text;
     char *to = text;
 
-    for (; *text != '\0'; text++) {
-        char c = *text;
+    while (*from != '\0') {
+        char hex[3] = "";
 
-        if (c == '%') {
-            if (!isxdigit((unsigned char)text[1]) || !isxdigit((unsigned char)text[2]))
-                return DISQ_INVALID;
-            c = (char)strtol((const char[]){text[1], text[2], '\0'}, NULL, 16);
-            text += 2;
+        if (*from != '%') {
+            *to++ = *from++;
+            continue;
         }
-        if (c == '\0')
+
+        if (!isxdigit((unsigned char)from[1]) || !isxdigit((unsigned char)from[2]))
             return DISQ_INVALID;
-        *to++ = c;
+        memcpy(hex, from + 1, 2);
+        if (strcmp(hex, "00") == 0)
+            return DISQ_INVALID;
+
+        *to++ = (char)strtol(hex, NULL, 16);
+        from += strlen("%XX");
     }
     *to = '\0';
     return 0;
@@ -256,16 +284,19 @@ static int parse_query(struct disq_options *options, char *query, char *error)
         char *value = strchr(name, '=');
         const struct option *option;
 
-        if (value == NULL || strncmp(name, "nodes=", 6) == 0 || strncmp(name, "password=", 9) == 0)
+        if (value == NULL)
             return DISQ_INVALID;
         *value++ = '\0';
+        if (strcmp(name, "nodes") == 0 || strcmp(name, "password") == 0)
+            return DISQ_INVALID;
 
         option = find_option(name);
         if (option == NULL)
             return disq_format_error(error, DISQ_INVALID, "nodes: unknown option in URL: %s=%s", name, value);
-        if (decode_percent(value) != 0 || set_field(options, option, value) != 0)
+        if (decode_percent(value) != 0 || set_field(options, option, value) != 0) {
             return disq_format_error(error, DISQ_INVALID, "nodes: invalid value in URL: %s=%s; expected %s",
                                      name, value, describe_values(option));
+        }
     }
     return 0;
 }
@@ -274,55 +305,75 @@ static int parse_query(struct disq_options *options, char *query, char *error)
 static int parse_url(struct disq_options *options, char *url, char *error)
 {
     char *query = url;
-    char *addresses = strsep(&query, "?");
-    char *path = strchr(addresses, '/');
-    char *at = strrchr(addresses, '@');
+    char *authority = strsep(&query, "?");
+    char *path = strchr(authority, '/');
+    char *at_sign = strrchr(authority, '@');
 
-    if (path != NULL && path[1] != '\0')
-        return DISQ_INVALID;
-    if (path != NULL)
+    /* The only path allowed is "/". */
+    if (path != NULL) {
+        if (path[1] != '\0')
+            return DISQ_INVALID;
         *path = '\0';
-    if (at != NULL) {
-        if (addresses[0] != ':')
-            return DISQ_INVALID;
-        *at = '\0';
-        options->password = addresses + 1;
-        if (decode_percent(addresses + 1) != 0)
-            return DISQ_INVALID;
-        addresses = at + 1;
     }
-    options->nodes = addresses;
+
+    if (at_sign != NULL) {
+        char *password = authority + 1;
+
+        if (authority[0] != ':') /* Disque has no user names */
+            return DISQ_INVALID;
+        *at_sign = '\0';
+        if (decode_percent(password) != 0)
+            return DISQ_INVALID;
+        options->password = password;
+    }
+
+    options->nodes = at_sign != NULL ? at_sign + 1 : authority;
     return parse_query(options, query, error);
 }
 
 /* Returns true if all required callbacks are set. Only `resolve` and `recv_until` are optional. */
 static bool has_required_callbacks(const struct disq_env *env)
 {
-    return env->now_us != NULL && env->random != NULL && env->connect != NULL && env->send != NULL &&
-           env->recv != NULL && env->close != NULL && env->wait != NULL;
+    bool can_connect = env->connect != NULL && env->close != NULL;
+    bool can_transfer = env->send != NULL && env->recv != NULL && env->wait != NULL;
+    bool has_clock_and_random = env->now_us != NULL && env->random != NULL;
+
+    return can_connect && can_transfer && has_clock_and_random;
 }
 
+/* Applies the URL, if there is one, and the defaults, and validates the result. Returns 0, or DISQ_INVALID
+ * with a message in `error`. */
 static int parse_options(struct disq_settings *settings, char *error)
 {
     struct disq_options *options = &settings->options;
+    bool is_default_env = options->env == NULL;
 
-    if (strncmp(settings->text, url_scheme, sizeof(url_scheme) - 1) == 0) {
+    if (strncmp(settings->text, url_scheme, strlen(url_scheme)) == 0) {
+        /* parse_url replaces this message only if it has a more specific one. */
         disq_format_error(error, DISQ_INVALID,
                           "nodes: expected a URL like disque://:password@host:port,host:port/?option=value");
-        if (parse_url(options, settings->text + sizeof(url_scheme) - 1, error) != 0)
+        if (parse_url(options, settings->text + strlen(url_scheme), error) != 0)
             return DISQ_INVALID;
     }
-    if (!normalize_numbers(options, error) ||
-        check_addresses(options->nodes, options->env == NULL, error) != 0)
+
+    if (!normalize_numbers(options, error))
         return DISQ_INVALID;
-    for (const char *c = options->name; c != NULL && *c != '\0'; c++)
-        if (*c < '!' || *c > '~')
+    if (check_addresses(options->nodes, is_default_env, error) != 0)
+        return DISQ_INVALID;
+
+    /* CLIENT SETNAME rejects any other character. */
+    for (const char *c = options->name; c != NULL && *c != '\0'; c++) {
+        if (*c < '!' || *c > '~') {
             return disq_format_error(error, DISQ_INVALID,
                                      "name: expected printable ASCII without spaces, got \"%.60s\"",
                                      options->name);
-    if (!has_required_callbacks(&settings->env))
+        }
+    }
+
+    if (!has_required_callbacks(&settings->env)) {
         return disq_format_error(error, DISQ_INVALID,
                                  "env: missing callback; only resolve and recv_until may be NULL");
+    }
     return 0;
 }
 
@@ -331,26 +382,33 @@ int disq_settings_init(struct disq_settings *settings, const struct disq_options
     struct disq_options *options = &settings->options;
     struct disq_env *env = &settings->env;
     struct disq_env default_env;
-    const char *nodes =
-        user_options != NULL && user_options->nodes != NULL ? user_options->nodes : "127.0.0.1:7711";
-    size_t size = strlen(nodes) + 1;
+    const char *nodes = "127.0.0.1:7711";
+    bool has_custom_io;
 
-    *settings = (struct disq_settings){.text = malloc(size)};
+    if (user_options != NULL && user_options->nodes != NULL)
+        nodes = user_options->nodes;
+
+    /* A URL is parsed in place, so work on a copy. */
+    *settings = (struct disq_settings){.text = malloc(strlen(nodes) + 1)};
     if (settings->text == NULL)
         return disq_format_error(error, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
+    strcpy(settings->text, nodes);
+
     if (user_options != NULL)
         *options = *user_options;
+    options->nodes = settings->text;
     disq_env_default(&default_env);
     *env = options->env != NULL ? *options->env : default_env;
-    options->nodes = memcpy(settings->text, nodes, size);
+
     if (parse_options(settings, error) != 0) {
         disq_settings_fini(settings);
         return DISQ_INVALID;
     }
-    options->env = NULL;
-    /* Disable the default recv_until if it would bypass a custom recv or wait callback. */
-    if (env->recv_until == default_env.recv_until &&
-        (env->recv != default_env.recv || env->wait != default_env.wait))
+    options->env = NULL; /* only the copy in settings->env is used from now on */
+
+    /* The default recv_until would bypass a custom recv or wait callback. */
+    has_custom_io = env->recv != default_env.recv || env->wait != default_env.wait;
+    if (has_custom_io && env->recv_until == default_env.recv_until)
         env->recv_until = NULL;
     return 0;
 }
@@ -388,5 +446,7 @@ int64_t disq_settings_backoff_us(const struct disq_settings *settings, unsigned 
                                                 options->backoff_max_ms * 1000);
 
     assert(failures > 0 && pause_us > 0);
+
+    /* Subtract up to half at random, so that clients that failed together do not retry together. */
     return pause_us - (int64_t)(env->random(env->ctx) % (uint64_t)(pause_us / 2 + 1));
 }

@@ -61,9 +61,12 @@ static inline bool disq_in_range(int64_t number, int64_t min, int64_t max)
 /* Returns true if `number` is between `min` and `max` inclusive. Otherwise sets `error` and returns false. */
 static inline bool disq_check_number(char *error, const char *name, int64_t number, int64_t min, int64_t max)
 {
-    return disq_in_range(number, min, max) ||
-           disq_format_error(error, DISQ_INVALID, "%s must be from %" PRId64 " to %" PRId64 ", got %" PRId64,
-                             name, min, max, number) == 0;
+    if (disq_in_range(number, min, max))
+        return true;
+
+    disq_format_error(error, DISQ_INVALID, "%s must be from %" PRId64 " to %" PRId64 ", got %" PRId64, name,
+                      min, max, number);
+    return false;
 }
 
 #endif

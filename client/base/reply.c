@@ -20,17 +20,20 @@ enum {
 
 void *disq_buffer_grow(void *buffer, size_t *capacity, size_t size)
 {
-    size_t grown = *capacity > 0 ? *capacity : FIRST_BUFFER_SIZE;
+    size_t new_capacity = *capacity > 0 ? *capacity : FIRST_BUFFER_SIZE;
+    void *new_buffer;
 
-    assert(size <= SIZE_MAX / 2);
+    assert(size <= SIZE_MAX / 2); /* so that doubling cannot overflow */
     if (size <= *capacity)
         return buffer;
-    while (grown < size)
-        grown *= 2;
-    buffer = realloc(buffer, grown);
-    if (buffer != NULL)
-        *capacity = grown;
-    return buffer;
+
+    while (new_capacity < size)
+        new_capacity *= 2;
+
+    new_buffer = realloc(buffer, new_capacity);
+    if (new_buffer != NULL)
+        *capacity = new_capacity;
+    return new_buffer;
 }
 
 void disq_list_free(void *first)
@@ -70,8 +73,11 @@ inline void *disq_arena_alloc(struct disq_arena *arena, size_t size)
 {
     size_t rounded = (size + alignof(max_align_t) - 1) & ~(alignof(max_align_t) - 1);
 
-    if (size > SIZE_MAX / 4 || (rounded >= arena->size - arena->used && !add_chunk(arena, rounded)))
+    if (size > SIZE_MAX / 4) /* guards the size calculations against overflow */
         return NULL;
+    if (rounded >= arena->size - arena->used && !add_chunk(arena, rounded))
+        return NULL;
+
     arena->used += rounded;
     return arena->chunks->bytes + arena->used - rounded;
 }
@@ -106,8 +112,9 @@ static inline bool is_supported_reply(const redisReadTask *task)
 
     if (task->type == REDIS_REPLY_ARRAY)
         return reader->reader->ridx < DEPTH_MAX;
-    return task->type <= REDIS_REPLY_ERROR &&
-           task->type != REDIS_REPLY_NIL; /* RESP2 nils are reported as strings or arrays */
+
+    /* The RESP3 types are numbered after REDIS_REPLY_ERROR. RESP2 nils are reported as strings or arrays. */
+    return task->type <= REDIS_REPLY_ERROR && task->type != REDIS_REPLY_NIL;
 #else
     return true;
 #endif
@@ -132,14 +139,17 @@ static inline struct partial_reply *add_reply(const redisReadTask *task, enum di
 
     if (!is_supported_reply(task))
         return reject_reply(task);
+
     added = disq_arena_alloc(&reader->arena, sizeof(*added) + extra);
     if (added == NULL)
         return NULL;
     *added = (struct partial_reply){.reply.type = type};
+
     if (task->parent == NULL) {
         reader->root = &added->reply;
         return added;
     }
+
     parent = task->parent->obj;
     if (parent->last != NULL)
         parent->last->reply.next = &added->reply;
@@ -150,6 +160,7 @@ static inline struct partial_reply *add_reply(const redisReadTask *task, enum di
     return added;
 }
 
+/* The hiredis callback for bulk strings, status replies and errors. The text is stored after the reply. */
 static void *create_string(const redisReadTask *task, char *text, size_t size)
 {
     static const enum disq_reply_type types[] = {
@@ -162,9 +173,12 @@ static void *create_string(const redisReadTask *task, char *text, size_t size)
 
     if (added == NULL)
         return NULL;
+
     copy = (char *)(added + 1);
     memcpy(copy, text, size);
     copy[size] = '\0';
+
+    /* The type can be looked up only now that add_reply has rejected the RESP3 types. */
     added->reply.type = types[task->type];
     added->reply.text = copy;
     added->reply.size = size;
@@ -232,36 +246,42 @@ static redisReplyObjectFunctions *get_reader_callbacks(void)
 
 /* ---- Reader ---- */
 
-/* Buffer shrinking is disabled (maxbuf = 0), because hiredis 0.14 aborts if that reallocation fails. */
 int disq_reader_feed(struct disq_reader *reader, const char *bytes, size_t size)
 {
     assert(size > 0);
+
     if (reader->reader == NULL) {
         reader->reader = redisReaderCreateWithFunctions(get_reader_callbacks());
         if (reader->reader == NULL)
             return DISQ_NO_MEMORY;
         reader->reader->privdata = reader;
+
+        /* Disable buffer shrinking, because hiredis 0.14 aborts if that reallocation fails. */
         reader->reader->maxbuf = 0;
     }
+
     reader->reply_size += size;
     return redisReaderFeed(reader->reader, bytes, size) == REDIS_OK ? 0 : DISQ_NO_MEMORY;
 }
 
-/* Enforces the size limit and resets the reader. After a large reply, frees the parser to reclaim memory. */
+/* Prepares the reader for the next reply. Returns 0, or DISQ_PROTOCOL if the completed reply is too large. */
 static int finish_reply(struct disq_reader *reader)
 {
     redisReader *parser = reader->reader;
-    size_t rest = parser->len - parser->pos;
+    size_t unparsed = parser->len - parser->pos;
 
-    assert(parser->pos <= parser->len && rest <= reader->reply_size);
-    if (reader->reply_size - rest > reader->max_reply_bytes)
+    assert(parser->pos <= parser->len && unparsed <= reader->reply_size);
+    if (reader->reply_size - unparsed > reader->max_reply_bytes)
         return DISQ_PROTOCOL;
-    reader->elements = 0;
-    if (reader->reply_size >= LARGE_REPLY_SIZE && rest == 0) {
+
+    /* The parser's buffer never shrinks, so the only way to reclaim it is to free the parser. */
+    if (reader->reply_size >= LARGE_REPLY_SIZE && unparsed == 0) {
         redisReaderFree(parser);
         reader->reader = NULL;
     }
-    reader->reply_size = rest;
+
+    reader->elements = 0;
+    reader->reply_size = unparsed;
     return 0;
 }
 
@@ -271,9 +291,11 @@ static bool is_reply_too_long(const struct disq_reader *reader)
 {
     const redisReader *parser = reader->reader;
 
-    return reader->reply_size > reader->max_reply_bytes ||
-           (parser->len - parser->pos > LINE_MAX_SIZE &&
-            memchr(parser->buf + parser->pos, '\n', LINE_MAX_SIZE) == NULL);
+    if (reader->reply_size > reader->max_reply_bytes)
+        return true;
+    if (parser->len - parser->pos <= LINE_MAX_SIZE)
+        return false;
+    return memchr(parser->buf + parser->pos, '\n', LINE_MAX_SIZE) == NULL;
 }
 
 int disq_reader_next(struct disq_reader *reader, const struct disq_reply **reply)
@@ -282,12 +304,20 @@ int disq_reader_next(struct disq_reader *reader, const struct disq_reply **reply
 
     if (reader->reader == NULL)
         return DISQ_AGAIN;
+
+    /* The previous reply's memory can be reused, unless the arena holds part of the next reply. */
     if (reader->root == NULL)
         disq_arena_reset(&reader->arena);
-    if (redisReaderGetReply(reader->reader, &complete) != REDIS_OK)
-        return reader->reader->err == REDIS_ERR_OOM && !reader->has_rejected ? DISQ_NO_MEMORY : DISQ_PROTOCOL;
+
+    if (redisReaderGetReply(reader->reader, &complete) != REDIS_OK) {
+        /* hiredis also reports a reply that a callback rejected as "out of memory". */
+        bool is_out_of_memory = reader->reader->err == REDIS_ERR_OOM && !reader->has_rejected;
+
+        return is_out_of_memory ? DISQ_NO_MEMORY : DISQ_PROTOCOL;
+    }
     if (complete == NULL)
         return is_reply_too_long(reader) ? DISQ_PROTOCOL : DISQ_AGAIN;
+
     *reply = reader->root;
     reader->root = NULL;
     return finish_reply(reader);
@@ -326,20 +356,25 @@ bool disq_reply_equals(const struct disq_reply *reply, const char *word)
 
 int disq_reply_get_number(const struct disq_reply *reply, int64_t *number)
 {
-    enum { DIGITS_MAX = 18 };
+    enum { DIGITS_MAX = 18 }; /* any number of this length fits in an int64_t */
 
     if (reply->type == DISQ_REPLY_INTEGER) {
         *number = reply->integer;
         return 0;
     }
-    if (reply->type != DISQ_REPLY_STRING || reply->size == 0 || reply->size > DIGITS_MAX ||
-        strspn(reply->text, "0123456789") != reply->size)
+
+    if (reply->type != DISQ_REPLY_STRING || reply->size == 0 || reply->size > DIGITS_MAX)
         return DISQ_PROTOCOL;
+    if (strspn(reply->text, "0123456789") != reply->size)
+        return DISQ_PROTOCOL;
+
     *number = strtoll(reply->text, NULL, 10);
     return 0;
 }
 
 int disq_reply_get_count(const struct disq_reply *reply, int64_t max, int64_t *number)
 {
-    return disq_reply_get_number(reply, number) == 0 && *number >= 0 && *number <= max ? 0 : DISQ_PROTOCOL;
+    if (disq_reply_get_number(reply, number) != 0)
+        return DISQ_PROTOCOL;
+    return *number >= 0 && *number <= max ? 0 : DISQ_PROTOCOL;
 }

@@ -82,8 +82,7 @@ bool disq_reply_equals(const struct disq_reply *reply, const char *word);
 /* Parses an integer reply or a string of digits into *number. Returns 0 or DISQ_PROTOCOL. */
 int disq_reply_get_number(const struct disq_reply *reply, int64_t *number);
 
-/* Like disq_reply_get_number, but also returns DISQ_PROTOCOL if the number is negative or greater than `max`.
- */
+/* Like disq_reply_get_number, but also returns DISQ_PROTOCOL if the number is negative or exceeds `max`. */
 int disq_reply_get_count(const struct disq_reply *reply, int64_t max, int64_t *number);
 
 #endif

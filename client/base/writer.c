@@ -15,6 +15,9 @@ enum {
     RETAINED_BUFFER_MAX = 65536,            /* disq_writer_trim frees larger buffers */
 };
 
+/* Larger arguments are treated as an allocation failure, so that size calculations cannot overflow. */
+#define ARG_SIZE_MAX (SIZE_MAX / 8)
+
 static bool reserve_capacity(struct disq_writer *writer, size_t size)
 {
     char *buffer;
@@ -36,10 +39,14 @@ static inline char *write_number(char *to, uint64_t number)
         *to = (char)('0' + number);
         return to + 1;
     }
+
     for (uint64_t rest = number; rest >= 10; rest /= 10)
         count++;
-    for (size_t i = count; i > 0; number /= 10)
-        to[--i] = (char)('0' + number % 10);
+
+    for (size_t i = count; i > 0; i--) {
+        to[i - 1] = (char)('0' + number % 10);
+        number /= 10;
+    }
     return to + count;
 }
 
@@ -55,7 +62,7 @@ void disq_writer_begin(struct disq_writer *writer)
 /* Inlining is disabled so that disq_writer_add does not have to save registers for this rare case. */
 static __attribute__((noinline)) void grow_and_add(struct disq_writer *writer, const void *bytes, size_t size)
 {
-    if (size <= SIZE_MAX / 8 && reserve_capacity(writer, size + ARG_OVERHEAD_MAX))
+    if (size <= ARG_SIZE_MAX && reserve_capacity(writer, size + ARG_OVERHEAD_MAX))
         disq_writer_add(writer, bytes, size);
     else
         writer->has_failed = true;
@@ -67,10 +74,13 @@ void disq_writer_add(struct disq_writer *writer, const void *bytes, size_t size)
 
     assert(writer->has_failed || writer->begin > 0); /* disq_writer_begin must be called first */
     assert(bytes != NULL || size == 0);
-    if (size > SIZE_MAX / 8 || size + ARG_OVERHEAD_MAX > writer->capacity - writer->end) {
+
+    if (size > ARG_SIZE_MAX || size + ARG_OVERHEAD_MAX > writer->capacity - writer->end) {
         grow_and_add(writer, bytes, size);
         return;
     }
+
+    /* Write "$SIZE\r\n" and the final "\r\n", leaving a gap for the bytes. */
     to = writer->buffer + writer->end;
     *to++ = '$';
     to = write_number(to, size);
@@ -80,8 +90,10 @@ void disq_writer_add(struct disq_writer *writer, const void *bytes, size_t size)
     to[size + 1] = '\n';
     writer->end = (size_t)(to + size + 2 - writer->buffer);
     writer->arg_count++;
+
+    /* Fill the gap last, so that the copy compiles to a tail call. */
     if (size > 0)
-        memcpy(to, bytes, size); /* last, so that it compiles to a tail call */
+        memcpy(to, bytes, size);
 }
 
 void disq_writer_add_number(struct disq_writer *writer, int64_t number)
@@ -100,29 +112,40 @@ int disq_writer_end(struct disq_writer *writer)
     if (writer->has_failed)
         return DISQ_NO_MEMORY;
     assert(writer->begin == HEADER_SIZE_MAX && count > 0);
-    head = writer->buffer + HEADER_SIZE_MAX; /* write the "*N\r\n" header backward */
+
+    /* Write the "*N\r\n" header backward, so that it ends where the first argument begins. */
+    head = writer->buffer + HEADER_SIZE_MAX;
     *--head = '\n';
     *--head = '\r';
     for (; count > 0; count /= 10)
         *--head = (char)('0' + count % 10);
     *--head = '*';
+
     writer->begin = (size_t)(head - writer->buffer);
     return 0;
 }
 
 int disq_writer_set_number(struct disq_writer *writer, size_t at, int64_t number)
 {
-    size_t rest_at = at, rest_size;
+    size_t tail_at = at;
+    size_t tail_size;
 
-    for (int lines = 0; lines < 2; rest_at++) /* skip the old argument's length line and value line */
-        lines += writer->buffer[rest_at] == '\n';
-    rest_size = writer->end - rest_at;
+    /* The tail of the command starts after the old argument's length line and value line. */
+    for (int line = 0; line < 2; line++) {
+        while (writer->buffer[tail_at] != '\n')
+            tail_at++;
+        tail_at++;
+    }
+    tail_size = writer->end - tail_at;
+
+    /* The new argument is no longer than the old one, so it cannot overwrite the tail. */
     writer->end = at;
     disq_writer_add_number(writer, number);
     if (writer->has_failed)
         return DISQ_NO_MEMORY;
-    memmove(writer->buffer + writer->end, writer->buffer + rest_at, rest_size);
-    writer->end += rest_size;
+
+    memmove(writer->buffer + writer->end, writer->buffer + tail_at, tail_size);
+    writer->end += tail_size;
     return 0;
 }
 
