@@ -17,38 +17,59 @@ static int set_name(struct disq *client, const char *name)
     return disq_writer_end(&client->setname);
 }
 
+/* Sets up a zeroed client. Returns 0, DISQ_NO_MEMORY, or DISQ_INVALID with the reason in connect_error.
+ * disq_free releases whatever was allocated before a failure. */
 static int init_client(struct disq *client, const struct disq_options *user_options)
 {
     const struct disq_options *options = &client->settings.options;
-    char address[DISQ_ADDRESS_SIZE];
+    const char *list;
     int rc;
 
-    if ((rc = disq_settings_init(&client->settings, user_options, client->connect_error)) != 0 ||
-        (options->password != NULL && (rc = disq_set_password(client, options->password)) != 0) ||
-        (options->name != NULL && (rc = set_name(client, options->name)) != 0))
+    rc = disq_settings_init(&client->settings, user_options, client->connect_error);
+    if (rc != 0)
         return rc;
     client->connect_error[0] = '\0';
+
+    if (options->password != NULL && disq_set_password(client, options->password) != 0)
+        return DISQ_NO_MEMORY;
+    if (options->name != NULL && set_name(client, options->name) != 0)
+        return DISQ_NO_MEMORY;
     if (!disq_deliveries_init(&client->deliveries))
         return DISQ_NO_MEMORY;
-    client->origins.may_move_at_us = INT64_MIN;
-    if (options->count_origins &&
-        (client->origins.counter = disq_counter_new(options->origin_window_ms * 1000)) == NULL)
-        return DISQ_NO_MEMORY;
-    for (const char *list = options->nodes; (list = disq_address_list_next(list, address)) != NULL;)
+
+    client->origins.may_move_at_us = INT64_MIN; /* the first move is not delayed */
+    if (options->count_origins) {
+        client->origins.counter = disq_counter_new(options->origin_window_ms * 1000);
+        if (client->origins.counter == NULL)
+            return DISQ_NO_MEMORY;
+    }
+
+    list = options->nodes;
+    while (*list != '\0') {
+        char address[DISQ_ADDRESS_SIZE];
+
+        list = disq_address_list_next(list, address);
         if (disq_pool_add(client, address) != 0)
             return DISQ_NO_MEMORY;
+    }
     return 0;
 }
 
 struct disq *disq_new(const struct disq_options *options)
 {
     struct disq *client = calloc(1, sizeof(*client));
-    int rc = client != NULL ? init_client(client, options) : DISQ_NO_MEMORY;
+    int rc;
 
+    if (client == NULL)
+        return NULL;
+
+    rc = init_client(client, options);
     if (rc == DISQ_NO_MEMORY) {
         disq_free(client);
         return NULL;
     }
+
+    /* Invalid options still yield a client, so that its calls can fail with a message that explains why. */
     if (rc != 0) {
         client->is_invalid = true;
         disq_report_invalid_options(client);
@@ -62,6 +83,7 @@ void disq_free(struct disq *client)
     if (client == NULL || client->is_closing)
         return;
     client->is_closing = true;
+
     while (client->conns != NULL) {
         struct disq_conn *conn = client->conns;
 
@@ -70,8 +92,12 @@ void disq_free(struct disq *client)
         disq_conn_close(conn, disq_get_env(client));
     }
     client->conn_count = 0;
-    client->home = client->reading_node = NULL;
-    disq_calls_fini(client); /* must run first, because completion callbacks may use the client */
+    client->home = NULL;
+    client->reading_node = NULL;
+
+    /* This must precede freeing the rest, because completion callbacks may use the client. */
+    disq_calls_fini(client);
+
     disq_list_free(client->spare_jobs);
     disq_deliveries_fini(&client->deliveries);
     disq_counter_free(client->origins.counter);
@@ -83,8 +109,9 @@ void disq_free(struct disq *client)
     disq_settings_fini(&client->settings);
     free(client->ready);
 
+    /* During a callback, invoke_callback in call.c still needs the struct, and will free it afterward. */
     if (client->callback_depth > 0)
-        client->is_freed = true; /* see invoke_callback in call.c */
+        client->is_freed = true;
     else
         free(client);
 }

@@ -12,9 +12,11 @@ int disq_call_create_with_request(struct disq *client, const struct disq_command
     *writer = NULL;
     if (rc != 0)
         return rc;
+
     request = disq_call_add_request(*call, NULL);
     if (request == NULL)
-        return disq_call_submit(*call, DISQ_NO_MEMORY);
+        return disq_call_submit(*call, DISQ_NO_MEMORY); /* discards the call */
+
     *writer = &request->writer;
     return 0;
 }
@@ -26,13 +28,19 @@ int disq_call_start(struct disq *client, const struct disq_command *command, con
     struct disq_call *call;
     int rc;
 
-    for (size_t i = 0; i < count; i++)
-        if (args[i].data == NULL && args[i].size > 0)
+    for (size_t i = 0; i < count; i++) {
+        if (args[i].data == NULL && args[i].size > 0) {
+            const char *name = command->name[0] != '\0' ? command->name : "the command";
+
             return disq_format_error(disq_get_error_buffer(client), DISQ_INVALID,
-                                     "argument %zu of %s is NULL", i + 1,
-                                     command->name[0] != '\0' ? command->name : "the command");
-    if ((rc = disq_call_create_with_request(client, command, &call, &writer)) != 0)
+                                     "argument %zu of %s is NULL", i + 1, name);
+        }
+    }
+
+    rc = disq_call_create_with_request(client, command, &call, &writer);
+    if (rc != 0)
         return rc;
+
     for (size_t i = 0; i < count; i++)
         disq_writer_add(writer, args[i].data, args[i].size);
     return disq_call_submit(call, 0);

@@ -5,6 +5,8 @@
 #include "client/dispatch/routes.h"
 #include "client/state/job.h"
 
+/* Starts a call that sends each job ID to the node that should handle it. If any ID is invalid, nothing is
+ * sent. */
 static int start_job_id_command(struct disq *client, const struct disq_command *command,
                                 const char *const *ids, size_t count)
 {
@@ -13,6 +15,7 @@ static int start_job_id_command(struct disq *client, const struct disq_command *
 
     if (rc != 0)
         return rc;
+
     for (size_t i = 0; i < count && rc == 0; i++) {
         if (ids == NULL || ids[i] == NULL)
             rc = disq_format_error(client->start_error, DISQ_INVALID, "job ID %zu is NULL", i + 1);
@@ -22,7 +25,8 @@ static int start_job_id_command(struct disq *client, const struct disq_command *
         else
             rc = disq_routes_add(call, ids[i]);
     }
-    return disq_call_submit(call, rc);
+
+    return disq_call_submit(call, rc); /* discards the call if rc is an error */
 }
 
 /* ---- Commands ---- */
@@ -33,8 +37,9 @@ static int on_job_count_reply(struct disq_request *request, struct disq_conn *co
 {
     int64_t sent = (int64_t)request->writer.arg_count - 1; /* exclude the command name */
 
-    return disq_in_range(reply->integer, 0, sent) ? disq_on_number_reply(request, conn, reply)
-                                                  : DISQ_PROTOCOL;
+    if (!disq_in_range(reply->integer, 0, sent))
+        return DISQ_PROTOCOL;
+    return disq_on_number_reply(request, conn, reply);
 }
 
 /* clang-format off */
@@ -42,9 +47,9 @@ static int on_job_count_reply(struct disq_request *request, struct disq_conn *co
 #define START_IDS(name, verb, flags)                                                                         \
     int disq_##name##_start(struct disq *client, const char *const *ids, size_t count)                       \
     {                                                                                                        \
-        static const struct disq_command command = {verb, flags, DISQ_RESULT_NUMBER, on_job_count_reply};              \
+        static const struct disq_command command = {verb, flags, DISQ_RESULT_NUMBER, on_job_count_reply};    \
                                                                                                              \
-        return start_job_id_command(client, &command, ids, count);                                                 \
+        return start_job_id_command(client, &command, ids, count);                                           \
     }
 
 START_IDS(ackjob, "ACKJOB", DISQ_IDEMPOTENT | DISQ_ACKS)
@@ -67,9 +72,12 @@ int disq_working_start(struct disq *client, const char *id)
 
 static int on_show_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
-    return disq_show_parse(reply, &(struct disq_show_result){0}) != DISQ_PROTOCOL
-               ? disq_on_raw_reply(request, conn, reply)
-               : DISQ_PROTOCOL;
+    struct disq_show_result unused;
+
+    /* The reply is only validated here. A nil reply is valid, although it parses as DISQ_NOJOB. */
+    if (disq_show_parse(reply, &unused) == DISQ_PROTOCOL)
+        return DISQ_PROTOCOL;
+    return disq_on_raw_reply(request, conn, reply);
 }
 
 static const struct disq_command show = {"SHOW", DISQ_IDEMPOTENT, DISQ_RESULT_REPLY, on_show_reply};

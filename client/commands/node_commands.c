@@ -14,13 +14,19 @@ static int on_ping(struct disq_request *request, struct disq_conn *conn, const s
 /* Converts a TIME reply of the form [seconds, microseconds] to a single value in microseconds. */
 static int on_time_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
+    const int64_t second_us = 1000000;
     int64_t seconds, micros;
 
-    if (reply->type != DISQ_REPLY_ARRAY || reply->count != 2 ||
-        disq_reply_get_count(reply->first, INT64_MAX / 1000000 - 1, &seconds) != 0 ||
-        disq_reply_get_count(reply->first->next, 999999, &micros) != 0)
+    if (reply->type != DISQ_REPLY_ARRAY || reply->count != 2)
         return DISQ_PROTOCOL;
-    request->number = seconds * 1000000 + micros;
+
+    /* The limits keep the sum from overflowing. */
+    if (disq_reply_get_count(reply->first, INT64_MAX / second_us - 1, &seconds) != 0)
+        return DISQ_PROTOCOL;
+    if (disq_reply_get_count(reply->first->next, second_us - 1, &micros) != 0)
+        return DISQ_PROTOCOL;
+
+    request->number = seconds * second_us + micros;
     return 0;
 }
 
@@ -30,7 +36,9 @@ static int on_hello(struct disq_request *request, struct disq_conn *conn, const 
     int rc =
         disq_hello_parse(reply, conn->address, &call->client->settings.options, &call->arena, &call->hello);
 
-    return rc != 0 ? rc : disq_pool_update(call->client, &call->hello);
+    if (rc != 0)
+        return rc;
+    return disq_pool_update(call->client, &call->hello);
 }
 
 static const struct disq_command ping = {"PING", DISQ_IDEMPOTENT, DISQ_RESULT_NONE, on_ping};
@@ -52,8 +60,9 @@ int disq_time_start(struct disq *client)
 
 int disq_info_start(struct disq *client, const char *section)
 {
-    return disq_call_start(client, &info, (struct disq_bytes[]){disq_text_to_bytes(section)},
-                           section != NULL);
+    const struct disq_bytes arg = disq_text_to_bytes(section);
+
+    return disq_call_start(client, &info, &arg, section != NULL ? 1 : 0);
 }
 
 int disq_hello_start(struct disq *client)
@@ -63,9 +72,10 @@ int disq_hello_start(struct disq *client)
 
 int disq_command_start(struct disq *client, const struct disq_bytes *args, size_t count)
 {
-    if (args == NULL || count == 0)
+    if (args == NULL || count == 0) {
         return disq_format_error(disq_get_error_buffer(client), DISQ_INVALID,
                                  "args must contain a command name");
+    }
     return disq_call_start(client, &raw_command, args, count);
 }
 
@@ -77,17 +87,24 @@ static const struct disq_command auth = {"AUTH", DISQ_IDEMPOTENT, DISQ_RESULT_NO
  * with the new password when they are reopened. */
 int disq_auth_start(struct disq *client, const char *password)
 {
+    const struct disq_bytes arg = disq_text_to_bytes(password);
     struct disq_conn *next;
     int rc;
 
     if (client == NULL || password == NULL)
         return disq_format_error(disq_get_error_buffer(client), DISQ_INVALID, "password is NULL");
-    if ((rc = disq_set_password(client, password)) != 0)
+
+    rc = disq_set_password(client, password);
+    if (rc != 0)
         return rc;
+
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
-        next = conn->next;
-        if (conn->expected == NULL && conn->node != client->home)
+        bool is_idle = conn->expected == NULL;
+
+        next = conn->next; /* `conn` may be freed below */
+        if (is_idle && conn->node != client->home)
             disq_conns_drop(client, conn, DISQ_CANCELLED);
     }
-    return disq_call_start(client, &auth, (struct disq_bytes[]){disq_text_to_bytes(password)}, 1);
+
+    return disq_call_start(client, &auth, &arg, 1);
 }

@@ -21,45 +21,67 @@ static int on_addjob(struct disq_request *request, struct disq_conn *conn, const
 
 static const struct disq_command addjob = {"ADDJOB", DISQ_CREATES, DISQ_RESULT_ID, on_addjob};
 
-/* Durations are limited to UINT32_MAX because Disque silently truncates them to 32 bits (S-04). */
+/* Returns true if the options are consistent and in range. Otherwise, sets `error` and returns false. */
 bool disq_addjob_is_valid(const struct disq_addjob_options *options, char *error)
 {
-    if (options->at_most_once && options->retry_s > 0)
-        return disq_format_error(error, DISQ_INVALID, "at_most_once cannot be used with retry_s") == 0;
-    if (options->at_most_once && options->replicate > 1)
-        return disq_format_error(error, DISQ_INVALID, "at_most_once requires replicate to be 1, got %" PRId64,
-                                 options->replicate) == 0;
-    return disq_check_number(error, "timeout_ms", options->timeout_ms, DISQ_NO_TIMEOUT,
-                             DISQ_TIMEOUT_MAX_MS) &&
-           disq_check_number(error, "replicate", options->replicate, 0, UINT16_MAX) &&
-           disq_check_number(error, "ttl_s", options->ttl_s, 0, UINT32_MAX) &&
-           disq_check_number(error, "retry_s", options->retry_s, 0, UINT32_MAX) &&
-           disq_check_number(error, "delay_s", options->delay_s, 0, UINT32_MAX) &&
-           disq_check_number(error, "maxlen", options->maxlen, 0, INT64_MAX);
+    if (options->at_most_once && options->retry_s > 0) {
+        disq_format_error(error, DISQ_INVALID, "at_most_once cannot be used with retry_s");
+        return false;
+    }
+    if (options->at_most_once && options->replicate > 1) {
+        disq_format_error(error, DISQ_INVALID, "at_most_once requires replicate to be 1, got %" PRId64,
+                          options->replicate);
+        return false;
+    }
+
+    if (!disq_check_number(error, "timeout_ms", options->timeout_ms, DISQ_NO_TIMEOUT, DISQ_TIMEOUT_MAX_MS))
+        return false;
+    if (!disq_check_number(error, "replicate", options->replicate, 0, UINT16_MAX))
+        return false;
+
+    /* Disque silently truncates durations to 32 bits (S-04). */
+    if (!disq_check_number(error, "ttl_s", options->ttl_s, 0, UINT32_MAX))
+        return false;
+    if (!disq_check_number(error, "retry_s", options->retry_s, 0, UINT32_MAX))
+        return false;
+    if (!disq_check_number(error, "delay_s", options->delay_s, 0, UINT32_MAX))
+        return false;
+
+    return disq_check_number(error, "maxlen", options->maxlen, 0, INT64_MAX);
 }
 
 int disq_addjob_start(struct disq *client, const char *queue, const void *body, size_t body_size,
                       const struct disq_addjob_options *options)
 {
+    static const struct disq_addjob_options defaults;
+    char *error = disq_get_error_buffer(client);
     struct disq_writer *writer;
     struct disq_call *call;
     int64_t timeout_ms;
     int rc;
 
-    options = options != NULL ? options : &(struct disq_addjob_options){0};
-    if (queue == NULL || (body == NULL && body_size > 0))
-        return disq_format_error(disq_get_error_buffer(client), DISQ_INVALID, "%s is NULL",
-                                 queue == NULL ? "queue" : "body");
-    if (!disq_addjob_is_valid(options, disq_get_error_buffer(client)))
+    if (options == NULL)
+        options = &defaults;
+    if (queue == NULL)
+        return disq_format_error(error, DISQ_INVALID, "queue is NULL");
+    if (body == NULL && body_size > 0)
+        return disq_format_error(error, DISQ_INVALID, "body is NULL");
+    if (!disq_addjob_is_valid(options, error))
         return DISQ_INVALID;
-    if ((rc = disq_call_create_with_request(client, &addjob, &call, &writer)) != 0)
+
+    rc = disq_call_create_with_request(client, &addjob, &call, &writer);
+    if (rc != 0)
         return rc;
+
+    /* The node enforces the timeout. The client waits a little longer, so that it receives the node's
+     * verdict. */
     timeout_ms = options->timeout_ms != 0 ? options->timeout_ms : call->timeout_ms;
     call->timeout_ms = timeout_ms < 0 ? DISQ_NO_TIMEOUT : timeout_ms + DISQ_GRACE_US / 1000;
     call->allow_resend = options->allow_resend;
+
     disq_writer_add_queue(writer, queue, options->queue_size);
     disq_writer_add(writer, body, body_size);
-    disq_writer_add_number(writer, timeout_ms < 0 ? 0 : timeout_ms);
+    disq_writer_add_number(writer, timeout_ms < 0 ? 0 : timeout_ms); /* to Disque, 0 means no timeout */
     disq_writer_add_option(writer, "REPLICATE", options->replicate);
     disq_writer_add_option(writer, "DELAY", options->delay_s);
     disq_writer_add_option(writer, "RETRY", options->retry_s);
@@ -94,10 +116,12 @@ static int on_getjob(struct disq_request *request, struct disq_conn *conn, const
 
     if (rc != 0)
         return rc;
+
     if (call->jobs == NULL) {
         on_empty_getjob(call->client, conn->node);
         return 0;
     }
+
     call->client->suspicion.job_at_us = call->client->now_us;
     disq_origins_record_jobs(call->client, conn->node, call->jobs);
     return 0;
@@ -107,40 +131,56 @@ static const struct disq_command getjob = {"GETJOB", DISQ_READS, DISQ_RESULT_JOB
 
 bool disq_getjob_is_valid(const char *queue, const struct disq_getjob_options *options, char *error)
 {
-    if (queue == NULL && options->queue_count == 0)
-        return disq_format_error(error, DISQ_INVALID, "at least one queue is required") == 0;
-    for (size_t i = 0; i < options->queue_count; i++)
-        if (options->queues == NULL || (options->queues[i].data == NULL && options->queues[i].size > 0))
-            return disq_format_error(error, DISQ_INVALID, "entry %zu of .queues is NULL", i + 1) == 0;
-    return disq_check_number(error, "timeout_ms", options->timeout_ms, DISQ_NO_TIMEOUT,
-                             DISQ_TIMEOUT_MAX_MS) &&
-           disq_check_number(error, "count", options->count, 0, INT32_MAX);
+    if (queue == NULL && options->queue_count == 0) {
+        disq_format_error(error, DISQ_INVALID, "at least one queue is required");
+        return false;
+    }
+
+    for (size_t i = 0; i < options->queue_count; i++) {
+        if (options->queues == NULL || (options->queues[i].data == NULL && options->queues[i].size > 0)) {
+            disq_format_error(error, DISQ_INVALID, "entry %zu of .queues is NULL", i + 1);
+            return false;
+        }
+    }
+
+    if (!disq_check_number(error, "timeout_ms", options->timeout_ms, DISQ_NO_TIMEOUT, DISQ_TIMEOUT_MAX_MS))
+        return false;
+    return disq_check_number(error, "count", options->count, 0, INT32_MAX);
 }
 
 int disq_getjob_start(struct disq *client, const char *queue, const struct disq_getjob_options *options)
 {
+    static const struct disq_getjob_options defaults;
     struct disq_writer *writer;
     struct disq_call *call;
     int rc;
 
-    options = options != NULL ? options : &(struct disq_getjob_options){0};
+    if (options == NULL)
+        options = &defaults;
     if (!disq_getjob_is_valid(queue, options, disq_get_error_buffer(client)))
         return DISQ_INVALID;
-    if ((rc = disq_call_create_with_request(client, &getjob, &call, &writer)) != 0)
+
+    rc = disq_call_create_with_request(client, &getjob, &call, &writer);
+    if (rc != 0)
         return rc;
+
     if (client->origins.counter != NULL)
         disq_origins_choose(client);
+
+    /* The client must wait for as long as the node may block, which is forever without TIMEOUT or NOHANG. */
     if (options->timeout_ms > 0) {
         disq_writer_add_word(writer, "TIMEOUT");
-        call->server_timeout_offset = writer->end;
+        call->server_timeout_offset = writer->end; /* a resend replaces the value with the time left */
         disq_writer_add_number(writer, options->timeout_ms);
         call->timeout_ms = options->timeout_ms + DISQ_GRACE_US / 1000;
     } else if (!options->nohang) {
         call->timeout_ms = DISQ_NO_TIMEOUT;
     }
+
     disq_writer_add_flag(writer, "NOHANG", options->nohang);
     disq_writer_add_option(writer, "COUNT", options->count);
     disq_writer_add_flag(writer, "WITHCOUNTERS", options->withcounters);
+
     disq_writer_add_word(writer, "FROM");
     if (queue != NULL)
         disq_writer_add_queue(writer, queue, options->queue_size);
@@ -158,9 +198,11 @@ static int on_qpeek(struct disq_request *request, struct disq_conn *conn, const 
 
 static int on_qstat(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
 {
-    return disq_qstat_parse(reply, &(struct disq_qstat_result){0}) == 0
-               ? disq_on_raw_reply(request, conn, reply)
-               : DISQ_PROTOCOL;
+    struct disq_qstat_result unused; /* the reply is only validated here */
+
+    if (disq_qstat_parse(reply, &unused) != 0)
+        return DISQ_PROTOCOL;
+    return disq_on_raw_reply(request, conn, reply);
 }
 
 static const struct disq_command qpeek = {"QPEEK", DISQ_IDEMPOTENT, DISQ_RESULT_JOBS, on_qpeek};
@@ -170,23 +212,26 @@ static const struct disq_command qstat = {"QSTAT", DISQ_IDEMPOTENT, DISQ_RESULT_
 int disq_qpeek_start(struct disq *client, const char *queue, size_t queue_size, int64_t count)
 {
     char digits[DISQ_NUMBER_SIZE];
+    struct disq_bytes args[2];
 
     snprintf(digits, sizeof(digits), "%" PRId64, count);
-    return disq_call_start(
-        client, &qpeek,
-        (struct disq_bytes[]){disq_queue_name_to_bytes(queue, queue_size), disq_text_to_bytes(digits)}, 2);
+    args[0] = disq_queue_name_to_bytes(queue, queue_size);
+    args[1] = disq_text_to_bytes(digits);
+    return disq_call_start(client, &qpeek, args, DISQ_ARRAY_LEN(args));
 }
 
 int disq_qlen_start(struct disq *client, const char *queue, size_t queue_size)
 {
-    return disq_call_start(client, &qlen, (struct disq_bytes[]){disq_queue_name_to_bytes(queue, queue_size)},
-                           1);
+    const struct disq_bytes name = disq_queue_name_to_bytes(queue, queue_size);
+
+    return disq_call_start(client, &qlen, &name, 1);
 }
 
 int disq_qstat_start(struct disq *client, const char *queue, size_t queue_size)
 {
-    return disq_call_start(client, &qstat, (struct disq_bytes[]){disq_queue_name_to_bytes(queue, queue_size)},
-                           1);
+    const struct disq_bytes name = disq_queue_name_to_bytes(queue, queue_size);
+
+    return disq_call_start(client, &qstat, &name, 1);
 }
 
 /* ---- PAUSE ---- */
@@ -215,12 +260,15 @@ int disq_pause_start(struct disq *client, const char *queue, size_t queue_size, 
                      bool broadcast)
 {
     bool is_idempotent = broadcast || state == DISQ_PAUSE_ASK;
+    struct disq_bytes args[3];
+    size_t count = 0;
 
     if (!disq_check_number(disq_get_error_buffer(client), "state", state, 0, DISQ_PAUSE_ASK))
         return DISQ_INVALID;
-    return disq_call_start(client, is_idempotent ? &pause_idempotent : &pause_local,
-                           (struct disq_bytes[]){disq_queue_name_to_bytes(queue, queue_size),
-                                                 disq_text_to_bytes(pause_state_names[state]),
-                                                 disq_text_to_bytes("bcast")},
-                           broadcast ? 3 : 2);
+
+    args[count++] = disq_queue_name_to_bytes(queue, queue_size);
+    args[count++] = disq_text_to_bytes(pause_state_names[state]);
+    if (broadcast)
+        args[count++] = disq_text_to_bytes("bcast");
+    return disq_call_start(client, is_idempotent ? &pause_idempotent : &pause_local, args, count);
 }

@@ -16,20 +16,26 @@ static const struct {
     [DISQ_RESULT_HELLO] = {offsetof(struct disq_call, hello), sizeof(struct disq_hello_result)},
 };
 
+/* Finishes `call` and, if it succeeded, copies its result to `out` unless that is NULL. `result` is the type
+ * that the caller expects, or DISQ_RESULT_NONE to accept any. Returns the call's result code, DISQ_AGAIN if
+ * it is still in progress, or DISQ_INVALID. */
 static int finish_call(struct disq *client, struct disq_call *call, enum disq_result result, void *out)
 {
     int rc;
 
     if (call == NULL)
         return disq_format_error(disq_get_error_buffer(client), DISQ_INVALID, "no pending call to finish");
-    if (result != DISQ_RESULT_NONE && call->command->result != result)
+    if (result != DISQ_RESULT_NONE && call->command->result != result) {
         return disq_format_error(client->start_error, DISQ_INVALID,
                                  "wrong disq_finish function for the result of %s", call->command->name);
+    }
     if (!call->is_done)
         return DISQ_AGAIN;
+
     rc = disq_call_finish(call);
     if (rc != 0 || out == NULL)
         return rc;
+
     assert(result != DISQ_RESULT_NONE);
     memcpy(out, (const char *)call + result_fields[result].offset, result_fields[result].size);
     if (result == DISQ_RESULT_JOBS) /* ownership passes to the caller */
@@ -64,7 +70,7 @@ int disq_finish_id(struct disq *client, char id_out[DISQ_ID_LEN + 1])
 #define FINISH(name, type, result)                                                                           \
     int disq_finish_##name(struct disq *client, type out)                                                    \
     {                                                                                                        \
-        return finish_oldest_call(client, DISQ_RESULT_##result, out);                                             \
+        return finish_oldest_call(client, DISQ_RESULT_##result, out);                                        \
     }
 
 FINISH(number, int64_t *, NUMBER)
@@ -142,19 +148,24 @@ BLOCKING(auth, (struct disq *client, const char *password), (client, password), 
 
 int disq_show(struct disq *client, const char *id, struct disq_show_result *show)
 {
+    struct disq_show_result unused;
     const struct disq_reply *reply = NULL;
     int rc = disq_call_wait(client, disq_show_start(client, id), DISQ_RESULT_REPLY, &reply);
 
     if (rc != 0)
         return rc;
-    return disq_set_last_error(client,
-                               disq_show_parse(reply, show != NULL ? show : &(struct disq_show_result){0}));
+
+    rc = disq_show_parse(reply, show != NULL ? show : &unused);
+    return disq_set_last_error(client, rc);
 }
 
 int disq_qstat(struct disq *client, const char *queue, size_t queue_size, struct disq_qstat_result *qstat)
 {
+    struct disq_qstat_result unused;
     const struct disq_reply *reply = NULL;
     int rc = disq_call_wait(client, disq_qstat_start(client, queue, queue_size), DISQ_RESULT_REPLY, &reply);
 
-    return rc == 0 ? disq_qstat_parse(reply, qstat != NULL ? qstat : &(struct disq_qstat_result){0}) : rc;
+    if (rc != 0)
+        return rc;
+    return disq_qstat_parse(reply, qstat != NULL ? qstat : &unused);
 }

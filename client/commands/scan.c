@@ -14,9 +14,11 @@ static bool is_cursor(const char *cursor)
 
 static bool check_cursor(const char *cursor, char *error)
 {
-    return is_cursor(cursor) ||
-           disq_format_error(error, DISQ_INVALID, "cursor must be \"0\" or a value from a previous reply") ==
-               0;
+    if (is_cursor(cursor))
+        return true;
+
+    disq_format_error(error, DISQ_INVALID, "cursor must be \"0\" or a value from a previous reply");
+    return false;
 }
 
 /* Returns true if the reply has the form [cursor, [item, ...]]. */
@@ -24,9 +26,11 @@ static bool is_scan_reply(const struct disq_reply *reply)
 {
     const struct disq_reply *cursor = reply->first;
 
-    return reply->type == DISQ_REPLY_ARRAY && reply->count == 2 && cursor->type == DISQ_REPLY_STRING &&
-           cursor->size < DISQ_NUMBER_SIZE && is_cursor(cursor->text) &&
-           cursor->next->type == DISQ_REPLY_ARRAY;
+    if (reply->type != DISQ_REPLY_ARRAY || reply->count != 2)
+        return false;
+    if (cursor->type != DISQ_REPLY_STRING || cursor->size >= DISQ_NUMBER_SIZE || !is_cursor(cursor->text))
+        return false;
+    return cursor->next->type == DISQ_REPLY_ARRAY;
 }
 
 static int on_scan_reply(struct disq_request *request, struct disq_conn *conn, const struct disq_reply *reply)
@@ -42,19 +46,29 @@ static const struct disq_command jscan = {"JSCAN", DISQ_IDEMPOTENT, DISQ_RESULT_
 
 int disq_qscan_start(struct disq *client, const char *cursor, const struct disq_qscan_options *options)
 {
+    static const struct disq_qscan_options defaults;
     char *error = disq_get_error_buffer(client);
     struct disq_writer *writer;
     struct disq_call *call;
     int rc;
 
-    options = options != NULL ? options : &(struct disq_qscan_options){0};
-    if (!check_cursor(cursor, error) || !disq_check_number(error, "count", options->count, 0, INT64_MAX) ||
-        !disq_check_number(error, "min_length", options->min_length, 0, INT64_MAX) ||
-        !disq_check_number(error, "max_length", options->max_length, 0, INT64_MAX) ||
-        !disq_check_number(error, "import_rate", options->import_rate, 0, INT64_MAX))
+    if (options == NULL)
+        options = &defaults;
+    if (!check_cursor(cursor, error))
         return DISQ_INVALID;
-    if ((rc = disq_call_create_with_request(client, &qscan, &call, &writer)) != 0)
+    if (!disq_check_number(error, "count", options->count, 0, INT64_MAX))
+        return DISQ_INVALID;
+    if (!disq_check_number(error, "min_length", options->min_length, 0, INT64_MAX))
+        return DISQ_INVALID;
+    if (!disq_check_number(error, "max_length", options->max_length, 0, INT64_MAX))
+        return DISQ_INVALID;
+    if (!disq_check_number(error, "import_rate", options->import_rate, 0, INT64_MAX))
+        return DISQ_INVALID;
+
+    rc = disq_call_create_with_request(client, &qscan, &call, &writer);
+    if (rc != 0)
         return rc;
+
     disq_writer_add_word(writer, cursor);
     disq_writer_add_option(writer, "COUNT", options->count);
     disq_writer_add_option(writer, "MINLEN", options->min_length);
@@ -66,11 +80,11 @@ int disq_qscan_start(struct disq *client, const char *cursor, const struct disq_
 
 static void add_state_filters(struct disq_writer *writer, unsigned states)
 {
-    static const char *const names[] = {"wait-repl", "active", "queued",
-                                        "acked"}; /* indexed by bit position */
+    /* Indexed by the state's bit position. */
+    static const char *const names[] = {"wait-repl", "active", "queued", "acked"};
 
     for (size_t i = 0; i < DISQ_ARRAY_LEN(names); i++) {
-        if (states & 1U << i) {
+        if (states & (1U << i)) {
             disq_writer_add_word(writer, "STATE");
             disq_writer_add_word(writer, names[i]);
         }
@@ -79,17 +93,25 @@ static void add_state_filters(struct disq_writer *writer, unsigned states)
 
 int disq_jscan_start(struct disq *client, const char *cursor, const struct disq_jscan_options *options)
 {
+    static const struct disq_jscan_options defaults;
     char *error = disq_get_error_buffer(client);
     struct disq_writer *writer;
     struct disq_call *call;
     int rc;
 
-    options = options != NULL ? options : &(struct disq_jscan_options){0};
-    if (!check_cursor(cursor, error) || !disq_check_number(error, "count", options->count, 0, INT64_MAX) ||
-        !disq_check_number(error, "states", options->states, 0, DISQ_STATE_ALL))
+    if (options == NULL)
+        options = &defaults;
+    if (!check_cursor(cursor, error))
         return DISQ_INVALID;
-    if ((rc = disq_call_create_with_request(client, &jscan, &call, &writer)) != 0)
+    if (!disq_check_number(error, "count", options->count, 0, INT64_MAX))
+        return DISQ_INVALID;
+    if (!disq_check_number(error, "states", options->states, 0, DISQ_STATE_ALL))
+        return DISQ_INVALID;
+
+    rc = disq_call_create_with_request(client, &jscan, &call, &writer);
+    if (rc != 0)
         return rc;
+
     disq_writer_add_word(writer, cursor);
     disq_writer_add_option(writer, "COUNT", options->count);
     if (options->queue != NULL) {
@@ -145,48 +167,74 @@ struct disq_scan *disq_jscan(struct disq *client, const struct disq_jscan_option
 
     if (scan == NULL)
         return NULL;
-    if (jobs.queue != NULL)
-        jobs.queue = memcpy(scan->queue, queue.data, queue.size);
+
+    /* The scan may outlive the caller's queue name. */
+    if (jobs.queue != NULL) {
+        memcpy(scan->queue, queue.data, queue.size);
+        jobs.queue = scan->queue;
+    }
     scan->is_jscan = true;
     scan->jobs = jobs;
     return scan;
 }
 
-/* Fetches the next page. The scan takes over the reply's arena, so that the page remains valid if the user
- * makes other calls during the scan. */
+/* Fetches the next page of items. Returns 0 or an error. */
 static int fetch_page(struct disq_scan *scan)
 {
     struct disq *client = scan->client;
+    struct disq_arena old_page = scan->page;
     const struct disq_reply *reply = NULL;
-    struct disq_arena spare = scan->page;
-    int rc = scan->is_jscan ? disq_jscan_start(client, scan->cursor, &scan->jobs)
-                            : disq_qscan_start(client, scan->cursor, &scan->queues);
+    const struct disq_reply *cursor, *items;
+    struct disq_call *call;
+    int rc;
 
+    if (scan->is_jscan)
+        rc = disq_jscan_start(client, scan->cursor, &scan->jobs);
+    else
+        rc = disq_qscan_start(client, scan->cursor, &scan->queues);
     rc = disq_call_wait(client, rc, DISQ_RESULT_REPLY, &reply);
     if (rc != 0)
         return rc;
-    if (scan->node[0] != '\0' && strcmp(scan->node, client->finished->id) != 0)
+    call = client->finished;
+
+    /* A cursor is meaningful only to the node that returned it. */
+    if (scan->node[0] != '\0' && strcmp(scan->node, call->id) != 0)
         return disq_set_last_error(client, DISQ_CLOSED);
-    strcpy(scan->node, client->finished->id);
+    strcpy(scan->node, call->id);
+
+    /* Take over the reply's arena, so that the page remains valid if the user makes other calls. */
+    scan->page = call->arena;
+    call->arena = old_page;
+
     assert(is_scan_reply(reply));
-    scan->page = client->finished->arena;
-    client->finished->arena = spare;
-    strcpy(scan->cursor, reply->first->text);
-    scan->next = reply->first->next->first;
+    cursor = reply->first;
+    items = cursor->next;
+    strcpy(scan->cursor, cursor->text);
+    scan->next = items->first;
     return 0;
+}
+
+/* Returns true until a node has returned the cursor "0", which is also the cursor of the first request. */
+static bool has_more_pages(const struct disq_scan *scan)
+{
+    return scan->node[0] == '\0' || strcmp(scan->cursor, "0") != 0;
 }
 
 int disq_scan_next(struct disq_scan *scan, const struct disq_reply **item)
 {
-    int rc;
-
     if (item != NULL)
         *item = NULL;
     if (scan == NULL || item == NULL)
         return DISQ_INVALID;
-    while (scan->next == NULL && (scan->node[0] == '\0' || strcmp(scan->cursor, "0") != 0))
-        if ((rc = fetch_page(scan)) != 0)
+
+    /* A page can be empty even if it is not the last. */
+    while (scan->next == NULL && has_more_pages(scan)) {
+        int rc = fetch_page(scan);
+
+        if (rc != 0)
             return rc;
+    }
+
     *item = scan->next;
     if (scan->next != NULL)
         scan->next = scan->next->next;
