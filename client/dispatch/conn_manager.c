@@ -150,26 +150,21 @@ static void report_unreachable_node(struct disq *client, const char *address, in
     disq_emit_event(client, DISQ_EVENT_UNREACHABLE, NULL, address, rc);
 }
 
-/* Stores the hosts for `address` in node->hosts. Returns their number, DISQ_AGAIN or an error. */
-static int look_up_hosts(struct disq *client, struct disq_node *node, const char *address)
-{
-    const struct disq_env *env = disq_get_env(client);
-
-    if (client->resolves_async)
-        return disq_env_resolve_async(&node->lookup, address, node->hosts);
-    if (env->resolve != NULL)
-        return env->resolve(env->ctx, address, node->hosts, DISQ_HOSTS_MAX);
-
-    /* Without a resolver, the address is passed to env->connect unchanged. */
-    strcpy(node->hosts[0], address);
-    return 1;
-}
-
 /* Resolves `address` into node->hosts. Returns 0, DISQ_AGAIN if the lookup is in progress, or an error. */
 static int resolve_node(struct disq *client, struct disq_node *node, const char *address)
 {
-    int found = look_up_hosts(client, node, address);
+    const struct disq_env *env = disq_get_env(client);
+    int found; /* number of hosts, or a negative code */
 
+    if (client->resolves_async) {
+        found = disq_env_resolve_async(&node->lookup, address, node->hosts);
+    } else if (env->resolve != NULL) {
+        found = env->resolve(env->ctx, address, node->hosts, DISQ_HOSTS_MAX);
+    } else {
+        /* Without a resolver, the address is passed to env->connect unchanged. */
+        strcpy(node->hosts[0], address);
+        found = 1;
+    }
     assert(found <= DISQ_HOSTS_MAX);
     node->hosts_tried = 0;
 
@@ -224,14 +219,12 @@ static int connect_to_address(struct disq *client, struct disq_node *node, const
  * is kept in `node`, so that a call after a failed handshake continues with the next host. */
 static int connect_next_host(struct disq *client, struct disq_node *node)
 {
-    const char *address = disq_node_address(node, node->is_trying_alternate);
+    const char *address =
+        node->is_trying_alternate ? disq_node_alternate_address(node) : disq_node_address(node);
     int rc = DISQ_REFUSED;
 
     while (address != NULL && rc != DISQ_NO_MEMORY) {
-        const char *fallback = NULL;
-
-        if (!node->is_trying_alternate)
-            fallback = disq_node_address(node, true /* alternate */);
+        const char *fallback = node->is_trying_alternate ? NULL : disq_node_alternate_address(node);
 
         rc = connect_to_address(client, node, address, fallback != NULL);
         if (rc == 0)
@@ -264,29 +257,24 @@ int disq_conns_probe_node(struct disq *client, struct disq_node *node, int64_t d
 
 /* ---- Closing ---- */
 
-/* Returns the error for a request that was outstanding when its connection closed. A timeout or protocol
- * error is reported only to the request that caused it, and the other requests get DISQ_CLOSED. */
-static int get_request_error(const struct disq_conn *conn, const struct disq_expected *expected, int reason)
-{
-    /* handle_replies has already dequeued and failed the request whose reply was malformed. */
-    if (reason == DISQ_PROTOCOL)
-        return DISQ_CLOSED;
-    if (reason == DISQ_TIMEOUT && expected != conn->due)
-        return DISQ_CLOSED;
-    return reason;
-}
-
+/* Fails or resends each request that was outstanding when the connection closed. */
 static void notify_requests_of_disconnect(struct disq_conn *conn, int reason)
 {
     struct disq_expected *next;
 
     for (struct disq_expected *expected = conn->expected; expected != NULL; expected = next) {
         bool was_sent = conn->sent > expected->stream_offset;
+        int error = reason;
 
         next = expected->next; /* the request owns `expected` and may reuse it */
-        if (expected->request != NULL)
-            disq_request_on_disconnect(expected->request, was_sent,
-                                       get_request_error(conn, expected, reason));
+        if (expected->request == NULL)
+            continue;
+
+        /* A timeout or protocol error is reported only to the request that caused it. If a reply was
+         * malformed, handle_replies has already dequeued and failed that request. */
+        if (reason == DISQ_PROTOCOL || (reason == DISQ_TIMEOUT && expected != conn->due))
+            error = DISQ_CLOSED;
+        disq_request_on_disconnect(expected->request, was_sent, error);
     }
 }
 
@@ -310,23 +298,17 @@ static void on_failed_handshake(struct disq *client, struct disq_conn *conn, int
         connect_next_host(client, node);
 }
 
-static void unlink_conn(struct disq *client, const struct disq_conn *conn)
+void disq_conns_drop(struct disq *client, struct disq_conn *conn, int reason)
 {
+    bool is_in_use = conn->node->conn == conn; /* false for a duplicate connection to the node */
     struct disq_conn **link = &client->conns;
+
+    assert(reason != 0);
 
     while (*link != conn)
         link = &(*link)->next;
     *link = conn->next;
     client->conn_count--;
-}
-
-void disq_conns_drop(struct disq *client, struct disq_conn *conn, int reason)
-{
-    bool is_in_use = conn->node->conn == conn; /* false for a duplicate connection to the node */
-
-    assert(reason != 0);
-
-    unlink_conn(client, conn);
     if (is_in_use)
         conn->node->conn = NULL;
 
@@ -427,25 +409,12 @@ static int apply_hello_reply(struct disq *client, struct disq_conn *conn, const 
     return 0;
 }
 
-/* Records the error with which a node rejected the first HELLO, and returns its code. */
-static int on_handshake_rejected(struct disq *client, const struct disq_conn *conn,
-                                 const struct disq_reply *reply)
-{
-    int rc = disq_error_from_reply(reply->text, reply->size);
-    bool is_password_wrong = rc == DISQ_NOAUTH && disq_has_password(client);
-
-    /* For a wrong password, keep the more specific error from the reply to AUTH. */
-    if (!is_password_wrong)
-        set_connect_error(client, reply->text);
-
-    if (rc == DISQ_NOAUTH && client->discovery.node == conn->node)
-        client->discovery.failure = DISQ_NOAUTH;
-    return rc;
-}
-
+/* Handles the reply to the first HELLO or to a refresh. Returns 0, or the reason to close the connection. */
 static int on_hello_reply(struct disq *client, struct disq_conn *conn, const struct disq_reply *reply)
 {
     bool is_refresh = conn->is_ready;
+    bool is_password_wrong;
+    int rc;
 
     /* Ignore the node that the client is moving away from. */
     if (is_refresh && conn->node == client->discovery.from)
@@ -457,25 +426,19 @@ static int on_hello_reply(struct disq *client, struct disq_conn *conn, const str
     /* A failed refresh of the node list is harmless. */
     if (is_refresh)
         return 0;
-    return on_handshake_rejected(client, conn, reply);
+
+    /* The node rejected the handshake. For a wrong password, keep the more specific error from AUTH. */
+    rc = disq_error_from_reply(reply->text, reply->size);
+    is_password_wrong = rc == DISQ_NOAUTH && disq_has_password(client);
+    if (!is_password_wrong)
+        set_connect_error(client, reply->text);
+
+    if (rc == DISQ_NOAUTH && client->discovery.node == conn->node)
+        client->discovery.failure = DISQ_NOAUTH;
+    return rc;
 }
 
 /* ---- Reading and writing ---- */
-
-/* Passes a reply to the request or setup command that expects it. Returns 0 or an error. */
-static int dispatch_reply(struct disq *client, struct disq_conn *conn, const struct disq_expected *expected,
-                          const struct disq_reply *reply)
-{
-    if (expected->request != NULL)
-        return disq_request_on_reply(expected->request, conn, reply);
-    if (expected == &conn->hello)
-        return on_hello_reply(client, conn, reply);
-
-    /* A failed AUTH is not fatal, because the node may not need a password. */
-    if (expected == &conn->auth && reply->type == DISQ_REPLY_ERROR)
-        set_connect_error(client, reply->text);
-    return 0;
-}
 
 /* Dispatches every complete reply in the input buffer. Returns 0, or the reason to close the connection. */
 static int handle_replies(struct disq *client, struct disq_conn *conn)
@@ -495,7 +458,14 @@ static int handle_replies(struct disq *client, struct disq_conn *conn)
         }
 
         conn->used_at_us = client->now_us;
-        rc = dispatch_reply(client, conn, expected, reply);
+        if (expected->request != NULL) {
+            rc = disq_request_on_reply(expected->request, conn, reply);
+        } else if (expected == &conn->hello) {
+            rc = on_hello_reply(client, conn, reply);
+        } else if (expected == &conn->auth && reply->type == DISQ_REPLY_ERROR) {
+            /* A failed AUTH is not fatal, because the node may not need a password. */
+            set_connect_error(client, reply->text);
+        }
         if (rc != 0)
             return rc;
     }
@@ -572,27 +542,9 @@ bool disq_conns_flush(struct disq *client)
     return all_written;
 }
 
-/* Checks a connection that has no outstanding replies. Returns 0, or the reason to close it. */
-static int check_idle_conn(struct disq *client, struct disq_conn *conn)
-{
-    /* Only a read reveals that the node has closed the connection. */
-    if (client->now_us - conn->used_at_us >= IDLE_CHECK_US) {
-        int rc = disq_conn_read(conn, disq_get_env(client));
-
-        conn->used_at_us = client->now_us;
-        if (rc != 0 && rc != DISQ_AGAIN)
-            return rc;
-    }
-
-    if (has_unsolicited_data(conn))
-        return DISQ_PROTOCOL;
-    return 0;
-}
-
 bool disq_conns_check_ready(struct disq *client, struct disq_node *node)
 {
     struct disq_conn *conn = node->conn;
-    int rc;
 
     if (conn == NULL || !conn->is_ready)
         return false;
@@ -601,9 +553,19 @@ bool disq_conns_check_ready(struct disq *client, struct disq_node *node)
     if (conn->expected != NULL)
         return true;
 
-    rc = check_idle_conn(client, conn);
-    if (rc != 0) {
-        disq_conns_drop(client, conn, rc);
+    /* Only a read reveals that the node has closed an idle connection. */
+    if (client->now_us - conn->used_at_us >= IDLE_CHECK_US) {
+        int rc = disq_conn_read(conn, disq_get_env(client));
+
+        conn->used_at_us = client->now_us;
+        if (rc != 0 && rc != DISQ_AGAIN) {
+            disq_conns_drop(client, conn, rc);
+            return false;
+        }
+    }
+
+    if (has_unsolicited_data(conn)) {
+        disq_conns_drop(client, conn, DISQ_PROTOCOL);
         return false;
     }
     return true;

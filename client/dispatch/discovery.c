@@ -13,40 +13,53 @@ static bool is_leaving(const struct disq *client, const struct disq_node *node)
     return node->leaving_serial >= disq_calls_get_oldest_serial(client);
 }
 
-/* Returns true if the node can still be tried in this round. The first round skips unhealthy nodes. */
+/* Returns true if the node can still be tried in this round. */
 static bool is_candidate(const struct disq *client, const struct disq_node *node)
 {
-    if (node->tried_round == client->discovery.round || is_leaving(client, node) ||
-        (!node->is_listed && node->configured_address[0] == '\0'))
+    if (node->tried_round == client->discovery.round || is_leaving(client, node))
         return false;
-    return client->discovery.rounds > 0 || node->id[0] == '\0' ||
-           (node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY);
+    if (!node->is_listed && node->configured_address[0] == '\0')
+        return false;
+
+    /* The first round skips unhealthy nodes. The health of a node without an ID is not known yet. */
+    if (client->discovery.rounds > 0 || node->id[0] == '\0')
+        return true;
+    return node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY;
 }
 
 /* Returns a random candidate among those with the best priority, or NULL if none is left. Sets *candidates to
  * the number of nodes that remain to be tried in this round. */
 static struct disq_node *pick_node(const struct disq *client, size_t *candidates)
 {
-    size_t ties = 0, skip;
-    int best = INT_MAX;
+    int best_priority = INT_MAX;
+    size_t best_count = 0;
+    size_t to_skip;
 
     *candidates = 0;
     for (const struct disq_node *node = client->nodes; node != NULL; node = node->next) {
         if (!is_candidate(client, node))
             continue;
+
         (*candidates)++;
-        if (node->priority < best) {
-            best = node->priority;
-            ties = 0;
+        if (node->priority < best_priority) {
+            best_priority = node->priority;
+            best_count = 1;
+        } else if (node->priority == best_priority) {
+            best_count++;
         }
-        ties += node->priority == best;
     }
     if (*candidates == 0)
         return NULL;
-    skip = (size_t)(client->discovery.choice % ties);
-    for (struct disq_node *node = client->nodes; node != NULL; node = node->next)
-        if (is_candidate(client, node) && node->priority == best && skip-- == 0)
+
+    /* `choice` is drawn at random at the start of each round. */
+    to_skip = (size_t)(client->discovery.choice % best_count);
+    for (struct disq_node *node = client->nodes; node != NULL; node = node->next) {
+        if (!is_candidate(client, node) || node->priority != best_priority)
+            continue;
+        if (to_skip == 0)
             return node;
+        to_skip--;
+    }
     return NULL;
 }
 
@@ -60,19 +73,20 @@ static void start_discovery_round(struct disq *client)
     client->discovery.choice = env->random(env->ctx);
 }
 
-static int set_home_node(struct disq *client, struct disq_node *node)
+static void set_home_node(struct disq *client, struct disq_node *node)
 {
     const struct disq_node *from = client->discovery.from;
 
     assert(client->home == NULL && node->conn->is_ready);
     client->home = node;
-    if (from != NULL && from != node)
-        disq_emit_event(client, DISQ_EVENT_MOVED, disq_node_address(from, false), node->conn->address,
+    if (from != NULL && from != node) {
+        disq_emit_event(client, DISQ_EVENT_MOVED, disq_node_address(from), node->conn->address,
                         client->discovery.reason);
+    }
+
     client->discovery.from = NULL;
     client->discovery.failed_rounds = 0;
     client->discovery.is_active = false;
-    return 0;
 }
 
 static void back_off(struct disq *client)
@@ -89,16 +103,23 @@ static void back_off(struct disq *client)
 static int end_discovery_round(struct disq *client)
 {
     struct disq_discovery *discovery = &client->discovery;
-    int64_t attempts = client->settings.options.connect_attempts;
+    int64_t max_rounds = client->settings.options.connect_attempts; /* 0 for no limit */
     bool was_empty = discovery->tried == 0;
 
     discovery->rounds++;
-    if (was_empty && discovery->rounds == 1) { /* no known healthy nodes, so try the rest */
+
+    /* The first round skips unhealthy nodes. If that left none to try, go on to them without a delay. */
+    if (was_empty && discovery->rounds == 1) {
         start_discovery_round(client);
         return 0;
     }
-    if (was_empty || discovery->failure == DISQ_NOAUTH || (attempts > 0 && discovery->rounds >= attempts))
+
+    /* Another round cannot help if there is no node to try or authentication failed. */
+    if (was_empty || discovery->failure == DISQ_NOAUTH)
         return discovery->failure;
+    if (max_rounds > 0 && discovery->rounds >= max_rounds)
+        return discovery->failure;
+
     back_off(client);
     return 0;
 }
@@ -127,12 +148,17 @@ static int try_next_node(struct disq *client)
         return end_discovery_round(client);
     node->tried_round = discovery->round;
     discovery->tried++;
+
+    /* Reuse a connection that is ready or still in its handshake. The check drops one that is dead. */
     if (!disq_conns_check_ready(client, node) && node->conn == NULL)
         rc = disq_conns_connect(client, node, get_attempt_deadline(client, candidates));
+
     if (rc == 0)
         discovery->node = node;
     else if (rc == DISQ_AGAIN) /* the host name lookup is pending, so restart the round shortly */
         discovery->pause_until_us = client->now_us + disq_settings_backoff_us(&client->settings, 1);
+
+    /* Any other error concerns only this node, so the search continues. */
     return rc == DISQ_NO_MEMORY ? rc : 0;
 }
 
@@ -176,23 +202,32 @@ int disq_discovery_step(struct disq *client)
     if (!discovery->is_active)
         start_search(client);
 
+    /* Try one node after another, until one is ready, the search fails or it has to wait. */
     for (;;) {
-        const struct disq_conn *conn = discovery->node != NULL ? discovery->node->conn : NULL;
+        struct disq_node *node = discovery->node;
 
-        if (conn != NULL && !conn->is_ready)
-            return DISQ_AGAIN;
-        if (conn != NULL && !is_leaving(client, discovery->node)) /* an alias may reach a leaving node */
-            return set_home_node(client, discovery->node);
+        if (node != NULL && node->conn != NULL) {
+            if (!node->conn->is_ready)
+                return DISQ_AGAIN;
+
+            /* Check again, because HELLO may have revealed the candidate as an alias of a leaving node. */
+            if (!is_leaving(client, node)) {
+                set_home_node(client, node);
+                return 0;
+            }
+        }
         discovery->node = NULL;
+
         if (rc == 0 && client->now_us >= discovery->deadline_us)
             rc = discovery->failure;
         if (rc != 0) {
             fail_search(client, rc);
             return rc;
         }
+
         if (client->now_us < discovery->pause_until_us)
             return DISQ_AGAIN;
-        if (discovery->pause_until_us > 0)
+        if (discovery->pause_until_us > 0) /* the delay between rounds has just ended */
             start_discovery_round(client);
         rc = try_next_node(client);
     }

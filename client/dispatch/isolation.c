@@ -31,9 +31,15 @@ static struct disq_node *pick_probe_node(const struct disq *client)
     struct disq_node *witness = NULL;
     uint64_t count = 0;
 
-    for (struct disq_node *node = client->nodes; node != NULL; node = node->next)
-        if (can_probe(client, node) && env->random(env->ctx) % ++count == 0)
+    /* Reservoir sampling: the nth candidate replaces the choice with a probability of 1/n. */
+    for (struct disq_node *node = client->nodes; node != NULL; node = node->next) {
+        if (!can_probe(client, node))
+            continue;
+
+        count++;
+        if (env->random(env->ctx) % count == 0)
             witness = node;
+    }
     return witness;
 }
 
@@ -55,9 +61,11 @@ bool disq_isolation_probe(struct disq *client)
     while (client->now_us < suspicion->until_us) {
         struct disq_node *witness;
 
-        for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
+        /* Wait for any peer whose verdict is already on its way. */
+        for (const struct disq_node *node = client->nodes; node != NULL; node = node->next) {
             if (node != suspicion->node && has_pending_hello(node))
                 return true;
+        }
 
         witness = pick_probe_node(client);
         if (witness == NULL)
@@ -70,6 +78,7 @@ bool disq_isolation_probe(struct disq *client)
             break;
     }
 
+    /* No peer gave a verdict in time, so keep using the node. */
     suspicion->node = NULL;
     return false;
 }
@@ -84,9 +93,12 @@ int64_t disq_isolation_probe_deadline(const struct disq *client)
 
 void disq_move(struct disq *client)
 {
-    struct disq_node *node;
+    if (client == NULL)
+        return;
 
-    while (client != NULL && (node = client->home != NULL ? client->home : client->reading_node) != NULL) {
+    while (client->home != NULL || client->reading_node != NULL) {
+        struct disq_node *node = client->home != NULL ? client->home : client->reading_node;
+
         node->priority = DISQ_PRIORITY_LEAVING; /* make discovery prefer the other nodes */
         disq_pool_deselect_node(client, node, DISQ_CANCELLED);
     }

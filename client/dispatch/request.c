@@ -17,14 +17,19 @@ void disq_request_complete(struct disq_request *request, int rc)
     assert(request->state != DISQ_REQUEST_DONE && rc != DISQ_AGAIN);
     request->state = DISQ_REQUEST_DONE;
     request->rc = rc;
+
+    /* The call completes with its last request. Its result is the sum of the numbers and the first error. */
     for (const struct disq_request *part = call->requests; part != NULL; part = part->next) {
         if (part->state != DISQ_REQUEST_DONE)
             return;
-        if (part->is_secondary)
+        if (part->is_secondary) /* a redundant acknowledgment */
             continue;
+
         number += part->number;
-        call_rc = call_rc != 0 ? call_rc : part->rc;
+        if (call_rc == 0)
+            call_rc = part->rc;
     }
+
     call->number = number;
     disq_call_complete(call, call_rc);
 }
@@ -64,21 +69,31 @@ int disq_request_get_abort_error(const struct disq_request *request, int reason)
 void disq_request_on_disconnect(struct disq_request *request, bool was_sent, int reason)
 {
     struct disq_call *call = request->call;
-    bool can_resend = (call->command->flags & DISQ_IDEMPOTENT) || call->allow_resend;
+    bool is_repeatable = (call->command->flags & DISQ_IDEMPOTENT) || call->allow_resend;
+    bool is_safe_to_resend = !was_sent || (is_repeatable && !call->is_superseded);
+    bool is_conn_lost = reason == DISQ_CLOSED || reason == DISQ_REFUSED;
 
     if (call->is_done)
         return;
     assert(request->state == DISQ_REQUEST_SENT && reason != 0);
+
     disq_call_set_error_text(call, disq_strerror(reason));
-    request->was_lost = request->was_lost || was_sent;
     request->state = DISQ_REQUEST_WAITING;
-    if ((was_sent && (!can_resend || call->is_superseded)) ||
-        (reason != DISQ_CLOSED && reason != DISQ_REFUSED))
+    if (was_sent)
+        request->was_lost = true;
+
+    /* Only a lost connection leads to a resend. Any other reason, such as a timeout, is final. */
+    if (!is_conn_lost || !is_safe_to_resend) {
         disq_request_complete(request, disq_request_get_abort_error(request, reason));
-    else if (request->resends++ == RESENDS_MAX)
+        return;
+    }
+    if (request->resends == RESENDS_MAX) {
         disq_request_complete(request, disq_request_get_abort_error(request, DISQ_CLOSED));
-    else
-        disq_request_schedule(request);
+        return;
+    }
+
+    request->resends++;
+    disq_request_schedule(request);
 }
 
 /* ---- Replies ---- */
@@ -90,21 +105,25 @@ static bool is_leaving_error(int code, const struct disq_reply *reply)
 }
 
 /* Handles a rejection from a node that is leaving the cluster, resending the request elsewhere if that is
- * safe. ADDJOB is safe to resend after -NOREPL, but after -LEAVING the job may already exist. */
+ * safe. `code` is DISQ_LEAVING or DISQ_NOREPL. */
 static void on_leaving_reply(struct disq_request *request, struct disq_conn *conn, int code)
 {
     const struct disq_call *call = request->call;
-    bool can_resend =
-        (call->command->flags & (DISQ_IDEMPOTENT | DISQ_READS)) || call->allow_resend || code == DISQ_NOREPL;
+    unsigned flags = call->command->flags;
+    bool is_repeatable = (flags & (DISQ_IDEMPOTENT | DISQ_READS)) || call->allow_resend;
 
     conn->node->priority = DISQ_PRIORITY_LEAVING;
     conn->node->leaving_serial = call->serial;
     disq_pool_deselect_node(call->client, conn->node, code);
-    if (!can_resend) {
+
+    /* ADDJOB is safe to resend after -NOREPL, but after -LEAVING the job may already exist. */
+    if (code == DISQ_LEAVING && !is_repeatable) {
         disq_request_complete(request, get_lost_request_error(request, code));
         return;
     }
-    request->was_lost = request->was_lost || ((call->command->flags & DISQ_CREATES) && code == DISQ_LEAVING);
+    if (code == DISQ_LEAVING && (flags & DISQ_CREATES))
+        request->was_lost = true;
+
     request->rejection = code;
     request->state = DISQ_REQUEST_WAITING;
     disq_request_schedule(request);
@@ -114,13 +133,17 @@ static void on_leaving_reply(struct disq_request *request, struct disq_conn *con
  * error. Redundant acknowledgments are ignored. */
 static bool is_first_failure(const struct disq_request *request)
 {
-    const struct disq_request *earlier = request->call->requests;
+    if (request->is_secondary)
+        return false;
 
-    while (earlier != request && (earlier->is_secondary || earlier->rc == 0))
-        earlier = earlier->next;
-    return earlier == request && !request->is_secondary;
+    for (const struct disq_request *part = request->call->requests; part != request; part = part->next) {
+        if (!part->is_secondary && part->rc != 0)
+            return false;
+    }
+    return true;
 }
 
+/* Fails the request with the node's error, unless the node is leaving and the request can be resent. */
 static void on_error_reply(struct disq_request *request, struct disq_conn *conn,
                            const struct disq_reply *reply)
 {
@@ -131,12 +154,18 @@ static void on_error_reply(struct disq_request *request, struct disq_conn *conn,
         call->error_text[0] = '\0'; /* discard the message from an earlier attempt */
         disq_call_set_error_text(call, reply->text);
     }
+
+    /* The node may have been given a password since the handshake. */
     if (code == DISQ_NOAUTH)
         conn->needs_auth = disq_has_password(call->client);
+
+    /* A request that is routed to a specific node is not redirected. */
     if (is_leaving_error(code, reply) && request->node == NULL)
         on_leaving_reply(request, conn, code);
     else
         disq_request_complete(request, code);
+
+    /* A node that cannot replicate may be cut off from the rest of the cluster. */
     if (code == DISQ_NOREPL && conn->node == call->client->home)
         disq_pool_mark_suspect(call->client, conn->node);
 }
@@ -150,14 +179,20 @@ int disq_request_on_reply(struct disq_request *request, struct disq_conn *conn,
     if (call->is_done)
         return 0;
     assert(request->state == DISQ_REQUEST_SENT);
+
     if (reply->type == DISQ_REPLY_ERROR && !(call->command->flags & DISQ_RETURNS_ERRORS)) {
         on_error_reply(request, conn, reply);
         return 0;
     }
+
     rc = call->command->on_reply(request, conn, reply);
-    disq_request_complete(request, rc == DISQ_PROTOCOL ? get_lost_request_error(request, rc) : rc);
-    if (rc != DISQ_PROTOCOL)
-        return 0;
-    disq_call_set_error_text(call, disq_strerror(rc));
-    return rc;
+    if (rc == DISQ_PROTOCOL) {
+        /* An unexpected reply does not tell whether the command ran, and the connection cannot be trusted. */
+        disq_request_complete(request, get_lost_request_error(request, rc));
+        disq_call_set_error_text(call, disq_strerror(rc));
+        return rc;
+    }
+
+    disq_request_complete(request, rc);
+    return 0;
 }

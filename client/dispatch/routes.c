@@ -21,22 +21,29 @@ static void retain_node(struct disq_node *node, const struct disq_call *call)
 static struct disq_request *get_request(struct disq_call *call, struct disq_node *node,
                                         struct disq_node *other)
 {
-    struct disq_request *request = call->requests;
+    struct disq_request *request;
 
-    while (request != NULL && (request->is_secondary || request->node != node || request->fallback != other))
-        request = request->next;
-    if (request != NULL || (request = disq_call_add_request(call, node)) == NULL)
-        return request;
+    for (request = call->requests; request != NULL; request = request->next) {
+        if (!request->is_secondary && request->node == node && request->fallback == other)
+            return request;
+    }
+
+    request = disq_call_add_request(call, node);
+    if (request == NULL)
+        return NULL;
     request->fallback = other;
     retain_node(node, call);
     retain_node(other, call);
-    if (other == NULL || !(call->command->flags & DISQ_ACKS))
-        return request;
-    request->twin = disq_call_add_request(call, other);
-    if (request->twin == NULL)
-        return NULL;
-    request->twin->twin = request;
-    request->twin->is_secondary = true;
+
+    if (other != NULL && (call->command->flags & DISQ_ACKS)) {
+        struct disq_request *twin = disq_call_add_request(call, other);
+
+        if (twin == NULL)
+            return NULL;
+        twin->is_secondary = true;
+        twin->twin = request;
+        request->twin = twin;
+    }
     return request;
 }
 
@@ -44,16 +51,16 @@ static struct disq_request *get_request(struct disq_call *call, struct disq_node
 static struct disq_node *pick_alternate_node(const struct disq *client, const struct disq_node *deliverer,
                                              struct disq_node *creator)
 {
-    struct disq_node *node = client->nodes;
+    for (struct disq_node *node = client->nodes; node != NULL; node = node->next) {
+        bool is_healthy = node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY;
 
-    while (node != NULL && (!node->is_listed || node->priority >= DISQ_PRIORITY_UNHEALTHY ||
-                            node == deliverer || node == creator))
-        node = node->next;
-    return node != NULL ? node : creator;
+        if (is_healthy && node != deliverer && node != creator)
+            return node;
+    }
+    return creator;
 }
 
-/* Returns the request that should carry this job ID. If the delivering node is unknown, acknowledgments go to
- * the reading node, since the origin gets a copy anyway. Other commands go to the origin. */
+/* Returns the request that should carry this job ID, or NULL if out of memory. */
 static struct disq_request *route_job_id(struct disq_call *call, const char *id)
 {
     const struct disq *client = call->client;
@@ -63,30 +70,41 @@ static struct disq_request *route_job_id(struct disq_call *call, const char *id)
 
     if (creator != NULL && !creator->is_listed)
         creator = NULL;
+
+    /* If the delivering node is unknown, acknowledgments go to the reading node, since the creator gets a
+     * copy anyway. Other commands go to the creator. */
     if (node == NULL && !is_ack)
         node = creator;
     if (node == NULL)
         node = client->reading_node != NULL ? client->reading_node : client->home;
+
+    /* The creator serves as the second node, which must differ from the first. */
+    if (creator == node)
+        creator = NULL;
+
     if (call->command->flags & DISQ_REACKS)
-        return get_request(call, node, pick_alternate_node(client, node, creator != node ? creator : NULL));
-    if (node == creator || (is_ack && client->settings.options.no_ack_origin))
+        return get_request(call, node, pick_alternate_node(client, node, creator));
+    if (is_ack && client->settings.options.no_ack_origin)
         creator = NULL;
     return get_request(call, node, creator);
 }
 
 int disq_routes_add(struct disq_call *call, const char *id)
 {
-    bool is_undecided = !call->client->has_node_list;
+    bool can_route = call->client->has_node_list;
     struct disq_request *request = call->requests;
 
     assert(disq_is_job_id(id, DISQ_ID_LEN));
-    if (!is_undecided)
+
+    /* Until the nodes are known, a single placeholder request collects all of the call's IDs. */
+    if (can_route)
         request = route_job_id(call, id);
     else if (request == NULL)
         request = disq_call_add_request(call, NULL);
     if (request == NULL)
         return DISQ_NO_MEMORY;
-    request->is_unrouted = is_undecided;
+    request->is_unrouted = !can_route;
+
     disq_writer_add(&request->writer, id, DISQ_ID_LEN);
     if (request->twin != NULL)
         disq_writer_add(&request->twin->writer, id, DISQ_ID_LEN);
@@ -96,16 +114,20 @@ int disq_routes_add(struct disq_call *call, const char *id)
 void disq_routes_resolve(struct disq_request *undecided)
 {
     const struct disq_writer *writer = &undecided->writer;
-    size_t count = writer->arg_count - 1; /* exclude the command name */
-    const char *id = writer->buffer + writer->end - count * ID_ARG_SIZE + ID_ARG_OFFSET;
+    size_t id_count = writer->arg_count - 1; /* exclude the command name */
+    const char *id_args = writer->buffer + writer->end - id_count * ID_ARG_SIZE;
     struct disq_request *request;
     int rc = 0;
 
     assert(undecided->is_unrouted && undecided->call->client->has_node_list);
-    for (; count > 0 && rc == 0; count--, id += ID_ARG_SIZE)
-        rc = disq_routes_add(undecided->call, id);
+
+    /* Read the IDs back from the end of the encoded command. Routing them appends requests to the call. */
+    for (size_t i = 0; i < id_count && rc == 0; i++)
+        rc = disq_routes_add(undecided->call, id_args + i * ID_ARG_SIZE + ID_ARG_OFFSET);
     for (request = undecided->next; request != NULL && rc == 0; request = request->next)
         rc = disq_writer_end(&request->writer);
+
+    /* Send either all of the new requests or none. */
     for (request = undecided->next; request != NULL; request = request->next) {
         if (rc == 0)
             disq_request_schedule(request);

@@ -33,16 +33,19 @@ static bool is_idle(const struct disq *client)
 
 /* ---- Processing ---- */
 
-/* Loops until the flush succeeds, because losing a connection can make its requests runnable again. */
 void disq_scheduler_step(struct disq *client)
 {
+    /* Repeat until the flush succeeds, because losing a connection can make its requests runnable again. */
     do {
         if (client->runnable != NULL || client->has_blocked)
             disq_send_requests(client);
     } while (!disq_conns_flush(client));
+
     if (is_idle(client))
         client->discovery.is_active = false;
     disq_check_invariants(client);
+
+    /* A call in progress must have something to wait for, or it would hang. */
     assert(is_idle(client) || disq_poll_handles(client, NULL, 0) > 0 ||
            disq_next_deadline(client) != DISQ_NEVER);
 }
@@ -53,11 +56,13 @@ int disq_process(struct disq *client)
 
     if (is_idle(client))
         return 0;
+
     disq_read_clock(client);
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
-        next = conn->next;
+        next = conn->next; /* `conn` may be freed below */
         disq_conns_process(client, conn);
     }
+
     disq_scheduler_step(client);
     return disq_is_done(client) ? 0 : DISQ_AGAIN;
 }
@@ -67,29 +72,36 @@ int disq_process(struct disq *client)
 /* Returns the error for an aborted call, taking into account whether the command may have been executed. */
 static int get_abort_error(const struct disq_call *call, int reason)
 {
-    int rc = reason;
+    for (const struct disq_request *request = call->requests; request != NULL; request = request->next) {
+        int error;
 
-    for (const struct disq_request *request = call->requests; request != NULL && rc == reason;
-         request = request->next)
-        if (request->state != DISQ_REQUEST_DONE)
-            rc = disq_request_get_abort_error(request, reason);
-    return rc;
+        if (request->state == DISQ_REQUEST_DONE)
+            continue;
+
+        error = disq_request_get_abort_error(request, reason);
+        if (error != reason)
+            return error;
+    }
+    return reason;
 }
 
 /* Fails all calls in progress with `rc` and closes the connections that are awaiting their replies. */
 static void fail_calls(struct disq *client, int rc)
 {
-    struct disq_call *call;
     struct disq_conn *next;
 
-    while ((call = client->oldest_active) != NULL) {
+    /* Completing a call advances oldest_active. */
+    while (client->oldest_active != NULL) {
+        struct disq_call *call = client->oldest_active;
+
         for (struct disq_request *request = call->requests; request != NULL; request = request->next)
             disq_heap_remove(&request->unsent);
         disq_call_complete(call, rc == DISQ_CANCELLED ? rc : get_abort_error(call, rc));
     }
     client->discovery.is_active = false;
+
     for (struct disq_conn *conn = client->conns; conn != NULL; conn = next) {
-        next = conn->next;
+        next = conn->next; /* `conn` may be freed below */
         if (conn->expected != NULL && conn->is_ready)
             disq_conns_drop(client, conn, DISQ_CANCELLED);
     }
@@ -117,9 +129,12 @@ size_t disq_poll_handles(const struct disq *client, struct disq_ready *ready, si
 
     if (is_idle(client))
         return 0;
+
     for (const struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next) {
         if (conn->expected == NULL)
             continue;
+
+        /* Keep counting once `ready` is full, so that the caller learns the size that it needs. */
         if (count < size) {
             ready[count] = (struct disq_ready){
                 .handle = conn->handle,
@@ -136,14 +151,19 @@ int disq_use_event_loop(struct disq *client)
     struct disq_env default_env;
     const struct disq_env *env;
 
-    if (client == NULL || client->is_invalid)
-        return client == NULL ? DISQ_INVALID : disq_report_invalid_options(client);
+    if (client == NULL)
+        return DISQ_INVALID;
+    if (client->is_invalid)
+        return disq_report_invalid_options(client);
+
+    /* The default resolver blocks, so it must run in the background. A custom one is called as it is. */
     env = disq_get_env(client);
     disq_env_default(&default_env);
     client->resolves_async = env->resolve == default_env.resolve;
-    return env->event_loop_error != NULL
-               ? disq_format_error(client->start_error, DISQ_INVALID, "%s", env->event_loop_error)
-               : 0;
+
+    if (env->event_loop_error != NULL)
+        return disq_format_error(client->start_error, DISQ_INVALID, "%s", env->event_loop_error);
+    return 0;
 }
 
 int64_t disq_next_deadline(const struct disq *client)
@@ -154,30 +174,45 @@ int64_t disq_next_deadline(const struct disq *client)
         return DISQ_NEVER;
     if (client->runnable != NULL)
         return client->now_us;
+
     deadline_us = disq_min(disq_discovery_deadline(client), disq_isolation_probe_deadline(client));
-    for (const struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next)
+    for (const struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next) {
         if (conn->due != NULL)
             deadline_us = disq_min(deadline_us, conn->due->deadline_us);
+    }
     return deadline_us;
 }
 
-/* If only one connection is active and it has no output, waits and reads in a single system call. */
+/* Returns the only connection that awaits a reply, or NULL if there are several or none. */
+static struct disq_conn *get_only_active_conn(const struct disq *client)
+{
+    struct disq_conn *active = NULL;
+
+    for (struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next) {
+        if (conn->expected == NULL)
+            continue;
+        if (active != NULL)
+            return NULL;
+        active = conn;
+    }
+    return active;
+}
+
 int disq_scheduler_poll(struct disq *client, int64_t deadline_us)
 {
     const struct disq_env *env = disq_get_env(client);
-    struct disq_conn *waiting = NULL;
-    size_t count = 0;
+    size_t count;
 
-    for (struct disq_conn *conn = client->conns; conn != NULL && env->recv_until != NULL; conn = conn->next) {
-        if (conn->expected != NULL) {
-            waiting = conn;
-            count++;
-        }
+    /* With one active connection and nothing to write, a single system call can both wait and read. */
+    if (env->recv_until != NULL) {
+        struct disq_conn *conn = get_only_active_conn(client);
+
+        if (conn != NULL && !disq_conn_has_output(conn))
+            return disq_conn_wait(conn, env, deadline_us);
     }
-    if (count == 1 && !disq_conn_has_output(waiting))
-        return disq_conn_wait(waiting, env, deadline_us);
-    return env->wait(env->ctx, client->ready, disq_poll_handles(client, client->ready, client->conn_count),
-                     deadline_us);
+
+    count = disq_poll_handles(client, client->ready, client->conn_count);
+    return env->wait(env->ctx, client->ready, count, deadline_us);
 }
 
 void disq_scheduler_wait(struct disq *client, const struct disq_call *call)
@@ -207,23 +242,29 @@ int disq_flush(struct disq *client, int64_t timeout_ms)
 {
     int64_t deadline_us;
 
-    if (client == NULL || !disq_check_number(client->start_error, "timeout_ms", timeout_ms, DISQ_NO_TIMEOUT,
-                                             DISQ_TIMEOUT_MAX_MS))
+    if (client == NULL)
         return DISQ_INVALID;
+    if (!disq_check_number(client->start_error, "timeout_ms", timeout_ms, DISQ_NO_TIMEOUT,
+                           DISQ_TIMEOUT_MAX_MS))
+        return DISQ_INVALID;
+
     disq_read_clock(client);
     deadline_us = disq_deadline_from_ms(client, timeout_ms);
+
     for (;;) {
         int rc;
 
         disq_process(client);
-        if (!disq_calls_dispatch(client))
+        if (!disq_calls_dispatch(client)) /* a callback freed the client */
             return DISQ_CANCELLED;
         if (is_idle(client))
             return 0;
-        if (client->now_us >= deadline_us)
+        if (client->now_us >= deadline_us) {
             return disq_format_error(client->start_error, DISQ_TIMEOUT,
                                      "%zu calls are still pending after %" PRId64 " ms", client->call_count,
                                      timeout_ms);
+        }
+
         rc = disq_scheduler_poll(client, disq_min(deadline_us, disq_next_deadline(client)));
         if (rc < 0)
             fail_calls(client, rc);

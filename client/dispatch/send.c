@@ -22,6 +22,7 @@ static void use_fallback_node(struct disq_request *request)
         disq_request_complete(request, DISQ_CANNOT_CONNECT);
         return;
     }
+
     request->node = twin == NULL ? request->fallback : NULL;
     request->fallback = NULL;
 }
@@ -53,19 +54,23 @@ static void send_request(struct disq_request *request, struct disq_conn *conn)
     int rc = update_timeout(request);
 
     assert(conn->is_ready && !request->is_unrouted);
+
     disq_conns_refresh_handshake(client, conn);
     disq_request_set_deadline(request);
-    if (rc == 0)
+    if (rc == 0) {
         rc = disq_conn_enqueue(conn, &request->reply, writer->buffer + writer->begin,
                                writer->end - writer->begin);
+    }
     if (rc != 0) {
         disq_request_complete(request, disq_request_get_abort_error(request, rc));
         return;
     }
     request->state = DISQ_REQUEST_SENT;
-    if (request->resends > 0 || request->rejection != 0)
-        disq_emit_event(client, DISQ_EVENT_RESENT, NULL, conn->address,
-                        request->rejection != 0 ? request->rejection : DISQ_CLOSED);
+
+    if (request->rejection != 0)
+        disq_emit_event(client, DISQ_EVENT_RESENT, NULL, conn->address, request->rejection);
+    else if (request->resends > 0)
+        disq_emit_event(client, DISQ_EVENT_RESENT, NULL, conn->address, DISQ_CLOSED);
 }
 
 static bool can_read_from_any_node(const struct disq_request *request)
@@ -90,19 +95,38 @@ static void discover_home_node(struct disq_request *request)
     bool has_failed = request->call->serial <= client->discovery.failed_serial;
     int rc = has_failed ? client->discovery.failure : disq_discovery_step(client);
 
+    /* The rejection that sent the request in search of another node says more than the failed search. */
     if (rc == DISQ_CANNOT_CONNECT && request->rejection != 0)
         rc = request->rejection;
     if (rc != 0 && rc != DISQ_AGAIN)
         disq_request_complete(request, disq_request_get_abort_error(request, rc));
 }
 
-/* Advances an unsent request by one step. Returns false if the request is blocked. */
+/* Starts connecting to the request's destination. If the node is in backoff or unreachable, redirects the
+ * request instead. */
+static void connect_or_redirect(struct disq_request *request, struct disq_node *node)
+{
+    struct disq *client = request->call->client;
+
+    if (node->retry_at_us <= client->now_us) {
+        if (disq_conns_connect(client, node, disq_get_grace_deadline(client)) == 0)
+            return;
+    }
+
+    if (can_read_from_any_node(request))
+        client->origins.target = NULL; /* abandon the switch to a new reading node */
+    else
+        use_fallback_node(request);
+}
+
+/* Advances an unsent request by one step. Returns false if it can make no further progress for now. */
 static bool advance_request(struct disq_request *request)
 {
     struct disq *client = request->call->client;
     struct disq_node *node = get_destination(request);
 
     assert(request->state == DISQ_REQUEST_WAITING && !request->call->is_done);
+
     if (node == NULL) {
         discover_home_node(request);
         return client->home != NULL && request->state == DISQ_REQUEST_WAITING;
@@ -111,25 +135,25 @@ static bool advance_request(struct disq_request *request)
         disq_routes_resolve(request);
         return true;
     }
-    if (node == client->suspicion.node && request->node == NULL && disq_isolation_probe(client))
-        return false;
+
+    /* A request that could go to another node waits while the peers are asked about a suspected one. */
+    if (node == client->suspicion.node && request->node == NULL) {
+        if (disq_isolation_probe(client))
+            return false;
+    }
+
     if (disq_conns_check_ready(client, node)) {
         if (node == client->origins.target && can_read_from_any_node(request))
             disq_switch_read_node(client);
         send_request(request, node->conn);
         return true;
     }
-    if (node->conn != NULL)
+    if (node->conn != NULL) /* the handshake is in progress */
         return false;
-    if (get_destination(request) != node) /* the connection was dead, so the destination has changed */
-        return true;
-    if (node->retry_at_us <= client->now_us && /* skip a node that is still in backoff */
-        disq_conns_connect(client, node, disq_get_grace_deadline(client)) == 0)
-        return true;
-    if (can_read_from_any_node(request))
-        client->origins.target = NULL;
-    else
-        use_fallback_node(request);
+
+    /* The check may have dropped a dead connection and changed the destination, which the next step tries. */
+    if (get_destination(request) == node)
+        connect_or_redirect(request, node);
     return true;
 }
 
@@ -150,6 +174,7 @@ static void unblock_oldest_request(struct disq *client, struct disq_heap *blocke
 
 void disq_send_requests(struct disq *client)
 {
+    /* Requests in the same heap wait for the same thing, so only the oldest of each needs another try. */
     if (client->has_blocked) {
         client->has_blocked = false;
         unblock_oldest_request(client, client->blocked_on_home);
@@ -157,15 +182,21 @@ void disq_send_requests(struct disq *client)
         for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
             unblock_oldest_request(client, node->blocked);
     }
+
     while (client->runnable != NULL) {
         struct disq_request *request = DISQ_HEAP_ENTRY(client->runnable, struct disq_request, unsent);
-        struct disq_heap **blocked = get_blocked_request_heap(request);
+        struct disq_heap **old_heap = get_blocked_request_heap(request);
+        bool can_advance;
 
         disq_heap_remove(&request->unsent);
-        while (advance_request(request) && request->state == DISQ_REQUEST_WAITING)
-            continue;
-        if (request->state != DISQ_REQUEST_WAITING || get_blocked_request_heap(request) != blocked)
-            unblock_oldest_request(client, *blocked);
+        do {
+            can_advance = advance_request(request);
+        } while (can_advance && request->state == DISQ_REQUEST_WAITING);
+
+        /* If the request no longer waits for its old destination, the next one in line gets its turn. */
+        if (request->state != DISQ_REQUEST_WAITING || get_blocked_request_heap(request) != old_heap)
+            unblock_oldest_request(client, *old_heap);
+
         if (request->state == DISQ_REQUEST_WAITING) {
             disq_heap_insert(get_blocked_request_heap(request), &request->unsent, request->unsent.key);
             client->has_blocked = true;

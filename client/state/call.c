@@ -9,6 +9,7 @@
 enum {
     SPARE_CALLS_MAX = 4096,  /* the free lists are emptied beyond this many finished calls */
     OVERSIZED_CALLS_MAX = 8, /* number of pending calls that may keep buffers larger than they need */
+    POSITION_BITS = 16,      /* bits of a request's heap key that hold its position within the call */
 };
 
 int disq_report_invalid_options(struct disq *client)
@@ -16,9 +17,26 @@ int disq_report_invalid_options(struct disq *client)
     return disq_format_error(client->start_error, DISQ_INVALID, "%s", client->connect_error);
 }
 
+/* Takes a call from the free list or allocates one. Returns NULL if out of memory. */
+static struct disq_call *allocate_call(struct disq *client)
+{
+    struct disq_call *call = client->spare_calls;
+
+    if (call != NULL) {
+        client->spare_calls = call->next;
+        return call;
+    }
+
+    call = calloc(1, sizeof(*call));
+    if (call != NULL)
+        client->allocated_call_count++;
+    return call;
+}
+
 int disq_call_create(struct disq *client, const struct disq_command *command, struct disq_call **call)
 {
     struct disq_call *new_call;
+    size_t pending;
 
     if (client == NULL)
         return DISQ_INVALID;
@@ -26,18 +44,20 @@ int disq_call_create(struct disq *client, const struct disq_command *command, st
         return disq_report_invalid_options(client);
     if (client->is_closing)
         return disq_format_error(client->start_error, DISQ_CANCELLED, "the client is being freed");
-    if (client->call_count - client->worker_call_count >= (uint64_t)client->settings.options.max_pending)
+
+    pending = client->call_count - client->worker_call_count;
+    if (pending >= (uint64_t)client->settings.options.max_pending) {
         return disq_format_error(client->start_error, DISQ_BACKLOG_FULL,
                                  "max_pending limit of %zu calls reached; finish some calls and retry",
-                                 client->call_count - client->worker_call_count);
-    new_call = client->spare_calls;
-    if (new_call != NULL)
-        client->spare_calls = new_call->next;
-    else if ((new_call = calloc(1, sizeof(*new_call))) != NULL)
-        client->allocated_call_count++;
-    else
+                                 pending);
+    }
+
+    new_call = allocate_call(client);
+    if (new_call == NULL)
         return disq_format_error(client->start_error, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
     disq_read_clock(client);
+
+    /* A reused call keeps its arena. The large fields after the arena are written before they are read. */
     memset(new_call, 0, offsetof(struct disq_call, arena));
     new_call->client = client;
     new_call->command = command;
@@ -45,8 +65,9 @@ int disq_call_create(struct disq *client, const struct disq_command *command, st
     new_call->started_at_us = client->now_us;
     new_call->timeout_ms = client->settings.options.call_timeout_ms;
     new_call->error_text[0] = '\0';
-    client->start_error[0] = '\0';
     disq_arena_reset(&new_call->arena);
+
+    client->start_error[0] = '\0';
     *call = new_call;
     return 0;
 }
@@ -57,20 +78,31 @@ struct disq_request *disq_call_add_request(struct disq_call *call, struct disq_n
     struct disq_request **end = &call->requests;
 
     assert(!call->is_done);
-    if (request != NULL)
+
+    if (request != NULL) {
         call->client->spare_requests = request->next;
-    else if ((request = calloc(1, sizeof(*request))) == NULL)
-        return NULL;
+    } else {
+        request = calloc(1, sizeof(*request));
+        if (request == NULL)
+            return NULL;
+    }
+
+    /* A reused request keeps its writer's buffer. */
     memset(request, 0, offsetof(struct disq_request, writer));
     request->reply.request = request;
     request->call = call;
     request->node = node;
+
     disq_writer_begin(&request->writer);
-    if (call->command->name[0] != '\0')
+    if (call->command->name[0] != '\0') /* disq_command passes the name as an argument */
         disq_writer_add_word(&request->writer, call->command->name);
-    request->unsent.key = (int64_t)(call->serial << 16); /* order by call, then by position within the call */
-    for (; *end != NULL; end = &(*end)->next)
+
+    /* Requests are sent in the order of their calls. The low bits hold the position within the call. */
+    request->unsent.key = (int64_t)(call->serial << POSITION_BITS);
+    while (*end != NULL) {
         request->unsent.key++;
+        end = &(*end)->next;
+    }
     *end = request;
     return request;
 }
@@ -104,15 +136,42 @@ static void shrink_call(struct disq_call *call)
         disq_writer_shrink(&request->writer);
 }
 
+static void append_pending_call(struct disq *client, struct disq_call *call)
+{
+    if (client->calls == NULL)
+        client->calls = call;
+    else
+        client->calls_last->next = call;
+    call->previous = client->calls_last;
+    client->calls_last = call;
+    client->call_count++;
+}
+
+static void remove_pending_call(struct disq *client, struct disq_call *call)
+{
+    if (call->previous != NULL)
+        call->previous->next = call->next;
+    else
+        client->calls = call->next;
+
+    if (call->next != NULL)
+        call->next->previous = call->previous;
+    else
+        client->calls_last = call->previous;
+
+    client->call_count--;
+}
+
 int disq_call_submit(struct disq_call *call, int rc)
 {
     struct disq *client = call->client;
 
     assert(call->next == NULL && call != client->calls_last);
+
     for (struct disq_request *request = call->requests; request != NULL && rc == 0; request = request->next)
         rc = disq_writer_end(&request->writer);
     if (rc != 0) {
-        if (client->start_error[0] == '\0')
+        if (client->start_error[0] == '\0') /* the caller may have set a more specific message */
             disq_format_error(client->start_error, rc, "%s", disq_strerror(rc));
         recycle_call(call);
         return rc;
@@ -122,15 +181,10 @@ int disq_call_submit(struct disq_call *call, int rc)
     if (client->call_count >= OVERSIZED_CALLS_MAX)
         shrink_call(call);
 
-    if (client->calls == NULL)
-        client->calls = call;
-    else
-        client->calls_last->next = call;
-    call->previous = client->calls_last;
-    client->calls_last = call;
-    client->call_count++;
+    append_pending_call(client, call);
     if (client->oldest_active == NULL)
         client->oldest_active = call;
+
     for (struct disq_request *request = call->requests; request != NULL; request = request->next)
         disq_request_schedule(request);
     if (call->requests == NULL) /* the command was given no job IDs */
@@ -146,15 +200,22 @@ void disq_call_complete(struct disq_call *call, int rc)
     assert(!call->is_done && rc != DISQ_AGAIN);
     call->rc = rc;
     call->is_done = true;
+
+    /* Calls can complete out of order, so later ones may be done already. */
     while (client->oldest_active != NULL && client->oldest_active->is_done)
         client->oldest_active = client->oldest_active->next;
-    if (options->on_event != NULL)
-        options->on_event(options->event_ctx,
-                          &(struct disq_event){.kind = DISQ_EVENT_DONE,
-                                               .command = call->command->name,
-                                               .error = rc,
-                                               .took_us = client->now_us - call->started_at_us,
-                                               .now_us = client->now_us});
+
+    if (options->on_event != NULL) {
+        const struct disq_event event = {
+            .kind = DISQ_EVENT_DONE,
+            .command = call->command->name,
+            .error = rc,
+            .took_us = client->now_us - call->started_at_us,
+            .now_us = client->now_us,
+        };
+
+        options->on_event(options->event_ctx, &event);
+    }
 }
 
 void disq_call_set_error_text(struct disq_call *call, const char *text)
@@ -175,6 +236,7 @@ static void free_spares(struct disq *client)
         client->spare_calls = next;
         client->allocated_call_count--;
     }
+
     while (client->spare_requests != NULL) {
         struct disq_request *next = client->spare_requests->next;
 
@@ -184,28 +246,40 @@ static void free_spares(struct disq *client)
     }
 }
 
+/* Sets the message that disq_error_text returns for a finished call. */
+static void finalize_error_text(struct disq_call *call)
+{
+    const char *connect_error = call->client->connect_error;
+    bool failed_to_connect = call->rc == DISQ_CANNOT_CONNECT || call->rc == DISQ_NOAUTH;
+
+    if (call->rc == 0)
+        call->error_text[0] = '\0'; /* discard any error from an earlier attempt */
+    else if (failed_to_connect && connect_error[0] != '\0')
+        disq_call_set_error_text(call, connect_error);
+    else
+        disq_call_set_error_text(call, disq_strerror(call->rc));
+}
+
 int disq_call_finish(struct disq_call *call)
 {
     struct disq *client = call->client;
 
     assert(call->is_done);
-    *(call->previous != NULL ? &call->previous->next : &client->calls) = call->next;
-    *(call->next != NULL ? &call->next->previous : &client->calls_last) = call->previous;
-    client->call_count--;
+    remove_pending_call(client, call);
     recycle_requests(call);
+
+    /* The call owns its results, so it is recycled only when the next call is finished. */
     if (client->finished != NULL)
         recycle_call(client->finished);
     client->finished = call;
-    if (client->allocated_call_count > SPARE_CALLS_MAX && /* fast path for most clients */
+
+    /* The second test implies the first, which is only a fast path for most clients. */
+    if (client->allocated_call_count > SPARE_CALLS_MAX &&
         client->allocated_call_count - client->call_count > SPARE_CALLS_MAX)
         free_spares(client);
+
     client->start_error[0] = '\0';
-    if (call->rc == 0)
-        call->error_text[0] = '\0'; /* discard any error from an earlier attempt */
-    else if ((call->rc == DISQ_CANNOT_CONNECT || call->rc == DISQ_NOAUTH) && client->connect_error[0] != '\0')
-        disq_call_set_error_text(call, client->connect_error);
-    else
-        disq_call_set_error_text(call, disq_strerror(call->rc));
+    finalize_error_text(call);
     return call->rc;
 }
 
@@ -213,10 +287,11 @@ int disq_call_finish(struct disq_call *call)
 
 int disq_on_done(struct disq *client, int rc, disq_done *done, void *ctx)
 {
-    if (rc == 0 && (client == NULL || client->calls == NULL))
-        rc = DISQ_INVALID; /* no pending call to attach the callback to */
     if (rc != 0)
         return rc;
+    if (client == NULL || client->calls == NULL) /* no pending call to attach the callback to */
+        return DISQ_INVALID;
+
     assert(client->calls_last->serial == client->call_serial);
     client->calls_last->done = done;
     client->calls_last->done_ctx = ctx;
@@ -238,11 +313,14 @@ static bool invoke_callback(struct disq *client)
     done(call->done_ctx, client);
     client->callback_depth--;
 
+    /* During a callback, disq_free leaves the struct itself for the outermost invocation to free. */
     if (client->is_freed) {
         if (client->callback_depth == 0)
             free(client);
         return false;
     }
+
+    /* Compare serial numbers, because the callback may have finished the call and reused its memory. */
     if (client->calls != NULL && client->calls->serial == serial)
         disq_call_finish(client->calls);
     return true;
@@ -250,28 +328,36 @@ static bool invoke_callback(struct disq *client)
 
 bool disq_calls_dispatch(struct disq *client)
 {
-    while (client->calls != NULL && client->calls->is_done && client->calls->done != NULL)
+    while (client->calls != NULL && client->calls->is_done && client->calls->done != NULL) {
         if (!invoke_callback(client))
             return false;
+    }
     return true;
 }
 
 bool disq_dispatch(struct disq *client)
 {
-    return client != NULL && disq_calls_dispatch(client) && client->calls != NULL && client->calls->is_done;
+    if (client == NULL || !disq_calls_dispatch(client))
+        return false;
+    return client->calls != NULL && client->calls->is_done;
 }
 
 void disq_calls_fini(struct disq *client)
 {
     for (struct disq_call *call = client->calls; call != NULL; call = call->next) {
-        call->rc = call->is_done ? call->rc : DISQ_CANCELLED;
-        call->is_done = true;
+        if (!call->is_done) {
+            call->rc = DISQ_CANCELLED;
+            call->is_done = true;
+        }
     }
     client->oldest_active = NULL;
     client->runnable = NULL;
     client->has_blocked = false;
+
+    /* disq_dispatch stops at each call that has no callback. */
     while (disq_dispatch(client))
         disq_call_finish(client->calls);
+
     if (client->finished != NULL)
         recycle_call(client->finished);
     free_spares(client);

@@ -50,9 +50,10 @@ bool disq_deliveries_init(struct disq_deliveries *table)
 
 void disq_deliveries_fini(struct disq_deliveries *table)
 {
-    for (size_t i = 0; i < table->bucket_count; i++)
+    for (size_t i = 0; i < table->bucket_count; i++) {
         for (struct disq_delivery *delivery = table->buckets[i]; delivery != NULL; delivery = delivery->next)
             delivery->table = NULL;
+    }
     free(table->buckets);
 }
 
@@ -61,7 +62,7 @@ void disq_deliveries_add(struct disq_deliveries *table, struct disq_delivery *de
 {
     assert(delivery->table == NULL && node != NULL);
 
-    /* A failure only makes lookups slower. */
+    /* Ignore a failure to grow the table, which only makes lookups slower. */
     if (table->count >= table->bucket_count)
         resize_table(table, 2 * table->bucket_count);
 
@@ -108,14 +109,16 @@ struct disq_node *disq_deliveries_find(const struct disq_deliveries *table, uint
 
 bool disq_deliveries_refer_to(const struct disq_deliveries *table, const struct disq_node *node)
 {
-    for (size_t i = 0; i < DISQ_RECENT_DELIVERIES; i++)
+    for (size_t i = 0; i < DISQ_RECENT_DELIVERIES; i++) {
         if (table->recent[i].node == node)
             return true;
+    }
 
-    for (size_t i = 0; i < table->bucket_count; i++)
-        for (const struct disq_delivery *delivery = table->buckets[i]; delivery != NULL;
-             delivery = delivery->next)
-            if (delivery->node == node)
+    for (size_t i = 0; i < table->bucket_count; i++) {
+        for (const struct disq_delivery *entry = table->buckets[i]; entry != NULL; entry = entry->next) {
+            if (entry->node == node)
                 return true;
+        }
+    }
     return false;
 }

@@ -17,75 +17,112 @@ static bool is_node_in_pool(const struct disq *client, const struct disq_node *n
     return known == node;
 }
 
+static bool is_connected(const struct disq_node *node)
+{
+    return node->conn != NULL && node->conn->is_ready;
+}
+
+/* Checks every node, and that the client holds no pointer to a node that has been pruned. */
 static void check_nodes(const struct disq *client)
 {
-    const struct disq_origins *origins = &client->origins;
-    const struct disq_recent_delivery *recent = client->deliveries.recent;
+    assert(client->home == NULL || is_connected(client->home));
+    assert(client->reading_node == NULL || is_connected(client->reading_node));
 
-    assert(client->home == NULL || (client->home->conn != NULL && client->home->conn->is_ready));
-    assert(client->reading_node == NULL ||
-           (client->reading_node->conn != NULL && client->reading_node->conn->is_ready));
     for (const struct disq_node *node = client->nodes; node != NULL; node = node->next) {
         assert(node->conn == NULL || node->conn->node == node);
         assert(node->host_count == 0 || node->hosts_tried <= node->host_count);
         assert(node->id[0] == '\0' || disq_pool_find(client, node->id, DISQ_ID_LEN) == node);
     }
-    assert(is_node_in_pool(client, client->home) && is_node_in_pool(client, client->reading_node));
-    assert(is_node_in_pool(client, client->discovery.node) &&
-           is_node_in_pool(client, client->discovery.from));
-    assert(is_node_in_pool(client, client->suspicion.node) && is_node_in_pool(client, origins->target));
-    for (size_t i = 0; i < DISQ_RECENT_DELIVERIES; i++)
-        assert(recent[i].node == NULL || is_node_in_pool(client, recent[i].node));
+
+    assert(is_node_in_pool(client, client->home));
+    assert(is_node_in_pool(client, client->reading_node));
+    assert(is_node_in_pool(client, client->discovery.node));
+    assert(is_node_in_pool(client, client->discovery.from));
+    assert(is_node_in_pool(client, client->suspicion.node));
+    assert(is_node_in_pool(client, client->origins.target));
+
+    for (size_t i = 0; i < DISQ_RECENT_DELIVERIES; i++) {
+        const struct disq_node *node = client->deliveries.recent[i].node;
+
+        assert(node == NULL || is_node_in_pool(client, node));
+    }
 }
 
 /* Checks every connection and returns the total number of requests that are awaiting a reply. */
 static size_t check_conns(const struct disq *client)
 {
-    size_t conns = 0, requests = 0;
+    size_t conn_count = 0;
+    size_t request_count = 0;
 
-    for (const struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next, conns++) {
+    for (const struct disq_conn *conn = client->conns; conn != NULL; conn = conn->next) {
         assert(is_node_in_pool(client, conn->node) && conn->node->conn == conn);
         assert(conn->is_ready || conn->expected != NULL);
         assert(conn->expected == NULL || conn->expected_last->next == NULL);
-        for (const struct disq_expected *expected = conn->expected; expected != NULL;
-             expected = expected->next) {
-            const struct disq_request *request = expected->request;
+        conn_count++;
 
-            assert(expected->next == NULL || expected->stream_offset < expected->next->stream_offset);
-            if (request == NULL)
+        for (const struct disq_expected *reply = conn->expected; reply != NULL; reply = reply->next) {
+            const struct disq_request *request = reply->request;
+
+            assert(reply->next == NULL || reply->stream_offset < reply->next->stream_offset);
+            if (request == NULL) /* a setup command */
                 continue;
             assert(conn->is_ready && request->state == DISQ_REQUEST_SENT && !request->call->is_done);
-            requests++;
+            request_count++;
         }
     }
-    assert(conns == client->conn_count && conns * sizeof(*client->ready) <= client->ready_size);
-    return requests;
+
+    assert(conn_count == client->conn_count);
+    assert(conn_count * sizeof(*client->ready) <= client->ready_size);
+    return request_count;
+}
+
+/* Checks a call's requests and returns the number that are in flight. */
+static size_t check_requests(const struct disq_call *call)
+{
+    size_t sent_count = 0;
+
+    for (const struct disq_request *request = call->requests; request != NULL; request = request->next) {
+        bool is_waiting = !call->is_done && request->state == DISQ_REQUEST_WAITING;
+        bool is_in_heap = request->unsent.link != NULL;
+
+        assert(request->call == call);
+        assert(request->twin == NULL || request->twin->twin == request);
+        assert(!request->is_secondary || request->twin != NULL);
+        assert(is_node_in_pool(call->client, request->node));
+        assert(is_node_in_pool(call->client, request->fallback));
+        assert(is_in_heap == is_waiting);
+
+        if (!call->is_done && request->state == DISQ_REQUEST_SENT)
+            sent_count++;
+    }
+    return sent_count;
 }
 
 /* Checks every pending call and returns the total number of requests in flight. */
 static size_t check_calls(const struct disq *client)
 {
-    uint64_t serial = 0;
-    size_t sent = 0, count = 0;
+    uint64_t previous_serial = 0;
+    size_t call_count = 0;
+    size_t sent_count = 0;
 
-    for (const struct disq_call *call = client->calls; call != NULL;
-         serial = call->serial, call = call->next) {
-        assert(call->client == client && call->serial > serial && call->serial <= client->call_serial);
-        assert((call->next != NULL ? call->next->previous : client->calls_last) == call);
-        assert(call->is_done ? call != client->oldest_active
-                             : call->serial >= disq_calls_get_oldest_serial(client));
-        count++;
-        for (const struct disq_request *request = call->requests; request != NULL; request = request->next) {
-            assert(request->call == call && (request->twin == NULL || request->twin->twin == request));
-            assert(is_node_in_pool(client, request->node) && is_node_in_pool(client, request->fallback));
-            assert(!request->is_secondary || request->twin != NULL);
-            assert((request->unsent.link != NULL) ==
-                   (!call->is_done && request->state == DISQ_REQUEST_WAITING));
-            sent += !call->is_done && request->state == DISQ_REQUEST_SENT;
-        }
+    for (const struct disq_call *call = client->calls; call != NULL; call = call->next) {
+        const struct disq_call *back_link = call->next != NULL ? call->next->previous : client->calls_last;
+
+        assert(call->client == client && back_link == call);
+        assert(call->serial > previous_serial && call->serial <= client->call_serial);
+        if (call->is_done)
+            assert(call != client->oldest_active);
+        else
+            assert(call->serial >= disq_calls_get_oldest_serial(client));
+
+        sent_count += check_requests(call);
+        previous_serial = call->serial;
+        call_count++;
     }
-    assert(count == client->call_count && client->runnable == NULL);
-    return sent;
+
+    assert(call_count == client->call_count);
+    assert(client->runnable == NULL);
+    return sent_count;
 }
 
 void disq_check_invariants(const struct disq *client)

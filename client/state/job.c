@@ -22,17 +22,19 @@ static_assert(offsetof(struct block, job) == 0, "a job must be the first member 
 
 bool disq_is_job_id(const char *text, size_t size)
 {
-    return size == DISQ_ID_LEN && text[0] == 'D' && text[DISQ_ID_PREFIX_AT - 1] == '-' &&
-           text[DISQ_ID_RANDOM_AT - 1] == '-' && text[DISQ_ID_TTL_AT - 1] == '-';
+    if (size != DISQ_ID_LEN || text[0] != 'D')
+        return false;
+    return text[DISQ_ID_PREFIX_AT - 1] == '-' && text[DISQ_ID_RANDOM_AT - 1] == '-' &&
+           text[DISQ_ID_TTL_AT - 1] == '-';
 }
 
 uint64_t disq_job_id_hash(const char *id)
 {
-    uint64_t words[3];
+    uint64_t words[3]; /* the 24 random characters */
 
     assert(disq_is_job_id(id, DISQ_ID_LEN));
     memcpy(words, id + DISQ_ID_RANDOM_AT, sizeof(words));
-    return (words[0] ^ words[1] << 1 ^ words[2] << 2) * UINT64_C(0x9e3779b97f4a7c15);
+    return (words[0] ^ (words[1] << 1) ^ (words[2] << 2)) * UINT64_C(0x9e3779b97f4a7c15);
 }
 
 struct disq_delivery *disq_job_get_delivery(struct disq_job *job)
@@ -63,6 +65,7 @@ static struct block *alloc_block(struct disq *client, size_t size)
     return block;
 }
 
+/* Copies a string and its NUL to *to, and advances *to past them. Returns the copy. */
 static const char *copy_text(char **to, const struct disq_reply *text)
 {
     char *copy = *to;
@@ -81,33 +84,46 @@ static int parse_counter(const struct disq_reply *body, const char *name, int64_
     return value != NULL ? disq_reply_get_count(value, UINT32_MAX, number) : 0;
 }
 
+/* Returns true if `row` has the form [queue, ID, body, ...]. */
 static bool is_job(const struct disq_reply *row)
 {
-    const struct disq_reply *text = row->first;
+    enum { STRING_COUNT = 3 };
+    const struct disq_reply *field = row->first;
+    const struct disq_reply *id;
 
-    if (row->type != DISQ_REPLY_ARRAY || row->count < 3)
+    if (row->type != DISQ_REPLY_ARRAY || row->count < STRING_COUNT)
         return false;
-    for (int i = 0; i < 3; i++, text = text->next)
-        if (text->type != DISQ_REPLY_STRING || text->size > SIZE_MAX / 8)
+
+    /* The size limit keeps the sum of the sizes from overflowing. */
+    for (int i = 0; i < STRING_COUNT; i++) {
+        if (field->type != DISQ_REPLY_STRING || field->size > SIZE_MAX / 8)
             return false;
-    return disq_is_job_id(row->first->next->text, row->first->next->size);
+        field = field->next;
+    }
+
+    id = row->first->next;
+    return disq_is_job_id(id->text, id->size);
 }
 
+/* Parses one row of a GETJOB or QPEEK reply into *job. Returns 0, DISQ_PROTOCOL or DISQ_NO_MEMORY. If only
+ * the counters are malformed, *job is still set and the caller must free it. */
 static int parse_job(struct disq *client, const struct disq_reply *row, struct disq_job **job)
 {
-    const struct disq_reply *queue = row->first;
-    const struct disq_reply *id, *body;
+    const struct disq_reply *queue, *id, *body;
     struct block *block;
     char *texts;
-    int rc = 0;
+    int rc;
 
     if (!is_job(row))
         return DISQ_PROTOCOL;
+    queue = row->first;
     id = queue->next;
     body = id->next;
-    block = alloc_block(client, queue->size + id->size + body->size + 3);
+
+    block = alloc_block(client, (queue->size + 1) + (id->size + 1) + (body->size + 1));
     if (block == NULL)
         return DISQ_NO_MEMORY;
+
     texts = block->texts;
     block->delivery.table = NULL;
     block->job = (struct disq_job){.queue_size = queue->size, .body_size = body->size};
@@ -115,22 +131,32 @@ static int parse_job(struct disq *client, const struct disq_reply *row, struct d
     block->job.queue = copy_text(&texts, queue);
     block->job.body = copy_text(&texts, body);
     *job = &block->job;
-    if (body->next == NULL || (rc = parse_counter(body, "nacks", &block->job.nacks)) != 0)
+
+    /* The counters are present only if GETJOB was sent with WITHCOUNTERS. */
+    if (body->next == NULL)
+        return 0;
+    rc = parse_counter(body, "nacks", &block->job.nacks);
+    if (rc != 0)
         return rc;
     return parse_counter(body, "additional-deliveries", &block->job.additional_deliveries);
 }
 
 int disq_jobs_parse(struct disq *client, const struct disq_reply *reply, struct disq_job **list)
 {
-    int rc = reply->type == DISQ_REPLY_ARRAY || reply->type == DISQ_REPLY_NIL_ARRAY ? 0 : DISQ_PROTOCOL;
+    struct disq_job **end = list;
 
     assert(*list == NULL);
-    for (const struct disq_reply *row = reply->first; row != NULL && rc == 0; row = row->next) {
-        rc = parse_job(client, row, list);
-        if (*list != NULL)
-            list = &(*list)->next;
+    if (reply->type != DISQ_REPLY_ARRAY && reply->type != DISQ_REPLY_NIL_ARRAY)
+        return DISQ_PROTOCOL;
+
+    for (const struct disq_reply *row = reply->first; row != NULL; row = row->next) {
+        int rc = parse_job(client, row, end);
+
+        if (rc != 0)
+            return rc;
+        end = &(*end)->next;
     }
-    return rc;
+    return 0;
 }
 
 void disq_job_free(struct disq *client, struct disq_job *job)

@@ -38,8 +38,9 @@ struct disq_node *disq_get_read_node(const struct disq *client)
 /* Returns true if the node is believed to be healthy and is either connected or past its retry backoff. */
 static bool is_node_usable(const struct disq *client, const struct disq_node *node)
 {
-    return node != NULL && node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY &&
-           (node->conn != NULL || node->retry_at_us <= client->now_us);
+    if (node == NULL || !node->is_listed || node->priority >= DISQ_PRIORITY_UNHEALTHY)
+        return false;
+    return node->conn != NULL || node->retry_at_us <= client->now_us;
 }
 
 /* Returns true if the job count `best` meets the minimum and exceeds `current` by the required margin. */
@@ -55,14 +56,21 @@ __attribute__((noinline)) void disq_origins_choose(struct disq *client)
     const struct disq_node *current = disq_get_read_node(client);
     struct disq_counter *counter = client->origins.counter;
     struct disq_origin best;
+    int64_t current_jobs;
     struct disq_node *node;
 
-    if (current == NULL || client->now_us < client->origins.may_move_at_us ||
-        !disq_counter_get_top_origin(counter, client->now_us, &best) ||
-        memcmp(best.prefix, current->id, DISQ_PREFIX_LEN) == 0 ||
-        !should_switch_node(&client->settings.options, best.jobs,
-                            disq_counter_get_job_count(counter, current->id, client->now_us)))
+    if (current == NULL || client->now_us < client->origins.may_move_at_us)
         return;
+    if (!disq_counter_get_top_origin(counter, client->now_us, &best))
+        return;
+    if (memcmp(best.prefix, current->id, DISQ_PREFIX_LEN) == 0) /* already reading from the top origin */
+        return;
+
+    current_jobs = disq_counter_get_job_count(counter, current->id, client->now_us);
+    if (!should_switch_node(&client->settings.options, best.jobs, current_jobs))
+        return;
+
+    /* The switch takes effect once the target is connected; see disq_switch_read_node. */
     node = disq_pool_find(client, best.prefix, DISQ_PREFIX_LEN);
     if (is_node_usable(client, node))
         client->origins.target = node;
@@ -74,12 +82,15 @@ void disq_switch_read_node(struct disq *client)
     const struct disq_node *from;
 
     assert(target != NULL && target->conn != NULL && target->conn->is_ready);
+
+    /* Clear the target first, because disq_get_read_node would otherwise return it. */
     client->origins.target = NULL;
     from = disq_get_read_node(client);
     if (from == target)
         return;
+
     client->reading_node = target;
     client->origins.may_move_at_us = disq_deadline_from_ms(client, client->settings.options.move_dwell_ms);
-    disq_emit_event(client, DISQ_EVENT_MOVED, from != NULL ? disq_node_address(from, false) : NULL,
+    disq_emit_event(client, DISQ_EVENT_MOVED, from != NULL ? disq_node_address(from) : NULL,
                     target->conn->address, DISQ_OK);
 }

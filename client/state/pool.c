@@ -20,30 +20,43 @@ static int parse_id(const struct disq_reply *reply, char *id)
     return 0;
 }
 
-/* Parses one node entry. A node reports an empty IP for itself until a peer has contacted it, in which case
- * the address that the client connected to is used instead. */
+/* Parses one [ID, IP, port, priority] entry of a HELLO reply from the node `own_id`. Returns 0 or
+ * DISQ_PROTOCOL. */
 static int parse_node(const struct disq_reply *row, const char *own_id, const char *conn_address,
                       const struct disq_options *options, struct disq_hello_node *node)
 {
     char mapped[DISQ_ADDRESS_SIZE] = "";
     const struct disq_reply *ip;
     int64_t port, priority;
+    bool is_ipv6;
+    int size;
 
     if (row->type != DISQ_REPLY_ARRAY || row->count < 4 || parse_id(row->first, node->id) != 0)
         return DISQ_PROTOCOL;
+
     ip = row->first->next;
-    if (ip->type != DISQ_REPLY_STRING || strlen(ip->text) != ip->size ||
-        disq_reply_get_count(ip->next, 65535, &port) != 0 ||
-        disq_reply_get_count(ip->next->next, INT16_MAX, &priority) != 0)
+    if (ip->type != DISQ_REPLY_STRING || strlen(ip->text) != ip->size)
+        return DISQ_PROTOCOL;
+    if (disq_reply_get_count(ip->next, UINT16_MAX, &port) != 0)
+        return DISQ_PROTOCOL;
+    if (disq_reply_get_count(ip->next->next, INT16_MAX, &priority) != 0)
         return DISQ_PROTOCOL;
     node->priority = (int)priority;
+
+    /* A node reports an empty IP for itself until a peer has contacted it. Use the address that the client
+     * connected to instead. */
     if (ip->size == 0) {
-        strcpy(node->address, strcmp(node->id, own_id) == 0 ? conn_address : "");
+        bool is_replying_node = strcmp(node->id, own_id) == 0;
+
+        strcpy(node->address, is_replying_node ? conn_address : "");
         return 0;
     }
-    if (snprintf(node->address, sizeof(node->address), strchr(ip->text, ':') != NULL ? "[%s]:%d" : "%s:%d",
-                 ip->text, (int)port) >= DISQ_ADDRESS_SIZE)
+
+    is_ipv6 = strchr(ip->text, ':') != NULL;
+    size = snprintf(node->address, sizeof(node->address), is_ipv6 ? "[%s]:%d" : "%s:%d", ip->text, (int)port);
+    if (size >= DISQ_ADDRESS_SIZE)
         return DISQ_PROTOCOL;
+
     if (options->map_address != NULL && options->map_address(options->map_ctx, node->address, mapped)) {
         mapped[sizeof(mapped) - 1] = '\0';
         strcpy(node->address, mapped);
@@ -55,45 +68,61 @@ int disq_hello_parse(const struct disq_reply *reply, const char *conn_address,
                      const struct disq_options *options, struct disq_arena *arena,
                      struct disq_hello_result *hello)
 {
+    const struct disq_reply *version, *id;
     struct disq_hello_node *node;
-    int rc = 0;
 
-    if (reply->type != DISQ_REPLY_ARRAY || reply->count < 2 ||
-        disq_reply_get_count(reply->first, INT64_MAX, &hello->version) != 0 ||
-        parse_id(reply->first->next, hello->id) != 0)
+    /* The reply has the form [version, node ID, node, ...]. */
+    if (reply->type != DISQ_REPLY_ARRAY || reply->count < 2)
         return DISQ_PROTOCOL;
+    version = reply->first;
+    id = version->next;
+    if (disq_reply_get_count(version, INT64_MAX, &hello->version) != 0 || parse_id(id, hello->id) != 0)
+        return DISQ_PROTOCOL;
+
     hello->node_count = reply->count - 2;
-    hello->nodes = node = disq_arena_alloc(arena, hello->node_count * sizeof(*node));
+    node = disq_arena_alloc(arena, hello->node_count * sizeof(*node));
+    hello->nodes = node;
     if (node == NULL)
         return DISQ_NO_MEMORY;
-    for (const struct disq_reply *row = reply->first->next->next; row != NULL && rc == 0; row = row->next)
-        rc = parse_node(row, hello->id, conn_address, options, node++);
-    return rc;
+
+    for (const struct disq_reply *row = id->next; row != NULL; row = row->next) {
+        int rc = parse_node(row, hello->id, conn_address, options, node);
+
+        if (rc != 0)
+            return rc;
+        node++;
+    }
+    return 0;
 }
 
 /* ---- Nodes ---- */
 
+/* Adds a node with no ID or address to the end of the pool. Returns NULL if out of memory. */
 static struct disq_node *append_node(struct disq *client)
 {
+    struct disq_node *node = calloc(1, sizeof(*node));
     struct disq_node **end = &client->nodes;
+
+    if (node == NULL)
+        return NULL;
+    node->priority = 1; /* HELLO's priority for a healthy node */
+    node->lookup = -1;
 
     while (*end != NULL)
         end = &(*end)->next;
-    *end = calloc(1, sizeof(**end));
-    if (*end != NULL) {
-        (*end)->priority = 1;
-        (*end)->lookup = -1;
-    }
-    return *end;
+    *end = node;
+    return node;
 }
 
 int disq_pool_add(struct disq *client, const char *address)
 {
     struct disq_node *node;
 
-    for (node = client->nodes; node != NULL; node = node->next)
+    for (node = client->nodes; node != NULL; node = node->next) {
         if (strcmp(node->configured_address, address) == 0)
             return 0;
+    }
+
     node = append_node(client);
     if (node == NULL)
         return DISQ_NO_MEMORY;
@@ -103,9 +132,10 @@ int disq_pool_add(struct disq *client, const char *address)
 
 struct disq_node *disq_pool_find(const struct disq *client, const char *id, size_t size)
 {
-    for (struct disq_node *node = client->nodes; node != NULL; node = node->next)
+    for (struct disq_node *node = client->nodes; node != NULL; node = node->next) {
         if (memcmp(node->id, id, size) == 0)
             return node;
+    }
     return NULL;
 }
 
@@ -117,9 +147,14 @@ static struct disq_node *find_or_add_node(struct disq *client, const char *id, c
 
     if (node != NULL)
         return node;
-    for (node = client->nodes; node != NULL; node = node->next)
-        if (node->id[0] == '\0' && address[0] != '\0' && strcmp(node->configured_address, address) == 0)
+
+    for (node = client->nodes; node != NULL; node = node->next) {
+        bool has_address = address[0] != '\0' && strcmp(node->configured_address, address) == 0;
+
+        if (has_address && node->id[0] == '\0')
             break;
+    }
+
     if (node == NULL)
         node = append_node(client);
     if (node != NULL)
@@ -134,7 +169,9 @@ struct disq_node *disq_pool_identify_node(struct disq *client, struct disq_node 
 
     if (known == NULL)
         return NULL;
-    if (known != node && node->id[0] != '\0') { /* the address now belongs to a different node */
+
+    if (known != node && node->id[0] != '\0') {
+        /* The address now belongs to a different node. */
         strcpy(known->listed_address, address);
         if (strcmp(address, node->configured_address) == 0)
             node->prefers_configured = false;
@@ -144,6 +181,7 @@ struct disq_node *disq_pool_identify_node(struct disq *client, struct disq_node 
             strcpy(known->configured_address, node->configured_address);
         node->configured_address[0] = '\0';
     }
+
     known->prefers_configured = strcmp(address, known->configured_address) == 0;
     return known;
 }
@@ -151,12 +189,19 @@ struct disq_node *disq_pool_identify_node(struct disq *client, struct disq_node 
 /* Returns true if the node is configured, listed by HELLO, connected or otherwise still referenced. */
 static bool is_node_in_use(const struct disq *client, const struct disq_node *node)
 {
-    if (node->configured_address[0] != '\0' || node->is_listed || node->conn != NULL || node->lookup >= 0 ||
-        node == client->home || node == client->reading_node || node == client->discovery.node ||
-        node == client->discovery.from || node == client->suspicion.node || node == client->origins.target)
+    if (node->configured_address[0] != '\0' || node->is_listed)
+        return true;
+    if (node->conn != NULL || node->lookup >= 0)
+        return true;
+
+    if (node == client->home || node == client->reading_node || node == client->origins.target)
+        return true;
+    if (node == client->discovery.node || node == client->discovery.from || node == client->suspicion.node)
         return true;
     if (disq_deliveries_refer_to(&client->deliveries, node))
         return true;
+
+    /* A pending call may have a request for the node, unless it is newer than the last call routed there. */
     return client->calls != NULL && client->calls->serial <= node->last_call;
 }
 
@@ -199,6 +244,7 @@ int disq_pool_update(struct disq *client, const struct disq_hello_result *hello)
 
     for (struct disq_node *node = client->nodes; node != NULL; node = node->next)
         node->is_listed = false;
+
     for (size_t i = 0; i < hello->node_count && i < NODES_MAX; i++) {
         const struct disq_hello_node *row = &hello->nodes[i];
         struct disq_node *node = find_or_add_node(client, row->id, row->address);
@@ -212,19 +258,33 @@ int disq_pool_update(struct disq *client, const struct disq_hello_result *hello)
         if (row->address[0] != '\0')
             strcpy(node->listed_address, row->address);
     }
+
+    /* Only another node can tell whether the suspected node has failed. */
     if (suspect != NULL && strcmp(suspect->id, hello->id) != 0)
         resolve_suspected_failure(client);
+
     prune_nodes(client);
     client->has_node_list = true;
     return rc;
 }
 
-const char *disq_node_address(const struct disq_node *node, bool alternate)
+static bool uses_configured_address(const struct disq_node *node)
 {
-    bool use_configured = node->prefers_configured || node->listed_address[0] == '\0';
-    const char *address = use_configured != alternate ? node->configured_address : node->listed_address;
+    return node->prefers_configured || node->listed_address[0] == '\0';
+}
 
-    if (alternate && strcmp(node->configured_address, node->listed_address) == 0)
+const char *disq_node_address(const struct disq_node *node)
+{
+    const char *address = uses_configured_address(node) ? node->configured_address : node->listed_address;
+
+    return address[0] != '\0' ? address : NULL;
+}
+
+const char *disq_node_alternate_address(const struct disq_node *node)
+{
+    const char *address = uses_configured_address(node) ? node->listed_address : node->configured_address;
+
+    if (strcmp(node->configured_address, node->listed_address) == 0)
         return NULL;
     return address[0] != '\0' ? address : NULL;
 }
@@ -232,17 +292,23 @@ const char *disq_node_address(const struct disq_node *node, bool alternate)
 void disq_pool_deselect_node(struct disq *client, const struct disq_node *node, int reason)
 {
     assert(reason != 0);
+
+    /* Discovery reports the move once it has found a new home node. */
     if (client->home == node) {
         client->home = NULL;
         client->discovery.from = node;
         client->discovery.reason = reason;
     }
+
+    /* GETJOB falls back to the home node. */
     if (client->reading_node == node) {
         client->reading_node = NULL;
-        if (client->home != NULL)
-            disq_emit_event(client, DISQ_EVENT_MOVED, disq_node_address(node, false),
-                            disq_node_address(client->home, false), reason);
+        if (client->home != NULL) {
+            disq_emit_event(client, DISQ_EVENT_MOVED, disq_node_address(node),
+                            disq_node_address(client->home), reason);
+        }
     }
+
     if (client->origins.target == node)
         client->origins.target = NULL;
 }

@@ -70,8 +70,11 @@ void disq_pool_mark_suspect(struct disq *client, struct disq_node *node);
 /* Stops using `node` as the home node or reading node, but keeps its connection open. */
 void disq_pool_deselect_node(struct disq *client, const struct disq_node *node, int reason);
 
-/* Returns the node's preferred address, or its other address if `alternate` is true, or NULL if there is
- * none. The order of preference is the last address used, the HELLO address, then the configured address. */
-const char *disq_node_address(const struct disq_node *node, bool alternate);
+/* Returns the node's preferred address, or NULL if there is none. The order of preference is the last address
+ * used, the HELLO address, then the configured address. */
+const char *disq_node_address(const struct disq_node *node);
+
+/* Returns the address to try if the preferred one fails, or NULL if the node has no other. */
+const char *disq_node_alternate_address(const struct disq_node *node);
 
 #endif
