@@ -22,8 +22,7 @@ static void reset_backoff(struct disq_worker *worker)
     disq_discovery_reset(worker->client);
 }
 
-/* Withdraws a GETJOB that is still waiting for a connection. One that was sent may be about to return jobs.
- */
+/* Withdraws a GETJOB that is still waiting for a connection. One that was sent may yet return jobs. */
 static void cancel_unsent_fetch(struct disq_worker *worker)
 {
     if (worker->fetch == NULL || worker->fetch->is_done)

@@ -30,37 +30,50 @@ static bool normalize_options(struct disq_worker_options *options, char *error)
     const struct disq_getjob_options getjob = {.queues = options->queues,
                                                .queue_count = options->queue_count};
 
-    for (size_t i = 0; i < DISQ_ARRAY_LEN(numeric_options); i++)
+    for (size_t i = 0; i < DISQ_ARRAY_LEN(numeric_options); i++) {
         if (!disq_normalize_number_option(&numeric_options[i], options, error))
             return false;
+    }
     if (options->max_in_flight == 0)
         options->max_in_flight = options->max_batch;
-    if (options->handler == NULL || (options->max_deliveries > 0 && options->dead_queue == NULL))
-        return disq_format_error(error, DISQ_INVALID,
-                                 options->handler == NULL ? "the handler callback is required"
-                                                          : "max_deliveries requires dead_queue") == 0;
-    return disq_getjob_is_valid(options->queue, &getjob, error) &&
-           disq_addjob_is_valid(&options->dead_options, error);
+
+    if (options->handler == NULL) {
+        disq_format_error(error, DISQ_INVALID, "the handler callback is required");
+        return false;
+    }
+    if (options->max_deliveries > 0 && options->dead_queue == NULL) {
+        disq_format_error(error, DISQ_INVALID, "max_deliveries requires dead_queue");
+        return false;
+    }
+
+    if (!disq_getjob_is_valid(options->queue, &getjob, error))
+        return false;
+    return disq_addjob_is_valid(&options->dead_options, error);
 }
 
 /* Copies the input queue names and dead_queue into worker->queues. Returns false if out of memory. */
 static bool copy_queue_names(struct disq_worker *worker)
 {
     const struct disq_worker_options *options = &worker->options;
-    struct disq_bytes *queues =
-        disq_arena_alloc(&worker->memory, (options->queue_count + 2) * sizeof(*queues));
+    size_t capacity = options->queue_count + 2; /* also has room for `queue` and `dead_queue` */
+    struct disq_bytes *queues = disq_arena_alloc(&worker->memory, capacity * sizeof(*queues));
 
     if (queues == NULL)
         return false;
+
     worker->queues = queues;
     if (options->queue != NULL)
         queues[worker->queue_count++] = disq_queue_name_to_bytes(options->queue, options->queue_size);
     for (size_t i = 0; i < options->queue_count; i++)
         queues[worker->queue_count++] = options->queues[i];
+
+    /* The name of dead_queue follows those of the input queues, and is empty if the option is unset. */
     worker->dead_queue = &queues[worker->queue_count];
     *worker->dead_queue = (struct disq_bytes){0};
     if (options->dead_queue != NULL)
         *worker->dead_queue = disq_queue_name_to_bytes(options->dead_queue, options->dead_queue_size);
+
+    /* The entries still point to the caller's strings, so replace each one with a copy. */
     for (struct disq_bytes *name = queues; name <= worker->dead_queue; name++) {
         char *copy = disq_arena_alloc(&worker->memory, name->size + 1);
 
@@ -74,59 +87,103 @@ static bool copy_queue_names(struct disq_worker *worker)
     return true;
 }
 
-/* Returns true and sets an error if dead_queue is also an input queue, which would recycle jobs forever. */
+/* Returns true if dead_queue is also an input queue, which would recycle jobs forever. */
 static bool is_dead_letter_queue_an_input(const struct disq_worker *worker)
 {
     const struct disq_bytes *dead = worker->dead_queue;
 
-    for (const struct disq_bytes *queue = worker->queues; queue < dead; queue++)
-        if (worker->options.dead_queue != NULL && queue->size == dead->size &&
-            memcmp(queue->data, dead->data, dead->size) == 0)
-            return disq_format_error(worker->client->start_error, DISQ_INVALID,
-                                     "dead_queue must differ from the worker's input queues, got \"%.60s\"",
-                                     (const char *)dead->data) != 0;
+    if (worker->options.dead_queue == NULL)
+        return false;
+
+    for (size_t i = 0; i < worker->queue_count; i++) {
+        const struct disq_bytes *queue = &worker->queues[i];
+
+        if (queue->size == dead->size && memcmp(queue->data, dead->data, dead->size) == 0)
+            return true;
+    }
     return false;
+}
+
+/* Validates the worker's options and allocates its tables. Returns 0, DISQ_INVALID or DISQ_NO_MEMORY, and
+ * sets the client's error text for DISQ_INVALID. disq_worker_free releases whatever was allocated before a
+ * failure. */
+static int init_worker(struct disq_worker *worker)
+{
+    struct disq *client = worker->client;
+
+    if (client->is_invalid)
+        return disq_report_invalid_options(client);
+    if (!normalize_options(&worker->options, client->start_error))
+        return DISQ_INVALID;
+
+    /* The extra slots let the next fetch overlap with the acknowledgment of the previous jobs. */
+    worker->held_size = 2 * (size_t)worker->options.max_in_flight;
+    worker->held = calloc(worker->held_size, sizeof(*worker->held));
+    worker->buckets = calloc(worker->held_size, sizeof(*worker->buckets));
+    if (worker->held == NULL || worker->buckets == NULL)
+        return DISQ_NO_MEMORY;
+
+    worker->ids = disq_arena_alloc(&worker->memory, worker->held_size * sizeof(*worker->ids));
+    worker->finished = calloc(DISQ_FINISHED_IDS, sizeof(*worker->finished));
+    if (worker->ids == NULL || worker->finished == NULL)
+        return DISQ_NO_MEMORY;
+
+    if (!copy_queue_names(worker))
+        return DISQ_NO_MEMORY;
+    if (is_dead_letter_queue_an_input(worker)) {
+        return disq_format_error(client->start_error, DISQ_INVALID,
+                                 "dead_queue must differ from the worker's input queues, got \"%.60s\"",
+                                 (const char *)worker->dead_queue->data);
+    }
+    return 0;
 }
 
 struct disq_worker *disq_worker_new(struct disq *client, const struct disq_worker_options *options)
 {
-    struct disq_worker *worker = client != NULL ? calloc(1, sizeof(*worker)) : NULL;
+    struct disq_worker *worker;
+    int rc = DISQ_NO_MEMORY;
 
-    disq_format_error(disq_get_error_buffer(client), DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
-    if (worker == NULL)
+    if (client == NULL)
         return NULL;
-    worker->client = client;
-    if (options != NULL)
-        worker->options = *options;
-    if (client->is_invalid)
-        disq_report_invalid_options(client);
-    else if (normalize_options(&worker->options, client->start_error)) {
-        worker->held_size = 2 * (size_t)worker->options.max_in_flight;
-        worker->held = calloc(worker->held_size, sizeof(*worker->held));
-        worker->buckets = calloc(worker->held_size, sizeof(*worker->buckets));
-        worker->ids = disq_arena_alloc(&worker->memory, worker->held_size * sizeof(*worker->ids));
-        worker->finished = calloc(DISQ_FINISHED_IDS, sizeof(*worker->finished));
-        if (worker->held != NULL && worker->buckets != NULL && worker->finished != NULL &&
-            worker->ids != NULL && copy_queue_names(worker) && !is_dead_letter_queue_an_input(worker)) {
-            client->start_error[0] = '\0';
-            return worker;
-        }
+
+    worker = calloc(1, sizeof(*worker));
+    if (worker != NULL) {
+        worker->client = client;
+        if (options != NULL)
+            worker->options = *options;
+        rc = init_worker(worker);
     }
-    disq_worker_free(worker);
-    return NULL;
+
+    if (rc == DISQ_NO_MEMORY)
+        disq_format_error(client->start_error, rc, "%s", disq_strerror(rc));
+    if (rc != 0) {
+        disq_worker_free(worker);
+        return NULL;
+    }
+
+    client->start_error[0] = '\0';
+    return worker;
 }
 
 void disq_worker_free(struct disq_worker *worker)
 {
     if (worker == NULL)
         return;
+
+    /* Cancel the worker's calls and discard their results. */
     if (worker->call_count > 0)
         disq_cancel(worker->client);
-    for (; worker->call_count > 0; worker->call_count--, worker->client->worker_call_count--)
+    while (worker->call_count > 0) {
         disq_finish(worker->client);
-    for (size_t i = 0; worker->held_count > 0; i++)
+        worker->call_count--;
+        worker->client->worker_call_count--;
+    }
+
+    for (size_t i = 0; i < worker->held_end; i++) {
         if (worker->held[i].state != HELD_FREE)
             disq_worker_release_job(worker, &worker->held[i]);
+    }
+
     free(worker->held);
     free(worker->buckets);
     free(worker->finished);
@@ -136,12 +193,15 @@ void disq_worker_free(struct disq_worker *worker)
 
 /* ---- Handling jobs ---- */
 
+/* Records the outcome of a pending job. Returns 0, or DISQ_INVALID if the job is not pending or the outcome
+ * is not a final one. */
 static int set_outcome(struct disq_worker *worker, struct held *held, enum disq_outcome outcome)
 {
     struct disq_worker_counts *counts = &worker->counts;
 
     if (held->state != HELD_PENDING || outcome < DISQ_JOB_DONE || outcome >= DISQ_JOB_PENDING)
         return DISQ_INVALID;
+
     if (outcome == DISQ_JOB_DONE) {
         counts->done++;
         disq_worker_finish_job(worker, held);
@@ -151,6 +211,7 @@ static int set_outcome(struct disq_worker *worker, struct held *held, enum disq_
     } else if (outcome == DISQ_JOB_DEAD && worker->options.dead_queue != NULL) {
         disq_worker_set_job_state(worker, held, HELD_TO_ADD);
     } else {
+        /* There is nothing to send, so any redelivery is left to Disque. */
         counts->unacked++;
         disq_worker_release_job(worker, held);
     }
@@ -162,10 +223,11 @@ enum disq_outcome disq_worker_retry(struct disq_worker *worker, const struct dis
     struct held *held = worker != NULL ? *disq_worker_find_job(worker, job) : NULL;
 
     if (held != NULL && held->state == HELD_PENDING) {
+        int64_t delay_us = delay_s > 0 ? disq_min(delay_s, UINT32_MAX) * 1000000 : 0;
+
         disq_read_clock(worker->client);
-        held->nack_at_us =
-            worker->client->now_us + (delay_s > 0 ? disq_min(delay_s, UINT32_MAX) * 1000000 : 0);
-        disq_worker_set_job_state(worker, held, HELD_PENDING);
+        held->nack_at_us = worker->client->now_us + delay_us;
+        disq_worker_set_job_state(worker, held, HELD_PENDING); /* schedules the NACK */
     }
     return DISQ_JOB_PENDING;
 }
@@ -177,19 +239,24 @@ int disq_worker_done(struct disq_worker *worker, const struct disq_job *job, enu
     if (worker == NULL)
         return DISQ_INVALID;
     held = *disq_worker_find_job(worker, job);
-    if (held == NULL || set_outcome(worker, held, outcome) != 0)
+    if (held == NULL || set_outcome(worker, held, outcome) != 0) {
         return disq_format_error(worker->client->start_error, DISQ_INVALID,
                                  "job is not pending, or outcome %d is invalid", (int)outcome);
+    }
     return 0;
 }
 
+/* Passes the next fetched job, if any, to the handler, unless its outcome is already decided. */
 static void handle_next_job(struct disq_worker *worker)
 {
     const struct disq_worker_options *options = &worker->options;
     struct held *held = disq_worker_next_job(worker);
+    enum disq_outcome outcome;
 
     if (held == NULL)
         return;
+
+    /* A finished job came back, so its acknowledgment did not reach every replica in time. */
     if (disq_worker_has_finished_job(worker, held->job)) {
         disq_worker_set_job_state(worker, held, HELD_TO_ACK);
         worker->needs_reack = true;
@@ -199,10 +266,13 @@ static void handle_next_job(struct disq_worker *worker)
         disq_worker_set_job_state(worker, held, HELD_TO_ADD);
         return;
     }
+
     assert(worker->fetch == NULL); /* ensures that the slot is not reused while the handler runs */
     disq_worker_set_job_state(worker, held, HELD_PENDING);
-    /* set_outcome does nothing if the handler returns DISQ_JOB_PENDING or has called disq_worker_done. */
-    set_outcome(worker, held, options->handler(options->ctx, worker, held->job));
+    outcome = options->handler(options->ctx, worker, held->job);
+
+    /* This does nothing if the handler returned DISQ_JOB_PENDING or has called disq_worker_done. */
+    set_outcome(worker, held, outcome);
 }
 
 /* ---- Running ---- */
@@ -210,11 +280,14 @@ static void handle_next_job(struct disq_worker *worker)
 /* Returns true if the worker's counters match the contents of its slots. Used only in assertions. */
 static __attribute__((unused)) bool counters_are_consistent(const struct disq_worker *worker)
 {
-    size_t held = 0, sent = 0;
+    size_t held = 0;
+    size_t sent = 0;
 
     for (size_t i = 0; i < worker->held_end; i++) {
-        held += worker->held[i].state != HELD_FREE;
-        sent += worker->held[i].call != 0;
+        if (worker->held[i].state != HELD_FREE)
+            held++;
+        if (worker->held[i].call != 0)
+            sent++;
     }
     return held == worker->held_count && sent == worker->sent_count &&
            worker->call_count <= disq_pending(worker->client);
@@ -224,17 +297,23 @@ int disq_worker_step(struct disq_worker *worker)
 {
     if (worker == NULL)
         return DISQ_INVALID;
+
     disq_process(worker->client);
     disq_worker_finish_calls(worker);
-    if (worker->rc != 0)
+    if (worker->rc != 0) /* a permanent error has stopped the worker */
         return worker->rc;
+
     handle_next_job(worker);
     disq_read_clock(worker->client); /* the handler may have run for a long time */
+
     disq_shutdown_step(worker);
     disq_worker_start_calls(worker);
     disq_scheduler_step(worker->client);
     assert(worker->held_end > DISQ_CHECKED_MAX || counters_are_consistent(worker));
-    return worker->is_stopping && worker->held_count == 0 && worker->call_count == 0 ? 0 : DISQ_AGAIN;
+
+    if (worker->is_stopping && worker->held_count == 0 && worker->call_count == 0)
+        return 0;
+    return DISQ_AGAIN;
 }
 
 /* Returns true if the next step can make progress without waiting. */
@@ -279,17 +358,21 @@ int64_t disq_worker_next_deadline(struct disq_worker *worker)
 
 int disq_worker_run(struct disq_worker *worker)
 {
-    int rc;
+    for (;;) {
+        int rc = disq_worker_step(worker);
+        int64_t deadline_us;
 
-    while ((rc = disq_worker_step(worker)) == DISQ_AGAIN) {
-        int64_t deadline_us = disq_worker_next_deadline(worker);
+        if (rc != DISQ_AGAIN)
+            return rc;
 
-        if (deadline_us > worker->client->now_us)
-            rc = disq_scheduler_poll(worker->client, deadline_us);
+        deadline_us = disq_worker_next_deadline(worker);
+        if (deadline_us <= worker->client->now_us) /* there is more work to do right away */
+            continue;
+
+        rc = disq_scheduler_poll(worker->client, deadline_us);
         if (rc < 0 && rc != DISQ_AGAIN)
             return rc;
     }
-    return rc;
 }
 
 void disq_worker_stop(struct disq_worker *worker)

@@ -10,9 +10,6 @@
 #include <assert.h>
 #include <string.h>
 
-#define MILLISECOND_US INT64_C(1000)
-#define SECOND_US      INT64_C(1000000)
-
 /* Minimum interval between GETJOB calls that return no jobs, to avoid busy polling. */
 #define MIN_FETCH_INTERVAL_US INT64_C(100000)
 
@@ -93,7 +90,6 @@ static void update_state_index(struct disq_worker *worker, struct held *held)
 static void update_timer_heap(struct disq_worker *worker, struct held *held)
 {
     int64_t due_us = DISQ_NEVER;
-    bool is_already_scheduled;
 
     /* A job needs heartbeats until its outcome is sent, which may be long after it was handled. */
     if (held->state == HELD_FREE || held->call != 0) {
@@ -107,8 +103,7 @@ static void update_timer_heap(struct disq_worker *worker, struct held *held)
     if (has_delayed_nack(held))
         due_us = disq_min(due_us, held->nack_at_us);
 
-    is_already_scheduled = held->by_time.link != NULL && held->by_time.key == due_us;
-    if (is_already_scheduled)
+    if (held->by_time.link != NULL && held->by_time.key == due_us) /* already scheduled */
         return;
     disq_heap_move(due_us == DISQ_NEVER ? &worker->untimed : &worker->timers, &held->by_time, due_us);
 }
@@ -123,8 +118,7 @@ void disq_worker_set_job_state(struct disq_worker *worker, struct held *held, en
 struct held **disq_worker_find_job(struct disq_worker *worker, const struct disq_job *job)
 {
     /* Fibonacci hashing spreads out the pointers, whose low bits are all alike because of alignment. */
-    const uint64_t golden_ratio = UINT64_C(0x9e3779b97f4a7c15);
-    uint64_t hash = ((uintptr_t)job * golden_ratio) >> 32;
+    uint64_t hash = ((uintptr_t)job * UINT64_C(0x9e3779b97f4a7c15)) >> 32;
     struct held **link = &worker->buckets[hash % worker->held_size];
 
     while (*link != NULL && (*link)->job != job)
@@ -178,13 +172,15 @@ void disq_worker_release_job(struct disq_worker *worker, struct held *held)
 /* Returns true for an error that retrying cannot fix. */
 static bool is_permanent_error(int rc)
 {
-    return rc == DISQ_NOAUTH || rc == DISQ_INVALID || rc == DISQ_SERVER_ERROR || rc == DISQ_BADID;
-}
-
-/* Returns true if a call failed without getting an answer, although the cluster may be reachable. */
-static bool is_transport_error(int rc)
-{
-    return rc == DISQ_TIMEOUT || rc == DISQ_CLOSED || rc == DISQ_NO_MEMORY;
+    switch (rc) {
+    case DISQ_NOAUTH:
+    case DISQ_INVALID:
+    case DISQ_SERVER_ERROR:
+    case DISQ_BADID:
+        return true;
+    default:
+        return false;
+    }
 }
 
 /* Updates the backoff state after a call. A failure pauses new calls, and a success ends the pause. */
@@ -210,25 +206,20 @@ static void update_backoff(struct disq_worker *worker, int rc)
             client->now_us + disq_settings_backoff_us(&client->settings, worker->failures);
 }
 
-/* Returns an empty slot that is not in any list. Released slots are reused before untouched ones. */
-static struct held *allocate_slot(struct disq_worker *worker)
+/* Takes ownership of a fetched job until disq_worker_release_job. */
+static void hold_job(struct disq_worker *worker, struct disq_job *job)
 {
-    struct held *released = worker->in_state[HELD_FREE].last;
+    struct held *held = worker->in_state[HELD_FREE].last;
+    struct held **bucket_end = disq_worker_find_job(worker, job);
 
     assert(worker->held_count < worker->held_size);
     worker->held_count++;
 
-    if (released == NULL)
-        return &worker->held[worker->held_end++];
-    unlink_slot(released);
-    return released;
-}
-
-/* Takes ownership of a fetched job until disq_worker_release_job. */
-static void hold_job(struct disq_worker *worker, struct disq_job *job)
-{
-    struct held *held = allocate_slot(worker);
-    struct held **bucket_end = disq_worker_find_job(worker, job);
+    /* Released slots are reused before untouched ones. */
+    if (held != NULL)
+        unlink_slot(held);
+    else
+        held = &worker->held[worker->held_end++];
 
     *held = (struct held){.job = job, .heartbeat_at_us = DISQ_NEVER};
     if (!worker->options.no_heartbeat)
@@ -238,6 +229,7 @@ static void hold_job(struct disq_worker *worker, struct disq_job *job)
     disq_worker_set_job_state(worker, held, HELD_FETCHED);
 }
 
+/* Finishes the oldest call, which is the GETJOB, and takes ownership of the jobs that it returned. */
 static void finish_fetch(struct disq_worker *worker)
 {
     struct disq_job *jobs = NULL;
@@ -316,11 +308,11 @@ static void finish_heartbeat(struct disq_worker *worker, struct held *held, int 
 
     if (was_postponed) {
         held->has_retry = true;
-        held->heartbeat_at_us = client->now_us + retry_s * SECOND_US / 2;
+        held->heartbeat_at_us = client->now_us + retry_s * 1000000 / 2;
     } else if (rc == DISQ_CANNOT_CONNECT) {
         held->heartbeat_at_us = client->discovery.pause_until_us;
-    } else if (is_transport_error(rc)) {
-        /* The retry timer keeps running, so try again after the shortest backoff. */
+    } else if (rc == DISQ_TIMEOUT || rc == DISQ_CLOSED || rc == DISQ_NO_MEMORY) {
+        /* There was no answer and the retry timer keeps running, so try again after the shortest backoff. */
         held->heartbeat_at_us = client->now_us + disq_settings_backoff_us(&client->settings, 1);
     } else {
         held->heartbeat_at_us = DISQ_NEVER;
@@ -461,19 +453,6 @@ static void start_batch(struct disq_worker *worker, enum held_state state, start
     }
 }
 
-static void start_acks(struct disq_worker *worker)
-{
-    start_ids_fn *start = disq_ackjob_start;
-
-    if (worker->needs_reack)
-        start = disq_ackjob_again_start;
-    else if (worker->options.fastack)
-        start = disq_fastack_start;
-
-    start_batch(worker, HELD_TO_ACK, start);
-    worker->needs_reack = false;
-}
-
 /* Returns the default REPLICATE for dead_queue. It is at most two, because Disque's default of three makes
  * ADDJOB fail in a three-node cluster while any node is down. */
 static int64_t get_dead_letter_replicas(const struct disq_worker *worker)
@@ -524,8 +503,7 @@ void disq_worker_drop_unsent_results(struct disq_worker *worker)
     }
 }
 
-/* Returns the number of jobs that count toward max_in_flight. A job stops counting once its outcome is sent.
- */
+/* Returns the number of jobs that count toward max_in_flight: those whose outcome has not been sent. */
 static int64_t count_in_flight(const struct disq_worker *worker)
 {
     return (int64_t)(worker->held_count - worker->sent_count);
@@ -542,11 +520,7 @@ static int64_t get_getjob_batch_size(const struct disq_worker *worker)
 
 bool disq_worker_can_fetch(const struct disq_worker *worker)
 {
-    bool is_fetching = worker->fetch != NULL;
-
-    if (is_fetching || worker->is_stopping)
-        return false;
-    if (worker->client->now_us < worker->fetch_at_us)
+    if (worker->fetch != NULL || worker->is_stopping || worker->client->now_us < worker->fetch_at_us)
         return false;
     return get_getjob_batch_size(worker) > 0;
 }
@@ -555,7 +529,7 @@ bool disq_worker_can_fetch(const struct disq_worker *worker)
  * must return by the next heartbeat. Outcomes reported in the meantime then arrive before a redelivery. */
 static int64_t get_getjob_timeout_ms(const struct disq_worker *worker)
 {
-    int64_t timeout_us = worker->options.poll_ms * MILLISECOND_US;
+    int64_t timeout_us = worker->options.poll_ms * 1000;
 
     if (worker->timers != NULL)
         timeout_us = disq_min(timeout_us, worker->timers->key - worker->client->now_us);
@@ -568,7 +542,7 @@ static int64_t get_getjob_timeout_ms(const struct disq_worker *worker)
      * timeout must still be positive, because 0 would block forever. */
     if (timeout_us <= 0)
         return 1;
-    return (timeout_us + MILLISECOND_US - 1) / MILLISECOND_US;
+    return (timeout_us + 999) / 1000;
 }
 
 /* If delayed retries fill every slot, releases the one with the longest remaining delay. Otherwise, they
@@ -609,14 +583,14 @@ static void start_fetch(struct disq_worker *worker)
     count_started_call(worker);
 
     worker->fetch = client->calls_last;
-    worker->fetch_at_us =
-        client->now_us + disq_min(getjob.timeout_ms * MILLISECOND_US, MIN_FETCH_INTERVAL_US);
+    worker->fetch_at_us = client->now_us + disq_min(getjob.timeout_ms * 1000, MIN_FETCH_INTERVAL_US);
 }
 
 void disq_worker_start_calls(struct disq_worker *worker)
 {
     bool has_unhandled_jobs = disq_worker_next_job(worker) != NULL;
     bool is_backing_off = worker->client->now_us < worker->pause_until_us;
+    start_ids_fn *start_acks = worker->options.fastack ? disq_fastack_start : disq_ackjob_start;
 
     /* Outcomes wait until every fetched job has been handled, so that they can be batched. */
     if (has_unhandled_jobs || is_backing_off) {
@@ -625,7 +599,8 @@ void disq_worker_start_calls(struct disq_worker *worker)
     }
 
     /* Send the outcomes first, because their jobs then no longer need heartbeats. */
-    start_acks(worker);
+    start_batch(worker, HELD_TO_ACK, worker->needs_reack ? disq_ackjob_again_start : start_acks);
+    worker->needs_reack = false;
     start_batch(worker, HELD_TO_NACK, disq_nack_start);
     send_dead_letters(worker);
 
