@@ -67,7 +67,12 @@ int main(int argc, char **argv)
     disq_libevent_update(adapter);
     if (app.rc == 0)
         event_base_dispatch(app.base);
-    puts(app.rc != 0 ? disq_error_text(client) : app.body != NULL ? app.body : "no job received");
+
+    if (app.rc != 0)
+        puts(disq_error_text(client));
+    else
+        puts(app.body != NULL ? app.body : "no job received");
+
     disq_libevent_free(adapter);
     disq_free(client);
     free(app.body);

@@ -14,7 +14,12 @@ int main(int argc, char **argv)
         rc = disq_getjob(client, "mail", NULL, &job);
     if (job != NULL)
         rc = disq_ackjob(client, &job->id, 1, NULL);
-    puts(rc != 0 ? disq_error_text(client) : job != NULL ? job->body : "no job received");
+
+    if (rc != 0)
+        puts(disq_error_text(client));
+    else
+        puts(job != NULL ? job->body : "no job received");
+
     disq_job_list_free(client, job);
     disq_free(client);
     return rc != 0;

@@ -19,10 +19,12 @@ static int collect_results(struct disq *client, int *added)
 
         disq_wait(client);
         rc = disq_finish_id(client, id);
-        *added += rc == 0;
-        failures += rc != 0;
-        if (rc != 0)
+        if (rc == 0) {
+            (*added)++;
+        } else {
             fprintf(stderr, "producer: %s: %s\n", disq_error_name(rc), disq_error_text(client));
+            failures++;
+        }
     }
     return failures;
 }
@@ -32,7 +34,9 @@ int main(int argc, char **argv)
     struct disq *client = disq_new(&(struct disq_options){.nodes = argc > 1 ? argv[1] : NULL});
     const char *queue = argc > 2 ? argv[2] : "mail";
     char line[4096];
-    int added = 0, failures = 0, rc = 0;
+    int added = 0;
+    int failures = 0;
+    int rc = 0;
 
     while (rc == 0 && fgets(line, sizeof(line), stdin) != NULL) {
         rc = disq_addjob_start(client, queue, line, strcspn(line, "\n"), NULL);
@@ -42,6 +46,7 @@ int main(int argc, char **argv)
             failures += collect_results(client, &added);
     }
     failures += collect_results(client, &added);
+
     printf("%d jobs added to %s\n", added, queue);
     disq_free(client);
     return rc != 0 || failures > 0;

@@ -46,7 +46,8 @@ static void resubmit(evutil_socket_t fd, short events, void *ctx)
 {
     struct order *order = ctx;
 
-    (void)fd, (void)events;
+    (void)fd;
+    (void)events;
     submit(order);
     disq_libevent_update(order->shop->producer_adapter);
 }
@@ -68,7 +69,8 @@ static enum disq_outcome pack(void *ctx, struct disq_worker *worker, const struc
     struct order *order = &shop->orders[atoi(job->body)];
 
     (void)worker;
-    shop->packed += !order->is_packed;
+    if (!order->is_packed) /* an order may be delivered more than once */
+        shop->packed++;
     order->is_packed = true;
     return DISQ_JOB_DONE;
 }
@@ -86,10 +88,12 @@ static void shop_open(struct shop *shop, struct event_base *base, const char *no
 
     *shop = (struct shop){.base = base, .producer = disq_new(&options), .consumer = disq_new(&options)};
     shop->producer_adapter = disq_libevent_new(base, shop->producer, NULL, NULL);
+
     shop->worker = disq_worker_new(shop->consumer, &worker_options);
     shop->consumer_adapter = disq_libevent_new_worker(base, shop->consumer, shop->worker, on_stopped, shop);
     if (shop->consumer_adapter == NULL)
         printf("cannot start worker: %s\n", disq_error_text(shop->consumer));
+
     for (int i = 0; i < ORDERS; i++) {
         shop->orders[i] = (struct order){.shop = shop, .number = i};
         submit(&shop->orders[i]);
@@ -135,6 +139,7 @@ static bool packs_all_orders(int base_port, const char *fault)
         printf("%s: %s\n", fault, outcome.message);
         exit(1);
     }
+
     shop_open(&shop, base, nodes);
     passed = mockd_server_run(server, 10 * MINUTE_US, all_orders_packed, &shop) == 0;
     if (!passed) {
@@ -143,8 +148,10 @@ static bool packs_all_orders(int base_port, const char *fault)
         puts(report);
         free(report);
     }
+
     shop_close(&shop);
-    passed &= mockd_server_free(server) == 0; /* fails if a fault was never triggered */
+    if (mockd_server_free(server) != 0) /* fails if a fault was never triggered */
+        passed = false;
     event_base_free(base);
     return passed;
 }
@@ -154,7 +161,8 @@ int main(int argc, char **argv)
     int base_port = argc > 1 ? atoi(argv[1]) : 0;
     bool passed = packs_all_orders(base_port, "heal"); /* baseline run with no fault */
 
-    passed &= packs_all_orders(base_port, "fault any on ADDJOB after 5 : crash here for 30s");
+    if (!packs_all_orders(base_port, "fault any on ADDJOB after 5 : crash here for 30s"))
+        passed = false;
     puts(passed ? "all orders are packed" : "failed");
     return !passed;
 }

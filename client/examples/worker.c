@@ -49,8 +49,10 @@ int main(int argc, char **argv)
     worker = disq_worker_new(client, &worker_options);
     signal(SIGTERM, on_signal);
     signal(SIGINT, on_signal);
+
     rc = disq_worker_run(worker);
     fprintf(stderr, "worker: %s\n", rc != 0 ? disq_error_text(client) : "stopped");
+
     disq_worker_free(worker);
     disq_free(client);
     return rc != 0;

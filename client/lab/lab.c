@@ -45,12 +45,14 @@ static struct lab_state *get_state(void *ctx)
 
 /* ---- Wait budget ---- */
 
+/* Forwards a log line to the user. Once the wait budget is exhausted, also prints any diagnosis in it. */
 static void on_event(void *ctx, const char *line)
 {
+    static const char events_label[] = " why events ";
     const struct lab_state *state = ctx;
     const char *diagnosis = state->budget_exhausted ? strstr(line, " why ") : NULL;
 
-    if (diagnosis != NULL && strncmp(diagnosis, " why events ", 12) != 0)
+    if (diagnosis != NULL && strncmp(diagnosis, events_label, strlen(events_label)) != 0)
         fprintf(stderr, "lab:%s\n", diagnosis);
     if (state->on_event != NULL)
         state->on_event(state->event_ctx, line);
@@ -122,8 +124,11 @@ static ssize_t recv_bytes(void *ctx, int handle, void *bytes, size_t size)
 /* Returns the next value from a SplitMix64 generator. */
 static uint64_t next_random(void *ctx)
 {
-    uint64_t z = get_state(ctx)->random += UINT64_C(0x9e3779b97f4a7c15);
+    struct lab_state *state = get_state(ctx);
+    uint64_t z;
 
+    state->random += UINT64_C(0x9e3779b97f4a7c15);
+    z = state->random;
     z = (z ^ (z >> 30)) * UINT64_C(0xbf58476d1ce4e5b9);
     z = (z ^ (z >> 27)) * UINT64_C(0x94d049bb133111eb);
     return z ^ (z >> 31);
@@ -147,13 +152,13 @@ static const char *format_conn_name(const struct named_env *env, const char *add
 static int find_handle(struct lab_state *state)
 {
     struct mockd_conn **conns;
-    size_t handle = 0;
 
-    while (handle < state->size && state->conns[handle] != NULL)
-        handle++;
-    if (handle < state->size)
-        return (int)handle;
-    conns = realloc(state->conns, (handle + 1) * sizeof(*conns));
+    for (size_t handle = 0; handle < state->size; handle++) {
+        if (state->conns[handle] == NULL)
+            return (int)handle;
+    }
+
+    conns = realloc(state->conns, (state->size + 1) * sizeof(*conns));
     if (conns == NULL)
         return DISQ_NO_MEMORY;
     state->conns = conns;
@@ -211,7 +216,10 @@ static void memory_close(void *ctx, int handle)
     if (state->lab.cluster != NULL)
         mockd_close(state->conns[handle]);
     state->conns[handle] = NULL;
-    if (--state->open_count == 0 && state->lab.cluster == NULL)
+    state->open_count--;
+
+    /* mockd_lab_free leaves the state for the last connection to free. */
+    if (state->open_count == 0 && state->lab.cluster == NULL)
         free_state(state);
 }
 
@@ -221,7 +229,9 @@ static int memory_poll(void *ctx, struct disq_ready *ready, size_t count, int64_
     for (size_t i = 0; i < count; i++) {
         const struct mockd_conn *conn = get_conn(ctx, ready[i].handle);
 
-        ready[i].revents = DISQ_WRITABLE | (conn == NULL || mockd_is_readable(conn) ? DISQ_READABLE : 0);
+        ready[i].revents = DISQ_WRITABLE;
+        if (conn == NULL || mockd_is_readable(conn))
+            ready[i].revents |= DISQ_READABLE;
     }
     return 0;
 }
@@ -257,27 +267,34 @@ static bool is_any_handle_ready(void *ctx)
     waiting->state->transport.wait(waiting->state, waiting->ready, waiting->count, 0);
     for (size_t i = 0; i < waiting->count; i++) {
         waiting->ready[i].revents &= waiting->ready[i].events;
-        waiting->ready_count += waiting->ready[i].revents != 0;
+        if (waiting->ready[i].revents != 0)
+            waiting->ready_count++;
     }
     return waiting->ready_count > 0;
 }
 
+/* Implements env->wait by running the cluster until a handle is ready or the deadline passes. Returns the
+ * number of ready handles, or DISQ_TIMEOUT if the wait budget runs out or the cluster cannot continue. */
 static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
     struct lab_state *state = get_state(ctx);
     struct wait_state waiting = {.state = state, .ready = ready, .count = count};
-    int64_t start_us = mockd_now_us(state->lab.cluster),
-            remaining_us = state->lab.wait_budget_us - state->waited_us;
-    bool is_limited = remaining_us < deadline_us - start_us;
-    int rc = mockd_run_until(state->lab.cluster, is_limited ? start_us + remaining_us : deadline_us,
-                             is_any_handle_ready, &waiting);
+    int64_t start_us = mockd_now_us(state->lab.cluster);
+    int64_t budget_left_us = state->lab.wait_budget_us - state->waited_us;
+    bool exceeds_budget = budget_left_us < deadline_us - start_us;
+    int64_t until_us = exceeds_budget ? start_us + budget_left_us : deadline_us;
+    int rc;
 
+    rc = mockd_run_until(state->lab.cluster, until_us, is_any_handle_ready, &waiting);
     state->waited_us += mockd_now_us(state->lab.cluster) - start_us;
-    if (rc == MOCKD_TIMEOUT && is_limited)
+
+    if (rc == MOCKD_TIMEOUT && exceeds_budget) {
         report_wait_budget_exhausted(state);
-    else if (rc == 0 || rc == MOCKD_TIMEOUT)
-        return waiting.ready_count;
-    return DISQ_TIMEOUT;
+        return DISQ_TIMEOUT;
+    }
+    if (rc != 0 && rc != MOCKD_TIMEOUT)
+        return DISQ_TIMEOUT;
+    return waiting.ready_count;
 }
 
 /* ---- Environments ---- */
@@ -285,55 +302,71 @@ static int wait_ready(void *ctx, struct disq_ready *ready, size_t count, int64_t
 const struct disq_env *mockd_lab_env(struct mockd_lab *lab, const char *name)
 {
     struct lab_state *state = (struct lab_state *)lab;
-    struct named_env *found = state->envs;
+    struct named_env *added;
 
-    while (found != NULL && strcmp(found->name, name) != 0)
-        found = found->next;
-    if (found != NULL)
-        return &found->env;
-    found = calloc(1, sizeof(*found) + strlen(name) + 1);
-    if (found == NULL)
+    for (const struct named_env *known = state->envs; known != NULL; known = known->next) {
+        if (strcmp(known->name, name) == 0)
+            return &known->env;
+    }
+
+    added = calloc(1, sizeof(*added) + strlen(name) + 1);
+    if (added == NULL)
         return NULL;
-    strcpy(found->name, name);
-    found->state = state;
-    found->env = lab->env;
-    found->env.ctx = found;
-    found->next = state->envs;
-    state->envs = found;
-    return &found->env;
+    strcpy(added->name, name);
+    added->state = state;
+    added->env = lab->env;
+    added->env.ctx = added;
+
+    added->next = state->envs;
+    state->envs = added;
+    return &added->env;
 }
 
-/* Creates a lab that uses the I/O callbacks in `env`. env.wait is used only for non-blocking polls. */
-static struct mockd_lab *create_lab(const struct mockd_options *options, struct disq_env env)
+/* Creates a lab that uses the I/O callbacks in `transport`, whose `wait` is used only for non-blocking polls.
+ * Returns NULL on failure. */
+static struct mockd_lab *create_lab(const struct mockd_options *options, struct disq_env transport)
 {
     struct mockd_options cluster_options = options != NULL ? *options : (struct mockd_options){0};
     struct lab_state *state = calloc(1, sizeof(*state));
     const struct disq_env *unnamed;
+    struct mockd_lab *lab;
 
     if (state == NULL)
         return NULL;
-    state->transport = env;
-    env.send = send_bytes;
-    env.recv = recv_bytes;
-    env.wait = wait_ready;
-    env.now_us = now_us;
-    env.random = next_random;
-    env.event_loop_error =
+    state->transport = transport;
+    state->random = cluster_options.seed > 0 ? cluster_options.seed : 1; /* same default as mockd_new */
+
+    lab = &state->lab;
+    lab->wait_budget_us = DEFAULT_WAIT_BUDGET_US;
+    lab->env = transport;
+    lab->env.send = send_bytes;
+    lab->env.recv = recv_bytes;
+    lab->env.wait = wait_ready;
+    lab->env.now_us = now_us;
+    lab->env.random = next_random;
+    lab->env.event_loop_error =
         "a lab runs in virtual time and cannot be used with an event loop; use mockd_serve instead";
-    state->lab.env = env;
-    state->lab.wait_budget_us = DEFAULT_WAIT_BUDGET_US;
+
+    /* Intercept the event log, so that diagnoses can be printed if the wait budget runs out. */
     state->on_event = cluster_options.on_event;
     state->event_ctx = cluster_options.event_ctx;
     cluster_options.on_event = on_event;
     cluster_options.event_ctx = state;
-    unnamed = mockd_lab_env(&state->lab, "");
-    if (unnamed == NULL || (state->lab.cluster = mockd_new(&cluster_options)) == NULL) {
-        (void)!mockd_lab_free(&state->lab);
+
+    /* The callbacks expect a struct named_env as their context, so lab->env is the one with an empty name. */
+    unnamed = mockd_lab_env(lab, "");
+    if (unnamed == NULL) {
+        free_state(state);
         return NULL;
     }
-    state->lab.env = *unnamed;
-    state->random = options != NULL && options->seed > 0 ? options->seed : 1; /* same default as mockd_new */
-    return &state->lab;
+    lab->env = *unnamed;
+
+    lab->cluster = mockd_new(&cluster_options);
+    if (lab->cluster == NULL) {
+        free_state(state);
+        return NULL;
+    }
+    return lab;
 }
 
 struct mockd_lab *mockd_lab_new(const struct mockd_options *options)

@@ -5,8 +5,9 @@
 
 enum {
     FRUITLESS_POLLS_MAX = 1000,
-    FREE_CLOCK_READS =
-        1000000, /* starting a call reads the clock, so this far exceeds max_pending's default */
+    /* Starting a call reads the clock, so this far exceeds max_pending's default. */
+    FREE_CLOCK_READS = 1000000,
+    MIN_POLL_STEP_US = 10,
 };
 
 /* Returns true if the DISQ_ID_LEN bytes at `text` look like D-dcb833cf-8YL1NT17e9+wsA/09NqxscQI-05a1. */
@@ -80,12 +81,11 @@ int64_t poll_detector_on_clock_read(struct poll_detector *detector, int64_t now_
     detector->clock_reads++;
 
     if (detector->empty_reads > FRUITLESS_POLLS_MAX || detector->stale_exchanges > FRUITLESS_POLLS_MAX) {
-        /* Each step is a thousandth of the time spent polling, which limits the overshoot to that fraction.
-         */
-        step_us = 10 + detector->polled_us / 1000;
+        /* A step of a thousandth of the time spent polling limits the overshoot to that fraction. */
+        step_us = MIN_POLL_STEP_US + detector->polled_us / 1000;
         detector->polled_us += step_us;
     } else if (detector->clock_reads > FREE_CLOCK_READS) {
-        step_us = 1;
+        step_us = 1; /* the client may be spinning on the clock alone */
     }
 
     detector->now_us = now_us + step_us;

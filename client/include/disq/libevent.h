@@ -67,8 +67,10 @@ static inline bool disq_libevent_internal_step(struct disq_libevent *adapter)
             adapter->on_done(adapter->ctx, rc);
         return rc == DISQ_AGAIN;
     }
+
     disq_process(adapter->client);
-    /* Bound the loop in case on_done does not finish its call. */
+
+    /* Bound the loop in case on_done does not finish its call. Any callback may free the adapter. */
     for (size_t remaining = disq_pending(adapter->client); remaining > 0 && !adapter->is_freed; remaining--) {
         if (!disq_dispatch(adapter->client) || adapter->is_freed)
             break;
@@ -88,35 +90,49 @@ static inline void disq_libevent_internal_on_event(evutil_socket_t fd, short wha
     (void)fd;
     (void)what;
     disq_libevent_internal_disarm(adapter);
+
     adapter->is_stepping = true;
     is_running = disq_libevent_internal_step(adapter);
     adapter->is_stepping = false;
+
+    /* If a callback freed the adapter, disq_libevent_free has left the struct for us to release. */
     if (adapter->is_freed)
         free(adapter);
     else if (is_running)
         disq_libevent_update(adapter);
 }
 
+/* Registers an I/O event for each connection that awaits a reply. Returns false if any registration fails. */
 static inline bool disq_libevent_internal_watch(struct disq_libevent *adapter)
 {
     size_t count = disq_poll_handles(adapter->client, NULL, 0);
-    struct disq_ready *ready = (struct disq_ready *)calloc(count + 1, sizeof(*ready));
-    bool ok;
+    struct disq_ready *ready;
+    bool ok = true;
 
+    /* Allocate one extra entry, because calloc may return NULL for a size of 0. */
+    ready = (struct disq_ready *)calloc(count + 1, sizeof(*ready));
     adapter->events = (struct event **)calloc(count + 1, sizeof(*adapter->events));
-    ok = ready != NULL && adapter->events != NULL;
-    if (ok)
-        disq_poll_handles(adapter->client, ready, count);
-    for (size_t i = 0; i < count && ok; i++) {
-        short what = (short)((ready[i].events & DISQ_READABLE ? EV_READ : 0) |
-                             (ready[i].events & DISQ_WRITABLE ? EV_WRITE : 0));
-        struct event *event =
-            event_new(adapter->base, ready[i].handle, what, disq_libevent_internal_on_event, adapter);
+    if (ready == NULL || adapter->events == NULL) {
+        free(ready);
+        return false;
+    }
+    disq_poll_handles(adapter->client, ready, count);
 
+    for (size_t i = 0; i < count && ok; i++) {
+        struct event *event;
+        short what = 0;
+
+        if (ready[i].events & DISQ_READABLE)
+            what |= EV_READ;
+        if (ready[i].events & DISQ_WRITABLE)
+            what |= EV_WRITE;
+
+        event = event_new(adapter->base, ready[i].handle, what, disq_libevent_internal_on_event, adapter);
         if (event != NULL)
             adapter->events[adapter->count++] = event;
         ok = event != NULL && event_add(event, NULL) == 0;
     }
+
     free(ready);
     return ok;
 }
@@ -138,17 +154,23 @@ static inline void disq_libevent_update(struct disq_libevent *adapter)
     enum { RETRY_DELAY_US = 10000 };
     int64_t deadline_us, timeout_us;
     struct timeval timeout;
+    bool is_watching;
 
     if (adapter == NULL)
         return;
+
     deadline_us = disq_libevent_internal_deadline(adapter);
     timeout_us = deadline_us != DISQ_NEVER ? deadline_us - disq_now_us(adapter->client) : DISQ_NEVER;
+    if (timeout_us < 0)
+        timeout_us = 0;
+
     disq_libevent_internal_disarm(adapter);
-    if (!disq_libevent_internal_watch(adapter) && timeout_us > RETRY_DELAY_US)
+    is_watching = disq_libevent_internal_watch(adapter);
+    if (!is_watching && timeout_us > RETRY_DELAY_US)
         timeout_us = RETRY_DELAY_US;
+
     if (timeout_us == DISQ_NEVER)
         return;
-    timeout_us = timeout_us > 0 ? timeout_us : 0;
     timeout.tv_sec = (time_t)(timeout_us / 1000000);
     timeout.tv_usec = (suseconds_t)(timeout_us % 1000000);
     event_add(adapter->timer, &timeout);
@@ -174,20 +196,25 @@ static inline void disq_libevent_free(struct disq_libevent *adapter)
 static inline struct disq_libevent *disq_libevent_new(struct event_base *base, struct disq *client,
                                                       disq_libevent_done *on_done, void *ctx)
 {
-    struct disq_libevent *adapter =
-        disq_use_event_loop(client) == 0 ? (struct disq_libevent *)calloc(1, sizeof(*adapter)) : NULL;
+    struct disq_libevent *adapter;
 
+    if (disq_use_event_loop(client) != 0)
+        return NULL;
+
+    adapter = (struct disq_libevent *)calloc(1, sizeof(*adapter));
     if (adapter == NULL)
         return NULL;
     adapter->base = base;
     adapter->client = client;
     adapter->on_done = on_done;
     adapter->ctx = ctx;
+
     adapter->timer = event_new(base, -1, 0, disq_libevent_internal_on_event, adapter);
-    if (adapter->timer != NULL)
-        return adapter;
-    disq_libevent_free(adapter);
-    return NULL;
+    if (adapter->timer == NULL) {
+        disq_libevent_free(adapter);
+        return NULL;
+    }
+    return adapter;
 }
 
 /* Like disq_libevent_new, but drives `worker`, which starts as soon as the loop runs. `client` must be the
