@@ -3,7 +3,7 @@
 #define DISQ_STATE_CLIENT_H
 
 /* The client handle, struct disq. The library's files are listed below from the lowest layer to the highest.
- * Each file calls only the files listed before it, which tests/system/test_layers.c enforces.
+ * Each file calls only the files listed before it. A table in tests/system/test_layers.c enforces the order.
  *
  * base/      Building blocks that do not depend on the handle.
  *     heap.c                                  a priority queue

@@ -141,24 +141,49 @@ TEST_NO_FIXTURE(source_tree_has_no_layering_violations)
 
 /* ---- Link dependencies: no object file may use a symbol defined in a higher layer ---- */
 
-/* Returns the rank of an object file's layer, counting from the bottom. Each file in client/ is a separate
- * layer, in the order listed in client/state/client.h. */
-static int layer_rank(const char *object, const char *client_h)
+/* The client's source files from the lowest layer to the highest. Each file is a separate layer. */
+/* clang-format off */
+static const char *const client_layers[] = {
+    "base/heap.c", "base/error.c", "base/reply.c", "base/fields.c", "base/writer.c", "base/env.c",
+    "base/options.c", "base/conn.c", "base/counter.c",
+
+    "state/deliveries.c", "state/job.c", "state/call.c", "state/pool.c", "state/origins.c",
+    "state/invariants.c",
+
+    "dispatch/request.c", "dispatch/routes.c", "dispatch/conn_manager.c", "dispatch/discovery.c",
+    "dispatch/isolation.c", "dispatch/send.c", "dispatch/scheduler.c",
+
+    "commands/command.c", "commands/job_commands.c", "commands/queue_commands.c", "commands/node_commands.c",
+    "commands/results.c", "commands/scan.c",
+
+    "worker/worker_calls.c", "worker/shutdown.c", "worker/worker.c",
+
+    "disq.c",
+};
+/* clang-format on */
+
+/* Returns the rank of an object file's layer, counting from the bottom. CMake names the file
+ * TARGET.dir/SOURCE.o. */
+static int layer_rank(const char *object)
 {
-    const char *file = strstr(object, ".dir/") + 5;
-    const char *entry;
+    const char *file = strstr(object, ".dir/") + strlen(".dir/");
     char name[200];
 
-    file += strncmp(file, "./", 2) == 0 ? 2 : 0;
-    snprintf(name, sizeof(name), "mockd/%s", file);
-    if (strstr(object, "/disq.dir/") == NULL)
+    if (strncmp(file, "./", 2) == 0)
+        file += 2;
+
+    if (strstr(object, "/disq.dir/") == NULL) {
+        snprintf(name, sizeof(name), "mockd/%s", file);
         return source_layer(name);
-    file = strrchr(object, '/') + 1;
-    snprintf(name, sizeof(name), " %.*s", (int)strlen(file) - 2, file); /* strip the .o suffix */
-    entry = strstr(client_h, name);
-    if (entry == NULL)
-        fail_msg("%s is missing from the layer list in client/state/client.h", name + 1);
-    return (int)(entry - client_h);
+    }
+
+    for (size_t rank = 0; rank < ARRAY_LEN(client_layers); rank++) {
+        snprintf(name, sizeof(name), "%s.o", client_layers[rank]);
+        if (strcmp(file, name) == 0)
+            return (int)rank;
+    }
+    fail_msg("the source of %s is missing from client_layers", file);
+    return -1;
 }
 
 static char *command_output(const char *command)
@@ -186,7 +211,6 @@ static bool next_symbol(char **lines, char **file, char **symbol)
 
 TEST_NO_FIXTURE(object_files_use_no_symbols_from_higher_layers)
 {
-    char *client_h = read_text("client/state/client.h");
     char *defined = command_output(NM " -g --defined-only"), *used = command_output(NM " --undefined-only");
     char *definitions = defined, *uses = used, *file, *symbol;
     int count = 0, violation_count = 0;
@@ -200,7 +224,7 @@ TEST_NO_FIXTURE(object_files_use_no_symbols_from_higher_layers)
         if (definition == NULL) /* defined in an external library */
             continue;
         count++;
-        if (layer_rank(definition->data, client_h) <= layer_rank(file, client_h))
+        if (layer_rank(definition->data) <= layer_rank(file))
             continue;
         print_error("%s uses %s from higher layer %s\n", file, symbol, (const char *)definition->data);
         violation_count++;
@@ -208,7 +232,6 @@ TEST_NO_FIXTURE(object_files_use_no_symbols_from_higher_layers)
     assert_true(count > 1000);
     assert_int_equal(violation_count, 0);
     hdestroy();
-    free(client_h);
     free(defined);
     free(used);
 }
