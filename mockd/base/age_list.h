@@ -28,6 +28,11 @@ void age_list_init(struct age_list *list);
 void age_list_add(struct age_list *list, struct age_node *entry);
 void age_list_remove(struct age_list *list, struct age_node *entry);
 
+static inline bool age_list_is_empty(const struct age_list *list)
+{
+    return list_is_empty(&list->entries);
+}
+
 /* Returns the oldest entry, or NULL if the list is empty. */
 struct age_node *age_list_first(const struct age_list *list);
 

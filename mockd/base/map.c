@@ -16,7 +16,8 @@ void map_fini(struct map *map)
 {
     free(map->buckets);
     map->buckets = NULL;
-    map->count = map->size = 0;
+    map->count = 0;
+    map->size = 0;
 }
 
 /* Returns the bucket for `key`. The hash is a variant of FNV-1a that processes eight bytes at a time, because

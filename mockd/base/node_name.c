@@ -4,7 +4,6 @@
 #include <ctype.h>
 
 /* A name is the node's 1-based number in bijective base 26, whose digits are A = 1 to Z = 26. */
-enum { LETTER_COUNT = 26 };
 
 void node_name_format(int index, char name[NODE_NAME_SIZE])
 {
@@ -12,8 +11,8 @@ void node_name_format(int index, char name[NODE_NAME_SIZE])
 
     /* The letters are produced last to first, so build the name at the end of the array. */
     name[start] = '\0';
-    for (int number = index + 1; number > 0; number = (number - 1) / LETTER_COUNT)
-        name[--start] = (char)('A' + (number - 1) % LETTER_COUNT);
+    for (int number = index + 1; number > 0; number = (number - 1) / 26)
+        name[--start] = (char)('A' + (number - 1) % 26);
     memmove(name, name + start, NODE_NAME_SIZE - start);
 }
 
@@ -29,6 +28,6 @@ int node_name_parse(struct bytes name)
         return INT_MAX;
 
     for (size_t i = 0; i < name.size; i++)
-        number = number * LETTER_COUNT + toupper((unsigned char)name.data[i]) - 'A' + 1;
+        number = number * 26 + toupper((unsigned char)name.data[i]) - 'A' + 1;
     return number - 1;
 }

@@ -182,7 +182,7 @@ bool word_parse_char(struct word *word, struct cursor *cursor, enum name_form fo
 
     assert(!cursor_is_at_end(cursor));
     if (name.size > 0) {
-        cursor->at = name.data + name.size + strlen("}");
+        cursor->at = name.data + name.size + 1; /* skip the closing brace */
         return add_variable_reference(word, cursor, at, name, form);
     }
 
@@ -392,7 +392,7 @@ static bool parse_word(struct words *words, struct cursor *cursor, bool allow_ke
     word->is_quoted = is_at_quote(cursor);
     word->key = allow_key ? peek_option_key(cursor) : bytes_of("");
     if (word->key.size > 0)
-        cursor->at += word->key.size + strlen("=");
+        cursor->at += word->key.size + 1; /* skip the key and the = */
 
     /* A variable needs no braces if it is the whole value. */
     name = peek_bare_name(cursor);
@@ -574,8 +574,12 @@ static bool is_pattern_expected(const struct words *words, char next)
 {
     if (next == '\'') /* a single-quoted pattern is parsed as an ordinary word */
         return false;
+
+    /* In an `expect` step, only a string, regex or variable is a pattern. */
     if (words->count > 0 && word_equals_nocase(&words->list[0], "expect"))
         return is_char_in_set(next, "\"/$");
+
+    /* In a fault, a pattern follows `reply`, but only after the colon that introduces the action. */
     for (size_t i = 0; i + 1 < words->count; i++)
         if (word_equals_nocase(&words->list[i], ":"))
             return word_equals_nocase(&words->list[words->count - 1], "reply");

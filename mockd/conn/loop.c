@@ -64,8 +64,7 @@ void loop_wake(struct loop *loop, struct session *session)
     if (session->client.node != NULL)
         loop->wakes++;
 
-    /* catch_up_clock may have set the session aside, but a timer's reply must be served at the timer's time.
-     */
+    /* catch_up_clock may have set the session aside, but a reply caused by a timer must not wait. */
     if (loop->is_catching_up)
         list_remove(&session->in_woken);
     if (list_is_empty(&session->in_woken))

@@ -73,8 +73,10 @@ void bus_log_message(const struct bus_message *message, const char *what, const 
 static void unref_connection(struct connection *connection)
 {
     assert(connection->refcount > 0);
-    if (--connection->refcount > 0)
+    connection->refcount--;
+    if (connection->refcount > 0)
         return;
+
     list_remove(&connection->in_list);
     for (int i = FORWARD; i <= BACK; i++)
         list_remove(&connection->ends[i].input.in_inbox);
@@ -270,7 +272,9 @@ static void on_message_arrival(struct timer *timer)
         deliver_message(message);
         return;
     }
-    list_remove(&message->on_connection); /* keep unread messages in arrival order */
+
+    /* Move the message to the end of the list, so that unread messages are kept in arrival order. */
+    list_remove(&message->on_connection);
     list_append(&message->connection->messages, &message->on_connection);
     inbox_add(inbox, &get_receiver_endpoint(message)->input);
 }
@@ -344,14 +348,14 @@ static bool message_has_arrived(const struct bus_message *message)
     return message->held_by == NULL && message->timer.at_us <= clock_now_us(message->bus->clock);
 }
 
-/* Sends a message on its way once no fault holds it. */
+/* Resumes the transmission of a message that is no longer held. */
 static void release_message(struct bus_message *message)
 {
     int64_t earliest_us = clock_now_us(message->bus->clock) + base_latency_us(message);
 
     bus_log_message(message, "released", NULL);
 
-    /* A message that has been held since it was sent has yet to face the loss and delay faults. */
+    /* If the message has been held since it was sent, loss and delay faults have not been applied yet. */
     if (message->due_us == CLOCK_NEVER) {
         transmit_message(message);
         return;
@@ -381,7 +385,7 @@ void bus_update_held_messages(struct bus *bus)
     }
 }
 
-/* Takes back the delay that a fault added to a message. The message still needs the normal latency. */
+/* Removes the delay that a fault added to a message, but leaves at least the normal latency from now. */
 static void remove_delay(struct bus_message *message)
 {
     int64_t earliest_us = clock_now_us(message->bus->clock) + base_latency_us(message);
@@ -497,8 +501,7 @@ void bus_open(struct bus *bus, struct channel *channel, int from, int to)
     }
     list_init(&connection->messages);
 
-    /* Every connection starts out waiting. If a fault holds it, bus_update_held_messages connects it later.
-     */
+    /* A connection that a fault holds keeps waiting until bus_update_held_messages connects it. */
     list_append(&bus->waiting, &connection->in_list);
     if (!is_connection_held(connection))
         connect_nodes(connection);
@@ -544,6 +547,8 @@ void bus_reply(const struct bus_message *received, struct bus_message *message)
         bus_send(received->connection, message, !received->is_reverse);
         return;
     }
+
+    /* The channel has been closed. The reply never reaches the bus, so fill in its route for the log. */
     message->bus = received->bus;
     message->from = received->to;
     message->to = received->from;

@@ -96,14 +96,17 @@ static void heap_sift(struct heap *heap, size_t index, struct heap_slot slot)
 
 static void heap_insert_or_update(struct heap *heap, struct timer *timer)
 {
+    /* A timer that is not in the heap starts in a new last slot. Slot 0 is never used. */
     if (timer->heap_index == 0) {
         if (heap->count + 1 >= heap->capacity) {
             heap->capacity = heap->capacity == 0 ? 64 : heap->capacity * 2;
             heap->slots = xrealloc(heap->slots, heap->capacity * sizeof(*heap->slots));
         }
         assert(heap->count < UINT32_MAX);
-        timer->heap_index = (uint32_t)++heap->count;
+        heap->count++;
+        timer->heap_index = (uint32_t)heap->count;
     }
+
     heap_sift(heap, timer->heap_index, (struct heap_slot){timer->at_us, timer});
 }
 
@@ -165,6 +168,9 @@ int64_t clock_read(struct clock *clock, int64_t real_us)
     int64_t whole_ms_us = exact_us - exact_us % 1000;
 
     assert(clock_is_real(clock));
+
+    /* Round the first reading in each millisecond down. Later ones keep the same offset, so that they
+     * continue from the rounded time. */
     if (whole_ms_us > clock->now_us && !clock->is_exact)
         clock->behind_us = exact_us - whole_ms_us;
     return exact_us - clock->behind_us;

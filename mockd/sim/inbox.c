@@ -25,7 +25,8 @@ void inbox_fini(struct inbox *inbox)
 
 void inbox_stop(struct inbox *inbox)
 {
-    inbox->is_stopped = inbox->is_behind = true;
+    inbox->is_stopped = true;
+    inbox->is_behind = true;
 }
 
 void inbox_open(struct inbox *inbox, struct input *input)

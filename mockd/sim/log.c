@@ -295,7 +295,6 @@ void log_add(struct log *log, const struct event *event)
 
     assert(log_is_enabled(log) && !log->in_callback);
 
-    /* Complete the event and store it. */
     copy.at_us = clock_now_us(log->clock);
     copy.nth = 0;
     if (previous != NULL && previous->at_us == copy.at_us)
@@ -310,7 +309,7 @@ void log_add(struct log *log, const struct event *event)
     store_strings(log, &copy);
     buffer_add(&log->events, &copy, sizeof(copy));
 
-    /* Format its line. The first line is kept for log_print_with_header. */
+    /* The first line outlives its event, because log_print_with_header always prints it. */
     log->line.size = 0;
     print_event(&copy, &log->line);
     buffer_add_char(&log->line, '\0');
