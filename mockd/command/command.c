@@ -240,9 +240,12 @@ bool command_run_subcommand(const struct subcommand *subcommands, size_t count, 
                             const struct bytes *argv, size_t argc)
 {
     for (size_t i = 0; i < count; i++) {
-        if (argc >= subcommands[i].argc_min && argc <= subcommands[i].argc_max &&
-            bytes_equal_text_nocase(argv[1], subcommands[i].name)) {
-            subcommands[i].run(client, argv, argc);
+        const struct subcommand *subcommand = &subcommands[i];
+
+        if (argc < subcommand->argc_min || argc > subcommand->argc_max)
+            continue;
+        if (bytes_equal_text_nocase(argv[1], subcommand->name)) {
+            subcommand->run(client, argv, argc);
             return true;
         }
     }

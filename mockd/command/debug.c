@@ -31,9 +31,10 @@ static void debug_sleep(struct client *client, const struct bytes *argv, size_t 
     /* A suspended node sends no output, so the client receives this reply only after the sleep. */
     reply_status(&client->out, "OK");
 
+    /* Non-numeric input parses as 0. Like NaN, that is out of range, so the node does not sleep. */
     snprintf(number, sizeof(number), "%.*s", BYTES_ARG(argv[2]));
-    seconds = strtod(number, NULL);                                 /* non-numeric input parses as 0 */
-    is_in_range = seconds >= SLEEP_MIN_S && seconds <= SLEEP_MAX_S; /* false for NaN */
+    seconds = strtod(number, NULL);
+    is_in_range = seconds >= SLEEP_MIN_S && seconds <= SLEEP_MAX_S;
     if (!is_in_range)
         return;
 

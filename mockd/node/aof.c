@@ -162,7 +162,8 @@ static bool replay_file(struct node *node)
 
     while (rest.size > 0) {
         size_t command_start = file_size - rest.size;
-        struct token name, arg;
+        struct token name;
+        struct token arg;
         int rc = parse_command(&rest, &name, &arg);
 
         if (rc == 0) {

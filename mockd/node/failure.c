@@ -64,7 +64,8 @@ void failure_report_add(struct peer *peer, const struct peer *by)
 {
     struct fail_report *report = find_report(peer, by);
     struct message *message;
-    size_t votes, majority;
+    size_t votes;
+    size_t majority;
 
     if (report == NULL) {
         peer->reports = xrealloc(peer->reports, (peer->report_count + 1) * sizeof(*peer->reports));

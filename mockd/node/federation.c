@@ -120,7 +120,8 @@ void federation_request_jobs(struct queue *queue, enum federation_reason reason)
     struct imports *imports = &queue->imports;
     int64_t now_ms = node_now_ms(queue->node);
     uint32_t rate = federation_import_rate(queue);
-    int64_t broadcast_backoff_ms, request_backoff_ms;
+    int64_t broadcast_backoff_ms;
+    int64_t request_backoff_ms;
 
     if (queue->node->self->is_leaving)
         return;
@@ -203,8 +204,12 @@ static void import_job(struct node *node, struct peer *sender, struct job *repli
 void federation_handle_yourjobs(struct node *node, struct peer *sender, const struct message *message)
 {
     struct bytes jobs = buffer_bytes(&message->data);
-    struct job *replica;
 
-    while ((replica = wire_read_job(node, &jobs, node_now_s(node))) != NULL)
+    while (jobs.size > 0) {
+        struct job *replica = wire_read_job(node, &jobs, node_now_s(node));
+
+        if (replica == NULL)
+            break;
         import_job(node, sender, replica);
+    }
 }

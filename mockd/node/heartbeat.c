@@ -201,7 +201,7 @@ static void check_peer(struct peer *peer)
     if (peer->ping_sent_at_ms == 0)
         return;
 
-    /* The fault may lie with the connection, so close it. The next tick reconnects (§7.6). */
+    /* The connection may be broken even if the peer is up, so close it. The next tick reconnects (§7.6). */
     if (bus_is_open(&peer->channel) && reconnect_deadline_ms(peer) <= now_ms) {
         log_event(peer->node->log, EVENT_LINK, .node = peer->node->name,
                   .from = bus_node_name(peer->node->bus, peer->address.bus_index), .word = "lost");
@@ -215,7 +215,8 @@ static void check_peer(struct peer *peer)
 /* Returns the time of the peer's next heartbeat event. A time in the past means the next tick. */
 static int64_t next_deadline_ms(const struct peer *peer)
 {
-    int64_t reconnect_ms, suspect_ms;
+    int64_t reconnect_ms;
+    int64_t suspect_ms;
 
     if (peer_needs_connection(peer))
         return 0;
@@ -323,7 +324,7 @@ void heartbeat_receive(struct node *node, struct peer *sender, const struct mess
         }
     }
 
-    /* Only known nodes may update this node's view of the cluster. */
+    /* The flags and gossip of an unknown sender are ignored. */
     if (sender == NULL)
         return;
 

@@ -189,7 +189,8 @@ void node_drop_job(struct job *job, enum node_event reason)
 
     job_emit_event(job, reason);
 
-    /* A job in any other state was never logged, or was logged as deleted when it was acknowledged. */
+    /* A job that is still replicating is not in the append-only file yet, and an acknowledged one has already
+     * been deleted from it. */
     if (job->state == JOB_ACTIVE || job->state == JOB_QUEUED)
         aof_log_job_deleted(job);
 

@@ -109,7 +109,9 @@ unsigned job_id_ttl_minutes(const struct job_id *id)
     for (int i = TTL_OFFSET; i < JOB_ID_SIZE; i++) {
         int digit = hex_digit_value(id->text[i]);
 
-        minutes = minutes << 4 | (digit > 0 ? (unsigned)digit : 0);
+        if (digit < 0)
+            digit = 0;
+        minutes = minutes * 16 + (unsigned)digit;
     }
     return minutes;
 }

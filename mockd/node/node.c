@@ -138,13 +138,11 @@ void node_exit(struct node *node, const char *error)
 /* Frees all jobs without the side effects of node_drop_job, such as messages and append-only file records. */
 static void free_jobs(struct node *node)
 {
-    struct age_node *first;
-
-    while ((first = age_list_first(&node->jobs_by_age)) != NULL) {
-        struct job *job = container_of(first, struct job, by_age);
+    while (!age_list_is_empty(&node->jobs_by_age)) {
+        struct job *job = container_of(age_list_first(&node->jobs_by_age), struct job, by_age);
 
         job_emit_event(job, GONE_DISCARDED);
-        age_list_remove(&node->jobs_by_age, first);
+        age_list_remove(&node->jobs_by_age, &job->by_age);
         clock_disarm(node->clock, &job->timer);
         job_free(job);
     }
@@ -154,7 +152,7 @@ void node_free(struct node *node)
 {
     if (node == NULL)
         return;
-    assert(age_list_first(&node->clients) == NULL);
+    assert(age_list_is_empty(&node->clients));
 
     clock_disarm(node->clock, &node->client_tick);
     clock_disarm(node->clock, &node->sleep_timer);
@@ -186,10 +184,11 @@ void node_skew_clock(struct node *node, int64_t skew_us)
 
 void node_flush(struct node *node)
 {
-    struct age_node *first;
+    while (!age_list_is_empty(&node->jobs_by_age)) {
+        struct job *job = container_of(age_list_first(&node->jobs_by_age), struct job, by_age);
 
-    while ((first = age_list_first(&node->jobs_by_age)) != NULL)
-        node_drop_job(container_of(first, struct job, by_age), GONE_DISCARDED);
+        node_drop_job(job, GONE_DISCARDED);
+    }
     queues_drop_all(node);
 }
 

@@ -180,10 +180,8 @@ void queues_rearm_idle_timers(struct node *node)
 
 void queues_free(struct node *node)
 {
-    struct age_node *first;
-
-    while ((first = age_list_first(&node->queues_by_age)) != NULL)
-        queue_free(container_of(first, struct queue, by_age));
+    while (!age_list_is_empty(&node->queues_by_age))
+        queue_free(container_of(age_list_first(&node->queues_by_age), struct queue, by_age));
 }
 
 /* ---- Blocked clients ---- */
@@ -291,11 +289,9 @@ void waiters_serve(struct node *node)
 
 void queues_drop_all(struct node *node)
 {
-    struct age_node *first;
-
     /* Unblocking a client can drop any of the queues that it waits on, so start over after each step. */
-    while ((first = age_list_first(&node->queues_by_age)) != NULL) {
-        struct queue *queue = container_of(first, struct queue, by_age);
+    while (!age_list_is_empty(&node->queues_by_age)) {
+        struct queue *queue = container_of(age_list_first(&node->queues_by_age), struct queue, by_age);
 
         if (queue->waiting_count > 0) {
             struct waiter *waiter = first_waiter(queue);
@@ -312,11 +308,15 @@ void queues_drop_all(struct node *node)
 
 void queue_pause(struct node *node, struct bytes name, unsigned pause)
 {
-    struct queue *queue = pause != 0 ? queue_find_or_create(node, name) : queue_find(node, name);
+    struct queue *queue;
 
     assert(pause <= PAUSED_ALL);
-    if (queue == NULL)
+
+    /* A queue that does not exist is already unpaused, so there is no need to create it. */
+    if (pause == 0 && queue_find(node, name) == NULL)
         return;
+
+    queue = queue_find_or_create(node, name);
     queue->pause = pause;
     arm_idle_timer(queue);
     if (queue->jobs.count > 0)
