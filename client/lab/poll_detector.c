@@ -18,27 +18,37 @@ static bool is_job_id(const char *text)
     return text[2 + DISQ_PREFIX_LEN] == '-' && text[DISQ_ID_LEN - 5] == '-';
 }
 
-static bool is_recent_job(const struct poll_detector *detector, const char *id)
+/* Records progress unless the bytes were seen before. */
+static void check_for_novelty(struct poll_detector *detector, const char *bytes, size_t size)
 {
-    for (size_t i = 0; i < RECENT_JOBS_MAX; i++) {
-        if (memcmp(detector->recent_jobs[i], id, DISQ_ID_LEN) == 0)
-            return true;
+    uint64_t hash = UINT64_C(0xcbf29ce484222325); /* FNV-1a */
+    size_t bit;
+
+    for (size_t i = 0; i < size; i++)
+        hash = (hash ^ (unsigned char)bytes[i]) * UINT64_C(0x100000001b3);
+    bit = (size_t)((hash ^ (hash >> 32)) % SEEN_BITS);
+
+    if (detector->seen[bit / 8] & (1u << (bit % 8)))
+        return;
+
+    /* A collision hides progress. At most half of the bits are set, so a long run of them is implausible. */
+    if (detector->seen_count == SEEN_BITS / 2) {
+        memset(detector->seen, 0, sizeof(detector->seen));
+        detector->seen_count = 0;
     }
-    return false;
+    detector->seen[bit / 8] |= (uint8_t)(1u << (bit % 8));
+    detector->seen_count++;
+
+    detector->stale_exchanges = 0;
+    detector->polled_us = 0;
 }
 
-/* Records progress if the bytes mention a job that was not seen recently. */
-static void look_for_progress(struct poll_detector *detector, const char *bytes, size_t size)
+/* Records progress if the bytes mention a new job. */
+static void check_for_new_jobs(struct poll_detector *detector, const char *bytes, size_t size)
 {
     for (size_t at = 0; at + DISQ_ID_LEN <= size; at++) {
-        if (!is_job_id(bytes + at) || is_recent_job(detector, bytes + at))
-            continue;
-
-        memcpy(detector->recent_jobs[detector->next_recent_job], bytes + at, DISQ_ID_LEN);
-        detector->next_recent_job = (detector->next_recent_job + 1) % RECENT_JOBS_MAX;
-        detector->stale_exchanges = 0;
-        detector->polled_us = 0;
-        return;
+        if (is_job_id(bytes + at))
+            check_for_novelty(detector, bytes + at, DISQ_ID_LEN);
     }
 }
 
@@ -49,11 +59,12 @@ void poll_detector_on_send(struct poll_detector *detector, const char *bytes, ss
 
     detector->empty_reads = 0;
     detector->is_awaiting_reply = true;
-    look_for_progress(detector, bytes, (size_t)result);
+    check_for_novelty(detector, bytes, (size_t)result);
 }
 
 void poll_detector_on_recv(struct poll_detector *detector, const char *bytes, ssize_t result)
 {
+    detector->has_read = true;
     if (result <= 0) {
         detector->empty_reads++;
         return;
@@ -64,7 +75,16 @@ void poll_detector_on_recv(struct poll_detector *detector, const char *bytes, ss
     if (detector->is_awaiting_reply)
         detector->stale_exchanges++;
     detector->is_awaiting_reply = false;
-    look_for_progress(detector, bytes, (size_t)result);
+    check_for_new_jobs(detector, bytes, (size_t)result);
+}
+
+static bool is_polling(const struct poll_detector *detector)
+{
+    /* A client that has stopped polling may read the clock many times before its next I/O resets the counts.
+     */
+    if (!detector->has_read)
+        return false;
+    return detector->empty_reads > FRUITLESS_POLLS_MAX || detector->stale_exchanges > FRUITLESS_POLLS_MAX;
 }
 
 int64_t poll_detector_on_clock_read(struct poll_detector *detector, int64_t now_us)
@@ -80,7 +100,7 @@ int64_t poll_detector_on_clock_read(struct poll_detector *detector, int64_t now_
     }
     detector->clock_reads++;
 
-    if (detector->empty_reads > FRUITLESS_POLLS_MAX || detector->stale_exchanges > FRUITLESS_POLLS_MAX) {
+    if (is_polling(detector)) {
         /* A step of a thousandth of the time spent polling limits the overshoot to that fraction. */
         step_us = MIN_POLL_STEP_US + detector->polled_us / 1000;
         detector->polled_us += step_us;
@@ -88,6 +108,7 @@ int64_t poll_detector_on_clock_read(struct poll_detector *detector, int64_t now_
         step_us = 1; /* the client may be spinning on the clock alone */
     }
 
+    detector->has_read = false;
     detector->now_us = now_us + step_us;
     return step_us;
 }

@@ -388,6 +388,53 @@ static void adding_and_consuming_many_jobs_takes_no_time(void **state)
     disq_free(client);
 }
 
+static void querying_many_queues_takes_no_time(void **state)
+{
+    struct mockd_lab *lab = *state;
+    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+
+    for (int i = 0; i < 1500; i++) {
+        char queue[32];
+
+        snprintf(queue, sizeof(queue), "tenant-%d", i);
+        assert_int_equal(disq_qlen(client, queue, 0, NULL), 0);
+    }
+    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US);
+    disq_free(client);
+}
+
+static void starting_calls_after_polling_takes_no_time(void **state)
+{
+    struct mockd_lab *lab = *state;
+    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+    int64_t start_us;
+
+    for (int i = 0; i < 1100; i++)
+        assert_int_equal(disq_qlen(client, "q", 0, NULL), 0);
+    start_us = disq_now_us(client);
+    assert_true(start_us > MOCKD_EPOCH_US);
+
+    for (int i = 0; i < 100; i++)
+        assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
+    assert_int_equal(mockd_now_us(lab->cluster), start_us);
+    disq_free(client);
+}
+
+static void peeking_at_many_jobs_repeatedly_is_polling(void **state)
+{
+    enum { JOBS = 70 };
+    struct mockd_lab *lab = *state;
+    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+
+    for (int i = 0; i < JOBS; i++)
+        assert_int_equal(
+            disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){.replicate = 1}, NULL), 0);
+    for (int i = 0; i < 1100; i++)
+        assert_int_equal(disq_qpeek(client, "q", 0, JOBS, NULL), 0);
+    assert_true(mockd_now_us(lab->cluster) > MOCKD_EPOCH_US);
+    disq_free(client);
+}
+
 static void assert_polling_aborts(void *ctx)
 {
     int status = 0;
@@ -475,6 +522,9 @@ int main(void)
         MEMORY_TEST(sending_many_calls_takes_no_time),
         MEMORY_TEST(adding_and_consuming_many_jobs_takes_no_time),
         LIBEVENT_TEST(adding_and_consuming_many_jobs_takes_no_time),
+        MEMORY_TEST(querying_many_queues_takes_no_time),
+        MEMORY_TEST(starting_calls_after_polling_takes_no_time),
+        MEMORY_TEST(peeking_at_many_jobs_repeatedly_is_polling),
         MEMORY_TEST(endless_polling_aborts_with_message),
         cmocka_unit_test(unused_fault_is_reported),
         MEMORY_TEST(misspelled_step_prints_suggestion),

@@ -9,8 +9,8 @@
  *     struct disq *client = disq_new(&(struct disq_options){.nodes = "A,B", .env = &lab->env});
  *
  * Time advances while a client is blocked and during mockd_advance. So that a busy-polling loop cannot stall
- * the clock, it also advances once clients have polled a thousand times without adding, receiving or
- * acknowledging a new job. Clients that do make progress take no time, until they have read the clock a
+ * the clock, it also advances once clients have polled a thousand times without sending a new request or
+ * hearing of a new job. Clients that do make progress take no time, until they have read the clock a
  * million times without blocking. Each further reading takes 1 us.
  *
  * Nodes are addressed by name, or by the host and port reported by HELLO. Use a lab and its clients from only
