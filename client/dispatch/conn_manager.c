@@ -324,6 +324,17 @@ void disq_conns_drop(struct disq *client, struct disq_conn *conn, int reason)
     disq_conn_close(conn, disq_get_env(client));
 }
 
+static bool is_unresponsive(const struct disq *client, const struct disq_conn *conn)
+{
+    enum { SILENCE_MAX_US = 250000 };
+
+    if (conn->expected == NULL)
+        return false;
+
+    /* A node that is working through a backlog owes replies, but keeps sending them. */
+    return !conn->is_ready || client->now_us - conn->used_at_us > SILENCE_MAX_US;
+}
+
 void disq_conns_drop_unresponsive(struct disq *client, int64_t avoid_until_us)
 {
     struct disq_conn *next;
@@ -332,7 +343,7 @@ void disq_conns_drop_unresponsive(struct disq *client, int64_t avoid_until_us)
         struct disq_node *node = conn->node;
 
         next = conn->next; /* `conn` may be freed below */
-        if (conn->expected == NULL)
+        if (!is_unresponsive(client, conn))
             continue;
 
         node->connect_deadline_us = client->now_us; /* leaves no time for the node's other addresses */

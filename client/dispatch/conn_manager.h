@@ -24,8 +24,8 @@ bool disq_conns_flush(struct disq *client);
 /* Closes and frees a connection, and reports `reason` to its outstanding requests. */
 void disq_conns_drop(struct disq *client, struct disq_conn *conn, int reason);
 
-/* Times out every connection that is awaiting a reply. Discovery then prefers other nodes, and requests that
- * are routed to those nodes use their fallback until `avoid_until_us`. */
+/* Times out every connection that is awaiting a reply and has gone silent. Discovery then prefers other
+ * nodes, and requests that are routed to those nodes use their fallback until `avoid_until_us`. */
 void disq_conns_drop_unresponsive(struct disq *client, int64_t avoid_until_us);
 
 /* Returns true if the node has a usable connection. An idle connection is checked first and closed if it is

@@ -8,8 +8,8 @@
  * 1. The worker fetches no more jobs, and waits for the application to finish those that it holds.
  * 2. It then drains: it waits for its calls and retries any acknowledgments that fail. The deadline is
  *    poll_ms plus DISQ_GRACE_US after the stop request, but at least DISQ_GRACE_US after draining starts.
- * 3. When half of DISQ_GRACE_US is left, any node that still owes a reply is considered unresponsive, and the
- *    acknowledgments go to another node.
+ * 3. When half of DISQ_GRACE_US is left, any node that owes a reply and has gone silent is considered
+ *    unresponsive, and the acknowledgments go to another node.
  * 4. At the deadline, the worker cancels its calls and leaves the remaining jobs for Disque to redeliver.
  *
  * If the last GETJOB returns jobs, the worker goes back to the first step. */

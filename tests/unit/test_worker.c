@@ -510,6 +510,23 @@ TEST_WITH(stopping_worker_acks_on_another_node, setup, teardown, struct fixture 
     assert_string_equal(show.state, "acked");
 }
 
+/* The dead letters take 1920 ms, so A is still replying when the worker gives up on unresponsive nodes. */
+TEST_WITH(stopping_worker_keeps_slow_node, setup, teardown, struct fixture *f)
+{
+    enum { JOBS = 16 };
+
+    for (int i = 0; i < JOBS; i++)
+        add_job(f, "x", (struct disq_addjob_options){0});
+    assert_int_equal(mockd_step(f->lab->cluster, "fault any on ADDJOB x16 : delay 120ms", NULL), 0);
+    f->handler.outcomes[0] = DISQ_JOB_DEAD;
+    f->handler.stop_after = 1;
+    new_worker(f, (struct disq_worker_options){.dead_queue = "dead"});
+
+    assert_int_equal(disq_worker_run(f->worker), 0);
+    assert_int_equal(disq_worker_get_counts(f->worker).dead, JOBS);
+    assert_int_equal(disq_worker_get_counts(f->worker).unacked, 0);
+}
+
 /* The deadline for stopping must not cut short the application's own work. */
 TEST_WITH(stopping_worker_waits_for_slow_handler, setup, teardown, struct fixture *f)
 {

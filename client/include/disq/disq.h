@@ -866,10 +866,13 @@ int64_t disq_worker_next_deadline(struct disq_worker *worker);
  * handler or another thread.
  *
  * Stopping takes up to poll_ms, which Disque can overrun by 100 ms, or up to poll_ms plus 1.5 s if any or all
- * nodes are unresponsive or failing. The worker always waits for your handler and for pending jobs, and then
- * takes up to 1.5 s after the last of them. Only a blocking host name lookup can exceed these limits; see
- * disq_use_event_loop. If a node does not confirm an acknowledgment in time, the worker tries another. Disque
- * redelivers any job whose outcome was not sent. */
+ * nodes are slow, unresponsive or failing. The worker always waits for your handler and for pending jobs, and
+ * then takes up to 1.5 s after the last of them. Only a blocking host name lookup can exceed these limits;
+ * see disq_use_event_loop. If a node does not confirm an acknowledgment in time, the worker tries another.
+ * Disque redelivers any job whose outcome was not sent.
+ *
+ * The limits apply even if a healthy cluster needs longer, as it may for thousands of outcomes at once. Keep
+ * max_in_flight below the number of outcomes that your cluster accepts in half a second. */
 void disq_worker_stop(struct disq_worker *worker);
 
 /* Reports the outcome of a job whose handler returned DISQ_JOB_PENDING. Call disq_worker_step or
