@@ -348,17 +348,10 @@ TEST(jobs_are_followed_however_they_are_added)
     }
 }
 
-/* See tests/system/test_verdicts.c, which applies these variations to the other checks. */
+/* Applies the variations of tests/system/test_verdicts.c, except for pruning, which survive disables. */
 TEST(outcome_does_not_change_as_evidence_ages)
 {
-    static const char *const variations[] = {
-        "",
-        /* More jobs than the ledger keeps by default. They are cheap, because their IDs are not returned. */
-        "fault noise always : execute-then error -ERR\n"
-        "repeat 4200\nA.noise> ADDJOB noise x 0 TTL 1\n  -ERR\nend\nwait 5s\n",
-        "wait 3d\n",
-        "stop A\nrestart A\n",
-    };
+    static const char *const variations[] = {"", "wait 3d\n", "stop A\nrestart A\n"};
     struct fixture *f = *state;
 
     for (size_t i = 0; i < ARRAY_LEN(variations); i++) {
