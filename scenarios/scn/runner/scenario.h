@@ -61,6 +61,7 @@ struct scenario {
     int mock_only_line; /* line of the first step that requires a simulated cluster, or 0 */
 };
 
+/* Returns the index of the client with the given name, or -1 if there is none. */
 int scenario_find_client(const struct scenario *scenario, struct bytes name);
 
 /* Adds a client and returns its index. The name must not already be in use. */

@@ -29,41 +29,65 @@ static int is_visible_dirent(const struct dirent *entry)
 
 /* Adds a file, or recursively adds the .scn files in a directory. Symbolic links to directories are followed
  * only at the top level. */
-static int add_path(struct files *files, const char *path, bool is_nested)
+static void add_file(struct files *files, const char *path)
+{
+    files->paths = xrealloc(files->paths, (files->count + 1) * sizeof(*files->paths));
+    files->paths[files->count++] = xmemdup(path, strlen(path) + 1);
+}
+
+static int add_directory(struct files *files, const char *path);
+
+/* Adds a directory entry if it is a .scn file or a subdirectory. Returns 0 or an errno value. */
+static int add_entry(struct files *files, const char *path)
 {
     const char *extension = strrchr(path, '.');
-    struct dirent **entries;
     struct stat status;
-    int count, rc = 0;
 
-    if ((is_nested ? lstat : stat)(path, &status) != 0)
+    if (lstat(path, &status) != 0) /* following links to directories could recurse forever */
         return errno;
-    if (!S_ISDIR(status.st_mode)) {
-        if (is_nested && (extension == NULL || strcmp(extension, ".scn") != 0))
-            return 0;
-        files->paths = xrealloc(files->paths, (files->count + 1) * sizeof(*files->paths));
-        files->paths[files->count++] = xmemdup(path, strlen(path) + 1);
-        return 0;
-    }
-    count = scandir(path, &entries, is_visible_dirent, compare_names);
+    if (S_ISDIR(status.st_mode))
+        return add_directory(files, path);
+
+    if (extension != NULL && strcmp(extension, ".scn") == 0)
+        add_file(files, path);
+    return 0;
+}
+
+/* Recursively adds the .scn files in a directory, in name order. Returns 0 or an errno value. */
+static int add_directory(struct files *files, const char *path)
+{
+    struct dirent **entries;
+    int count = scandir(path, &entries, is_visible_dirent, compare_names);
+    int rc = 0;
+
     if (count < 0)
         return errno;
-    for (int i = 0; i < count; i++) {
-        struct buffer entry = {0};
 
-        buffer_printf(&entry, "%s/%s", path, entries[i]->d_name);
-        if (rc == 0)
-            rc = add_path(files, entry.data, true);
-        buffer_fini(&entry);
-        free(entries[i]);
+    for (int i = 0; i < count && rc == 0; i++) {
+        struct buffer entry_path = {0};
+
+        buffer_printf(&entry_path, "%s/%s", path, entries[i]->d_name);
+        rc = add_entry(files, entry_path.data);
+        buffer_fini(&entry_path);
     }
+
+    for (int i = 0; i < count; i++)
+        free(entries[i]);
     free(entries);
     return rc;
 }
 
 int files_add(struct files *files, const char *path)
 {
-    return add_path(files, path, false);
+    struct stat status;
+
+    if (stat(path, &status) != 0)
+        return errno;
+    if (S_ISDIR(status.st_mode))
+        return add_directory(files, path);
+
+    add_file(files, path);
+    return 0;
 }
 
 struct scenario *make_invalid_scenario(const char *path, const char *reason)
@@ -79,8 +103,12 @@ struct scenario *load_scenario(const char *path)
 {
     struct buffer content = {0};
     int rc = cli_read_file(path, &content);
-    struct scenario *scenario = rc == 0 ? parse_scenario(path, content.data, content.size)
-                                        : make_invalid_scenario(path, strerror(rc));
+    struct scenario *scenario;
+
+    if (rc == 0)
+        scenario = parse_scenario(path, content.data, content.size);
+    else
+        scenario = make_invalid_scenario(path, strerror(rc));
 
     buffer_fini(&content);
     return scenario;

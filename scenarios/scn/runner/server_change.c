@@ -12,7 +12,7 @@
  * REPLY is not harmless, because scn needs the ADDJOB replies in order to delete the jobs afterwards. */
 static const struct {
     const char *command;
-    const char *harmless[5];
+    const char *harmless[5]; /* NULL-terminated */
 } commands[] = {
     {"bgrewriteaof", {NULL}},
     {"client", {"getname", "list", "setname"}},
@@ -31,6 +31,7 @@ static struct bytes next_word(struct bytes *text)
 
     while (text->size > 0 && !isalpha((unsigned char)text->data[0]))
         *text = bytes_skip_prefix(*text, 1);
+
     letters = (struct bytes){text->data, 0};
     while (letters.size < text->size && isalpha((unsigned char)letters.data[letters.size]))
         letters.size++;
@@ -40,20 +41,31 @@ static struct bytes next_word(struct bytes *text)
 
 /* Returns true if the command `name` changes server state. `rest` is the text after the name. If `rest` is
  * empty, `name` is matched as a prefix, because a later write may complete it. */
+static bool is_one_of(struct bytes word, const char *const *list)
+{
+    for (size_t i = 0; list[i] != NULL; i++) {
+        if (bytes_equal_text_nocase(word, list[i]))
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if the command `name` changes server state. `rest` is the text after the name. If `rest` is
+ * empty, `name` is matched as a prefix, because a later write may complete it. */
 static bool is_mutating_command(struct bytes name, struct bytes rest)
 {
-    bool is_complete = rest.size > 0;
-    struct bytes word = next_word(&rest);
+    bool may_be_partial = rest.size == 0;
+    struct bytes subcommand = next_word(&rest);
 
-    for (size_t i = 0; i < ARRAY_LEN(commands) && name.size > 0; i++) {
-        const char *const *harmless = commands[i].harmless;
+    if (name.size == 0)
+        return false;
 
-        if (strncasecmp(commands[i].command, name.data, name.size) != 0 ||
-            (is_complete && commands[i].command[name.size] != '\0'))
-            continue;
-        while (*harmless != NULL && !bytes_equal_text_nocase(word, *harmless))
-            harmless++;
-        return *harmless == NULL;
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
+        const char *command = commands[i].command;
+        bool is_prefix = strncasecmp(command, name.data, name.size) == 0;
+
+        if (is_prefix && (may_be_partial || strlen(command) == name.size))
+            return !is_one_of(subcommand, commands[i].harmless);
     }
     return false;
 }
@@ -72,22 +84,35 @@ static bool has_mutating_command(struct bytes lines)
     return false;
 }
 
+/* Returns true if the step sends, or might send, a command that changes server state. */
 static bool is_mutating_step(const struct step *step)
 {
     const struct words *words = &step->words;
     const struct vars no_vars = {0};
+    bool is_send = step->kind->run == run_send_step;
+    bool is_raw = step->kind->run == run_raw_step;
+    bool is_call = step->kind->run == run_call_step;
+    size_t name_index = 0;
     struct buffer text = {0};
-    bool is_call = step->kind->run == run_call_step, is_mutating;
-    size_t first = is_call && words->count > 1 && word_equals(&words->list[0], "command");
+    bool is_mutating;
 
-    if (step->kind->run != run_send_step && step->kind->run != run_raw_step && !is_call)
+    if (!is_send && !is_raw && !is_call)
         return false;
-    for (size_t i = first; i < words->count; i++) {
+
+    /* In `w: command CONFIG SET ...`, the name of the command is the call's first argument. */
+    if (is_call && words->count > 1 && word_equals(&words->list[0], "command"))
+        name_index = 1;
+
+    /* A name that contains a variable could turn out to be any command. */
+    if (!is_raw && !word_is_literal(&words->list[name_index]))
+        return true;
+
+    for (size_t i = name_index; i < words->count; i++) {
+        if (i > name_index)
+            buffer_add_char(&text, ' ');
         word_expand(&words->list[i], &no_vars, &text);
-        buffer_add_text(&text, i + 1 < words->count ? " " : "");
     }
-    is_mutating = (step->kind->run != run_raw_step && !word_is_literal(&words->list[first])) ||
-                  has_mutating_command(buffer_bytes(&text));
+    is_mutating = has_mutating_command(buffer_bytes(&text));
     buffer_fini(&text);
     return is_mutating;
 }

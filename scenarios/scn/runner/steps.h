@@ -68,6 +68,7 @@ struct line_kind {
     const char *usage; /* syntax summary, or NULL if mockd_step_usage provides it */
 };
 
+/* Returns the kind of step with the given subject and keyword or operator, or NULL if there is none. */
 const struct line_kind *line_kind_find(enum line_subject subject, struct bytes word);
 
 /* Returns the usage string of the step kind at `index` (including mockd's), or NULL if out of range. */
