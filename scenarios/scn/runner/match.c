@@ -14,7 +14,7 @@ enum { SHOWN_MAX = 60 }; /* maximum number of bytes of a value to show in a mess
 
 struct match_state {
     struct vars *vars;
-    int tries;
+    int tries; /* number of times that a set pattern has backtracked */
 };
 
 static bool match_value(struct match_state *m, const struct pattern *pattern, const struct value *value);
@@ -32,100 +32,136 @@ static bool match_bulk(const struct word *string, const struct vars *vars, struc
 
 const char *vars_find_job_name(const struct vars *vars, struct bytes id)
 {
-    for (size_t i = 0; i < vars->count && id.size == DISQ_ID_LEN && bytes_has_prefix(id, "D-"); i++)
+    if (id.size != DISQ_ID_LEN || !bytes_has_prefix(id, "D-"))
+        return NULL;
+
+    for (size_t i = 0; i < vars->count; i++) {
         if (bytes_equal(buffer_bytes(&vars->entries[i].value), id))
             return vars->entries[i].name.data;
+    }
     return NULL;
 }
 
-/* Matches a string, status or integer against a variable, binding the variable if it is unbound. Refuses to
- * bind a job ID to a second variable, because the second name is probably a typo. */
+/* Matches a string, status or integer against a variable, binding the variable if it is unbound. */
 static bool match_variable(struct vars *vars, struct bytes name, const struct value *value)
 {
-    struct bytes text = value->text, bound;
     char digits[24];
+    struct bytes text;
+    struct bytes bound;
 
-    if (value->kind == VALUE_INTEGER) {
+    if (value->kind == VALUE_BULK || value->kind == VALUE_STATUS) {
+        text = value->text;
+    } else if (value->kind == VALUE_INTEGER) {
         snprintf(digits, sizeof(digits), "%" PRId64, value->integer);
         text = bytes_of(digits);
-    } else if (value->kind != VALUE_BULK && value->kind != VALUE_STATUS) {
+    } else {
         return false;
     }
+
     if (vars_get(vars, name, &bound))
         return bytes_equal(bound, text);
+
+    /* A second name for the same job ID is probably a typo. */
     if (vars_find_job_name(vars, text) != NULL)
         return false;
+
     vars_bind(vars, name, text);
     return true;
 }
 
-/* Matches each pattern item, starting at index `i`, to a distinct array element, using backtracking. */
-static bool match_items_in_any_order(struct match_state *m, const struct pattern *pattern, size_t i,
+/* Matches each pattern item from index `first` on to a distinct array element, using backtracking. `is_used`
+ * marks the elements that the earlier items have taken. */
+static bool match_items_in_any_order(struct match_state *m, const struct pattern *pattern, size_t first,
                                      const struct value *value, bool *is_used)
 {
     size_t mark = vars_checkpoint(m->vars);
 
-    if (i == pattern->count)
+    if (first == pattern->count)
         return true;
-    for (size_t j = 0; j < value->count && m->tries < TRIES_MAX; j++) {
-        if (is_used[j])
+
+    for (size_t i = 0; i < value->count && m->tries < TRIES_MAX; i++) {
+        if (is_used[i])
             continue;
-        if (match_value(m, &pattern->items[i], &value->items[j])) {
-            is_used[j] = true;
-            if (match_items_in_any_order(m, pattern, i + 1, value, is_used))
+
+        if (match_value(m, &pattern->items[first], &value->items[i])) {
+            is_used[i] = true;
+            if (match_items_in_any_order(m, pattern, first + 1, value, is_used))
                 return true;
-            is_used[j] = false;
+            is_used[i] = false;
             m->tries++;
         }
-        vars_rollback(m->vars, mark);
+        vars_rollback(m->vars, mark); /* even a failed match may have bound variables */
     }
     return false;
 }
 
-/* Returns the value to compare with pattern item `i`. For an array, this is element `i`. For a map, it is the
- * value of the matching key. Returns NULL if the value is missing or multiple keys match. */
-static const struct value *find_item(struct match_state *m, const struct pattern *pattern, size_t i,
-                                     const struct value *value)
+/* Looks up `key` in `map`, an array of alternating keys and values. Returns NULL unless exactly one key
+ * matches. */
+static const struct value *find_map_value(struct match_state *m, const struct pattern *key,
+                                          const struct value *map)
 {
     const struct value *found = NULL;
 
-    if (pattern->kind != PATTERN_MAP)
-        return i < value->count ? &value->items[i] : NULL;
-    for (size_t j = 0; j + 1 < value->count; j += 2) {
-        if (value->items[j].kind != VALUE_BULK || !match_value(m, &pattern->items[i], &value->items[j]))
+    for (size_t i = 0; i + 1 < map->count; i += 2) {
+        if (map->items[i].kind != VALUE_BULK || !match_value(m, key, &map->items[i]))
             continue;
         if (found != NULL)
             return NULL;
-        found = &value->items[j + 1];
+        found = &map->items[i + 1];
     }
     return found;
 }
 
-static bool match_collection(struct match_state *m, const struct pattern *pattern, const struct value *value)
+static bool match_array(struct match_state *m, const struct pattern *pattern, const struct value *value)
 {
-    size_t step = pattern->kind == PATTERN_MAP ? 2 : 1;
-    bool is_match = value->count % step == 0 && (value->count == pattern->count || pattern->has_more);
+    if (value->count != pattern->count && !pattern->has_more)
+        return false;
 
-    if (is_match && pattern->kind == PATTERN_SET) {
-        bool *is_used = xcalloc(value->count, sizeof(*is_used));
-
-        is_match = match_items_in_any_order(m, pattern, 0, value, is_used);
-        free(is_used);
-        return is_match;
+    for (size_t i = 0; i < pattern->count; i++) {
+        if (i >= value->count || !match_value(m, &pattern->items[i], &value->items[i]))
+            return false;
     }
-    for (size_t i = 0; i < pattern->count && is_match; i += step) {
-        const struct value *item = find_item(m, pattern, i, value);
+    return true;
+}
 
-        is_match = item != NULL && match_value(m, &pattern->items[i + step - 1], item);
-    }
+static bool match_set(struct match_state *m, const struct pattern *pattern, const struct value *value)
+{
+    bool *is_used;
+    bool is_match;
+
+    if (value->count != pattern->count && !pattern->has_more)
+        return false;
+
+    is_used = xcalloc(value->count, sizeof(*is_used));
+    is_match = match_items_in_any_order(m, pattern, 0, value, is_used);
+    free(is_used);
     return is_match;
 }
 
+/* Matches a map pattern. The items of both the pattern and the value are alternating keys and values. */
+static bool match_map(struct match_state *m, const struct pattern *pattern, const struct value *value)
+{
+    if (value->count % 2 != 0)
+        return false;
+    if (value->count != pattern->count && !pattern->has_more)
+        return false;
+
+    for (size_t i = 0; i < pattern->count; i += 2) {
+        const struct value *found = find_map_value(m, &pattern->items[i], value);
+
+        if (found == NULL || !match_value(m, &pattern->items[i + 1], found))
+            return false;
+    }
+    return true;
+}
+
+/* Returns true if `value` matches `pattern`. Variables may be bound even if the match fails, so the caller
+ * must roll them back. */
 static bool match_value(struct match_state *m, const struct pattern *pattern, const struct value *value)
 {
     enum value_kind kind = value->kind;
-    struct bytes line = value->text;
-    char error[REGEX_ERROR_SIZE];
+    struct bytes error_line = value->text;
+    char ignored_error[REGEX_ERROR_SIZE];
 
     switch (pattern->kind) {
     case PATTERN_ANY:
@@ -140,7 +176,7 @@ static bool match_value(struct match_state *m, const struct pattern *pattern, co
         return kind == VALUE_BULK && match_bulk(&pattern->string, m->vars, value->text);
     case PATTERN_REGEX:
         return (kind == VALUE_BULK || kind == VALUE_STATUS) &&
-               regex_matches(&pattern->string, m->vars, value->text, error);
+               regex_matches(&pattern->string, m->vars, value->text, ignored_error);
     case PATTERN_NAME:
         return match_variable(m->vars, pattern->text, value);
     case PATTERN_STATUS:
@@ -149,14 +185,16 @@ static bool match_value(struct match_state *m, const struct pattern *pattern, co
         return kind == VALUE_STATUS && match_variable(m->vars, pattern->text, value);
     case PATTERN_ERROR:
         return kind == VALUE_ERROR && bytes_equal(pattern->text, value->text);
-    case PATTERN_ERROR_CODE:
-        return kind == VALUE_ERROR && bytes_equal(pattern->text, bytes_next_token(&line, ' '));
+    case PATTERN_ERROR_CODE: /* the code is the first word of the error */
+        return kind == VALUE_ERROR && bytes_equal(pattern->text, bytes_next_token(&error_line, ' '));
     case PATTERN_FAILURE:
         return kind == VALUE_FAILURE && bytes_equal(pattern->text, value->text);
     case PATTERN_ARRAY:
+        return kind == VALUE_ARRAY && match_array(m, pattern, value);
     case PATTERN_SET:
+        return kind == VALUE_ARRAY && match_set(m, pattern, value);
     case PATTERN_MAP:
-        return kind == VALUE_ARRAY && match_collection(m, pattern, value);
+        return kind == VALUE_ARRAY && match_map(m, pattern, value);
     }
     return false;
 }
@@ -179,15 +217,21 @@ struct position {
     struct buffer path;
 };
 
+/* Appends at most SHOWN_MAX bytes of `text`, followed by an ellipsis if any were omitted. */
 static void append_truncated_text(struct buffer *out, struct bytes text)
 {
-    size_t size = text.size;
+    size_t size = SHOWN_MAX;
 
-    if (size > SHOWN_MAX)
-        for (size = SHOWN_MAX; size > 0 && ((unsigned char)text.data[size] & 0xc0) == 0x80;)
-            size--;
-    buffer_add_bytes(out, (struct bytes){text.data, size});
-    buffer_add_text(out, size < text.size ? "…" : "");
+    if (text.size <= SHOWN_MAX) {
+        buffer_add_bytes(out, text);
+        return;
+    }
+
+    /* Do not cut a UTF-8 character in two. Continuation bytes have the form 10xxxxxx. */
+    while (size > 0 && ((unsigned char)text.data[size] & 0xc0) == 0x80)
+        size--;
+    buffer_add(out, text.data, size);
+    buffer_add_text(out, "…");
 }
 
 /* Describes a mismatch in which the pattern or the value is a scalar. Appends nothing for a top-level
@@ -203,6 +247,7 @@ static void explain_value(const struct position *position, const struct vars *va
     }
     if (position->path.size == 0)
         return;
+
     value_print(position->value, &got);
     buffer_printf(out, "at %s: expected ", position->path.data);
     append_truncated_text(out, position->pattern->source);
@@ -213,28 +258,43 @@ static void explain_value(const struct position *position, const struct vars *va
     buffer_fini(&got);
 }
 
-/* Descends into the first array element or map value that does not match. Returns false if there is none. */
-static bool find_mismatched_child(struct position *position, struct vars *vars)
+/* Moves `position` to the first element that does not match its array pattern. Returns false if there is
+ * none. */
+static bool enter_mismatched_element(struct position *position, struct vars *vars)
 {
     const struct pattern *pattern = position->pattern;
     const struct value *value = position->value;
-    bool is_map = pattern->kind == PATTERN_MAP;
 
-    if (value->kind != VALUE_ARRAY || (!is_map && pattern->kind != PATTERN_ARRAY))
-        return false;
-    for (size_t i = 0; i < pattern->count; i += is_map ? 2 : 1) {
-        const struct pattern *expected = &pattern->items[is_map ? i + 1 : i];
-        const struct value *got = find_item(&(struct match_state){.vars = vars}, pattern, i, value);
+    for (size_t i = 0; i < pattern->count && i < value->count; i++) {
+        if (pattern_matches(&pattern->items[i], &value->items[i], vars))
+            continue;
+
+        buffer_printf(&position->path, "[%zu]", i);
+        position->pattern = &pattern->items[i];
+        position->value = &value->items[i];
+        return true;
+    }
+    return false;
+}
+
+/* Moves `position` to the first value that does not match its map pattern, skipping keys that are missing.
+ * Returns false if there is none. */
+static bool enter_mismatched_map_value(struct position *position, struct vars *vars)
+{
+    const struct pattern *pattern = position->pattern;
+
+    for (size_t i = 0; i < pattern->count; i += 2) {
+        struct match_state m = {.vars = vars};
+        const struct pattern *key = &pattern->items[i];
+        const struct pattern *expected = &pattern->items[i + 1];
+        const struct value *got = find_map_value(&m, key, position->value);
 
         if (got == NULL || pattern_matches(expected, got, vars))
             continue;
-        if (is_map) {
-            buffer_add_char(&position->path, '[');
-            append_truncated_text(&position->path, pattern->items[i].source);
-            buffer_add_char(&position->path, ']');
-        } else {
-            buffer_printf(&position->path, "[%zu]", i);
-        }
+
+        buffer_add_char(&position->path, '[');
+        append_truncated_text(&position->path, key->source);
+        buffer_add_char(&position->path, ']');
         position->pattern = expected;
         position->value = got;
         return true;
@@ -242,24 +302,43 @@ static bool find_mismatched_child(struct position *position, struct vars *vars)
     return false;
 }
 
+/* Moves `position` one level closer to the mismatch. Returns false if it cannot go deeper, which includes a
+ * set pattern, because its items do not correspond to particular elements. */
+static bool enter_mismatched_child(struct position *position, struct vars *vars)
+{
+    if (position->value->kind != VALUE_ARRAY)
+        return false;
+    if (position->pattern->kind == PATTERN_ARRAY)
+        return enter_mismatched_element(position, vars);
+    if (position->pattern->kind == PATTERN_MAP)
+        return enter_mismatched_map_value(position, vars);
+    return false;
+}
+
 /* Returns the first set item or map key in `pattern` that matches no element of `value`, or NULL. */
 static const struct pattern *find_unmatched_item(const struct pattern *pattern, const struct value *value,
                                                  struct vars *vars)
 {
-    size_t step = pattern->kind == PATTERN_MAP ? 2 : 1;
+    size_t stride = pattern->kind == PATTERN_MAP ? 2 : 1; /* in a map, every other item is a key */
 
-    for (size_t i = 0; pattern->kind != PATTERN_ARRAY && i < pattern->count; i += step) {
-        size_t mark = vars_checkpoint(vars), j = 0;
+    if (pattern->kind == PATTERN_ARRAY)
+        return NULL;
 
-        while (j < value->count && !pattern_matches(&pattern->items[i], &value->items[j], vars))
-            j += step;
+    for (size_t i = 0; i < pattern->count; i += stride) {
+        size_t mark = vars_checkpoint(vars);
+        bool is_found = false;
+
+        for (size_t j = 0; j < value->count && !is_found; j += stride)
+            is_found = pattern_matches(&pattern->items[i], &value->items[j], vars);
         vars_rollback(vars, mark);
-        if (j >= value->count)
+
+        if (!is_found)
             return &pattern->items[i];
     }
     return NULL;
 }
 
+/* Describes why an array does not match a collection pattern: an item is missing, or the size is wrong. */
 static void explain_array(const struct position *position, struct vars *vars, struct buffer *out)
 {
     const struct pattern *pattern = position->pattern;
@@ -267,14 +346,22 @@ static void explain_array(const struct position *position, struct vars *vars, st
 
     if (position->path.size > 0)
         buffer_printf(out, "at %s: ", position->path.data);
+
     if (missing != NULL) {
         buffer_add_text(out, "missing ");
         append_truncated_text(out, missing->source);
-    } else {
-        buffer_printf(out, "expected %zu element%s%s, got %zu", pattern->count,
-                      pattern->count == 1 ? "" : "s", pattern->has_more ? " or more" : "",
-                      position->value->count);
+        return;
     }
+
+    buffer_printf(out, "expected %zu element%s", pattern->count, pattern->count == 1 ? "" : "s");
+    if (pattern->has_more)
+        buffer_add_text(out, " or more");
+    buffer_printf(out, ", got %zu", position->value->count);
+}
+
+static bool is_collection(const struct pattern *pattern)
+{
+    return pattern->kind == PATTERN_ARRAY || pattern->kind == PATTERN_SET || pattern->kind == PATTERN_MAP;
 }
 
 void pattern_explain(const struct pattern *pattern, const struct value *value, struct vars *vars,
@@ -283,12 +370,15 @@ void pattern_explain(const struct pattern *pattern, const struct value *value, s
     struct position position = {.pattern = pattern, .value = value};
     size_t mark = vars_checkpoint(vars);
 
-    while (find_mismatched_child(&position, vars))
+    /* Descend to the innermost mismatch. */
+    while (enter_mismatched_child(&position, vars))
         continue;
-    if (position.value->kind == VALUE_ARRAY && position.pattern->kind >= PATTERN_ARRAY)
+
+    if (position.value->kind == VALUE_ARRAY && is_collection(position.pattern))
         explain_array(&position, vars, out);
     else
         explain_value(&position, vars, out);
-    vars_rollback(vars, mark);
+
+    vars_rollback(vars, mark); /* the items that did match may have bound variables */
     buffer_fini(&position.path);
 }

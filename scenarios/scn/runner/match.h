@@ -6,6 +6,7 @@
 
 #include "mockd/base/pattern.h"
 
+/* Returns the name of the variable bound to `id`, or NULL if there is none or `id` is not a job ID. */
 const char *vars_find_job_name(const struct vars *vars, struct bytes id);
 
 /* Returns true if `value` matches `pattern`. New variables are bound only if the whole pattern matches. A job
