@@ -39,31 +39,52 @@ struct call_args {
     } options;
 };
 
+static bool parse_pause_mode(struct bytes text, int64_t *mode)
+{
+    static const char *const names[] = {"none", "in", "out", "all"}; /* indexed by disq_pause mode */
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (bytes_equal_text(text, names[i])) {
+            *mode = (int64_t)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Parses a duration as a number of units of `unit_us`. Returns false unless that number is whole. */
+static bool parse_duration_in_units(struct bytes text, int64_t unit_us, int64_t *units)
+{
+    struct cursor cursor = {0};
+    int64_t duration_us;
+
+    if (!cursor_parse_duration(&cursor, text, &duration_us))
+        return false;
+    *units = duration_us / unit_us;
+    return duration_us % unit_us == 0;
+}
+
 /* Parses `text` into `field` (bool for TEXT_BOOL, otherwise int64_t). Returns false if `text` is invalid. */
 static bool parse_text(enum text_type type, struct bytes text, void *field)
 {
-    static const char *const pauses[] = {"none", "in", "out", "all"}; /* indexed by disq_pause mode */
-    int64_t unit_us = text_types[type].unit_us, *number = field;
-    struct cursor cursor = {0};
+    struct cursor cursor = {0}; /* collects an error message, which the caller replaces with its own */
 
-    if (type == TEXT_ANY)
+    switch (type) {
+    case TEXT_ANY:
         return true;
-    if (type == TEXT_BOOL) {
+    case TEXT_BOOL:
         *(bool *)field = bytes_equal_text(text, "yes");
         return bytes_equal_text(text, "yes") || bytes_equal_text(text, "no");
+    case TEXT_PAUSE:
+        return parse_pause_mode(text, field);
+    case TEXT_NUMBER:
+        return cursor_parse_bounded_integer(&cursor, text, "", INT64_MIN, INT64_MAX, field);
+    case TEXT_US:
+    case TEXT_MS:
+    case TEXT_S:
+        return parse_duration_in_units(text, text_types[type].unit_us, field);
     }
-    if (type == TEXT_PAUSE) {
-        for (*number = 0; *number < (int64_t)ARRAY_LEN(pauses); ++*number)
-            if (bytes_equal_text(text, pauses[*number]))
-                return true;
-        return false;
-    }
-    if (type == TEXT_NUMBER)
-        return cursor_parse_bounded_integer(&cursor, text, "", INT64_MIN, INT64_MAX, number);
-    if (!cursor_parse_duration(&cursor, text, number) || *number % unit_us != 0)
-        return false;
-    *number /= unit_us;
-    return true;
+    return false;
 }
 
 struct call {
@@ -171,6 +192,7 @@ static struct value job_to_value(struct arena *arena, const struct disq_job *job
     return value;
 }
 
+/* Converts a list of jobs to [["queue", "id", "body"], ...], or to a nil array if there are none. */
 static int finish_call_with_jobs(struct disq *client, struct arena *arena, struct value *result)
 {
     struct disq_job *jobs = NULL;
@@ -211,9 +233,11 @@ static int finish_hello_call(struct disq *client, struct arena *arena, struct va
 
     if (rc != 0)
         return rc;
+
     *result = value_make_array(arena, 2 + hello.node_count);
     result->items[0] = value_make_integer(hello.version);
     result->items[1] = value_make_string(arena, VALUE_BULK, bytes_of(hello.id));
+
     for (size_t i = 0; i < hello.node_count; i++) {
         struct value *node = &result->items[2 + i];
 
@@ -225,6 +249,7 @@ static int finish_hello_call(struct disq *client, struct arena *arena, struct va
     return 0;
 }
 
+/* Copies a reply of any type into `arena`. The fields that its type does not use are copied as well. */
 static struct value reply_to_value(struct arena *arena, const struct disq_reply *reply)
 {
     static const enum value_kind kinds[] = {
@@ -291,11 +316,14 @@ static void suggest_name(struct buffer *error, struct bytes word, const char *na
         buffer_printf(error, "; did you mean %s?", name);
 }
 
+/* Returns the call with the given name. If there is none, sets `error` and returns NULL. */
 static const struct call *find_call(struct bytes name, struct buffer *error)
 {
-    for (size_t i = 0; i < ARRAY_LEN(calls); i++)
+    for (size_t i = 0; i < ARRAY_LEN(calls); i++) {
         if (bytes_equal_text(name, calls[i].name))
             return &calls[i];
+    }
+
     buffer_printf(error, "unknown call: %.*s", BYTES_ARG(name));
     for (size_t i = 0; i < ARRAY_LEN(calls); i++)
         suggest_name(error, name, calls[i].name);
@@ -303,43 +331,61 @@ static const struct call *find_call(struct bytes name, struct buffer *error)
     return NULL;
 }
 
+/* Returns the call's option with the given name. If there is none, sets `error` and returns NULL. */
 static const struct call_option *find_option(const struct call *call, struct bytes name, struct buffer *error)
 {
-    for (size_t i = 0; i < call->option_count; i++)
+    for (size_t i = 0; i < call->option_count; i++) {
         if (bytes_equal_text(name, call->options[i].name))
             return &call->options[i];
+    }
+
     buffer_printf(error, "unknown option for %s: %.*s", call->name, BYTES_ARG(name));
     for (size_t i = 0; i < call->option_count; i++)
         suggest_name(error, name, call->options[i].name);
-    buffer_printf(error, " (accepted:%s", call->option_count == 0 ? " none)" : "");
+
+    buffer_add_text(error, " (accepted: ");
+    if (call->option_count == 0)
+        buffer_add_text(error, "none");
     for (size_t i = 0; i < call->option_count; i++)
-        buffer_printf(error, " %s%c", call->options[i].name, i + 1 < call->option_count ? ',' : ')');
+        buffer_printf(error, "%s%s", i > 0 ? ", " : "", call->options[i].name);
+    buffer_add_char(error, ')');
     return NULL;
 }
 
-static bool parse_argument(const struct call *call, struct call_args *args, const struct word *word,
-                           struct bytes text, struct buffer *error)
+/* Parses the option `name`=`text` into args->options. On failure, sets `error` and returns false. */
+static bool parse_option(const struct call *call, struct call_args *args, struct bytes name,
+                         struct bytes text, struct buffer *error)
 {
-    const struct call_option *option = word->key.size > 0 ? find_option(call, word->key, error) : NULL;
-    enum text_type type = args->count == call->typed_index ? call->type : TEXT_ANY;
-    void *field = &args->number;
+    const struct call_option *option = find_option(call, name, error);
 
-    if (option != NULL) {
-        type = option->type;
-        field = (char *)&args->options + option->offset;
-    }
-    if (error->size > 0)
+    if (option == NULL)
         return false;
-    if (option == NULL && args->count == call->max)
-        buffer_printf(error, "too many arguments: %s takes at most %zu", call->name, call->max);
-    else if (!parse_text(type, text, field))
-        buffer_printf(error, "%.*s%sexpected %s, got \"%.*s\"", BYTES_ARG(word->key),
-                      option != NULL ? ": " : "", text_types[type].form, BYTES_ARG(text));
-    else if (option == NULL)
-        args->list[args->count++] = text;
-    return error->size == 0;
+    if (!parse_text(option->type, text, (char *)&args->options + option->offset)) {
+        buffer_printf(error, "%s: expected %s, got \"%.*s\"", option->name, text_types[option->type].form,
+                      BYTES_ARG(text));
+        return false;
+    }
+    return true;
 }
 
+/* Appends a positional argument to `args`. On failure, sets `error` and returns false. */
+static bool parse_argument(const struct call *call, struct call_args *args, struct bytes text,
+                           struct buffer *error)
+{
+    if (args->count == call->max) {
+        buffer_printf(error, "too many arguments: %s takes at most %zu", call->name, call->max);
+        return false;
+    }
+    if (args->count == call->typed_index && !parse_text(call->type, text, &args->number)) {
+        buffer_printf(error, "expected %s, got \"%.*s\"", text_types[call->type].form, BYTES_ARG(text));
+        return false;
+    }
+
+    args->list[args->count++] = text;
+    return true;
+}
+
+/* Starts the call using whichever of its start functions is set. Returns 0 or the library's error code. */
 static int dispatch_call(const struct call *call, struct disq *client, struct call_args *args)
 {
     const char *ids[ARGS_MAX];
@@ -352,6 +398,7 @@ static int dispatch_call(const struct call *call, struct disq *client, struct ca
         return call->start_queue(client, args->list[0].data, args->list[0].size);
     if (call->start_args != NULL)
         return call->start_args(client, args);
+
     for (size_t i = 0; i < args->count; i++)
         ids[i] = args->list[i].data;
     return call->start_ids(client, ids, args->count);
@@ -359,23 +406,28 @@ static int dispatch_call(const struct call *call, struct disq *client, struct ca
 
 /* ---- The `work` call ---- */
 
+/* Job handler of a `work` call. Stores the job as the call's result and simulates processing it. */
 static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
     struct work *work = ctx;
-    bool was_on = meter_set_enabled(false);
+    bool was_on = meter_set_enabled(false); /* the handler is application code */
 
     work->job = job;
     work->result = value_make_array(&work->arena, 1);
     work->result.items[0] = job_to_value(&work->arena, job);
+
     if (work->duration_us == 0)
         work->is_done = true;
     else
         work->done_at_us = run_now_us(work->run) + work->duration_us;
-    disq_worker_stop(worker);
+    disq_worker_stop(worker); /* a `work` call takes only one job */
+
     meter_set_enabled(was_on);
     return work->is_done ? DISQ_JOB_DONE : DISQ_JOB_PENDING;
 }
 
+/* Starts a worker that takes one job from `queue` and spends `duration_us` on it. If the worker cannot be
+ * created, the returned session has already finished with an error. */
 static struct work *work_session_new(struct run *run, struct disq *client, struct bytes queue,
                                      int64_t duration_us)
 {
@@ -414,6 +466,30 @@ static struct bytes copy_aligned(struct arena *arena, struct bytes text)
     return (struct bytes){copy, text.size};
 }
 
+/* Parses the words after the call's name into `args`. On failure, sets `error` and returns false. */
+static bool parse_arguments(struct run *run, const struct step *step, const struct call *call,
+                            struct call_args *args, struct buffer *error)
+{
+    for (size_t i = 1; i < step->words.count; i++) {
+        const struct word *word = &step->words.list[i];
+        struct bytes text = copy_aligned(&run->arena, run_expand_word(run, word));
+        bool is_valid;
+
+        if (word->key.size > 0)
+            is_valid = parse_option(call, args, word->key, text, error);
+        else
+            is_valid = parse_argument(call, args, text, error);
+        if (!is_valid)
+            return false;
+    }
+
+    if (args->count < call->min) {
+        buffer_printf(error, "too few arguments: %s takes at least %zu", call->name, call->min);
+        return false;
+    }
+    return true;
+}
+
 int call_start(struct run *run, const struct step *step, struct run_client *client)
 {
     struct buffer error = {0};
@@ -421,25 +497,23 @@ int call_start(struct run *run, const struct step *step, struct run_client *clie
     struct call_args args = {.number = DISQ_PAUSE_ASK};
     int rc = 0;
 
-    if (call == NULL)
-        return run_set_error(run, step, "%s", arena_move_buffer(&run->arena, &error).data);
-    for (size_t i = 1; i < step->words.count; i++) {
-        const struct word *word = &step->words.list[i];
-        struct bytes text = copy_aligned(&run->arena, run_expand_word(run, word));
-
-        if (!parse_argument(call, &args, word, text, &error))
-            return run_set_error(run, step, "%s", arena_move_buffer(&run->arena, &error).data);
+    /* An invalid call fails the run but returns 0, because only the library's errors are returned. */
+    if (call == NULL || !parse_arguments(run, step, call, &args, &error)) {
+        run_set_error(run, step, "%s", arena_move_buffer(&run->arena, &error).data);
+        return 0;
     }
-    if (args.count < call->min)
-        return run_set_error(run, step, "too few arguments: %s takes at least %zu", call->name, call->min);
+
     work_session_free(client->work);
     client->work = NULL;
     client->line = step->line;
     meter_set_line(client->line);
+
+    /* `work` is the only call without start and finish functions, because it runs a worker instead. */
     if (call->finish != NULL)
         rc = COUNTED(dispatch_call(call, client->handle, &args));
     else
         client->work = work_session_new(run, client->handle, args.list[0], args.options.duration_us);
+
     client->call = rc == 0 ? call : NULL;
     return rc;
 }
@@ -449,10 +523,13 @@ void call_process_events(struct run_client *client)
     struct work *work = client->work;
 
     meter_set_line(client->line);
-    if (work == NULL)
+    if (work == NULL) {
         COUNTED(disq_process(client->handle));
-    if (work == NULL || work->rc != DISQ_AGAIN)
         return;
+    }
+    if (work->rc != DISQ_AGAIN) /* the worker has finished */
+        return;
+
     if (run_now_us(work->run) >= work->done_at_us) {
         COUNTED(disq_worker_done(work->worker, work->job, DISQ_JOB_DONE));
         work->is_done = true;
@@ -464,10 +541,22 @@ void call_process_events(struct run_client *client)
 int64_t call_next_deadline(const struct run_client *client)
 {
     const struct work *work = client->work;
-    int64_t deadline_us = work != NULL ? COUNTED(disq_worker_next_deadline(work->worker))
-                                       : COUNTED(disq_next_deadline(client->handle));
+    int64_t deadline_us;
 
-    return work != NULL && work->done_at_us < deadline_us ? work->done_at_us : deadline_us;
+    if (work == NULL)
+        return COUNTED(disq_next_deadline(client->handle));
+
+    deadline_us = COUNTED(disq_worker_next_deadline(work->worker));
+    return min_time_us(deadline_us, work->done_at_us);
+}
+
+/* Adds the jobs that the client's successful call added or received to the run's totals, for `scn bench`. */
+static void count_jobs(struct run *run, const struct run_client *client, const struct value *result)
+{
+    if (client->call->start_args == start_addjob_call)
+        run->jobs_added++;
+    else if (client->call->start_args == start_getjob_call || client->work != NULL)
+        run->jobs_received += (int64_t)result->count;
 }
 
 struct value call_finish(struct run *run, struct run_client *client)
@@ -480,15 +569,19 @@ struct value call_finish(struct run *run, struct run_client *client)
     if (work == NULL) {
         rc = client->call->finish(client->handle, &run->arena, &result);
     } else {
+        /* Keep the session until the next call, because its arena holds the result. */
         disq_worker_free(work->worker);
         work->worker = NULL;
         result = work->result;
         rc = work->rc;
     }
-    run->jobs_added += rc == 0 && client->call->start_args == start_addjob_call;
-    if (rc == 0 && (work != NULL || client->call->start_args == start_getjob_call))
-        run->jobs_received += (int64_t)result.count;
+
+    if (rc == 0)
+        count_jobs(run, client, &result);
+    else
+        result = value_make_string(&run->arena, VALUE_FAILURE, bytes_of(disq_error_name(rc)));
+
     client->call = NULL;
     client->blocked = NULL;
-    return rc == 0 ? result : value_make_string(&run->arena, VALUE_FAILURE, bytes_of(disq_error_name(rc)));
+    return result;
 }

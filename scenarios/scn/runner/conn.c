@@ -14,7 +14,8 @@ static void disconnect(struct conn *conn, enum conn_state state)
 {
     conn->env->close(conn->env->ctx, conn->handle);
     conn->state = state;
-    conn->out.size = conn->sent = 0;
+    conn->out.size = 0;
+    conn->sent = 0;
 }
 
 void conn_open(struct conn *conn, const struct disq_env *env, const char *address)
@@ -45,6 +46,7 @@ static enum conn_state conn_state_from_error(ssize_t error)
     return error == DISQ_REFUSED ? CONN_REFUSED : CONN_RESET;
 }
 
+/* Appends the data that has arrived to conn->in, and disconnects at the end of the stream or on an error. */
 static void read_available_input(struct conn *conn)
 {
     for (int i = 0; i < CHUNKS_MAX && conn->state == CONN_OPEN; i++) {
@@ -55,14 +57,14 @@ static void read_available_input(struct conn *conn)
             return;
         if (size > 0)
             conn->in.size += (size_t)size;
+        else if (size == 0)
+            disconnect(conn, CONN_CLOSED);
         else
-            disconnect(conn, size == 0 ? CONN_CLOSED : conn_state_from_error(size));
+            disconnect(conn, conn_state_from_error(size));
     }
 }
 
-/* If a send fails, read any pending input before disconnecting, because the node may have sent an error
- * reply. The output buffer is compacted only after half of it has been sent, because compacting on every call
- * would take quadratic time for large requests. */
+/* Sends as much of conn->out as possible without blocking, and disconnects on an error. */
 static void send_pending_output(struct conn *conn)
 {
     while (conn->state == CONN_OPEN && conn->sent < conn->out.size) {
@@ -71,20 +73,22 @@ static void send_pending_output(struct conn *conn)
 
         if (size == DISQ_AGAIN)
             break;
-        if (size > 0) {
-            conn->sent += (size_t)size;
-            continue;
+        if (size <= 0) {
+            /* The node may have sent an error reply before closing. Reading it can disconnect too. */
+            if (size != DISQ_REFUSED)
+                read_available_input(conn);
+            if (conn->state == CONN_OPEN)
+                disconnect(conn, conn_state_from_error(size));
+            return;
         }
-        if (size != DISQ_REFUSED)
-            read_available_input(conn);
-        if (conn->state == CONN_OPEN)
-            disconnect(conn, conn_state_from_error(size));
-        return;
+        conn->sent += (size_t)size;
     }
-    if (conn->sent < conn->out.size / 2)
-        return;
-    buffer_consume(&conn->out, conn->sent);
-    conn->sent = 0;
+
+    /* Compacting the buffer on every call would take quadratic time for large requests. */
+    if (conn->sent >= conn->out.size / 2) {
+        buffer_consume(&conn->out, conn->sent);
+        conn->sent = 0;
+    }
 }
 
 void conn_process(struct conn *conn)
@@ -118,15 +122,25 @@ bool conn_is_done(const struct conn *conn)
 
 bool conn_read(struct conn *conn, struct arena *arena, struct value *value)
 {
-    ssize_t size = conn_has_reply(conn) ? value_parse(buffer_bytes(&conn->in), arena, value) : 0;
+    ssize_t size;
 
-    if (size > 0)
-        buffer_consume(&conn->in, (size_t)size);
-    if (size < 0 && conn->state == CONN_OPEN)
-        disconnect(conn, CONN_GARBAGE);
-    if (size < 0)
-        conn->state = CONN_GARBAGE;
-    return size > 0;
+    if (!conn_has_reply(conn))
+        return false;
+
+    size = value_parse(buffer_bytes(&conn->in), arena, value);
+    if (size == 0)
+        return false;
+    if (size < 0) {
+        /* Report the malformed reply even if the node has already closed the connection. */
+        if (conn->state == CONN_OPEN)
+            disconnect(conn, CONN_GARBAGE);
+        else
+            conn->state = CONN_GARBAGE;
+        return false;
+    }
+
+    buffer_consume(&conn->in, (size_t)size);
+    return true;
 }
 
 const char *conn_state_text(const struct conn *conn)
@@ -146,21 +160,27 @@ bool conn_query(const struct disq_env *env, const char *address, struct bytes re
 {
     int64_t deadline_us = env->now_us(env->ctx) + timeout_us;
     struct conn conn = {0};
+    size_t received = 0;
 
     conn_open(&conn, env, address);
     conn_write(&conn, requests);
-    while (count > 0) {
+
+    while (received < count) {
         struct disq_ready ready;
 
         conn_process(&conn);
-        while (count > 0 && conn_read(&conn, arena, reply))
-            count--;
+        while (received < count && conn_read(&conn, arena, reply))
+            received++;
+        if (received == count || conn.state != CONN_OPEN)
+            break;
+
         ready = conn_poll_events(&conn);
-        if (count > 0 && (conn.state != CONN_OPEN || env->wait(env->ctx, &ready, 1, deadline_us) <= 0))
+        if (env->wait(env->ctx, &ready, 1, deadline_us) <= 0)
             break;
     }
-    if (count > 0)
+
+    if (received < count)
         *reply = (struct value){.kind = VALUE_FAILURE, .text = bytes_of(conn_state_text(&conn))};
     conn_close(&conn);
-    return count == 0;
+    return received == count;
 }

@@ -15,7 +15,8 @@
  * lengths do not depend on the real clock, which keeps runs deterministic. */
 #define FIRST_SLICE_US 1000
 
-#define SHOWN_MAX 1000 /* maximum length of each string in a failure report, in bytes */
+#define SHOWN_MAX    1000 /* maximum length of each string in a failure report, in bytes */
+#define REPLY_INDENT 16   /* column at which --steps prints replies */
 
 int64_t run_now_us(const struct run *run)
 {
@@ -42,19 +43,23 @@ static const char *copy_truncated(struct run *run, const char *text)
     return arena_move_buffer(&run->arena, &copy).data;
 }
 
+/* Records the run's first failure and ignores later ones. Always returns false. */
 static bool record_failure(struct run *run, const struct step *step, const char *error, const char *expected,
                            const char *got)
 {
     if (run->has_failed)
         return false;
+
     run->has_failed = true;
-    run->failure = (struct failure){.step = step,
-                                    .detected_at = step != run->step ? run->step : NULL,
-                                    .at_us = run_now_us(run),
-                                    .error = copy_truncated(run, error),
-                                    .expected = copy_truncated(run, expected),
-                                    .got = copy_truncated(run, got),
-                                    .difference = ""};
+    run->failure = (struct failure){
+        .step = step,
+        .detected_at = step != run->step ? run->step : NULL,
+        .at_us = run_now_us(run),
+        .error = copy_truncated(run, error),
+        .expected = copy_truncated(run, expected),
+        .got = copy_truncated(run, got),
+        .difference = "",
+    };
     return false;
 }
 
@@ -82,45 +87,62 @@ bool run_set_error(struct run *run, const struct step *step, const char *format,
     return record_failure(run, step, arena_move_buffer(&run->arena, &text).data, "", "");
 }
 
+/* Returns the comment lines directly above `step`, including their newlines. The result may be empty. */
+static struct bytes find_comment_above(const struct scenario *scenario, const struct step *step)
+{
+    const char *source = scenario->source.data;
+    const char *end = step->source.data;
+    const char *begin = end;
+
+    while (begin > source) {
+        /* Skip the newline that ends the previous line, and search for the one before that line. */
+        const char *newline = memrchr(source, '\n', (size_t)(begin - source) - 1);
+        const char *previous_line = newline != NULL ? newline + 1 : source;
+
+        if (previous_line[0] != '#')
+            break;
+        begin = previous_line;
+    }
+    return (struct bytes){begin, (size_t)(end - begin)};
+}
+
 /* Implements --steps: prints the step and any comment lines directly above it. */
 static void trace_step(const struct run *run, const struct step *step)
 {
-    const char *begin = run->scenario->source.data, *end = step->source.data, *at;
     struct buffer text = {0};
+    struct bytes comment;
+    double elapsed_s;
 
     if (run->steps_out == NULL)
         return;
-    for (at = end; at > begin;) {
-        const char *newline = memrchr(begin, '\n', (size_t)(at - begin) - 1);
-        const char *line = newline != NULL ? newline + 1 : begin;
 
-        if (*line != '#')
-            break;
-        at = line;
-    }
-    buffer_printf(&text, "%.*s%10.3f s  %.*s\n", (int)(end - at), at,
-                  (double)(run_now_us(run) - run->start_us) / 1e6, BYTES_ARG(step->source));
+    comment = find_comment_above(run->scenario, step);
+    elapsed_s = (double)(run_now_us(run) - run->start_us) / 1e6;
+    buffer_printf(&text, "%.*s%10.3f s  %.*s\n", BYTES_ARG(comment), elapsed_s, BYTES_ARG(step->source));
     text_print(buffer_bytes(&text), run->steps_out);
     buffer_fini(&text);
 }
 
 bool run_match_value(struct run *run, const struct step *step, const struct value *value)
 {
-    bool is_expected =
-        step->expect.kind == EXPECT_NO_ERROR && value->kind != VALUE_ERROR && value->kind != VALUE_FAILURE;
+    bool is_expected;
 
     if (run->on_value != NULL)
         return run->on_value(run, step, value);
+
     if (step->expect.kind == EXPECT_VALUE)
         is_expected = pattern_matches(&step->expect.pattern, value, &run->vars);
-    if (!is_expected)
-        return false;
-    if (run->steps_out != NULL) {
-        fprintf(run->steps_out, "%16s", "");
+    else if (step->expect.kind == EXPECT_NO_ERROR)
+        is_expected = value->kind != VALUE_ERROR && value->kind != VALUE_FAILURE;
+    else /* a keyword such as `closed` expects no value at all */
+        is_expected = false;
+
+    if (is_expected && run->steps_out != NULL) {
+        fprintf(run->steps_out, "%*s", REPLY_INDENT, "");
         text_print(bytes_of(format_value(run, value)), run->steps_out);
         fputc('\n', run->steps_out);
     }
-    return true;
+    return is_expected;
 }
 
 const char *run_format_expectation(struct run *run, const struct step *step)
@@ -130,8 +152,10 @@ const char *run_format_expectation(struct run *run, const struct step *step)
 
     if (rest.size == 0)
         return "no error";
+
     while (rest.size > 0) {
-        buffer_add_text(&text, text.size > 0 ? "\n" : "");
+        if (text.size > 0)
+            buffer_add_char(&text, '\n');
         buffer_add_bytes(&text, bytes_trim(bytes_next_token(&rest, '\n')));
     }
     return arena_move_buffer(&run->arena, &text).data;
@@ -143,8 +167,9 @@ bool run_check_expectation(struct run *run, const struct step *step, const struc
 
     if (run_match_value(run, step, value))
         return true;
-    if (run->has_failed)
+    if (run->has_failed) /* keep the first failure intact */
         return false;
+
     run_fail(run, step, run_format_expectation(run, step), format_value(run, value));
     if (step->expect.kind == EXPECT_VALUE)
         pattern_explain(&step->expect.pattern, value, &run->vars, &difference);
@@ -159,12 +184,12 @@ struct bytes run_expand_word(struct run *run, const struct word *word)
 
 int run_set_client_option(struct disq_options *options, const char *option)
 {
-    const char *value = strchr(option, '=');
+    const char *equals = strchr(option, '=');
     char name[64];
 
-    assert(value != NULL);
-    snprintf(name, sizeof(name), "%.*s", (int)(value - option), option);
-    return disq_options_set(options, name, value + 1);
+    assert(equals != NULL);
+    snprintf(name, sizeof(name), "%.*s", (int)(equals - option), option);
+    return disq_options_set(options, name, equals + 1);
 }
 
 static void process_clients(struct run *run)
@@ -179,34 +204,40 @@ static void process_clients(struct run *run)
     }
 }
 
-/* Waits until a client is ready for I/O. Returns the number of ready handles, 0 on timeout, or a negative
- * error code. */
+/* Waits until a client is ready for I/O, or until `deadline_us` or any earlier deadline of a call. Returns
+ * the number of ready handles, 0 on timeout, or a negative error code. */
 static int wait_for_client_io(struct run *run, int64_t deadline_us)
 {
     const struct disq_env *env = &run->target->env;
-    size_t clients = run->scenario->client_count, count = 0;
-    struct disq_ready *ready = xcalloc(clients, sizeof(*ready));
+    size_t client_count = run->scenario->client_count;
+    struct disq_ready *ready = xcalloc(client_count, sizeof(*ready));
+    size_t ready_count = 0;
+    int64_t wake_at_us = deadline_us;
     int rc;
 
-    for (size_t i = 0; i < clients; i++) {
+    for (size_t i = 0; i < client_count; i++) {
         const struct run_client *client = &run->clients[i];
 
         if (client->call != NULL) {
-            size_t more = disq_poll_handles(client->handle, NULL, 0);
+            /* A disq client can have several handles. Keep one slot for each remaining client too. */
+            size_t handle_count = disq_poll_handles(client->handle, NULL, 0);
+            size_t capacity = ready_count + handle_count + (client_count - i);
 
-            ready = xrealloc(ready, (count + more + clients - i) * sizeof(*ready));
+            ready = xrealloc(ready, capacity * sizeof(*ready));
             meter_set_line(client->line);
-            count += COUNTED(disq_poll_handles(client->handle, ready + count, more));
-            deadline_us = min_time_us(deadline_us, call_next_deadline(client));
+            ready_count += COUNTED(disq_poll_handles(client->handle, ready + ready_count, handle_count));
+            wake_at_us = min_time_us(wake_at_us, call_next_deadline(client));
         } else if (client->conn.state == CONN_OPEN) {
-            ready[count++] = conn_poll_events(&client->conn);
+            ready[ready_count++] = conn_poll_events(&client->conn);
         }
     }
-    rc = env->wait(env->ctx, ready, count, deadline_us);
+
+    rc = env->wait(env->ctx, ready, ready_count, wake_at_us);
     free(ready);
     return rc;
 }
 
+/* Returns the step that is running, or the last step during the checks at the end of the scenario. */
 static const struct step *current_step(const struct run *run)
 {
     return run->step != NULL ? run->step : &run->scenario->steps[run->scenario->step_count - 1];
@@ -216,31 +247,44 @@ bool run_check_timeout(struct run *run)
 {
     if (run->target->is_interrupted != NULL && run->target->is_interrupted(run->target))
         return run_set_error(run, current_step(run), "interrupted by a signal");
-    return run->timeout_us == 0 || real_now_us() - run->real_start_us < run->timeout_us ||
-           run_set_error(run, current_step(run),
-                         "the scenario timed out after %.3f s of real time (see --timeout)",
-                         (double)run->timeout_us / 1e6);
+
+    if (run->timeout_us != 0 && real_now_us() - run->real_start_us >= run->timeout_us) {
+        return run_set_error(run, current_step(run),
+                             "the scenario timed out after %.3f s of real time (see --timeout)",
+                             (double)run->timeout_us / 1e6);
+    }
+    return true;
 }
 
 bool run_wait(struct run *run, int64_t duration_us, bool (*done)(void *ctx), void *ctx)
 {
     int64_t deadline_us = run_now_us(run) + duration_us;
     int64_t slice_us = FIRST_SLICE_US;
-    int rc = 1;
+    bool is_idle = false;
 
     for (;;) {
+        int ready_count;
+
         process_clients(run);
         if (done != NULL && done(ctx))
             return true;
-        if ((rc == 0 && run_now_us(run) >= deadline_us) || !run_check_timeout(run))
+
+        /* Even at the deadline, continue until no I/O is left, so that a wait of 0 runs until idle. */
+        if (is_idle && run_now_us(run) >= deadline_us)
             return false;
-        rc = wait_for_client_io(run, min_time_us(deadline_us, run_now_us(run) + slice_us));
-        if (slice_us < duration_us)
-            slice_us += slice_us / 4;
-        if (rc < 0) {
+        if (!run_check_timeout(run))
+            return false;
+
+        ready_count = wait_for_client_io(run, min_time_us(deadline_us, run_now_us(run) + slice_us));
+        if (ready_count < 0) {
             run->is_livelocked = true;
             return run_set_error(run, current_step(run), "livelock: the cluster never becomes idle");
         }
+        is_idle = ready_count == 0;
+
+        /* Growing slices keep the number of iterations small, even for a wait of many days. */
+        if (slice_us < duration_us)
+            slice_us += slice_us / 4;
     }
 }
 
@@ -251,36 +295,49 @@ static bool check_clients_still_blocked(struct run *run)
 
     if (run->step != NULL)
         snprintf(expected, sizeof(expected), "blocked until line %d", run->step->line);
+
     run_wait(run, 0, NULL, NULL);
-    return !run->has_failed && clients_check_blocked(run, expected);
+    if (run->has_failed)
+        return false;
+    return clients_check_blocked(run, expected);
 }
 
+/* Runs one step, after checking the time limit and the blocked clients. Returns false if the run fails. */
 static bool run_step(struct run *run, const struct step *step)
 {
-    if (step->kind->run == NULL)
+    bool collects_reply = step->kind->flags & STEP_COLLECTS;
+    bool expects_keyword = step->expect.kind != EXPECT_NO_ERROR && step->expect.kind != EXPECT_VALUE;
+
+    if (step->kind->run == NULL) /* the step only affects parsing */
         return true;
-    arena_fini(&run->arena);
+
+    arena_fini(&run->arena); /* free the previous step's allocations */
     run->step = step;
     if (!run_check_timeout(run))
         return false;
-    if (!(step->kind->flags & STEP_COLLECTS) && !check_clients_still_blocked(run))
+    if (!collects_reply && !check_clients_still_blocked(run))
         return false;
+
     trace_step(run, step);
     if (run->on_step != NULL)
         run->on_step(run, step);
     if (!step->kind->run(run, step) || run->has_failed) /* a step can time out and still return true */
         return false;
-    if (run->steps_out != NULL && step->expect.kind > EXPECT_VALUE)
-        fprintf(run->steps_out, "%16s%.*s\n", "", BYTES_ARG(step->expect.source));
+
+    /* With an expectation such as `blocked`, there is no reply to trace, so print the keyword instead. */
+    if (run->steps_out != NULL && expects_keyword)
+        fprintf(run->steps_out, "%*s%.*s\n", REPLY_INDENT, "", BYTES_ARG(step->expect.source));
     return true;
 }
 
 bool run_steps(struct run *run, size_t begin, size_t end)
 {
+    line_run_fn *run_one = run->run_step != NULL ? run->run_step : run_step;
+
     for (size_t i = begin; i < end; i++) {
         const struct step *step = &run->scenario->steps[i];
 
-        if (!(run->run_step != NULL ? run->run_step : run_step)(run, step))
+        if (!run_one(run, step))
             return false;
         if (step->end != 0) /* skip the body of a `repeat`, which has already run */
             i = step->end;
@@ -303,13 +360,21 @@ void run_init(struct run *run, const struct scenario *scenario, struct target *t
 bool run_scenario(struct run *run, const struct scenario *scenario, struct target *target)
 {
     run_init(run, scenario, target);
-    if (scenario->step_count == 1)
+    if (scenario->step_count == 1) {
         return run_set_error(run, &scenario->steps[0],
                              "the scenario tests nothing: no step follows `cluster`");
+    }
+
     if (!run_steps(run, 0, scenario->step_count))
         return false;
     run->step = NULL;
-    return check_clients_still_blocked(run) && clients_check_finished(run) && mock_steps_check_finished(run);
+
+    /* The scenario must not leave anything unread or unfinished. */
+    if (!check_clients_still_blocked(run))
+        return false;
+    if (!clients_check_finished(run))
+        return false;
+    return mock_steps_check_finished(run);
 }
 
 void run_fini(struct run *run)

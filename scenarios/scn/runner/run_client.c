@@ -34,27 +34,41 @@ bool client_is_readable(void *client)
 
 int64_t client_reply_timeout_us(const struct run *run, const struct step *step)
 {
-    return step->duration_us > 0 ? min_time_us(step->duration_us, run->reply_timeout_us)
-                                 : run->reply_timeout_us;
+    if (step->duration_us > 0) /* the step follows `within` */
+        return min_time_us(step->duration_us, run->reply_timeout_us);
+    return run->reply_timeout_us;
 }
 
 /* Returns true if two TIME requests yield the same timestamp, as they do with `mockd --clock manual`. */
 static bool is_clock_frozen(struct run *run, int node)
 {
     const struct target *target = run->target;
-    struct value times[2];
-    bool ok = target->mock == NULL;
+    const char *address = target->nodes[node].address;
+    struct bytes microseconds[2];
 
-    for (int i = 0; i < 2 && ok; i++)
-        ok = conn_query(&target->env, target->nodes[node].address, bytes_of("TIME\r\n"), 1, target->probe_us,
-                        &run->arena, &times[i]) &&
-             times[i].kind == VALUE_ARRAY && times[i].count == 2;
-    return ok && bytes_equal(times[0].items[1].text, times[1].items[1].text);
+    if (target->mock != NULL)
+        return false;
+
+    for (size_t i = 0; i < ARRAY_LEN(microseconds); i++) {
+        struct value reply; /* [seconds, microseconds] */
+
+        if (!conn_query(&target->env, address, bytes_of("TIME\r\n"), 1, target->probe_us, &run->arena,
+                        &reply))
+            return false;
+        if (reply.kind != VALUE_ARRAY || reply.count != 2)
+            return false;
+        microseconds[i] = reply.items[1].text;
+    }
+    return bytes_equal(microseconds[0], microseconds[1]);
 }
 
+/* Returns the reason why a connection has no reply, followed by the start of any partial or malformed input.
+ * The text is valid until the next step. */
 static const char *describe_missing_reply(struct run *run, const struct run_client *client,
                                           const struct step *step)
 {
+    enum { SHOWN_MAX = 200 };
+    const struct scenario_client *declared = &run->scenario->clients[client - run->clients];
     const struct conn *conn = &client->conn;
     struct buffer text = {0};
 
@@ -62,12 +76,13 @@ static const char *describe_missing_reply(struct run *run, const struct run_clie
     if (conn->state == CONN_OPEN) {
         buffer_add_text(&text, " in ");
         text_add_duration(&text, client_reply_timeout_us(run, step));
-        if (is_clock_frozen(run, run->scenario->clients[client - run->clients].node))
+        if (is_clock_frozen(run, declared->node))
             buffer_add_text(&text, ": the node's clock is not advancing");
     }
+
     if (conn->in.size > 0) {
         buffer_add_text(&text, conn->state == CONN_GARBAGE ? ": " : ", partial reply: ");
-        buffer_add_quoted(&text, buffer_bytes(&conn->in), 200);
+        buffer_add_quoted(&text, buffer_bytes(&conn->in), SHOWN_MAX);
     }
     return arena_move_buffer(&run->arena, &text).data;
 }
@@ -82,8 +97,11 @@ bool client_fail_expectation(struct run *run, struct run_client *client, const s
         value = call_finish(run, client);
     else if (!conn_read(&client->conn, &run->arena, &value))
         return run_fail(run, step, expected, describe_missing_reply(run, client, step));
+
+    /* The hook must see every reply, even though it cannot accept this one. */
     if (run->on_value != NULL)
         run->on_value(run, step, &value);
+
     value_print(&value, &text);
     return run_fail(run, step, expected, arena_move_buffer(&run->arena, &text).data);
 }
@@ -112,10 +130,14 @@ bool clients_check_blocked(struct run *run, const char *expected)
 bool client_check_not_blocked(struct run *run, int index)
 {
     const struct step *blocked = run->clients[index].blocked;
+    const char *name = run->scenario->clients[index].name.data;
+    const char *unread;
 
-    return blocked == NULL || run_set_error(run, blocked, "no later step reads the %s: add `%s<`",
-                                            blocked->kind->subject == STEP_NODE ? "reply" : "result",
-                                            run->scenario->clients[index].name.data);
+    if (blocked == NULL)
+        return true;
+
+    unread = blocked->kind->subject == STEP_NODE ? "reply" : "result";
+    return run_set_error(run, blocked, "no later step reads the %s: add `%s<`", unread, name);
 }
 
 /* Unread replies are reported as a failure of the scenario's last step. */
@@ -125,21 +147,24 @@ bool clients_check_finished(struct run *run)
 
     for (int i = 0; i < (int)run->scenario->client_count; i++) {
         struct run_client *client = &run->clients[i];
-        struct conn *conn = &client->conn;
-        struct buffer expected = {0};
 
         if (!client_check_not_blocked(run, i))
             return false;
+
+        /* Wait for the start of any reply in flight, then for the rest, so that it can be shown. */
         if (client->is_raw)
             run_wait(run, run->target->probe_us, client_is_readable, client);
-        if (conn->in.size > 0)
+        if (client->conn.in.size > 0)
             run_wait(run, run->target->probe_us, client_is_done, client);
         if (run->has_failed)
             return false;
-        if (conn->in.size == 0)
-            continue;
-        buffer_printf(&expected, "no more replies on %s", run->scenario->clients[i].name.data);
-        return client_fail_expectation(run, client, last, arena_move_buffer(&run->arena, &expected).data);
+
+        if (client->conn.in.size > 0) {
+            struct buffer expected = {0};
+
+            buffer_printf(&expected, "no more replies on %s", run->scenario->clients[i].name.data);
+            return client_fail_expectation(run, client, last, arena_move_buffer(&run->arena, &expected).data);
+        }
     }
     return true;
 }
