@@ -39,22 +39,27 @@ void html_report_write_field(FILE *out, const char *name, struct bytes value)
     write_json_string(out, value);
 }
 
+/* Writes the JSON members that describe a run: its seed, times, notes and variables, and any failure. */
 static void write_run_details(FILE *out, const struct run *run, const struct result *result)
 {
     const struct failure *failure = &run->failure;
 
+    /* The seed is a string, because a JavaScript number cannot hold every 64-bit value. */
     if (run->target->mock != NULL)
         fprintf(out, ", \"seed\": \"%" PRIu64 "\"", result->seed);
-    fprintf(out, ", \"cluster_us\": %" PRId64 ", \"real_us\": %" PRId64, run_now_us(run) - run->start_us,
-            result->real_us);
+    fprintf(out, ", \"cluster_us\": %" PRId64, run_now_us(run) - run->start_us);
+    fprintf(out, ", \"real_us\": %" PRId64, result->real_us);
     html_report_write_field(out, "notes", buffer_bytes(&run->notes));
+
     for (size_t i = 0; i < run->vars.count; i++) {
+        const struct var *var = &run->vars.entries[i];
         struct buffer name = {0};
 
-        buffer_printf(&name, "$%s", run->vars.entries[i].name.data);
-        html_report_write_field(out, name.data, buffer_bytes(&run->vars.entries[i].value));
+        buffer_printf(&name, "$%s", var->name.data);
+        html_report_write_field(out, name.data, buffer_bytes(&var->value));
         buffer_fini(&name);
     }
+
     if (!run->has_failed)
         return;
     fprintf(out, ", \"line\": %d", failure->step->line);
@@ -73,29 +78,36 @@ static void write_log(FILE *out, const struct run *run)
     struct buffer log = {0};
 
     buffer_add(&log, events.data, events.size);
-    for (size_t i = 0; i < log.size; i++)
-        log.data[i] = log.data[i] == '\0' ? '\n' : log.data[i];
+    for (size_t i = 0; i < log.size; i++) {
+        if (log.data[i] == '\0')
+            log.data[i] = '\n';
+    }
+
     html_report_write_field(out, "log", buffer_bytes(&log));
     buffer_fini(&log);
 }
 
 void html_report_add(FILE *out, const struct result *result)
 {
-    static const char *const names[] = {"passed", "failed", "skipped"};
+    static const char *const names[] = {
+        [RESULT_PASSED] = "passed", [RESULT_FAILED] = "failed", [RESULT_SKIPPED] = "skipped"};
     const struct scenario *scenario = result->scenario;
 
-    fprintf(out, "<script type=\"application/json\" class=\"run-data\">{\"result\": \"%s\"",
-            names[result->outcome]);
+    fputs("<script type=\"application/json\" class=\"run-data\">", out);
+    fprintf(out, "{\"result\": \"%s\"", names[result->outcome]);
     html_report_write_field(out, "path", bytes_of(scenario->path));
     html_report_write_field(out, "title", scenario->title);
     html_report_write_field(out, "source", scenario->source);
     html_report_write_field(out, "command", bytes_of(result->command));
-    if (result->run != NULL)
-        write_run_details(out, result->run, result);
-    else
+
+    if (result->run == NULL) { /* the scenario was skipped or could not be started */
         html_report_write_field(out, "why", bytes_of(result->explanation));
-    if (result->run != NULL && result->run->target->mock != NULL)
-        write_log(out, result->run);
+    } else {
+        write_run_details(out, result->run, result);
+        if (result->run->target->mock != NULL)
+            write_log(out, result->run);
+    }
+
     fputs("}</script>\n", out);
 }
 

@@ -3,42 +3,83 @@
 
 #include <inttypes.h>
 
-/* Returns the size of the UTF-8 character at `p`, or 0 if it is invalid, unprintable or illegal in XML. */
-static size_t printable_char_size(const unsigned char *p, size_t size)
+/* Decodes the UTF-8 sequence at the start of `text` into `code`. Returns its size in bytes, or 0 if it is
+ * truncated, malformed or overlong. */
+static size_t decode_utf8(struct bytes text, uint32_t *code)
 {
-    size_t length = p[0] < 0x80 ? 1 : p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
-    uint32_t code = length == 1 ? p[0] : p[0] & (0x7fu >> length);
-    static const uint32_t min_code[] = {0, 0, 0x80, 0x800, 0x10000};
+    /* The smallest code point that needs a sequence of each size. */
+    static const uint32_t min_code[] = {[1] = 0, [2] = 0x80, [3] = 0x800, [4] = 0x10000};
+    const unsigned char *bytes = (const unsigned char *)text.data;
+    size_t size;
 
-    if (p[0] < ' ' || p[0] == 0x7f)
-        return p[0] == '\n' || p[0] == '\t' || (p[0] == '\r' && size > 1 && p[1] == '\n');
-    if (length > size || (p[0] >= 0x80 && p[0] < 0xc0) || p[0] >= 0xf8)
+    if (bytes[0] < 0x80) { /* 0xxxxxxx */
+        size = 1;
+        *code = bytes[0];
+    } else if ((bytes[0] & 0xe0) == 0xc0) { /* 110xxxxx */
+        size = 2;
+        *code = bytes[0] & 0x1f;
+    } else if ((bytes[0] & 0xf0) == 0xe0) { /* 1110xxxx */
+        size = 3;
+        *code = bytes[0] & 0x0f;
+    } else if ((bytes[0] & 0xf8) == 0xf0) { /* 11110xxx */
+        size = 4;
+        *code = bytes[0] & 0x07;
+    } else {
         return 0;
-    for (size_t i = 1; i < length; i++) {
-        if ((p[i] & 0xc0) != 0x80)
-            return 0;
-        code = code << 6 | (p[i] & 0x3f);
     }
-    if (code < min_code[length] || (code >= 0x80 && code < 0xa0) || code > 0x10ffff ||
-        (code >= 0xd800 && code <= 0xdfff))
+    if (size > text.size)
         return 0;
-    return code == 0xfffe || code == 0xffff ? 0 : length;
+
+    for (size_t i = 1; i < size; i++) {
+        if ((bytes[i] & 0xc0) != 0x80) /* a continuation byte is 10xxxxxx */
+            return 0;
+        *code = *code << 6 | (bytes[i] & 0x3f);
+    }
+    return *code >= min_code[size] ? size : 0;
+}
+
+/* Returns the size of the UTF-8 character at the start of `text`, or 0 if it is invalid, unprintable or
+ * illegal in XML. */
+static size_t printable_char_size(struct bytes text)
+{
+    uint32_t code;
+    size_t size = decode_utf8(text, &code);
+
+    if (size == 0)
+        return 0;
+    if (code == '\n' || code == '\t' || bytes_has_prefix(text, "\r\n"))
+        return 1;
+
+    if (code < ' ' || (code >= 0x7f && code < 0xa0)) /* control characters */
+        return 0;
+    if (code >= 0xd800 && code <= 0xdfff) /* UTF-16 surrogates */
+        return 0;
+    if (code == 0xfffe || code == 0xffff) /* noncharacters that XML forbids */
+        return 0;
+    if (code > 0x10ffff) /* beyond Unicode */
+        return 0;
+    return size;
 }
 
 void text_add_printable(struct buffer *text, struct bytes bytes)
 {
-    size_t begin = 0, length;
+    size_t copied = 0; /* printable characters are copied in runs, because event logs can be large */
+    size_t at = 0;
 
-    for (size_t i = 0; i < bytes.size; i += length) {
-        length = printable_char_size((const unsigned char *)bytes.data + i, bytes.size - i);
-        if (length > 0)
+    while (at < bytes.size) {
+        size_t char_size = printable_char_size(bytes_skip_prefix(bytes, at));
+
+        if (char_size > 0) {
+            at += char_size;
             continue;
-        buffer_add_bytes(text, (struct bytes){bytes.data + begin, i - begin});
-        buffer_printf(text, "\\x%02x", (unsigned char)bytes.data[i]);
-        length = 1;
-        begin = i + 1;
+        }
+
+        buffer_add(text, bytes.data + copied, at - copied);
+        buffer_printf(text, "\\x%02x", (unsigned char)bytes.data[at]);
+        at++;
+        copied = at;
     }
-    buffer_add_bytes(text, (struct bytes){bytes.data + begin, bytes.size - begin});
+    buffer_add_bytes(text, bytes_skip_prefix(bytes, copied));
 }
 
 void text_print(struct bytes bytes, FILE *out)
@@ -55,17 +96,25 @@ void text_add_shell_word(struct buffer *text, const char *word)
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./+,:@%";
     bool is_plain = word[0] != '\0' && word[strspn(word, plain)] == '\0';
 
-    if (!is_plain)
-        buffer_add_char(text, '\'');
-    for (const char *p = word; *p != '\0'; p++)
-        buffer_add_text(text, *p == '\'' ? "'\\''" : (char[]){*p, '\0'});
-    if (!is_plain)
-        buffer_add_char(text, '\'');
+    if (is_plain) {
+        buffer_add_text(text, word);
+        return;
+    }
+
+    buffer_add_char(text, '\'');
+    for (const char *p = word; *p != '\0'; p++) {
+        if (*p == '\'')
+            buffer_add_text(text, "'\\''"); /* close the quotes, add an escaped quote and reopen them */
+        else
+            buffer_add_char(text, *p);
+    }
+    buffer_add_char(text, '\'');
 }
 
 void text_add_duration(struct buffer *text, int64_t duration_us)
 {
-    int64_t seconds = duration_us / 1000000, millis = duration_us / 1000 % 1000;
+    int64_t seconds = duration_us / 1000000;
+    int64_t millis = duration_us / 1000 % 1000;
 
     if (seconds >= 3600)
         buffer_printf(text, "%" PRId64 " h ", seconds / 3600);
@@ -76,16 +125,24 @@ void text_add_duration(struct buffer *text, int64_t duration_us)
 
 void text_add_lines(struct buffer *out, struct bytes text, size_t max, const char *margin)
 {
+    struct bytes rest = text;
     size_t count = 0;
+    size_t omitted;
 
-    for (struct bytes rest = text; rest.size > 0; count++)
+    while (rest.size > 0) {
         bytes_next_token(&rest, '\n');
-    if (count > max)
-        buffer_printf(out, "%s... (%zu line%s omitted)", margin, count - max, count - max == 1 ? "" : "s");
-    for (; count > 0; count--) {
-        struct bytes line = bytes_next_token(&text, '\n');
+        count++;
+    }
 
-        if (count <= max)
+    omitted = count > max ? count - max : 0;
+    if (omitted > 0)
+        buffer_printf(out, "%s... (%zu line%s omitted)", margin, omitted, omitted == 1 ? "" : "s");
+
+    rest = text;
+    for (size_t i = 0; i < count; i++) {
+        struct bytes line = bytes_next_token(&rest, '\n');
+
+        if (i >= omitted)
             buffer_printf(out, "%s%.*s", margin, BYTES_ARG(line));
     }
 }
