@@ -21,33 +21,54 @@ struct suite {
     struct report report;
 };
 
-/* Returns the reason why the scenario must be skipped on a real cluster, or "" if it can run. */
+/* Returns the first `cluster` option in use that a real cluster cannot provide, or NULL if there is none. */
+static const char *find_mock_only_option(const struct mockd_options *cluster)
+{
+    if (cluster->no_jitter)
+        return "jitter=no";
+    if (cluster->no_join)
+        return "joined=no";
+    if (cluster->link_delay_us != 0)
+        return "link_delay=";
+    if (cluster->config != NULL)
+        return "config.";
+    return NULL;
+}
+
+/* Returns the reason why the scenario must be skipped on a real cluster, or NULL if it need not be. An
+ * invalid scenario is never skipped, so that its error is reported. */
 static const char *get_skip_reason(const struct options *options, struct scenario *scenario)
 {
-    const struct mockd_options *cluster = &scenario->cluster;
-    const char *option = cluster->no_jitter            ? "jitter=no"
-                         : cluster->no_join            ? "joined=no"
-                         : cluster->link_delay_us != 0 ? "link_delay="
-                         : cluster->config != NULL     ? "config."
-                                                       : NULL;
-    int nodes = cluster->nodes, listed, line;
+    bool is_real = options->target != NULL || options->spawn != NULL;
+    const char *option = find_mock_only_option(&scenario->cluster);
+    int nodes = scenario->cluster.nodes;
+    int available_nodes = nodes; /* --spawn starts as many nodes as the scenario needs */
+    int mutating_line = 0;
     struct buffer reason = {0};
 
-    if (options->target == NULL && options->spawn == NULL)
-        return "";
-    listed = options->target != NULL ? target_count_addresses(options->target) : nodes;
-    if (listed != nodes)
+    if (!is_real || scenario->error.size > 0)
+        return NULL;
+    if (options->target != NULL) {
+        available_nodes = target_count_addresses(options->target);
+        mutating_line = scenario_find_mutating_line(scenario);
+    }
+
+    if (available_nodes != nodes) {
         buffer_printf(&reason, "requires %d node%s, but --target lists %d", nodes, nodes == 1 ? "" : "s",
-                      listed);
-    else if (option != NULL)
+                      available_nodes);
+    } else if (option != NULL) {
         buffer_printf(&reason, "%s requires a simulated cluster", option);
-    else if (scenario->mock_only_line > 0)
+    } else if (scenario->mock_only_line > 0) {
         buffer_printf(&reason, "line %d requires a simulated cluster", scenario->mock_only_line);
-    else if (options->target != NULL && (line = scenario_find_mutating_line(scenario)) > 0)
-        buffer_printf(&reason, "line %d changes server-wide state; use --spawn for a dedicated server", line);
-    else if (options->timeout_us > 0 && scenario->wait_us > (double)options->timeout_us)
+    } else if (mutating_line > 0) {
+        buffer_printf(&reason, "line %d changes server-wide state; use --spawn for a dedicated server",
+                      mutating_line);
+    } else if (options->timeout_us > 0 && scenario->wait_us > (double)options->timeout_us) {
         buffer_printf(&reason, "waits for %.0f s, but --timeout is %.0f s", scenario->wait_us / 1e6,
                       (double)options->timeout_us / 1e6);
+    } else {
+        return NULL;
+    }
     return arena_move_buffer(&scenario->arena, &reason).data;
 }
 
@@ -55,9 +76,12 @@ static void add_scenario(struct suite *suite, struct scenario *scenario)
 {
     suite->scenarios = xrealloc(suite->scenarios, (suite->count + 1) * sizeof(*suite->scenarios));
     suite->scenarios[suite->count++] = scenario;
-    suite->can_run |= scenario->error.size == 0 && get_skip_reason(suite->options, scenario)[0] == '\0';
+    if (scenario->error.size == 0 && get_skip_reason(suite->options, scenario) == NULL)
+        suite->can_run = true;
 }
 
+/* Adds the scenarios in a file or directory. A path that is unreadable or has no scenarios is added as an
+ * invalid scenario, so that it counts as a failure. */
 static void load_scenarios_from_path(struct suite *suite, const char *path)
 {
     struct files files = {0};
@@ -72,6 +96,7 @@ static void load_scenarios_from_path(struct suite *suite, const char *path)
     files_fini(&files);
 }
 
+/* Returns the cluster on which to run the scenario. On failure, sets `error` and returns NULL. */
 static struct target *open_target(struct suite *suite, const struct scenario *scenario, uint64_t seed,
                                   struct buffer *error)
 {
@@ -82,41 +107,55 @@ static struct target *open_target(struct suite *suite, const struct scenario *sc
         return target_real_new(options->target, error);
     if (options->spawn != NULL)
         return target_spawn_cluster(options->spawn, cluster.nodes, error);
+
     cluster.seed = seed;
     cluster.on_event = report_event;
     cluster.event_ctx = &suite->report;
     return target_mock_new(&cluster, options->uses_libevent, error);
 }
 
+static uint64_t choose_seed(const struct options *options, const struct scenario *scenario)
+{
+    if (options->seed > 0)
+        return options->seed;
+    if (scenario->cluster.seed > 0)
+        return scenario->cluster.seed;
+    return 1;
+}
+
+/* Runs the scenario on its own target, unless it is skipped or invalid. Always reports exactly one result. */
 static void run_or_skip_scenario(struct suite *suite, struct scenario *scenario)
 {
     const struct options *options = suite->options;
-    const char *skip = scenario->error.size == 0 ? get_skip_reason(options, scenario) : "";
-    uint64_t seed = options->seed > 0            ? options->seed
-                    : scenario->cluster.seed > 0 ? scenario->cluster.seed
-                                                 : 1;
+    const char *skip_reason = get_skip_reason(options, scenario);
+    uint64_t seed = choose_seed(options, scenario);
     struct run run = {.steps_out = options->show_steps ? options->out : NULL,
                       .timeout_us = options->timeout_us};
     struct buffer error = {0};
-    struct target *target = NULL;
+    struct target *target;
 
-    if (skip[0] != '\0') {
-        report_add(&suite->report, scenario, NULL, RESULT_SKIPPED, skip);
+    if (skip_reason != NULL) {
+        report_add(&suite->report, scenario, NULL, RESULT_SKIPPED, skip_reason);
         return;
     }
+
     report_start(&suite->report, scenario, seed);
-    if (scenario->error.size == 0)
-        target = open_target(suite, scenario, seed, &error);
-    if (target == NULL) {
-        report_add(&suite->report, scenario, NULL, RESULT_FAILED,
-                   scenario->error.size > 0 ? scenario->error.data : error.data);
-    } else {
-        run_scenario(&run, scenario, target);
-        report_run(&suite->report, &run);
-        run_fini(&run);
+    if (scenario->error.size > 0) {
+        report_add(&suite->report, scenario, NULL, RESULT_FAILED, scenario->error.data);
+        return;
     }
+
+    target = open_target(suite, scenario, seed, &error);
+    if (target == NULL) {
+        report_add(&suite->report, scenario, NULL, RESULT_FAILED, error.data);
+        buffer_fini(&error);
+        return;
+    }
+
+    run_scenario(&run, scenario, target);
+    report_run(&suite->report, &run);
+    run_fini(&run);
     target_free(target);
-    buffer_fini(&error);
 }
 
 static int report_write_error(const char *path, const char *error)
@@ -130,64 +169,98 @@ static int report_write_error(const char *path, const char *error)
 static bool prepare_target(struct suite *suite)
 {
     const struct options *options = suite->options;
-    const struct scenario no_scenario = {.path = options->target};
     struct buffer error = {0};
-    int64_t deleted = 0;
+    int64_t deleted;
 
-    if (options->target != NULL && suite->can_run)
-        deleted = target_prepare_real_cluster(options->target, options->delete_jobs, &error);
+    if (options->target == NULL || !suite->can_run)
+        return true;
+
+    deleted = target_prepare_real_cluster(options->target, options->delete_jobs, &error);
+    if (deleted < 0) {
+        /* Every result belongs to a scenario, so use a placeholder that is named after the cluster. */
+        const struct scenario placeholder = {.path = options->target};
+
+        report_start(&suite->report, &placeholder, 1);
+        report_add(&suite->report, &placeholder, NULL, RESULT_FAILED, error.data);
+        buffer_fini(&error);
+        return false;
+    }
+
     if (deleted > 0)
         fprintf(stderr, "scn: deleted %" PRId64 " existing job%s\n", deleted, deleted == 1 ? "" : "s");
-    if (deleted >= 0)
-        return true;
-    report_start(&suite->report, &no_scenario, 1);
-    report_add(&suite->report, &no_scenario, NULL, RESULT_FAILED, error.data);
-    buffer_fini(&error);
-    return false;
+    return true;
 }
 
+/* Runs every scenario and prints the totals. Returns EXIT_PASSED if none failed and at least one passed. */
 static int run_suite(struct suite *suite)
 {
-    const struct options *options = suite->options;
-    int64_t start_us = real_now_us();
     struct report *report = &suite->report;
-    struct output log = {0}, html = {0};
+    int64_t start_us = real_now_us();
+
+    if (prepare_target(suite)) {
+        for (size_t i = 0; i < suite->count; i++)
+            run_or_skip_scenario(suite, suite->scenarios[i]);
+    }
+    report_end(report, real_now_us() - start_us);
+
+    if (report->counts[RESULT_SKIPPED] == suite->count)
+        fputs("scn: no scenarios were run\n", stderr);
+    if (report->counts[RESULT_FAILED] > 0 || report->counts[RESULT_PASSED] == 0)
+        return EXIT_FAILED;
+    return EXIT_PASSED;
+}
+
+/* Runs the suite with the --log and --html files open. Returns the suite's exit status, or EXIT_INVALID if
+ * either file cannot be written. */
+static int run_suite_with_output_files(struct suite *suite)
+{
+    const struct options *options = suite->options;
+    struct output log = {0};
+    struct output html = {0};
     const char *error;
     int code;
 
-    if (options->log != NULL && (error = output_open(&log, options->log, &output_event_log)) != NULL)
-        return report_write_error(options->log, error);
-    report->log = log.file;
-    if (options->html != NULL &&
-        (error = html_report_open(&html, options->html, page_html, page_size)) != NULL)
-        return report_write_error(options->html, error);
-    report->html = html.file;
-    if (prepare_target(suite))
-        for (size_t i = 0; i < suite->count; i++)
-            run_or_skip_scenario(suite, suite->scenarios[i]);
-    report_end(report, real_now_us() - start_us);
-    code =
-        report->counts[RESULT_FAILED] > 0 || report->counts[RESULT_PASSED] == 0 ? EXIT_FAILED : EXIT_PASSED;
-    if (report->counts[RESULT_SKIPPED] == suite->count)
-        fputs("scn: no scenarios were run\n", stderr);
-    if (log.file != NULL && (error = output_close(&log)) != NULL)
-        code = report_write_error(options->log, error);
-    if (html.file != NULL)
+    if (options->log != NULL) {
+        error = output_open(&log, options->log, &output_event_log);
+        if (error != NULL)
+            return report_write_error(options->log, error);
+    }
+    if (options->html != NULL) {
+        error = html_report_open(&html, options->html, page_html, page_size);
+        if (error != NULL)
+            return report_write_error(options->html, error);
+    }
+
+    suite->report.log = log.file;
+    suite->report.html = html.file;
+    code = run_suite(suite);
+
+    if (log.file != NULL) {
+        error = output_close(&log);
+        if (error != NULL)
+            code = report_write_error(options->log, error);
+    }
+    if (html.file != NULL) {
         html_report_end(html.file, options->table);
-    if (html.file != NULL && (error = output_close(&html)) != NULL)
-        code = report_write_error(options->html, error);
+        error = output_close(&html);
+        if (error != NULL)
+            code = report_write_error(options->html, error);
+    }
     return code;
 }
 
 /* Returns true if `out` is a color terminal and NO_COLOR is unset or empty (see https://no-color.org). */
 static bool should_use_color(FILE *out)
 {
-    const char *no_color = getenv("NO_COLOR"), *term = getenv("TERM");
+    const char *no_color = getenv("NO_COLOR");
+    const char *term = getenv("TERM");
 
-    return isatty(fileno(out)) && (no_color == NULL || no_color[0] == '\0') && term != NULL &&
-           strcmp(term, "dumb") != 0;
+    if (no_color != NULL && no_color[0] != '\0')
+        return false;
+    return isatty(fileno(out)) && term != NULL && strcmp(term, "dumb") != 0;
 }
 
+/* Implements `scn run`: loads all scenarios, runs them and returns the exit status. */
 static int run_files(const struct options *options)
 {
     struct suite suite = {.options = options,
@@ -200,32 +273,40 @@ static int run_files(const struct options *options)
 
     for (int i = 0; i < options->file_count; i++)
         load_scenarios_from_path(&suite, options->files[i]);
-    code = run_suite(&suite);
+
+    code = run_suite_with_output_files(&suite);
+
     for (size_t i = 0; i < suite.count; i++)
         scenario_free(suite.scenarios[i]);
     free(suite.scenarios);
     return code;
 }
 
+/* Runs the subcommand that the command line names, and returns the exit status. */
 static int run_command(int argc, char **argv)
 {
+    const char *subcommand = argc > 1 ? argv[1] : "";
     struct options options;
 
-    if (argc > 1 && strcmp(argv[1], "survive") == 0)
+    if (strcmp(subcommand, "survive") == 0)
         return survive_main(argv + 1, run_files);
-    if (argc > 1 && strcmp(argv[1], "sweep") == 0)
+    if (strcmp(subcommand, "sweep") == 0)
         return sweep_main(argv + 1);
-    if (argc > 1 && strcmp(argv[1], "bench") == 0)
+    if (strcmp(subcommand, "bench") == 0)
         return bench_main(argv + 1);
+
+    /* What remains is `scn run`, --help, --version or a usage error. */
     if (!options_parse(&options, argv, stderr))
         return EXIT_INVALID;
-    if (options.show_help)
+    if (options.show_help) {
         options_help(stdout);
-    else if (options.show_version)
+        return EXIT_PASSED;
+    }
+    if (options.show_version) {
         printf("scn %s\n", SCN_VERSION);
-    else
-        return run_files(&options);
-    return EXIT_PASSED;
+        return EXIT_PASSED;
+    }
+    return run_files(&options);
 }
 
 /* Exits with an error if writing to stdout fails, so that truncated results are not mistaken for success. */
@@ -233,5 +314,7 @@ int main(int argc, char **argv)
 {
     int code = run_command(argc, argv);
 
-    return fflush(stdout) == 0 && !ferror(stdout) ? code : report_write_error("the results", strerror(errno));
+    if (fflush(stdout) != 0 || ferror(stdout))
+        return report_write_error("the results", strerror(errno));
+    return code;
 }

@@ -6,6 +6,7 @@
 #include "scenarios/scn/runner/steps.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -17,9 +18,12 @@ bool option_parse_number(const char *value, void *field)
     uint64_t *number = field;
     char *end;
 
+    if (!is_digit(value[0])) /* strtoull would accept leading spaces and a minus sign */
+        return false;
+
     errno = 0;
     *number = strtoull(value, &end, 10);
-    return is_digit(value[0]) && *end == '\0' && errno == 0 && *number > 0;
+    return *end == '\0' && errno == 0 && *number > 0;
 }
 
 bool option_parse_jobs(const char *value, void *field)
@@ -46,7 +50,9 @@ bool option_parse_duration(const char *value, void *field)
 bool option_parse_dir(const char *value, void *field)
 {
     *(const char **)field = value;
-    return (mkdir(value, 0777) == 0 || errno == EEXIST) && access(value, W_OK | X_OK) == 0;
+    if (mkdir(value, 0777) != 0 && errno != EEXIST)
+        return false;
+    return access(value, W_OK | X_OK) == 0;
 }
 
 /* Checks the path immediately so that an error is reported before a long run starts. */
@@ -93,50 +99,57 @@ static const struct cli_option table[] = {
 
 static const struct cli cli = {"scn", table, CLI_OPERANDS};
 
-static bool usage_error(FILE *errors, const char *format, const char *argument)
+/* Prints an error about the command line. Always returns false. */
+static bool usage_error(FILE *errors, const char *message)
 {
-    fputs("scn: ", errors);
-    fprintf(errors, format, argument); /* NOLINT: every caller passes a literal format string */
-    fputc('\n', errors);
+    fprintf(errors, "scn: %s\n", message);
     return false;
 }
 
+/* Checks that there is something to run and that no options conflict. Otherwise, prints an error. */
 static bool check_options(const struct options *options, FILE *errors)
 {
     bool is_real = options->target != NULL || options->spawn != NULL;
 
     if (options->file_count == 0)
-        return usage_error(errors, "%s", "expected scenario files or directories; see scn --help");
+        return usage_error(errors, "expected scenario files or directories; see scn --help");
     if (options->is_junit && options->show_steps)
-        return usage_error(errors, "%s", "--steps cannot be used with --format junit");
+        return usage_error(errors, "--steps cannot be used with --format junit");
     if (options->target != NULL && options->spawn != NULL)
-        return usage_error(errors, "%s", "--target cannot be used with --spawn");
+        return usage_error(errors, "--target cannot be used with --spawn");
     if (options->delete_jobs && options->target == NULL)
-        return usage_error(errors, "%s", "--delete-jobs requires --target");
+        return usage_error(errors, "--delete-jobs requires --target");
+
+    /* These options apply only to a simulated cluster. */
     if (is_real && options->log != NULL)
-        return usage_error(errors, "%s", "--log cannot be used with --target or --spawn");
+        return usage_error(errors, "--log cannot be used with --target or --spawn");
     if (is_real && options->seed != 0)
-        return usage_error(errors, "%s", "--seed cannot be used with --target or --spawn");
+        return usage_error(errors, "--seed cannot be used with --target or --spawn");
     if (is_real && options->uses_libevent)
-        return usage_error(errors, "%s", "--transport libevent cannot be used with --target or --spawn");
+        return usage_error(errors, "--transport libevent cannot be used with --target or --spawn");
     return true;
 }
 
 bool options_parse(struct options *options, char **argv, FILE *errors)
 {
-    int count;
+    char **operands = argv + 1; /* cli_parse moves the operands here: the subcommand, then the files */
+    int operand_count;
 
-    *options = (struct options){.files = argv + 2, .timeout_us = TIMEOUT_US, .out = stdout};
-    count = cli_parse(&cli, options, argv + 1, errors);
-    if (count < 0)
+    *options = (struct options){.timeout_us = TIMEOUT_US, .out = stdout};
+    operand_count = cli_parse(&cli, options, operands, errors);
+    if (operand_count < 0)
         return false;
-    options->file_count = count - 1;
-    if (count > 0 && strcmp(argv[1], "run") != 0)
-        return usage_error(errors, "expected run, survive, sweep or bench, got %s", argv[1]);
+    options->files = operands + 1;
+    options->file_count = operand_count - 1;
+
+    if (operand_count > 0 && strcmp(operands[0], "run") != 0) {
+        fprintf(errors, "scn: expected run, survive, sweep or bench, got %s\n", operands[0]);
+        return false;
+    }
     if (options->show_help || options->show_version)
         return true;
-    if (count == 0)
-        return usage_error(errors, "%s", "expected run, survive, sweep or bench (see scn --help)");
+    if (operand_count == 0)
+        return usage_error(errors, "expected run, survive, sweep or bench (see scn --help)");
     return check_options(options, errors);
 }
 
@@ -150,26 +163,41 @@ static void print_usage(const char *usage, FILE *out)
     buffer_fini(&text);
 }
 
-void options_print_docs_dir(FILE *out)
+/* Returns the absolute path of the installed scenarios.md, or NULL. The caller frees it. */
+static char *find_scenario_reference(void)
 {
     /* Candidate locations of the documentation, relative to the executable. In order, they cover a release
      * archive, a package (wheel, npm or container image), `cmake --install` and the build tree. */
     static const char *const dirs[] = {"docs", "../docs", "../share/doc/disque-mockd/docs", "../../../docs"};
-    char *self = realpath("/proc/self/exe", NULL), *found = NULL;
+    char *executable = realpath("/proc/self/exe", NULL);
+    char *found = NULL;
+    const char *executable_dir;
 
-    for (size_t i = 0; self != NULL && found == NULL && i < sizeof(dirs) / sizeof(dirs[0]); i++) {
+    if (executable == NULL)
+        return NULL;
+    executable_dir = dirname(executable);
+
+    for (size_t i = 0; i < ARRAY_LEN(dirs) && found == NULL; i++) {
         struct buffer path = {0};
 
-        buffer_printf(&path, "%.*s/%s/scenarios.md", (int)(strrchr(self, '/') - self), self, dirs[i]);
+        buffer_printf(&path, "%s/%s/scenarios.md", executable_dir, dirs[i]);
         found = realpath(path.data, NULL);
         buffer_fini(&path);
     }
-    if (found != NULL)
-        fprintf(out, "\nThe docs/ files are in:\n  %.*s\n", (int)(strrchr(found, '/') - found), found);
+
+    free(executable);
+    return found;
+}
+
+void options_print_docs_dir(FILE *out)
+{
+    char *reference = find_scenario_reference();
+
+    if (reference != NULL)
+        fprintf(out, "\nThe docs/ files are in:\n  %s\n", dirname(reference));
     else
         fputs("\nThe docs/ files are included in the source tree and the release packages.\n", out);
-    free(found);
-    free(self);
+    free(reference);
 }
 
 void options_help(FILE *out)
@@ -192,6 +220,7 @@ void options_help(FILE *out)
           "\n",
           out);
     cli_print_options(&cli, out);
+
     fputs("\nScenario steps:\n\n", out);
     for (int i = 0; get_step_usage(i) != NULL; i++)
         print_usage(get_step_usage(i), out);

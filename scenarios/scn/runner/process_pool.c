@@ -38,7 +38,11 @@ uint64_t process_pool_default_size(void)
 {
     long count = sysconf(_SC_NPROCESSORS_ONLN);
 
-    return count < 1 ? 1 : count > JOBS_MAX ? JOBS_MAX : (uint64_t)count;
+    if (count < 1)
+        return 1;
+    if (count > JOBS_MAX)
+        return JOBS_MAX;
+    return (uint64_t)count;
 }
 
 void process_pool_arm_watchdog(void)
@@ -59,10 +63,12 @@ static _Noreturn void worker_main(struct pool_state *state, int index, pid_t par
     while (!should_stop(state) && getppid() == parent) {
         uint64_t number = __atomic_fetch_add(&state->next, 1, __ATOMIC_RELAXED);
 
+        /* A number below the range means that the counter has wrapped around. */
         if (number > state->to || number < state->from)
             break;
+
         process_pool_arm_watchdog();
-        state->numbers[index] = number;
+        state->numbers[index] = number; /* tells the parent which task failed, even after a crash */
         __atomic_fetch_add(&state->started, 1, __ATOMIC_RELAXED);
         if (!state->pool->run_task(state->pool->ctx, number))
             exit(1);
@@ -70,22 +76,29 @@ static _Noreturn void worker_main(struct pool_state *state, int index, pid_t par
     exit(0);
 }
 
+/* Forks the worker at `index`. Prints an error and returns false if the fork fails. */
 static bool start_worker(struct pool_state *state, int index)
 {
-    pid_t parent = getpid(), child;
+    pid_t parent = getpid();
+    pid_t child;
 
-    fflush(stdout);
+    fflush(stdout); /* otherwise, the child would print the buffered output again when it exits */
     child = fork();
+    if (child < 0) {
+        fprintf(stderr, "scn: cannot start a process: %s\n", strerror(errno));
+        state->pids[index] = 0;
+        return false;
+    }
+
     if (child == 0) {
         /* Discard stderr, because the caller captures crash output when it reruns the task. */
         if (freopen("/dev/null", "w", stderr) == NULL)
             _exit(0);
-        worker_main(state, index, parent);
+        worker_main(state, index, parent); /* does not return */
     }
-    state->pids[index] = child > 0 ? child : 0;
-    if (child < 0)
-        fprintf(stderr, "scn: cannot start a process: %s\n", strerror(errno));
-    return child > 0;
+
+    state->pids[index] = child;
+    return true;
 }
 
 /* Reaps one exited worker and returns its index. If none has exited, sleeps briefly and returns -1. */
@@ -95,9 +108,13 @@ static int reap_worker(const struct pool_state *state, int *status)
 
     if (child == 0)
         poll(NULL, 0, POLL_INTERVAL_MS);
-    for (int i = 0; i < (int)state->pool->count && child > 0; i++)
+    if (child <= 0)
+        return -1;
+
+    for (int i = 0; i < (int)state->pool->count; i++) {
         if (state->pids[i] == child)
             return i;
+    }
     return -1;
 }
 
@@ -105,27 +122,34 @@ static int reap_worker(const struct pool_state *state, int *status)
 static bool run_workers(struct pool_state *state)
 {
     const struct process_pool *pool = state->pool;
-    int running = 0, status;
+    int running = 0;
 
-    for (int i = 0; i < (int)pool->count; i++)
-        running += start_worker(state, i);
+    for (int i = 0; i < (int)pool->count; i++) {
+        if (start_worker(state, i))
+            running++;
+    }
     if (running == 0)
         return false;
+
     while (running > 0) {
+        int status;
         int index = reap_worker(state, &status);
-        uint64_t number;
+        uint64_t failed_task;
 
         pool->on_progress(pool->ctx, state->started);
-        if (index < 0)
+        if (index < 0) /* no worker has exited yet */
             continue;
         running--;
         if (status == 0)
             continue;
-        number = state->numbers[index];
-        state->done |= pool->stop_on_failure;
-        if (!should_stop(state))
-            running += start_worker(state, index);
-        pool->on_failure(pool->ctx, number);
+
+        /* Read the task number before the replacement worker overwrites it. */
+        failed_task = state->numbers[index];
+        if (pool->stop_on_failure)
+            state->done = true;
+        if (!should_stop(state) && start_worker(state, index))
+            running++;
+        pool->on_failure(pool->ctx, failed_task);
     }
     return true;
 }

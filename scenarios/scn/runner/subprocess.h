@@ -39,8 +39,11 @@ int subprocess_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid)
 /* Starts a supervised program, capturing its output unless `show_output` is set. Returns 0 or an errno. */
 int subprocess_start(struct subprocess *program, char *const *argv, bool show_output);
 
+/* Collects new output without blocking, and returns true once the supervisor has exited. The result is then
+ * in `exit_info`, and this function must not be called again until the next start. */
 bool subprocess_has_exited(struct subprocess *program);
 
+/* Adds the CPU usage of `process` and all of its live descendants to `usage`. */
 void subprocess_add_cpu_usage(pid_t process, struct cpu_usage *usage);
 
 /* Kills the program and its descendants asynchronously. Poll subprocess_has_exited for completion. */
