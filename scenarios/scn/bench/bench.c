@@ -87,8 +87,11 @@ static struct bytes split_option(const char *option, const char **value)
     return (struct bytes){option, name_size};
 }
 
+/* Checks that --compare, if given, appears once and sets a valid client option. Otherwise, prints an error
+ * and returns false. */
 static bool check_compare(const struct compare_option *compare)
 {
+    struct disq_options scratch = {0};
     struct bytes name;
     const char *value;
     int rc;
@@ -101,19 +104,21 @@ static bool check_compare(const struct compare_option *compare)
         return false;
     }
 
-    rc = run_set_client_option(&(struct disq_options){0}, compare->text);
+    rc = run_set_client_option(&scratch, compare->text);
     if (rc == 0)
         return true;
+
     name = split_option(compare->text, &value);
-    if (rc == DISQ_UNKNOWN_OPTION)
+    if (rc == DISQ_UNKNOWN_OPTION) {
         fprintf(stderr,
                 "scn: --compare: unknown client option \"%.*s\"; docs/scenarios.md lists the options\n",
                 BYTES_ARG(name));
-    else
+    } else {
         fprintf(stderr,
                 "scn: --compare: invalid value for %.*s: \"%s\"; a boolean is yes or no, a duration needs a "
                 "unit, and docs/scenarios.md gives each option's type\n",
                 BYTES_ARG(name), value);
+    }
     return false;
 }
 
@@ -146,6 +151,7 @@ static int reject_limit_without_jobs(const struct scenario *scenario)
     return EXIT_INVALID;
 }
 
+/* Prints the listing and applies --limit to the cost per job. Returns an exit_code. */
 static int report_measurement(const struct bench_options *options, const struct scenario *scenario,
                               const struct measurement *measurement)
 {
@@ -184,8 +190,8 @@ static bool every_client_sets_option(const struct scenario *scenario, const char
     return true;
 }
 
-/* `client` steps are ignored, because checking an option costs a few instructions even if it has no effect.
- */
+/* Returns true if every step has the same instruction count in both measurements. `client` steps are ignored,
+ * because checking an option costs a few instructions even if it has no effect. */
 static bool calls_cost_the_same(const struct scenario *scenario, const struct measurement *off,
                                 const struct measurement *on)
 {
@@ -200,6 +206,7 @@ static bool calls_cost_the_same(const struct scenario *scenario, const struct me
     return true;
 }
 
+/* Prints both measurements and applies --limit to the difference per job. Returns an exit_code. */
 static int report_comparison(const struct bench_options *options, const struct scenario *scenario,
                              const struct measurement *off, const struct measurement *on)
 {
@@ -250,6 +257,7 @@ static int compare_scenario(const struct bench_options *options, const struct sc
     return code;
 }
 
+/* Measures and reports one scenario, twice if --compare is given. Returns an exit_code. */
 static int benchmark_file(const struct bench_options *options, const char *path)
 {
     struct scenario *scenario = load_scenario(path);

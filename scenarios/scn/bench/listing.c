@@ -66,6 +66,7 @@ static void print_job_count(int64_t jobs)
 
 /* ---- One measurement ---- */
 
+/* Prints the scenario's source, with each step's run count and cost in the margin. */
 static void print_table(const struct scenario *scenario, const struct measurement *measurement)
 {
     static const char heading[] = "   Hits Instructions   Per hit      %";
@@ -106,6 +107,7 @@ void listing_print(const struct scenario *scenario, const struct measurement *me
 
 /* ---- A comparison ---- */
 
+/* Prints the scenario's source, with each step's cost in both measurements in the margin. */
 static void print_comparison_table(const struct scenario *scenario, const struct measurement *off,
                                    const struct measurement *on)
 {

@@ -2,8 +2,7 @@
 #ifndef SCN_BENCH_LISTING_H
 #define SCN_BENCH_LISTING_H
 
-/* Prints the result of `scn bench`: the scenario's source annotated with instruction counts, and the totals.
- */
+/* Prints the result of `scn bench`: the scenario's source with instruction counts, and the totals. */
 
 #include "scenarios/scn/bench/measure.h"
 

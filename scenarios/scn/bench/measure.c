@@ -19,6 +19,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+enum { LOG_LINES_SHOWN = 10 }; /* lines of valgrind's output to show when it fails */
+
 struct bench_run {
     struct run run; /* must be first, because on_step casts from struct run * */
     struct line_cost *lines;
@@ -45,34 +47,37 @@ static bool run_scenario_once(struct measurement *result, const struct scenario 
     struct report report = {.out = stdout, .is_quiet = true, .uses_libevent = options->uses_libevent};
     struct mockd_options cluster = scenario->cluster;
     struct buffer error = {0};
-    struct target *target = NULL;
-    bool passed = false;
+    struct target *target;
+    bool passed;
 
-    if (cluster.seed == 0)
+    if (cluster.seed == 0) /* the default of `scn run` */
         cluster.seed = 1;
     report_start(&report, scenario, cluster.seed);
-    if (scenario->error.size == 0)
-        target = target_mock_new(&cluster, options->uses_libevent, &error);
-
-    if (target == NULL) {
-        report_add(&report, scenario, NULL, RESULT_FAILED,
-                   error.size > 0 ? error.data : scenario->error.data);
-    } else {
-        result->line_count = scenario->steps[scenario->step_count - 1].line + 1;
-        result->lines = xcalloc((size_t)result->line_count, sizeof(*result->lines));
-        bench.lines = result->lines;
-        passed = run_scenario(&bench.run, scenario, target);
-        meter_report();
-
-        result->jobs = count_jobs(&bench.run);
-        result->cluster_us = run_now_us(&bench.run) - bench.run.start_us;
-        report_run(&report, &bench.run);
-        run_fini(&bench.run);
+    if (scenario->error.size > 0) {
+        report_add(&report, scenario, NULL, RESULT_FAILED, scenario->error.data);
+        return false;
     }
 
+    target = target_mock_new(&cluster, options->uses_libevent, &error);
+    if (target == NULL) {
+        report_add(&report, scenario, NULL, RESULT_FAILED, error.data);
+        buffer_fini(&error);
+        return false;
+    }
+
+    result->line_count = scenario->steps[scenario->step_count - 1].line + 1; /* lines start at 1 */
+    result->lines = xcalloc((size_t)result->line_count, sizeof(*result->lines));
+    bench.lines = result->lines;
+    passed = run_scenario(&bench.run, scenario, target);
+    meter_report(); /* report the instructions of the last line */
+
+    result->jobs = count_jobs(&bench.run);
+    result->cluster_us = run_now_us(&bench.run) - bench.run.start_us;
+    report_run(&report, &bench.run);
+
+    run_fini(&bench.run);
     target_free(target);
     buffer_fini(&report.hint);
-    buffer_fini(&error);
     return passed;
 }
 
@@ -96,33 +101,50 @@ static bool is_inherited(const char *variable)
            bytes_has_prefix(bytes_of(variable), "VALGRIND_LIB=");
 }
 
-/* Spawns this program under callgrind, redirecting its output to `log_fd`. Returns 0 or an errno value. */
+enum { ENVIRONMENT_SIZE = 5 }; /* two fixed variables, two inherited ones and NULL */
+
+/* Fills in the child's NULL-terminated environment. */
+static void build_environment(char *environment[ENVIRONMENT_SIZE])
+{
+    size_t count = 0;
+
+    /* Disable lazy symbol binding, and make glibc select the same string functions on every x86-64 CPU. */
+    environment[count++] = "LD_BIND_NOW=1";
+    environment[count++] = "GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2,-ERMS,-AVX_Fast_Unaligned_Load";
+
+    for (char **variable = environ; *variable != NULL; variable++) {
+        if (is_inherited(*variable) && count < ENVIRONMENT_SIZE - 1)
+            environment[count++] = *variable;
+    }
+    environment[count] = NULL;
+}
+
+/* Spawns this program under callgrind, with the scenario in `source_fd` as its input and its output
+ * redirected to `log_fd`. Returns 0 or an errno value. */
 static int spawn_child(pid_t *pid, const struct measure_options *options, char *self, int source_fd,
                        int log_fd)
 {
-    /* Disable lazy symbol binding, and make glibc select the same string functions on every x86-64 CPU. */
-    char *environment[5] = {"LD_BIND_NOW=1",
-                            "GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2,-ERMS,-AVX_Fast_Unaligned_Load"};
-    size_t count = 2;
+    char *transport = options->uses_libevent ? "libevent" : "memory";
+    char *client_option = (char *)(uintptr_t)options->client_option; /* posix_spawnp does not modify it */
+    char *environment[ENVIRONMENT_SIZE];
     posix_spawn_file_actions_t actions;
     struct buffer out_file = {0};
     int rc;
 
-    for (char **variable = environ; *variable != NULL; variable++)
-        if (is_inherited(*variable) && count < ARRAY_LEN(environment) - 1)
-            environment[count++] = *variable;
-
+    build_environment(environment);
     buffer_printf(&out_file, "--callgrind-out-file=%s", options->profile);
+
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, source_fd, STDIN_FILENO);
     posix_spawn_file_actions_adddup2(&actions, log_fd, STDOUT_FILENO);
     posix_spawn_file_actions_adddup2(&actions, log_fd, STDERR_FILENO);
+
     rc = posix_spawnp(pid, "valgrind", &actions, NULL,
                       (char *[]){"valgrind", "--tool=callgrind", "--command-line-only=yes", "--quiet",
                                  "--vgdb=no", "--collect-atstart=no", out_file.data, self, "bench",
-                                 MEASURE_CHILD, options->uses_libevent ? "libevent" : "memory",
-                                 (char *)(uintptr_t)options->client_option, NULL},
+                                 MEASURE_CHILD, transport, client_option, NULL},
                       environment);
+
     posix_spawn_file_actions_destroy(&actions);
     buffer_fini(&out_file);
     return rc;
@@ -142,6 +164,7 @@ static void parse_valgrind_log(FILE *log, struct measurement *result, struct buf
         int64_t total;
         int64_t instructions;
 
+        /* Each report is "**PID** line N probes P", followed some lines later by "events-1: TOTAL". */
         if (sscanf(text, "**%*d** line %d probes %" SCNd64, &line, &probes) == 2)
             tail->size = 0;
         buffer_add_text(tail, text);
@@ -207,9 +230,10 @@ static void count_instructions(struct measurement *result, const struct scenario
     parse_valgrind_log(log, result, &tail);
     waitpid(pid, &status, 0);
     if (status != 0 || result->instructions <= 0) {
-        buffer_add_text(error,
-                        status != 0 ? "the run under valgrind failed:\n" : "valgrind reported no counts:\n");
-        text_add_lines(error, buffer_bytes(&tail), 10, "    ");
+        const char *problem = status != 0 ? "the run under valgrind failed" : "valgrind reported no counts";
+
+        buffer_printf(error, "%s:\n", problem);
+        text_add_lines(error, buffer_bytes(&tail), LOG_LINES_SHOWN, "    ");
     }
 
 done:
