@@ -69,7 +69,10 @@ static void warn_about_blocking_call(void)
 
 int clock_gettime(clockid_t id, struct timespec *now)
 {
-    if (state.now_us == 0 || id == CLOCK_PROCESS_CPUTIME_ID || id == CLOCK_THREAD_CPUTIME_ID || id < 0)
+    /* Negative IDs denote the CPU time of a given process or thread, or a clock device. */
+    bool is_always_real = id == CLOCK_PROCESS_CPUTIME_ID || id == CLOCK_THREAD_CPUTIME_ID || id < 0;
+
+    if (state.now_us == 0 || is_always_real)
         return (int)syscall(SYS_clock_gettime, id, now);
     *now = (struct timespec){.tv_sec = state.now_us / 1000000, .tv_nsec = state.now_us % 1000000 * 1000};
     return 0;
@@ -98,7 +101,9 @@ time_t time(time_t *now)
 
 int timespec_get(struct timespec *now, int base)
 {
-    return base == TIME_UTC && clock_gettime(CLOCK_REALTIME, now) == 0 ? base : 0;
+    if (base != TIME_UTC || clock_gettime(CLOCK_REALTIME, now) != 0)
+        return 0;
+    return base;
 }
 
 /* Aborts if a timerfd is armed in virtual time, because kernel timers only follow real time. */
@@ -154,10 +159,11 @@ ssize_t getrandom(void *bytes, size_t size, unsigned flags)
 
 int getentropy(void *bytes, size_t size)
 {
-    if (size <= ENTROPY_MAX)
-        return getrandom(bytes, size, 0) == (ssize_t)size ? 0 : -1;
-    errno = EIO;
-    return -1;
+    if (size > ENTROPY_MAX) {
+        errno = EIO;
+        return -1;
+    }
+    return getrandom(bytes, size, 0) == (ssize_t)size ? 0 : -1;
 }
 
 #pragma GCC visibility pop

@@ -243,6 +243,8 @@ static bool is_unconnected_tcp_socket(int fd)
 
     if (getsockopt(fd, SOL_SOCKET, SO_PROTOCOL, &protocol, &size) != 0 || protocol != IPPROTO_TCP)
         return false;
+
+    /* Linux reports exactly these events for a TCP socket in the closed state. */
     return wait_until_writable(fd, 0) == (POLLOUT | POLLHUP);
 }
 
@@ -388,6 +390,8 @@ static ssize_t send_to_node(int fd, const struct msghdr *message, int flags)
 
 #pragma GCC visibility push(default)
 
+/* In virtual time, connects a TCP socket to a node through a socket pair, which bypasses the kernel's TCP
+ * stack. All other connections are left to the kernel. */
 int connect(int fd, const struct sockaddr *address, socklen_t size)
 {
     struct connection connection = {.fd = fd};
