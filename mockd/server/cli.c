@@ -25,9 +25,12 @@ bool cli_parse_string(const char *value, void *field)
 
 const struct cli_option *cli_find_option(const struct cli *cli, const char *arg)
 {
-    for (const struct cli_option *option = cli->options; option->name != NULL; option++)
-        if (bytes_equal_text((struct bytes){arg, strcspn(arg, "=")}, option->name))
+    struct bytes name = {arg, strcspn(arg, "=")};
+
+    for (const struct cli_option *option = cli->options; option->name != NULL; option++) {
+        if (bytes_equal_text(name, option->name))
             return option;
+    }
     return NULL;
 }
 
@@ -35,19 +38,27 @@ bool cli_set_option(const struct cli *cli, const struct cli_option *option, cons
                     FILE *errors)
 {
     void *field = (char *)values + option->field;
+    bool is_flag = option->value == NULL;
 
-    if (option->value == NULL && value == NULL)
-        return *(bool *)field = true;
-    if (option->value == NULL)
-        fprintf(errors, "%s: %s: takes no value, got \"%s\"\n", cli->program, option->name, value);
-    else if (value == NULL)
+    if (is_flag) {
+        if (value != NULL) {
+            fprintf(errors, "%s: %s: takes no value, got \"%s\"\n", cli->program, option->name, value);
+            return false;
+        }
+        *(bool *)field = true;
+        return true;
+    }
+
+    if (value == NULL) {
         fprintf(errors, "%s: %s: missing value, expected %s\n", cli->program, option->name, option->expected);
-    else if (!option->parse(value, field))
+        return false;
+    }
+    if (!option->parse(value, field)) {
         fprintf(errors, "%s: %s: expected %s, got \"%s\"\n", cli->program, option->name, option->expected,
                 value);
-    else
-        return true;
-    return false;
+        return false;
+    }
+    return true;
 }
 
 static bool reject_option(const struct cli *cli, const char *arg, FILE *errors)
@@ -71,45 +82,79 @@ static bool set_named_option(const struct cli *cli, const char *arg, const char 
     return cli_set_option(cli, option, equals != NULL ? equals + 1 : value, values, errors);
 }
 
-int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
+/* Converts the option table to getopt_long's format. `long_options` must be zeroed, which terminates it. */
+static void fill_long_options(const struct cli *cli, struct option long_options[OPTIONS_MAX + 1])
+{
+    for (int i = 0; cli->options[i].name != NULL; i++) {
+        const struct cli_option *option = &cli->options[i];
+
+        assert(i < OPTIONS_MAX);
+        long_options[i].name = option->name + strlen("--");
+        long_options[i].has_arg = option->value != NULL ? required_argument : no_argument;
+        long_options[i].val = LONG_OPTION;
+    }
+}
+
+/* Stores the options of `argv` in `values`, and its operands in `operands`. Returns the number of operands,
+ * or prints an error and returns -1. */
+static int parse_argv(const struct cli *cli, int argc, char **argv, void *values, char **operands,
+                      FILE *errors)
 {
     /* A leading + or - stops getopt_long from permuting argv or consulting POSIXLY_CORRECT. */
     const char *short_options = cli->operands == CLI_OPERANDS ? "-:h" : "+:h";
     struct option long_options[OPTIONS_MAX + 1] = {0};
-    int argc = 1, count = 0, code;
-    bool ok = true;
-    char **argv;
+    int count = 0;
 
-    for (int i = 0; cli->options[i].name != NULL; i++) {
-        assert(i < OPTIONS_MAX);
-        long_options[i] =
-            (struct option){cli->options[i].name + 2, cli->options[i].value != NULL, NULL, LONG_OPTION};
-    }
-    while (args[argc - 1] != NULL)
-        argc++;
-    argv = xcalloc((size_t)argc + 1, sizeof(*argv));
-    argv[0] = (char *)cli->program;
-    memcpy(argv + 1, args, (size_t)argc * sizeof(*argv));
+    fill_long_options(cli, long_options);
 
     optind = 0; /* resets getopt's internal state in both glibc and musl */
-    for (int arg_index = 1; ok && (code = getopt_long(argc, argv, short_options, long_options, NULL)) != -1;
-         arg_index = optind) {
-        if (code == OPERAND)
-            args[count++] = optarg;
-        else if (code == 'h')
-            ok = set_named_option(cli, "--help", NULL, values, errors);
-        else
-            ok = set_named_option(cli, argv[arg_index], code == LONG_OPTION ? optarg : NULL, values, errors);
+    for (int arg_index = 1;; arg_index = optind) {
+        int code = getopt_long(argc, argv, short_options, long_options, NULL);
+
+        if (code == -1)
+            break;
+        if (code == OPERAND) {
+            operands[count++] = optarg;
+            continue;
+        }
+
+        /* Options that getopt_long rejected also get here, so that we word the error ourselves. */
+        const char *arg = code == 'h' ? "--help" : argv[arg_index];
+        const char *value = code == LONG_OPTION ? optarg : NULL;
+
+        if (!set_named_option(cli, arg, value, values, errors))
+            return -1;
     }
-    if (ok && cli->operands == CLI_NO_OPERANDS && optind < argc)
-        ok = reject_option(cli, argv[optind], errors);
-    if (ok && cli->operands != CLI_NO_OPERANDS) {
-        while (optind < argc)
-            args[count++] = argv[optind++];
-        args[count] = NULL;
+
+    /* The remaining arguments are all operands. */
+    if (cli->operands == CLI_NO_OPERANDS && optind < argc) {
+        reject_option(cli, argv[optind], errors);
+        return -1;
     }
+    while (optind < argc)
+        operands[count++] = argv[optind++];
+    return count;
+}
+
+int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
+{
+    size_t arg_count = 0;
+
+    while (args[arg_count] != NULL)
+        arg_count++;
+
+    /* getopt_long expects the program name before the arguments, and NULL after them. */
+    char **argv = xcalloc(arg_count + 2, sizeof(*argv));
+
+    argv[0] = (char *)cli->program;
+    memcpy(argv + 1, args, arg_count * sizeof(*argv));
+
+    int operand_count = parse_argv(cli, (int)arg_count + 1, argv, values, args, errors);
+
+    if (operand_count >= 0 && cli->operands != CLI_NO_OPERANDS)
+        args[operand_count] = NULL;
     free(argv);
-    return ok ? count : -1;
+    return operand_count;
 }
 
 void cli_print_options(const struct cli *cli, FILE *out)
@@ -118,7 +163,8 @@ void cli_print_options(const struct cli *cli, FILE *out)
     struct buffer text = {0};
 
     for (const struct cli_option *option = cli->options; option->name != NULL; option++) {
-        size_t line_start = text.size, width;
+        size_t line_start = text.size;
+        size_t width;
 
         buffer_printf(&text, "  %s %s", option->name, option->value != NULL ? option->value : "");
         width = text.size - line_start;
@@ -143,7 +189,8 @@ void cli_raise_file_limit(void)
 
 int cli_read_file(const char *path, struct buffer *text)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC), rc;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int rc;
 
     if (fd < 0)
         return errno;

@@ -38,19 +38,24 @@ struct daemon {
 /* Opens the disque-server log. Without a log file, output goes to stdout, or is discarded when daemonized. */
 static bool open_log(struct daemon *daemon)
 {
-    const char *path, *error = NULL;
-    struct output output;
-
     if (daemon->server == NULL)
         return true;
-    path = disque_server_config_string(daemon->server, CONFIG_LOGFILE);
-    if (path != NULL) {
-        error = output_open(&output, path, NULL);
-        daemon->log = output.file;
-    } else if (!daemon->settings->daemonize) {
-        daemon->log = stdout;
+
+    const char *path = disque_server_config_string(daemon->server, CONFIG_LOGFILE);
+
+    if (path == NULL) {
+        if (!daemon->settings->daemonize)
+            daemon->log = stdout;
+        return true;
     }
-    return error == NULL || print_error("cannot write %s: %s", path, error);
+
+    struct output output;
+    const char *error = output_open(&output, path, NULL);
+
+    if (error != NULL)
+        return print_error("cannot write %s: %s", path, error);
+    daemon->log = output.file;
+    return true;
 }
 
 /* Writes a line to the disque-server log. `level` is '#' for a warning or '*' for a notice. */
@@ -59,14 +64,17 @@ static __attribute__((format(printf, 3, 4))) void write_log(const struct daemon 
 {
     int64_t now_us = mockd_now_us(daemon->service.cluster);
     time_t now_s = now_us / 1000000;
+    int milliseconds = (int)(now_us / 1000 % 1000);
     char timestamp[64];
     struct tm date;
     va_list args;
 
     if (daemon->log == NULL)
         return;
+
     strftime(timestamp, sizeof(timestamp), "%d %b %H:%M:%S", localtime_r(&now_s, &date));
-    fprintf(daemon->log, "%d:P %s.%03d %c ", (int)getpid(), timestamp, (int)(now_us / 1000 % 1000), level);
+    fprintf(daemon->log, "%d:P %s.%03d %c ", (int)getpid(), timestamp, milliseconds, level);
+
     va_start(args, format);
     vfprintf(daemon->log, format, args);
     va_end(args);
@@ -80,18 +88,23 @@ static __attribute__((format(printf, 3, 4))) void write_log(const struct daemon 
 static bool write_pidfile(struct daemon *daemon)
 {
     static const struct output_kind pidfile_kind = {"^[0-9]{1,7}\n$", "file exists and is not a PID file"};
-    const char *path = daemon->settings->pidfile, *error;
+    const char *path = daemon->settings->pidfile;
+    const char *error;
     struct output output;
 
     if (path == NULL)
         return true;
+
     error = output_open(&output, path, &pidfile_kind);
     if (error == NULL) {
         fprintf(output.file, "%d\n", getpid());
         error = output_close(&output);
     }
     daemon->has_pidfile = error == NULL;
-    return error == NULL || daemon->server != NULL || print_error("cannot write %s: %s", path, error);
+
+    if (error != NULL && daemon->server == NULL)
+        return print_error("cannot write %s: %s", path, error);
+    return true;
 }
 
 static void on_shutdown(evutil_socket_t fd, short what, void *loop)
@@ -104,16 +117,21 @@ static void on_shutdown(evutil_socket_t fd, short what, void *loop)
  * thread exits (see prctl(2)), and pidfd_open requires Linux 5.3. */
 static void check_parent_alive(evutil_socket_t fd, short what, void *ctx)
 {
+    const struct timeval interval = {.tv_usec = PARENT_POLL_US};
     struct daemon *daemon = ctx;
     struct loop *loop = daemon->service.loop;
-    bool parent_exited = daemon->settings->daemonize ? kill(daemon->parent, 0) != 0 && errno == ESRCH
-                                                     : getppid() != daemon->parent;
+    bool parent_exited;
+
+    /* After daemonizing, the process that started us is no longer our parent. */
+    if (daemon->settings->daemonize)
+        parent_exited = kill(daemon->parent, 0) != 0 && errno == ESRCH;
+    else
+        parent_exited = getppid() != daemon->parent;
 
     if (parent_exited)
         on_shutdown(-1, 0, loop);
     else
-        event_base_once(host_get_event_base(loop), -1, EV_TIMEOUT, check_parent_alive, daemon,
-                        &(struct timeval){.tv_usec = PARENT_POLL_US});
+        event_base_once(host_get_event_base(loop), -1, EV_TIMEOUT, check_parent_alive, daemon, &interval);
 }
 
 /* Arranges to shut down on SIGTERM, SIGINT or SIGHUP, and optionally when the parent process exits. SIGHUP is
@@ -125,24 +143,29 @@ static bool install_shutdown_handlers(struct daemon *daemon)
     sigset_t signals;
     int fd;
 
-    if (daemon->server != NULL)
-        signal(SIGHUP, SIG_IGN);
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
+
     if (daemon->settings->exit_with_parent)
         signal(SIGINT, SIG_IGN); /* the parent also receives Ctrl-C and may still query the cluster */
     else
         sigaddset(&signals, SIGINT);
+
+    if (daemon->server != NULL)
+        signal(SIGHUP, SIG_IGN);
     if (sigaction(SIGHUP, NULL, &action) == 0 && action.sa_handler != SIG_IGN)
         sigaddset(&signals, SIGHUP);
+
+    /* Receive the signals through a descriptor, which stays open until the process exits. */
     sigprocmask(SIG_BLOCK, &signals, NULL);
+    fd = signalfd(-1, &signals, SFD_CLOEXEC);
+    if (fd < 0)
+        return print_error("cannot set up signal handling: %s", strerror(errno));
+    event_base_once(host_get_event_base(loop), fd, EV_READ, on_shutdown, loop, NULL);
+
     if (daemon->settings->exit_with_parent)
         check_parent_alive(-1, 0, daemon);
-    fd = signalfd(-1, &signals, SFD_CLOEXEC);
-    if (fd >= 0)
-        event_base_once(host_get_event_base(loop), fd, EV_READ, on_shutdown, loop,
-                        NULL); /* fd stays open until exit */
-    return fd >= 0 || print_error("cannot set up signal handling: %s", strerror(errno));
+    return true;
 }
 
 /* ---- Daemonizing ---- */
@@ -152,23 +175,30 @@ static bool install_shutdown_handlers(struct daemon *daemon)
  * error. */
 static int daemonize_start(void)
 {
-    int pipe_fds[2] = {-1, -1}, status = 0;
-    pid_t child = pipe2(pipe_fds, O_CLOEXEC) == 0 ? fork() : -1;
+    int pipe_fds[2];
+    int status = 0;
+    pid_t child = -1;
     char byte;
 
-    if (child < 0)
+    if (pipe2(pipe_fds, O_CLOEXEC) == 0)
+        child = fork();
+    if (child < 0) {
         print_error("cannot daemonize: %s", strerror(errno));
-    if (child > 0) {
-        close(pipe_fds[1]);
-        if (read(pipe_fds[0], &byte, 1) == 1)
-            exit(EXIT_SUCCESS);
-        waitpid(child, &status, 0);
-        exit(WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILURE);
+        return -1;
     }
-    close(pipe_fds[0]);
-    if (child == 0)
+
+    if (child == 0) {
+        close(pipe_fds[0]);
         setsid();
-    return child == 0 ? pipe_fds[1] : -1;
+        return pipe_fds[1];
+    }
+
+    /* The child writes one byte when it is ready. If it exits first, we read EOF. */
+    close(pipe_fds[1]);
+    if (read(pipe_fds[0], &byte, 1) == 1)
+        exit(EXIT_SUCCESS);
+    waitpid(child, &status, 0);
+    exit(WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_FAILURE);
 }
 
 /* Redirects the standard streams to /dev/null and notifies the waiting parent that startup succeeded. */
@@ -176,10 +206,14 @@ static void daemonize_finish(int fd)
 {
     int null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
 
-    for (int stream = STDIN_FILENO; null_fd >= 0 && stream <= STDERR_FILENO; stream++)
-        dup2(null_fd, stream);
-    if (null_fd > STDERR_FILENO)
-        close(null_fd);
+    if (null_fd >= 0) {
+        dup2(null_fd, STDIN_FILENO);
+        dup2(null_fd, STDOUT_FILENO);
+        dup2(null_fd, STDERR_FILENO);
+        if (null_fd > STDERR_FILENO)
+            close(null_fd);
+    }
+
     if (write(fd, "", 1) < 0)
         perror("mockd");
     close(fd);
@@ -209,6 +243,7 @@ static bool report_ready(struct daemon *daemon)
         close(fd);
     if (!written && settings->exit_with_parent)
         return false;
+
     write_log(daemon, '*', "I'm %s", mockd_node_id(cluster, 0));
     write_log(daemon, '#', "Server started, Disque version 1.0-rc1");
     write_log(daemon, '*', "The server is now ready to accept connections on port %d",
@@ -223,9 +258,10 @@ static bool shutdown_daemon(struct daemon *daemon)
     struct stat status;
     bool log_ok;
 
-    if (daemon->has_pidfile && lstat(pidfile, &status) == 0 &&
-        S_ISREG(status.st_mode)) /* the path may be a device such as /dev/null */
+    /* Remove only a regular file, because the path may be a device such as /dev/null. */
+    if (daemon->has_pidfile && lstat(pidfile, &status) == 0 && S_ISREG(status.st_mode))
         unlink(pidfile);
+
     log_ok = service_stop(&daemon->service);
     if (daemon->log != NULL && daemon->log != stdout)
         fclose(daemon->log);
@@ -241,34 +277,58 @@ static bool log_node_errors(const struct daemon *daemon)
     for (int i = 0; i < cluster->process_count; i++) {
         const char *error = cluster->processes[i].error;
 
-        if (error != NULL)
+        if (error != NULL) {
             write_log(daemon, '#', "Node %s is down: %s", mockd_node_name(cluster, i), error);
-        ok = ok && error == NULL;
+            ok = false;
+        }
     }
     return ok;
+}
+
+/* Performs each stage of startup, stopping at the first failure. Call shutdown_daemon in either case. */
+static bool start_daemon(struct daemon *daemon)
+{
+    cli_raise_file_limit();
+    if (!open_log(daemon))
+        return false;
+    if (!service_start(&daemon->service, daemon->settings))
+        return false;
+    if (!install_shutdown_handlers(daemon))
+        return false;
+    if (!write_pidfile(daemon))
+        return false;
+    return report_ready(daemon);
 }
 
 /* Serves the cluster until shutdown. Returns the process exit status. */
 static int run_daemon(const struct settings *settings)
 {
     struct daemon daemon = {.settings = settings, .server = settings->server, .parent = getppid()};
-    int notify_fd = settings->daemonize ? daemonize_start() : -1;
-    int code = EXIT_FAILURE;
+    int notify_fd = -1;
+    int status = EXIT_SUCCESS;
 
-    if (settings->daemonize && notify_fd < 0)
-        return code;
-    cli_raise_file_limit();
-    if (open_log(&daemon) && service_start(&daemon.service, settings) && install_shutdown_handlers(&daemon) &&
-        write_pidfile(&daemon) && report_ready(&daemon)) {
-        if (settings->daemonize)
-            daemonize_finish(notify_fd);
-        host_run_loop(daemon.service.loop);
-        code = log_node_errors(&daemon) ? EXIT_SUCCESS : EXIT_FAILURE;
-        write_log(&daemon, '#', "Disque is now ready to exit, bye bye...");
-        if (!service_save(&daemon.service))
-            code = EXIT_FAILURE;
+    if (settings->daemonize) {
+        notify_fd = daemonize_start();
+        if (notify_fd < 0)
+            return EXIT_FAILURE;
     }
-    return shutdown_daemon(&daemon) ? code : EXIT_FAILURE;
+    if (!start_daemon(&daemon)) {
+        shutdown_daemon(&daemon);
+        return EXIT_FAILURE;
+    }
+    if (settings->daemonize)
+        daemonize_finish(notify_fd);
+
+    host_run_loop(daemon.service.loop);
+
+    if (!log_node_errors(&daemon))
+        status = EXIT_FAILURE;
+    write_log(&daemon, '#', "Disque is now ready to exit, bye bye...");
+    if (!service_save(&daemon.service))
+        status = EXIT_FAILURE;
+    if (!shutdown_daemon(&daemon))
+        status = EXIT_FAILURE;
+    return status;
 }
 
 enum { EXIT_USAGE = 2 };
@@ -277,18 +337,27 @@ int main(int argc, char **argv)
 {
     struct disque_server server = {0};
     struct settings settings;
-    int code = -1;
+    int status = DISQUE_SERVER_CONTINUE;
 
     /* Make writes to a closed pipe or past the file size limit fail instead of killing the process. */
     signal(SIGPIPE, SIG_IGN);
     signal(SIGXFSZ, SIG_IGN);
+
     settings_init(&settings);
-    if (argc > 0 && is_invoked_as_disque_server(argv[0]))
-        code = disque_server_parse_args(&server, &settings, argv + 1);
-    else if (argc > 0 && !settings_parse_args(&settings, argv + 1))
-        code = EXIT_USAGE;
-    if (code < 0)
-        code = settings_print_info(&settings) ? EXIT_SUCCESS : run_daemon(&settings);
+    if (argc > 0) {
+        if (is_invoked_as_disque_server(argv[0]))
+            status = disque_server_parse_args(&server, &settings, argv + 1);
+        else if (!settings_parse_args(&settings, argv + 1))
+            status = EXIT_USAGE;
+    }
+
+    if (status == DISQUE_SERVER_CONTINUE) {
+        if (settings_print_info(&settings))
+            status = EXIT_SUCCESS;
+        else
+            status = run_daemon(&settings);
+    }
+
     disque_server_fini(&server);
-    return code;
+    return status;
 }

@@ -44,22 +44,31 @@ static bool is_mockd_option(const char *arg)
     return is_option(arg) && config_find(bytes_of(arg + 2)) < 0 && settings_is_option(arg);
 }
 
+/* Stores mockd's own options in `settings`, and converts the other arguments to config file lines: each
+ * option starts a line, and the arguments after it are its values. Returns false if a mockd option is
+ * invalid. */
 static bool parse_args(struct disque_server *server, struct settings *settings, char **args)
 {
     struct buffer *lines = &server->arg_lines;
-    int count = 1;
 
-    for (; *args != NULL && count > 0; args += count) {
-        count = is_mockd_option(*args) ? settings_parse_option(settings, args) : 1;
-        if (is_mockd_option(*args))
+    while (*args != NULL) {
+        if (is_mockd_option(*args)) {
+            int consumed = settings_parse_option(settings, args);
+
+            if (consumed == 0)
+                return false;
+            args += consumed;
             continue;
+        }
+
         if (is_option(*args))
-            buffer_printf(lines, "%s%s", lines->size > 0 ? "\n" : "", *args + 2);
+            buffer_printf(lines, "%s%s", lines->size > 0 ? "\n" : "", *args + strlen("--"));
         else
             buffer_add_quoted(lines, bytes_of(*args), SIZE_MAX);
         buffer_add_text(lines, " ");
+        args++;
     }
-    return count > 0;
+    return true;
 }
 
 /* Reads the config file, or stdin if `name` is "-", ignoring anything after a NUL byte. The path is saved
@@ -76,21 +85,26 @@ static bool read_config_file(struct disque_server *server, const char *name)
     } else if (stat(name, &status) == 0 && S_ISREG(status.st_mode)) {
         server->path = realpath(name, NULL);
     }
+
+    /* Terminate the text, then cut it at its first NUL byte. */
     buffer_add(&server->file, "", 1);
     server->file.size = strlen(server->file.data);
     return true;
 }
 
+/* Parses the config file and then the command line, which therefore takes precedence. */
 static bool parse_config(struct disque_server *server)
 {
     struct bytes bad_line = config_parse(&server->config, buffer_bytes(&server->file));
 
     if (bad_line.data == NULL)
         bad_line = config_parse(&server->config, buffer_bytes(&server->arg_lines));
-    if (bad_line.data != NULL)
-        fprintf(stderr, "Unsupported parameter or invalid value in the configuration: %.*s\n",
-                BYTES_ARG(bad_line));
-    return bad_line.data == NULL;
+    if (bad_line.data == NULL)
+        return true;
+
+    fprintf(stderr, "Unsupported parameter or invalid value in the configuration: %.*s\n",
+            BYTES_ARG(bad_line));
+    return false;
 }
 
 const char *disque_server_config_string(const struct disque_server *server, enum config_name name)
@@ -100,6 +114,8 @@ const char *disque_server_config_string(const struct disque_server *server, enum
     return text.size > 0 ? text.data : NULL;
 }
 
+/* Derives the daemon's settings from Disque's configuration, and changes to the configured directory. Prints
+ * an error and returns false on failure. */
 static bool apply_config(const struct disque_server *server, struct settings *settings)
 {
     const char *hosts = disque_server_config_string(server, CONFIG_BIND);
@@ -108,17 +124,20 @@ static bool apply_config(const struct disque_server *server, struct settings *se
     const char *directory = disque_server_config_string(server, CONFIG_DIR);
 
     settings->server = server;
-    settings->listening.hosts = hosts != NULL ? hosts : "0.0.0.0 -::";
+    settings->listening.hosts = hosts != NULL ? hosts : "0.0.0.0 -::"; /* all addresses; IPv6 is optional */
     settings->cluster.base_port = (int)config_get_number(&server->config, CONFIG_PORT);
     settings->listening.unixsocket = disque_server_config_string(server, CONFIG_UNIXSOCKET);
+
     settings->directory = ".";
     if (nodes_conf != NULL)
         settings->nodes_conf_name = nodes_conf;
     if (aof_name != NULL)
         settings->aof_name = aof_name;
+
     settings->daemonize = config_get_number(&server->config, CONFIG_DAEMONIZE) != 0;
     if (settings->daemonize) /* Disque writes a PID file only when daemonized */
         settings->pidfile = disque_server_config_string(server, CONFIG_PIDFILE);
+
     if (directory != NULL && chdir(directory) != 0) {
         fprintf(stderr, "Can't chdir to '%s': %s\n", directory, strerror(errno));
         return false;
@@ -128,21 +147,35 @@ static bool apply_config(const struct disque_server *server, struct settings *se
 
 int disque_server_parse_args(struct disque_server *server, struct settings *settings, char **args)
 {
+    const char *first = args[0];
+
     *server = (struct disque_server){0};
     config_init(&server->config);
-    if (args[0] != NULL && (strcmp(args[0], "-v") == 0 || strcmp(args[0], "--version") == 0)) {
-        puts("Disque server v=1.0-rc1 sha=00000000:0 malloc=libc bits=64 build=0000000000000000");
-        return EXIT_SUCCESS;
+
+    /* Only the first argument can ask for the version or the help, or name a config file. */
+    if (first != NULL) {
+        if (strcmp(first, "-v") == 0 || strcmp(first, "--version") == 0) {
+            puts("Disque server v=1.0-rc1 sha=00000000:0 malloc=libc bits=64 build=0000000000000000");
+            return EXIT_SUCCESS;
+        }
+        if (strcmp(first, "-h") == 0 || strcmp(first, "--help") == 0) {
+            print_usage();
+            return EXIT_FAILURE;
+        }
+        if (!is_option(first)) {
+            if (!read_config_file(server, first))
+                return EXIT_FAILURE;
+            args++;
+        }
     }
-    if (args[0] != NULL && (strcmp(args[0], "-h") == 0 || strcmp(args[0], "--help") == 0)) {
-        print_usage();
+
+    if (!parse_args(server, settings, args))
         return EXIT_FAILURE;
-    }
-    if (args[0] != NULL && !is_option(args[0]) && !read_config_file(server, *args++))
+    if (!parse_config(server))
         return EXIT_FAILURE;
-    return parse_args(server, settings, args) && parse_config(server) && apply_config(server, settings)
-               ? -1
-               : EXIT_FAILURE;
+    if (!apply_config(server, settings))
+        return EXIT_FAILURE;
+    return DISQUE_SERVER_CONTINUE;
 }
 
 void disque_server_fini(struct disque_server *server)

@@ -17,9 +17,11 @@ struct disque_server {
 
 bool is_invoked_as_disque_server(const char *program);
 
+enum { DISQUE_SERVER_CONTINUE = -1 }; /* differs from every exit status */
+
 /* Parses the NULL-terminated `args`, excluding the program name, and changes to the configured directory.
- * `settings` keeps pointers into `server`. Returns -1 if startup should continue. Otherwise prints the help,
- * the version or an error, and returns the exit status. */
+ * `settings` keeps pointers into `server`. Returns DISQUE_SERVER_CONTINUE if startup should continue.
+ * Otherwise prints the help, the version or an error, and returns the exit status. */
 int disque_server_parse_args(struct disque_server *server, struct settings *settings, char **args);
 
 void disque_server_fini(struct disque_server *server);

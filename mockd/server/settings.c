@@ -24,7 +24,9 @@ static bool parse_number(const char *text, int min, int max, int *number)
 {
     int64_t value;
 
-    if (!is_digit(text[0]) || !bytes_to_integer(bytes_of(text), &value) || value < min || value > max)
+    if (!is_digit(text[0]) || !bytes_to_integer(bytes_of(text), &value))
+        return false;
+    if (value < min || value > max)
         return false;
     *number = (int)value;
     return true;
@@ -75,15 +77,21 @@ static bool parse_speed(const char *text, void *field)
 /* Parses a cluster option with the same parser as the control port's `new` command. */
 static bool parse_cluster_option(const char *name, const char *text, void *field)
 {
-    struct mockd_options *cluster = field, options = *cluster;
+    struct mockd_options *cluster = field;
+    struct mockd_options parsed = *cluster;
     struct step_outcome outcome;
-    char arg[64], *config;
+    char option[64];
+    char *config;
 
-    snprintf(arg, sizeof(arg), "%s=%s", name, text);
-    if (mockd_options_parse(&options, &config, 2, (const char *const[]){"1", arg}, &outcome) != 0)
+    /* The parser requires a node count before the options, so pass a dummy one and discard it afterward. */
+    const char *const args[] = {"1", option};
+
+    snprintf(option, sizeof(option), "%s=%s", name, text);
+    if (mockd_options_parse(&parsed, &config, ARRAY_LEN(args), args, &outcome) != 0)
         return false;
-    options.nodes = cluster->nodes;
-    *cluster = options;
+
+    parsed.nodes = cluster->nodes;
+    *cluster = parsed;
     return true;
 }
 
@@ -187,25 +195,18 @@ void settings_init(struct settings *settings)
     };
 }
 
-bool settings_finalize(struct settings *settings)
+/* Returns true if the settings are consistent. Otherwise prints an error and returns false. */
+static bool check_conflicts(const struct settings *settings)
 {
-    struct mockd_options *cluster = &settings->cluster;
+    const struct mockd_options *cluster = &settings->cluster;
     const char *error = mockd_options_error(cluster);
+    int last_port = cluster->base_port + cluster->nodes - 1;
 
-    settings->control_enabled = settings->control_port >= 0 || settings->web_port >= 0;
-    cluster->track_jobs = settings->control_enabled;
-    cluster->record = settings->control_enabled || settings->record_path != NULL;
-    settings->listening.has_bus =
-        settings->bus != NULL ? strcmp(settings->bus, "yes") == 0 : cluster->clock == MOCKD_CLOCK_WALL;
-    settings->has_explicit_seed = cluster->seed != 0;
-    /* disque-server uses its port as the default seed, so that servers on one host get different node IDs. */
-    if (!settings->has_explicit_seed)
-        cluster->seed = settings->server != NULL && cluster->base_port > 0 ? (uint64_t)cluster->base_port : 1;
-    if (error == NULL && settings->listening.has_bus &&
-        cluster->base_port + cluster->nodes - 1 > CLUSTER_PORT_MAX)
+    if (error == NULL && settings->listening.has_bus && last_port > CLUSTER_PORT_MAX)
         error = "ports above 55535 require --bus no, because the cluster bus listens on port + 10000";
     if (error != NULL)
         return print_error("--nodes %d --port %d: %s", cluster->nodes, cluster->base_port, error);
+
     if (settings->speed != 0 && cluster->clock != MOCKD_CLOCK_WALL)
         return print_error("--speed requires --clock wall");
     if (cluster->clock == MOCKD_CLOCK_MANUAL && !settings->control_enabled)
@@ -215,7 +216,33 @@ bool settings_finalize(struct settings *settings)
     return true;
 }
 
+bool settings_finalize(struct settings *settings)
+{
+    struct mockd_options *cluster = &settings->cluster;
+
+    settings->control_enabled = settings->control_port >= 0 || settings->web_port >= 0;
+    cluster->track_jobs = settings->control_enabled;
+    cluster->record = settings->control_enabled || settings->record_path != NULL;
+
+    if (settings->bus != NULL)
+        settings->listening.has_bus = strcmp(settings->bus, "yes") == 0;
+    else
+        settings->listening.has_bus = cluster->clock == MOCKD_CLOCK_WALL;
+
+    settings->has_explicit_seed = cluster->seed != 0;
+    if (!settings->has_explicit_seed) {
+        /* disque-server defaults to its port, so that servers on one host get different node IDs. */
+        bool is_port_the_seed = settings->server != NULL && cluster->base_port > 0;
+
+        cluster->seed = is_port_the_seed ? (uint64_t)cluster->base_port : 1;
+    }
+
+    return check_conflicts(settings);
+}
+
 bool settings_parse_args(struct settings *settings, char **args)
 {
-    return cli_parse(&cli, settings, args, stderr) == 0 && settings_finalize(settings);
+    if (cli_parse(&cli, settings, args, stderr) != 0)
+        return false;
+    return settings_finalize(settings);
 }
