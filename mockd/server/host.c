@@ -46,7 +46,9 @@ struct host {
  * event_get_version to return its own version, but does not override event_get_version_number. */
 const char *host_check_libevent(void)
 {
-    if (strtoul(event_get_version(), NULL, 10) == event_get_version_number() >> 24)
+    unsigned long major_version = event_get_version_number() >> 24;
+
+    if (strtoul(event_get_version(), NULL, 10) == major_version)
         return NULL;
     return "libev overrides libevent's functions in this program; link libevent first: "
            "-Wl,--no-as-needed -levent_core -lev";
@@ -55,19 +57,26 @@ const char *host_check_libevent(void)
 /* Creates an event base with precise timers, because libevent's default timers fire up to 4 ms late. */
 static struct event_base *create_event_base(void)
 {
-    struct event_config *config = event_config_new();
     const char *conflict = host_check_libevent();
+    struct event_config *config;
     struct event_base *base = NULL;
 
-    if (conflict == NULL && config != NULL &&
-        event_config_set_flag(config, EVENT_BASE_FLAG_PRECISE_TIMER) == 0)
-        base = event_base_new_with_config(config);
-    if (config != NULL)
+    if (conflict != NULL) {
+        fprintf(stderr, "mockd: %s\n", conflict);
+        abort();
+    }
+
+    config = event_config_new();
+    if (config != NULL) {
+        if (event_config_set_flag(config, EVENT_BASE_FLAG_PRECISE_TIMER) == 0)
+            base = event_base_new_with_config(config);
         event_config_free(config);
-    if (base != NULL)
-        return base;
-    fprintf(stderr, "mockd: %s\n", conflict != NULL ? conflict : "cannot create a libevent event base");
-    abort();
+    }
+    if (base == NULL) {
+        fputs("mockd: cannot create a libevent event base\n", stderr);
+        abort();
+    }
+    return base;
 }
 
 /* Polls the sockets without blocking. Does nothing if the event base is borrowed, because its owner may be
@@ -89,7 +98,7 @@ static void host_free(struct loop_host *in_loop)
     if (!host->is_base_borrowed)
         event_base_free(host->base);
     if (host->set_clock != NULL)
-        host->set_clock(0, 0);
+        host->set_clock(0, 0); /* return the program to real time */
     if (host->echo_fd >= 0)
         close(host->echo_fd);
     free(host);
@@ -121,16 +130,24 @@ struct event_base *host_get_event_base(struct loop *loop)
 
 /* ---- Serving in real time ---- */
 
+/* Runs the cluster's pending work, and rearms the timer for its next wakeup. */
 static void on_work_timer(evutil_socket_t fd, short what, void *ctx)
 {
     struct host *host = ctx;
-    int64_t wait_us;
 
-    host->loop->is_idle = host->is_base_borrowed && ++host->idle_iterations >= IDLE_ITERATIONS;
-    wait_us = host_run_loop_once(host->loop) - host_monotonic_us();
+    /* host_begin_callback resets the count whenever there is I/O. */
+    if (host->is_base_borrowed)
+        host->idle_iterations++;
+    host->loop->is_idle = host->idle_iterations >= IDLE_ITERATIONS;
 
-    wait_us = wait_us < 0 ? 0 : wait_us > WAIT_MAX_US ? WAIT_MAX_US : wait_us;
-    event_add(host->work, &(struct timeval){wait_us / 1000000, wait_us % 1000000});
+    int64_t wakeup_at_us = host_run_loop_once(host->loop);
+    int64_t wait_us = wakeup_at_us - host_monotonic_us();
+
+    if (wait_us < 0)
+        wait_us = 0;
+    if (wait_us > WAIT_MAX_US)
+        wait_us = WAIT_MAX_US;
+    event_add(host->work, &(struct timeval){.tv_sec = wait_us / 1000000, .tv_usec = wait_us % 1000000});
 }
 
 static void start_serving(struct host *host)
@@ -143,7 +160,8 @@ static void start_serving(struct host *host)
 
 static int track_earliest_timer(const struct event_base *base, const struct event *event, void *ctx)
 {
-    int64_t *next_us = ctx, at_us;
+    int64_t *next_us = ctx;
+    int64_t at_us;
     struct timeval at;
 
     if (event_pending(event, EV_TIMEOUT, &at) == 0)
@@ -162,16 +180,22 @@ static int64_t next_timer_us(struct event_base *base)
     return next_us;
 }
 
+/* Returns a loopback UDP socket that is connected to itself, or -1. Receiving times out after a second. */
 static int open_echo_socket(void)
 {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
+    const struct timeval timeout = {.tv_sec = 1};
+    struct sockaddr_in loopback = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr *address = (struct sockaddr *)&loopback;
+    socklen_t size = sizeof(loopback);
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
-    if (fd >= 0 && bind(fd, (struct sockaddr *)&address, size) == 0 &&
-        getsockname(fd, (struct sockaddr *)&address, &size) == 0)
-        connect(fd, (struct sockaddr *)&address, size);
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){.tv_sec = 1}, sizeof(struct timeval));
+    if (fd < 0)
+        return -1;
+    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
+
+    /* If this fails, so does the send in flush_loopback, which then does not wait. */
+    if (bind(fd, address, size) == 0 && getsockname(fd, address, &size) == 0)
+        connect(fd, address, size);
     return fd;
 }
 
@@ -192,24 +216,31 @@ static void flush_loopback(struct host *host)
  * BUSY_ITERATIONS busy iterations the clock advances in small steps. */
 static void advance_clock(struct host *host)
 {
-    int max_active = event_base_get_max_events(host->base, EVENT_BASE_COUNT_ACTIVE, true);
+    int max_active = event_base_get_max_events(host->base, EVENT_BASE_COUNT_ACTIVE, true /* clear */);
     int active = event_base_get_num_events(host->base, EVENT_BASE_COUNT_ACTIVE);
+    bool is_program_busy = max_active > 1 || active > 0;
     int64_t next_us;
 
-    if (max_active > 1 || active > 0 || host->wakeup_at_us <= host_monotonic_us()) {
+    if (is_program_busy || host->wakeup_at_us <= host_monotonic_us()) {
         host->is_flushed = false;
-        if (++host->busy_iterations > BUSY_ITERATIONS)
+        host->busy_iterations++;
+        if (host->busy_iterations > BUSY_ITERATIONS)
             host->set_clock(host_monotonic_us() + ITERATION_US, 0);
         return;
     }
+
+    /* Packets in transit may yet wake the program, so deliver them and wait for one more iteration. */
     if (!host->is_flushed) {
         flush_loopback(host);
         return;
     }
+
     next_us = next_timer_us(host->base);
-    next_us = next_us < host->wakeup_at_us ? next_us : host->wakeup_at_us;
+    if (host->wakeup_at_us < next_us)
+        next_us = host->wakeup_at_us;
     if (next_us != INT64_MAX && next_us > host_monotonic_us())
         host->set_clock(next_us, 0);
+
     host->is_flushed = false;
     host->busy_iterations = 0;
     event_base_update_cache_time(host->base);
@@ -231,17 +262,23 @@ static const char *start_virtual_clock(struct host *host, host_set_clock *set_cl
 {
     const struct real_time now = host_sample_real_time(1);
 
-    if (now.real_us ==
-        now.unix_time_us) /* the monotonic and real-time clocks are equal only in virtual time */
+    /* The monotonic and real-time clocks are equal only in virtual time. */
+    if (now.real_us == now.unix_time_us)
         return "set_clock: another cluster on this thread is using the clock; free that cluster first";
     if (next_timer_us(host->base) != INT64_MAX)
         return "set_clock: the event base already has a pending timer";
+
     host->set_clock = set_clock;
     host->echo_fd = open_echo_socket();
     set_clock(MOCKD_EPOCH_US, seed);
+
+    int lowest_priority = event_base_get_npriorities(host->base) - 1;
+
     host->work = evtimer_new(host->base, on_loop_iteration, host);
-    event_priority_set(host->work, event_base_get_npriorities(host->base) - 1);
+    event_priority_set(host->work, lowest_priority);
     event_add(host->work, &(struct timeval){0});
+
+    /* Verify that both the program and libevent now read the virtual clock. */
     if (host_monotonic_us() != MOCKD_EPOCH_US)
         return "set_clock: clock_gettime still returns real time; link the program with -lmockd-clock, "
                "and do not hide its symbols from shared libraries";

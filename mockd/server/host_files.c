@@ -23,8 +23,9 @@ bool host_path_refers_to_fd(const char *path, int fd)
 {
     struct stat opened, named;
 
-    return fstat(fd, &opened) == 0 && stat(path, &named) == 0 && opened.st_dev == named.st_dev &&
-           opened.st_ino == named.st_ino;
+    if (fstat(fd, &opened) != 0 || stat(path, &named) != 0)
+        return false;
+    return opened.st_dev == named.st_dev && opened.st_ino == named.st_ino;
 }
 
 int host_file_check_dir(const char *path)
@@ -36,22 +37,26 @@ int host_file_check_dir(const char *path)
     return rc;
 }
 
-/* Opens and locks a file, creating it if necessary. `flag` is 0, or O_EXCL to require a new file. Returns
- * EWOULDBLOCK if another process holds the lock. */
+/* Opens and locks a file, creating it if necessary. `flag` is 0, or O_EXCL to require a new file. Returns 0
+ * or an errno value, which is EWOULDBLOCK if another process holds the lock. */
 static int open_and_lock_file(const char *path, int flag, int *fd)
 {
     for (;;) {
-        int rc;
-
         *fd = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NONBLOCK | flag, FILE_MODE);
         if (*fd < 0)
             return errno;
-        rc = flock(*fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
-        if (rc == 0 && host_path_refers_to_fd(path, *fd)) /* retry if the file was deleted or replaced */
+
+        if (flock(*fd, LOCK_EX | LOCK_NB) != 0) {
+            int error = errno;
+
+            close(*fd);
+            return error;
+        }
+        if (host_path_refers_to_fd(path, *fd))
             return 0;
+
+        /* The file was deleted or replaced before we locked it, so try again. */
         close(*fd);
-        if (rc != 0)
-            return rc;
     }
 }
 
@@ -70,38 +75,52 @@ int host_file_write(int fd, struct bytes bytes)
 
         if (count < 0 && errno != EINTR)
             return errno;
-        bytes = bytes_skip_prefix(bytes, count > 0 ? (size_t)count : 0);
+        if (count > 0)
+            bytes = bytes_skip_prefix(bytes, (size_t)count);
     }
     return 0;
 }
 
+/* Gives `fd` the permissions of the file at `path`, if there is one. Returns 0 or an errno value. */
+static int copy_permissions(const char *path, int fd)
+{
+    struct stat status;
+
+    if (stat(path, &status) != 0)
+        return 0;
+    return fchmod(fd, status.st_mode & 07777) == 0 ? 0 : errno;
+}
+
 /* Replaces the file atomically by writing a temporary file and renaming it. Preserves the file mode and
- * follows symbolic links. */
+ * follows symbolic links. Returns 0 or an errno value. */
 static int replace_file(struct disk_backend *backend, struct bytes bytes)
 {
     char *real_path = realpath(backend->path, NULL);
     const char *path = real_path != NULL ? real_path : backend->path;
     struct buffer temp_path = {0};
-    struct stat old;
     int fd, rc;
 
     buffer_printf(&temp_path, "%s.mockd-tmp", path);
     unlink(temp_path.data); /* remove any temporary file left by a killed process */
     rc = open_and_lock_file(temp_path.data, O_EXCL, &fd);
-    if (rc == 0) {
-        rc = stat(path, &old) == 0 && fchmod(fd, old.st_mode & 07777) != 0 ? errno
-                                                                           : host_file_write(fd, bytes);
-        if (rc == 0 && rename(temp_path.data, path) != 0)
-            rc = errno;
-        if (rc != 0) {
-            unlink(temp_path.data);
-            close(fd);
-        }
+    if (rc != 0)
+        goto out;
+
+    rc = copy_permissions(path, fd);
+    if (rc == 0)
+        rc = host_file_write(fd, bytes);
+    if (rc == 0 && rename(temp_path.data, path) != 0)
+        rc = errno;
+    if (rc != 0) {
+        unlink(temp_path.data);
+        close(fd);
+        goto out;
     }
-    if (rc == 0) {
-        set_backend_fd(backend, fd);
-        backend->size = bytes.size;
-    }
+
+    set_backend_fd(backend, fd);
+    backend->size = bytes.size;
+
+out:
     buffer_fini(&temp_path);
     free(real_path);
     return rc;
@@ -174,22 +193,31 @@ int host_file_read_all(int fd, struct buffer *bytes)
 int host_file_load(struct disk *disk, enum disk_file name, const char *path)
 {
     struct stored_file *file = &disk->files[name];
-    int rc = 0, fd;
+    int fd, rc;
 
     if (name == DISK_NODES_CONF) {
         rc = open_and_lock_file(path, 0, &fd);
+        if (rc != 0)
+            return rc;
     } else {
-        fd = open(path, (name == DISK_CONFIG ? O_RDONLY : O_RDWR | O_APPEND) | O_CLOEXEC | O_NONBLOCK);
-        rc = fd < 0 && errno != ENOENT ? errno : 0;
+        int access_flags = name == DISK_CONFIG ? O_RDONLY : O_RDWR | O_APPEND;
+
+        fd = open(path, access_flags | O_CLOEXEC | O_NONBLOCK);
+        if (fd < 0 && errno != ENOENT)
+            return errno;
     }
-    if (rc != 0)
-        return rc;
+
+    /* A missing file needs a backend too, because the node may write it later. */
     attach_backend(file, path);
     if (fd < 0)
         return 0;
+
     rc = is_regular_file_fd(fd) ? host_file_read_all(fd, &file->bytes) : EINVAL;
-    file->exists = name != DISK_NODES_CONF || file->bytes.size > 0;
     file->backend->size = file->bytes.size;
+
+    /* An empty nodes.conf counts as missing, because we may have created it just to lock it. */
+    file->exists = name != DISK_NODES_CONF || file->bytes.size > 0;
+
     if (name == DISK_CONFIG)
         close(fd);
     else

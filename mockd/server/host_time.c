@@ -31,11 +31,16 @@ struct real_time host_sample_real_time(double speed)
 
 int64_t host_run_loop_once(struct loop *loop)
 {
-    int64_t now_us = host_monotonic_us(), wakeup_at_us = loop_run_once(loop, now_us);
+    int64_t now_us = host_monotonic_us();
+    int64_t wakeup_at_us = loop_run_once(loop, now_us);
 
-    for (int i = 0; i < SPINS_MAX && wakeup_at_us > now_us && wakeup_at_us - now_us < SPIN_US; i++) {
-        while ((now_us = host_monotonic_us()) < wakeup_at_us)
-            continue;
+    for (int i = 0; i < SPINS_MAX; i++) {
+        bool is_worth_spinning = wakeup_at_us > now_us && wakeup_at_us - now_us < SPIN_US;
+
+        if (!is_worth_spinning)
+            break;
+        while (now_us < wakeup_at_us)
+            now_us = host_monotonic_us();
         wakeup_at_us = loop_run_once(loop, now_us);
     }
     return wakeup_at_us;

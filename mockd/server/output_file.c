@@ -25,36 +25,46 @@ static bool file_matches_kind(const char *path, const struct output_kind *kind)
         return false;
     size = fread(start, 1, sizeof(start) - 1, file);
     fclose(file);
-    return memchr(start, '\0', size) == NULL &&
-           bytes_match((struct bytes){start, size}, kind->header_pattern, error);
+
+    if (memchr(start, '\0', size) != NULL)
+        return false;
+    return bytes_match((struct bytes){start, size}, kind->header_pattern, error);
 }
 
 /* Returns STDOUT_FILENO or STDERR_FILENO if `path` refers to the same file as that stream (e.g. /dev/stdout),
  * or -1 otherwise. Reopening such a file would overwrite the stream's output. */
 static int output_find_stream(const char *path)
 {
-    return host_path_refers_to_fd(path, STDOUT_FILENO)   ? STDOUT_FILENO
-           : host_path_refers_to_fd(path, STDERR_FILENO) ? STDERR_FILENO
-                                                         : -1;
+    if (host_path_refers_to_fd(path, STDOUT_FILENO))
+        return STDOUT_FILENO;
+    if (host_path_refers_to_fd(path, STDERR_FILENO))
+        return STDERR_FILENO;
+    return -1;
 }
 
-/* Checks the mode bits in addition to access(2), so that even root does not overwrite a read-only file. */
 const char *output_check(const char *path, const struct output_kind *kind)
 {
     struct stat status;
-    int rc;
 
     if (stat(path, &status) != 0) {
-        rc = errno == ENOENT ? host_file_check_dir(path) : errno;
-        return rc != 0 ? strerror(rc) : NULL;
+        int error = errno == ENOENT ? host_file_check_dir(path) : errno;
+
+        return error != 0 ? strerror(error) : NULL;
     }
     if (S_ISDIR(status.st_mode))
         return strerror(EISDIR);
+
+    /* Pipes, devices and our own output streams are not truncated, so they have nothing to lose. */
     if (!S_ISREG(status.st_mode) || output_find_stream(path) >= 0)
         return NULL;
-    if ((status.st_mode & 0222) == 0 || access(path, W_OK) != 0)
+
+    /* Check the mode bits in addition to access(2), so that even root does not overwrite a read-only file. */
+    if ((status.st_mode & (S_IWUSR | S_IWGRP | S_IWOTH)) == 0 || access(path, W_OK) != 0)
         return "file is read-only";
-    return status.st_size == 0 || file_matches_kind(path, kind) ? NULL : kind->mismatch_error;
+
+    if (status.st_size > 0 && !file_matches_kind(path, kind))
+        return kind->mismatch_error;
+    return NULL;
 }
 
 /* If `path` refers to stdout or stderr, duplicates that stream, because reopening would overwrite its
@@ -67,7 +77,11 @@ const char *output_open(struct output *output, const char *path, const struct ou
     output->file = NULL;
     if (error != NULL)
         return error;
-    output->file = stream >= 0 ? fdopen(dup(stream), "w") : fopen(path, kind != NULL ? "we" : "ae");
+
+    if (stream >= 0)
+        output->file = fdopen(dup(stream), "w");
+    else
+        output->file = fopen(path, kind != NULL ? "we" : "ae");
     return output->file != NULL ? NULL : strerror(errno);
 }
 
@@ -77,5 +91,7 @@ const char *output_close(struct output *output)
     int rc = fclose(output->file);
 
     output->file = NULL;
-    return rc != 0 ? strerror(errno) : writes_ok ? NULL : "incomplete write";
+    if (rc != 0)
+        return strerror(errno);
+    return writes_ok ? NULL : "incomplete write";
 }

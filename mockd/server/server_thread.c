@@ -59,6 +59,8 @@ static int64_t execute_request(struct mockd *cluster, struct request *request)
         request->fn(cluster, request->ctx);
         return TASK_DONE;
     }
+
+    /* A step that has to wait stays current, so that the next call resumes with it. */
     for (; request->step != NULL; request->step = request->step->next) {
         request->rc = step_run_with_clients(cluster, request->step, request->outcome);
         request->outcome->line = request->step->line;
@@ -69,6 +71,8 @@ static int64_t execute_request(struct mockd *cluster, struct request *request)
     return request->rc == MOCKD_AGAIN ? request->outcome->again_at_us : TASK_DONE;
 }
 
+/* Task callback that executes a request and wakes the calling thread once it is complete. Returns TASK_DONE,
+ * or the time at which to resume the request. */
 static int64_t run_request(struct task *task)
 {
     struct request *request = container_of(task, struct request, task);
@@ -80,6 +84,7 @@ static int64_t run_request(struct task *task)
     server->is_busy = false;
     if (again_at_us != TASK_DONE)
         return again_at_us;
+
     pthread_mutex_lock(&server->mutex);
     request->done = true;
     pthread_cond_broadcast(&server->changed);
@@ -102,8 +107,10 @@ static void *run_thread(void *ctx)
 {
     struct mockd_server *server = ctx;
 
+    /* Wait until start_thread has stored server->thread, which callbacks on this thread may read. */
     pthread_mutex_lock(&server->mutex);
     pthread_mutex_unlock(&server->mutex);
+
     host_run_loop(server->loop);
     return NULL;
 }
@@ -118,10 +125,13 @@ static int run_request_inline(struct mockd_server *server, struct request *reque
 
     if (server->is_busy || server->cluster->log.in_callback)
         return MOCKD_INVALID;
+
     host_begin_callback(server->loop);
     loop_start_task(server->loop, &request->task);
-    while (!request->done && event_base_loop(base, EVLOOP_ONCE) >= 0)
-        continue;
+    while (!request->done) {
+        if (event_base_loop(base, EVLOOP_ONCE) < 0)
+            break;
+    }
     list_remove(&request->task.in_loop);
     return 0;
 }
@@ -132,18 +142,23 @@ static int submit_request(struct mockd_server *server, struct request *request)
     request->server = server;
     request->task.run = run_request;
     list_init(&request->task.in_loop);
+
     if (server->options.base != NULL)
         return run_request_inline(server, request);
     if (pthread_equal(pthread_self(), server->thread))
-        return MOCKD_INVALID;
+        return MOCKD_INVALID; /* the server thread would wait for itself */
+
     pthread_mutex_lock(&server->mutex);
     server->waiting++;
     if (write(server->request_pipe[1], &request, sizeof(request)) != sizeof(request))
         abort(); /* unreachable, because pipe writes of this size are atomic */
+
     while (!request->done && !server->is_stopping)
         pthread_cond_wait(&server->changed, &server->mutex);
     if (!request->done) /* the server stopped before completing the request */
         list_remove(&request->task.in_loop);
+
+    /* mockd_server_free waits for this count to reach zero. */
     server->waiting--;
     pthread_cond_broadcast(&server->changed);
     pthread_mutex_unlock(&server->mutex);
@@ -191,18 +206,30 @@ static void on_timeout(evutil_socket_t fd, short what, void *timed_out)
 int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)(void *ctx), void *ctx)
 {
     struct event_base *base = server->options.base;
-    bool timed_out = false, is_done = false;
+    bool timed_out = false;
     struct event *timer;
     int rc = 0;
 
     if (base == NULL || limit_us < 0)
         return MOCKD_INVALID;
+
     timer = evtimer_new(base, on_timeout, &timed_out);
-    event_add(timer, &(struct timeval){limit_us / 1000000, limit_us % 1000000});
-    while (rc >= 0 && !(is_done = done != NULL && done(ctx)) && !timed_out)
-        rc = event_base_loop(base, EVLOOP_ONCE);
+    event_add(timer, &(struct timeval){.tv_sec = limit_us / 1000000, .tv_usec = limit_us % 1000000});
+
+    while (done == NULL || !done(ctx)) {
+        if (timed_out) {
+            /* Without a condition, running until the limit is what the caller asked for. */
+            rc = done != NULL ? MOCKD_TIMEOUT : 0;
+            break;
+        }
+        if (event_base_loop(base, EVLOOP_ONCE) < 0) {
+            rc = MOCKD_INVALID;
+            break;
+        }
+    }
+
     event_free(timer);
-    return rc < 0 ? MOCKD_INVALID : is_done || done == NULL ? 0 : MOCKD_TIMEOUT;
+    return rc;
 }
 
 static void write_report(struct mockd *cluster, void *report)
@@ -240,6 +267,7 @@ static const char *apply_options(struct mockd_server *server, const struct mockd
     if (cluster->nodes == 0)
         cluster->nodes = 1;
     server->listen_options = (struct listen_options){.hosts = "127.0.0.1,-::1"};
+
     if (server->options.speed != 0 && cluster->clock != MOCKD_CLOCK_WALL)
         return "speed requires MOCKD_CLOCK_WALL";
     if (server->options.set_clock != NULL) {
@@ -247,10 +275,13 @@ static const char *apply_options(struct mockd_server *server, const struct mockd
             return "set_clock requires base, because a separate server thread cannot share the virtual clock";
         if (cluster->clock != MOCKD_CLOCK_WALL || server->options.speed != 0)
             return "set_clock requires MOCKD_CLOCK_WALL and cannot be used with speed";
+
+        /* Keep the recording and the events, which mockd_server_report uses. */
         cluster->record = true;
         if (cluster->on_event == NULL)
             cluster->on_event = ignore_event;
     }
+
     if (server->options.speed == 0)
         server->options.speed = 1;
     if (!clock_is_valid_speed(server->options.speed))
@@ -259,23 +290,29 @@ static const char *apply_options(struct mockd_server *server, const struct mockd
 }
 
 /* Starts the server thread with asynchronous signals blocked, so that they are delivered to the program's own
- * threads. Signals that a thread raises itself, such as SIGSEGV, stay unblocked. */
+ * threads. Signals that a thread raises itself, such as SIGSEGV, stay unblocked. Returns 0 or an errno. */
 static int start_thread(struct mockd_server *server)
 {
     static const int synchronous[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS, SIGPROF};
     sigset_t blocked, saved;
     int rc;
 
+    if (pipe2(server->request_pipe, O_CLOEXEC) != 0)
+        return errno;
     event_base_once(host_get_event_base(server->loop), server->request_pipe[0], EV_READ, start_request,
                     server, NULL);
+
     sigfillset(&blocked);
     for (size_t i = 0; i < ARRAY_LEN(synchronous); i++)
         sigdelset(&blocked, synchronous[i]);
+
+    /* The new thread inherits our signal mask. */
     pthread_sigmask(SIG_SETMASK, &blocked, &saved);
     pthread_mutex_lock(&server->mutex);
     rc = pthread_create(&server->thread, NULL, run_thread, server);
     pthread_mutex_unlock(&server->mutex);
     pthread_sigmask(SIG_SETMASK, &saved, NULL);
+
     server->has_thread = rc == 0;
     return rc;
 }
@@ -295,39 +332,52 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
         snprintf(error, NODE_PORTS_ERROR_SIZE, "%s", reason);
         return false;
     }
+
     server->ports = node_ports_new(&server->listen_options, &server->options.cluster, server->loop);
     if (!node_ports_reserve(server->ports, config.options.nodes, error))
         return false;
+
     if (config.options.clock == MOCKD_CLOCK_WALL)
         config.time = host_sample_real_time(server->options.speed);
     config.time.is_exact = server->options.set_clock != NULL;
     node_ports_configure_cluster(server->ports, &config);
     server->cluster = cluster_new(&config);
+
     node_ports_open(server->ports, server->cluster);
     if (server->options.set_clock != NULL)
         server->virtual_net = virtual_net_new(server->ports);
     if (server->options.base != NULL)
-        return true;
-    rc = pipe2(server->request_pipe, O_CLOEXEC) == 0 ? start_thread(server) : errno;
-    if (rc != 0)
+        return true; /* the program's event loop serves the cluster */
+
+    rc = start_thread(server);
+    if (rc != 0) {
         snprintf(error, NODE_PORTS_ERROR_SIZE, "cannot start the server thread: %s", strerror(rc));
-    return rc == 0;
+        return false;
+    }
+    return true;
 }
 
 struct mockd_server *mockd_serve(const struct mockd_serve_options *options, char *error, size_t error_size)
 {
     struct mockd_server *server = xcalloc(1, sizeof(*server));
-    const char *options_error = apply_options(server, options);
     char start_error[NODE_PORTS_ERROR_SIZE];
+    const char *reason;
 
-    server->request_pipe[0] = server->request_pipe[1] = -1;
+    server->request_pipe[0] = -1;
+    server->request_pipe[1] = -1;
     pthread_mutex_init(&server->mutex, NULL);
     pthread_cond_init(&server->changed, NULL);
-    if (options_error == NULL && start_server(server, start_error))
-        return server;
-    snprintf(error, error_size, "%s", options_error != NULL ? options_error : start_error);
-    (void)!mockd_server_free(server);
-    return NULL;
+
+    reason = apply_options(server, options);
+    if (reason == NULL && !start_server(server, start_error))
+        reason = start_error;
+
+    if (reason != NULL) {
+        snprintf(error, error_size, "%s", reason);
+        (void)!mockd_server_free(server); /* a cast alone does not silence gcc's unused-result warning */
+        return NULL;
+    }
+    return server;
 }
 
 static void stop_host_loop(struct mockd *cluster, void *loop)
@@ -342,9 +392,11 @@ int mockd_server_free(struct mockd_server *server)
     if (server == NULL)
         return 0;
     assert(!server->has_thread || !pthread_equal(pthread_self(), server->thread));
+
     if (server->has_thread) {
         mockd_server_call(server, stop_host_loop, server->loop);
         pthread_join(server->thread, NULL);
+
         /* Wake any threads that are blocked on a request, so that their calls return MOCKD_RESET. */
         pthread_mutex_lock(&server->mutex);
         server->is_stopping = true;
@@ -353,6 +405,7 @@ int mockd_server_free(struct mockd_server *server)
             pthread_cond_wait(&server->changed, &server->mutex);
         pthread_mutex_unlock(&server->mutex);
     }
+
     rc = mockd_free(server->cluster);
     node_ports_free(server->ports);
     loop_free(server->loop);
