@@ -79,23 +79,26 @@ static void disconnect(struct http_response *response)
     abort_response(response);
 }
 
+/* Disconnects the client with the most unread data if all clients together exceed UNREAD_BYTES_MAX. */
 static void enforce_unread_limit(struct http_server *server)
 {
     struct http_response *slowest = NULL;
-    size_t max_unread = 0, sum = 0;
+    size_t max_unread = 0;
+    size_t total_unread = 0;
 
     LIST_FOR_EACH (struct http_response, response, &server->responses, in_list) {
         struct evhttp_connection *connection = evhttp_request_get_connection(response->request);
         struct bufferevent *stream = evhttp_connection_get_bufferevent(connection);
         size_t unread = evbuffer_get_length(bufferevent_get_output(stream));
 
-        sum += unread;
-        if (unread <= max_unread)
-            continue;
-        slowest = response;
-        max_unread = unread;
+        total_unread += unread;
+        if (unread > max_unread) {
+            slowest = response;
+            max_unread = unread;
+        }
     }
-    if (sum > UNREAD_BYTES_MAX)
+
+    if (total_unread > UNREAD_BYTES_MAX)
         disconnect(slowest);
 }
 
@@ -117,9 +120,10 @@ struct http_response *http_response_new(struct http_server *server, void *reques
     response->flush_timer = evtimer_new(host_get_event_base(server->loop), on_flush, response);
     list_append(&server->responses, &response->in_list);
     evhttp_connection_set_closecb(evhttp_request_get_connection(request), on_connection_closed, response);
+
     evhttp_add_header(headers, "Content-Type", type);
-    for (size_t i = 0; http_headers[i][0] != NULL; i++)
-        evhttp_add_header(headers, http_headers[i][0], http_headers[i][1]);
+    for (const struct http_header *header = http_headers; header->name != NULL; header++)
+        evhttp_add_header(headers, header->name, header->value);
     evhttp_send_reply_start(request, code, NULL);
     return response;
 }
@@ -184,20 +188,29 @@ struct http_server *http_server_new(struct loop *loop, const char *hosts, int po
                                     const struct http_site *site, char *error, size_t error_size)
 {
     struct listener *listener = listener_bind(loop, hosts, port, NULL, error, error_size);
-    struct evconnlistener *socket;
     struct http_server *server;
 
     if (listener == NULL)
         return NULL;
+
     server = xcalloc(1, sizeof(*server));
-    *server = (struct http_server){
-        .loop = loop, .http = evhttp_new(host_get_event_base(loop)), .port = listener->port, .site = *site};
+    server->loop = loop;
+    server->port = listener->port;
+    server->site = *site;
     list_init(&server->responses);
+
+    server->http = evhttp_new(host_get_event_base(loop));
     evhttp_set_allowed_methods(server->http, EVHTTP_REQ_GET | EVHTTP_REQ_POST);
     evhttp_set_max_headers_size(server->http, REQUEST_BYTES_MAX);
     evhttp_set_max_body_size(server->http, REQUEST_BYTES_MAX);
     evhttp_set_gencb(server->http, on_request, server);
-    while ((socket = listener_detach_socket(listener)) != NULL) {
+
+    /* The listener was needed only to bind the sockets. libevent now takes ownership of them. */
+    for (;;) {
+        struct evconnlistener *socket = listener_detach_socket(listener);
+
+        if (socket == NULL)
+            break;
         evhttp_bind_listener(server->http, socket);
         evconnlistener_set_error_cb(socket, on_accept_error);
         evconnlistener_enable(socket);

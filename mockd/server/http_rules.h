@@ -21,7 +21,12 @@ void http_dispatch_request(const struct http_site *site, const struct http_reque
 /* Starts a response with the given status code and content type. Implemented by http.c and js_host.c. */
 struct http_response *http_response_new(struct http_server *server, void *ctx, int code, const char *type);
 
-/* Name and value pairs of the headers sent with every response, terminated by a NULL name. */
-extern const char *const http_headers[][2];
+struct http_header {
+    const char *name;
+    const char *value;
+};
+
+/* The headers sent with every response, terminated by a NULL name. */
+extern const struct http_header http_headers[];
 
 #endif

@@ -63,6 +63,16 @@ pid_t getpid(void)
 
 /* ---- Listeners ---- */
 
+/* Returns the address at which local clients can reach a port that is bound to `host`. */
+static const char *get_connect_address(const char *host)
+{
+    if (strcmp(host, "0.0.0.0") == 0)
+        return "127.0.0.1";
+    if (strcmp(host, "::") == 0)
+        return "::1";
+    return host;
+}
+
 /* Accepts only IP addresses, because Node.js cannot resolve host names synchronously. */
 int listener_add_host(struct listener *listener, const char *host, int port, const char **reason)
 {
@@ -72,16 +82,15 @@ int listener_add_host(struct listener *listener, const char *host, int port, con
         *reason = "expected an IP address; host names require the native build";
         return EADDRNOTAVAIL;
     }
-    result = js_listen(listener, host, port);
+
+    result = js_listen(listener, host, port); /* the bound port, or a negated errno value */
     if (result < 0) {
         *reason = strerror(-result);
         return -result;
     }
-    if (listener->port == 0)
-        snprintf(listener->host, sizeof(listener->host), "%s",
-                 strcmp(host, "0.0.0.0") == 0 ? "127.0.0.1"
-                 : strcmp(host, "::") == 0    ? "::1"
-                                              : host);
+
+    if (listener->port == 0) /* local clients connect to the first address */
+        snprintf(listener->host, sizeof(listener->host), "%s", get_connect_address(host));
     listener->port = result;
     return 0;
 }
@@ -106,8 +115,11 @@ bool listener_is_bound_to(const struct listener *listener, const char *host)
 
 void listener_open(struct listener *listener, void *ctx)
 {
-    if ((listener->ctx == NULL) != (ctx == NULL))
-        js_accept(listener, ctx != NULL);
+    bool was_open = listener->ctx != NULL;
+    bool is_open = ctx != NULL;
+
+    if (is_open != was_open)
+        js_accept(listener, is_open);
     listener->ctx = ctx;
 }
 
@@ -221,7 +233,7 @@ struct http_server *http_server_new(struct loop *loop, const char *hosts, int po
     if (listener == NULL)
         return NULL;
     server = xcalloc(1, sizeof(*server));
-    *server = (struct http_server){loop, listener, *site, {0}};
+    *server = (struct http_server){.loop = loop, .listener = listener, .site = *site};
     list_init(&server->responses);
     listener_open(listener, server);
     return server;
@@ -240,9 +252,10 @@ struct http_response *http_response_new(struct http_server *server, void *reques
 
     response->request = *(int *)request_id;
     list_append(&server->responses, &response->in_server);
+
     buffer_printf(&headers, "Content-Type: %s", type);
-    for (size_t i = 0; http_headers[i][0] != NULL; i++)
-        buffer_printf(&headers, "\n%s: %s", http_headers[i][0], http_headers[i][1]);
+    for (const struct http_header *header = http_headers; header->name != NULL; header++)
+        buffer_printf(&headers, "\n%s: %s", header->name, header->value);
     js_start_response(response->request, code, headers.data);
     buffer_fini(&headers);
     return response;
@@ -315,6 +328,22 @@ enum { RUNNING = -1, EXIT_USAGE = 2 };
 /* Options that require the native build. --dir is included because Node.js cannot lock files. */
 #define NATIVE_OPTIONS "--dir --ready-fd --daemonize --pidfile"
 
+/* Returns the first option in use that requires the native build, or NULL. */
+static const char *find_native_option(const struct settings *settings)
+{
+    if (settings->directory != NULL)
+        return "--dir";
+    if (settings->ready_fd >= 0)
+        return "--ready-fd";
+    if (settings->daemonize)
+        return "--daemonize";
+    if (settings->pidfile != NULL)
+        return "--pidfile";
+    if (settings->listening.has_bus)
+        return "--bus yes";
+    return NULL;
+}
+
 static bool parse_options(struct settings *settings, char **args)
 {
     const char *native;
@@ -322,13 +351,11 @@ static bool parse_options(struct settings *settings, char **args)
     settings->bus = "no";
     if (!settings_parse_args(settings, args))
         return false;
-    native = settings->directory != NULL   ? "--dir"
-             : settings->ready_fd >= 0     ? "--ready-fd"
-             : settings->daemonize         ? "--daemonize"
-             : settings->pidfile != NULL   ? "--pidfile"
-             : settings->listening.has_bus ? "--bus yes"
-                                           : NULL;
-    return native == NULL || print_error("%s requires the native build", native);
+
+    native = find_native_option(settings);
+    if (native != NULL)
+        return print_error("%s requires the native build", native);
+    return true;
 }
 
 static bool print_info(const struct settings *settings)
@@ -387,7 +414,8 @@ EMSCRIPTEN_KEEPALIVE double on_tick(struct js_host *host)
 /* Saves the recording and stops the service. Returns the process exit status. */
 EMSCRIPTEN_KEEPALIVE int on_end(struct js_host *host)
 {
-    int code = service_save(&host->service) ? EXIT_SUCCESS : EXIT_FAILURE;
+    bool recording_ok = service_save(&host->service);
+    bool log_ok = service_stop(&host->service);
 
-    return service_stop(&host->service) ? code : EXIT_FAILURE;
+    return recording_ok && log_ok ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -75,6 +75,8 @@ static void web_step_free(void *ctx)
     free(step);
 }
 
+/* Collects the control port's reply. Once it is complete or the connection has closed, sends the HTTP
+ * response and frees the step. */
 static int64_t web_step_run(struct task *task)
 {
     struct web_step *step = container_of(task, struct web_step, task);
@@ -84,14 +86,20 @@ static int64_t web_step_run(struct task *task)
 
     while ((size = mockd_recv(step->conn, bytes, sizeof(bytes))) > 0)
         buffer_add(&step->reply, bytes, (size_t)size);
-    if (size == MOCKD_AGAIN && (step->reply.size == 0 || reply_size(buffer_bytes(&step->reply)) == 0))
-        return TASK_WAITING; /* the reply is still incomplete */
-    if (step->reply.size > 0)
-        reply_print(buffer_bytes(&step->reply), NULL, &text);
+
+    struct bytes reply = buffer_bytes(&step->reply);
+    bool is_incomplete = reply.size == 0 || reply_size(reply) == 0;
+
+    if (size == MOCKD_AGAIN && is_incomplete)
+        return TASK_WAITING;
+
+    if (reply.size > 0)
+        reply_print(reply, NULL, &text);
     else
         buffer_add_text(&text, "closed");
     http_response_write(step->response, buffer_bytes(&text));
     http_response_end(step->response);
+
     buffer_fini(&text);
     web_step_free(step);
     return TASK_DONE;
@@ -108,9 +116,12 @@ static void run_step(void *ctx, struct http_response *response, struct bytes bod
         .task.run = web_step_run, .response = response, .conn = control_connect(service->control)};
     list_init(&step->task.in_loop);
     http_response_set_abort_cb(response, web_step_free, step);
+
+    /* Send the whole step to the control port as a single argument. */
     reply_bulk_array(&request, &body, 1);
     mockd_send(step->conn, request.data, request.size);
     buffer_fini(&request);
+
     loop_start_task(service->loop, &step->task);
 }
 
