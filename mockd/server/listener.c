@@ -58,6 +58,7 @@ static bool is_wildcard_address(const char *host)
     return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0;
 }
 
+/* Closes `fd` unless it is negative. Preserves errno. */
 static void close_if_open(int fd)
 {
     int error = errno;
@@ -70,13 +71,21 @@ static void close_if_open(int fd)
 /* Returns a socket bound to `address`, or -1 with errno set. IPv6 sockets do not accept IPv4 clients. */
 static int bind_socket(const struct sockaddr *address, socklen_t size)
 {
+    const int on = 1;
     int fd = socket(address->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    int on = 1;
 
-    if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
-        (address->sa_family != AF_INET6 || setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) == 0) &&
-        bind(fd, address, size) == 0)
-        return fd;
+    if (fd < 0)
+        return -1;
+
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0)
+        goto fail;
+    if (address->sa_family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) != 0)
+        goto fail;
+    if (bind(fd, address, size) != 0)
+        goto fail;
+    return fd;
+
+fail:
     close_if_open(fd);
     return -1;
 }
@@ -87,7 +96,8 @@ static int bind_ephemeral_port(const struct addrinfo *address)
 {
     struct sockaddr_storage chosen;
     socklen_t size = sizeof(chosen);
-    int first = bind_socket(address->ai_addr, address->ai_addrlen), fd;
+    int first = bind_socket(address->ai_addr, address->ai_addrlen);
+    int fd;
 
     if (first < 0)
         return -1;
@@ -164,26 +174,35 @@ static void add_socket(struct listener *listener, int fd)
 
 int listener_add_host(struct listener *listener, const char *host, int port, const char **reason)
 {
-    struct addrinfo *address = NULL;
-    struct sockaddr_storage bound;
-    int fd, error = 0;
+    struct addrinfo *address;
+    int fd;
 
     *reason = resolve_address(host, port, &address);
-    if (*reason == NULL && listener->socket_count == LISTENER_HOSTS_MAX)
-        *reason = "too many addresses";
-    if (*reason != NULL) {
+    if (*reason != NULL)
+        return EADDRNOTAVAIL;
+    if (listener->socket_count == LISTENER_HOSTS_MAX) {
         freeaddrinfo(address);
+        *reason = "too many addresses";
         return EADDRNOTAVAIL;
     }
-    fd = port != 0 ? bind_socket(address->ai_addr, address->ai_addrlen) : bind_ephemeral_port(address);
+
+    if (port == 0)
+        fd = bind_ephemeral_port(address);
+    else
+        fd = bind_socket(address->ai_addr, address->ai_addrlen);
     freeaddrinfo(address);
     if (fd < 0 || listen(fd, BACKLOG) != 0) {
-        error = errno;
+        int error = errno;
+
         close_if_open(fd);
         *reason = strerror(error);
         return error;
     }
-    if (listener->socket_count == 0) { /* local clients connect to the first address */
+
+    /* Local clients connect to the first address, or to the loopback address if that is a wildcard. */
+    if (listener->socket_count == 0) {
+        struct sockaddr_storage bound;
+
         get_local_address(fd, &bound, listener->host);
         if (is_wildcard_address(listener->host))
             strcpy(listener->host, bound.ss_family == AF_INET ? "127.0.0.1" : "::1");
@@ -202,13 +221,17 @@ int listener_add_path(struct listener *listener, const char *path)
     if (strlen(path) >= sizeof(address.sun_path) || listener->socket_count == LISTENER_HOSTS_MAX)
         return ENAMETOOLONG;
     strcpy(address.sun_path, path);
+
+    /* bind(2) fails if the path exists. Remove an old socket, but never another kind of file. */
     if (lstat(path, &status) == 0 && S_ISSOCK(status.st_mode))
         unlink(path);
+
     fd = bind_socket((struct sockaddr *)&address, sizeof(address));
     if (fd < 0 || listen(fd, BACKLOG) != 0) {
         close_if_open(fd);
         return errno;
     }
+
     add_socket(listener, fd);
     listener->path = path;
     listener->is_path_open = true;
@@ -241,25 +264,31 @@ void listener_close(struct listener *listener)
 bool listener_is_bound_to(const struct listener *listener, const char *host)
 {
     struct addrinfo *address;
-    struct sockaddr_storage local, probed;
-    char local_host[LISTENER_HOST_SIZE], probed_host[LISTENER_HOST_SIZE];
-    bool is_bound = false;
+    struct sockaddr_storage probed;
+    char probed_host[LISTENER_HOST_SIZE];
     int probe;
 
     if (!listener_is_ip_address(host) || resolve_address(host, 0, &address) != NULL)
         return false;
+
     probe = bind_socket(address->ai_addr, address->ai_addrlen);
     freeaddrinfo(address);
     if (probe < 0)
         return false;
     get_local_address(probe, &probed, probed_host);
     close(probe);
+
     for (size_t i = 0; i < listener->socket_count; i++) {
+        struct sockaddr_storage local;
+        char local_host[LISTENER_HOST_SIZE];
+
         get_local_address(evconnlistener_get_fd(listener->sockets[i]), &local, local_host);
-        is_bound |= local.ss_family == probed.ss_family &&
-                    (is_wildcard_address(local_host) || strcmp(local_host, probed_host) == 0);
+        if (local.ss_family != probed.ss_family)
+            continue;
+        if (is_wildcard_address(local_host) || strcmp(local_host, probed_host) == 0)
+            return true;
     }
-    return is_bound;
+    return false;
 }
 
 bool listener_has_family(const struct listener *listener, int family)
@@ -275,39 +304,56 @@ bool listener_has_family(const struct listener *listener, int family)
     return false;
 }
 
-/* Opens or closes the Unix socket. Reopening creates a new socket, since listen(2) fails after
- * shutdown(2). */
-static void open_or_close_unix_socket(struct listener *listener, bool is_open)
+/* Makes the kernel refuse connections while keeping the TCP ports bound. The Unix socket is closed instead,
+ * because it could not listen again after shutdown(2). */
+static void stop_listening(struct listener *listener)
 {
-    int error;
+    for (size_t i = 0; i < listener->socket_count; i++) {
+        shutdown(evconnlistener_get_fd(listener->sockets[i]), SHUT_RDWR);
+        evconnlistener_disable(listener->sockets[i]);
+    }
 
-    if (listener->path == NULL || listener->is_path_open == is_open)
-        return;
-    if (!is_open) {
+    if (listener->is_path_open) {
         evconnlistener_free(listener_detach_socket(listener));
         listener->is_path_open = false;
-    } else if ((error = listener_add_path(listener, listener->path)) != 0) {
-        fprintf(stderr, "mockd: cannot reopen the Unix socket %s: %s\n", listener->path, strerror(error));
+    }
+}
+
+/* Starts accepting connections on every socket, recreating the Unix socket if it was closed. */
+static void start_listening(struct listener *listener)
+{
+    /* Discard the dummy connections that listener_drop_new_connections left in the accept queues. */
+    if (listener->is_ignoring) {
+        for (size_t i = 0; i < listener->socket_count; i++)
+            shutdown(evconnlistener_get_fd(listener->sockets[i]), SHUT_RDWR);
+    }
+
+    if (listener->path != NULL && !listener->is_path_open) {
+        int error = listener_add_path(listener, listener->path);
+
+        if (error != 0)
+            fprintf(stderr, "mockd: cannot reopen the Unix socket %s: %s\n", listener->path, strerror(error));
+    }
+
+    for (size_t i = 0; i < listener->socket_count; i++) {
+        listen(evconnlistener_get_fd(listener->sockets[i]), BACKLOG);
+        evconnlistener_enable(listener->sockets[i]);
     }
 }
 
 void listener_open(struct listener *listener, void *ctx)
 {
     bool was_open = listener->ctx != NULL;
+    bool is_open = ctx != NULL;
 
     listener->ctx = ctx;
-    if (was_open == (ctx != NULL))
+    if (is_open == was_open)
         return;
-    for (size_t i = 0; i < listener->socket_count && (was_open || listener->is_ignoring); i++)
-        shutdown(evconnlistener_get_fd(listener->sockets[i]), SHUT_RDWR);
-    open_or_close_unix_socket(listener, !was_open);
-    for (size_t i = 0; i < listener->socket_count; i++) {
-        struct evconnlistener *socket = listener->sockets[i];
 
-        if (!was_open)
-            listen(evconnlistener_get_fd(socket), BACKLOG);
-        (was_open ? evconnlistener_disable : evconnlistener_enable)(socket);
-    }
+    if (is_open)
+        start_listening(listener);
+    else
+        stop_listening(listener);
     listener->is_ignoring = false;
 }
 
@@ -330,17 +376,21 @@ static int open_outbound_socket(const struct listener *listener, int family)
 
 int listener_connect(const struct listener *listener, const char *host, int port)
 {
-    struct addrinfo *address = NULL;
-    int fd = -1;
+    struct addrinfo *address;
+    int fd;
 
-    errno = EADDRNOTAVAIL;
-    if (port <= UINT16_MAX && listener_is_ip_address(host) && resolve_address(host, port, &address) == NULL)
-        fd = open_outbound_socket(listener, address->ai_family);
-    if (fd >= 0)
+    if (port > UINT16_MAX || !listener_is_ip_address(host) || resolve_address(host, port, &address) != NULL) {
+        errno = EADDRNOTAVAIL;
+        return -1;
+    }
+
+    fd = open_outbound_socket(listener, address->ai_family);
+    if (fd >= 0) {
         setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-    if (fd >= 0 && connect(fd, address->ai_addr, address->ai_addrlen) != 0 && errno != EINPROGRESS) {
-        close_if_open(fd);
-        fd = -1;
+        if (connect(fd, address->ai_addr, address->ai_addrlen) != 0 && errno != EINPROGRESS) {
+            close_if_open(fd);
+            fd = -1;
+        }
     }
     freeaddrinfo(address);
     return fd;
@@ -354,7 +404,7 @@ void listener_drop_new_connections(struct listener *listener)
         char host[LISTENER_HOST_SIZE];
         int fd = evconnlistener_get_fd(listener->sockets[i]);
 
-        listen(fd, 0);
+        listen(fd, 0); /* with a backlog of 0, the queue holds one connection */
         get_local_address(fd, &local, host);
         close_if_open(listener_connect(listener, host, listener->port));
     }

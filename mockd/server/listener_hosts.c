@@ -22,8 +22,13 @@ static bool next_host(const char **hosts, char host[LISTENER_HOST_SIZE], bool *i
     *hosts = token + size;
     if (size == 0)
         return false;
+
     *is_optional = token[0] == '-';
-    snprintf(host, LISTENER_HOST_SIZE, "%.*s", (int)size - *is_optional, token + *is_optional);
+    if (*is_optional) {
+        token++;
+        size--;
+    }
+    snprintf(host, LISTENER_HOST_SIZE, "%.*s", (int)size, token);
     return true;
 }
 
@@ -42,31 +47,50 @@ static int listen_on_all_hosts(struct listener *listener, const char *hosts, int
     bool is_optional;
 
     while (next_host(&hosts, host, &is_optional)) {
+        /* Once one host is bound, the others must use the same port. */
         int error = listener_add_host(listener, host, listener->port > 0 ? listener->port : port, reason);
 
-        if (error != 0 &&
-            (!is_optional || error == EADDRINUSE || error == EMFILE || error == ENFILE || error == EACCES))
+        if (error == 0)
+            continue;
+
+        /* These errors do not mean that the host is unavailable, so they matter even if it is optional. */
+        bool is_port_unusable = error == EADDRINUSE || error == EACCES;
+        bool is_out_of_descriptors = error == EMFILE || error == ENFILE;
+
+        if (!is_optional || is_port_unusable || is_out_of_descriptors)
             return error;
     }
-    *reason = "address not available";
-    return listener->port == 0 ? EADDRNOTAVAIL : 0;
+
+    if (listener->port == 0) { /* every host was skipped */
+        *reason = "address not available";
+        return EADDRNOTAVAIL;
+    }
+    return 0;
 }
 
 /* Retries if `port` is 0, because the port assigned for the first host may be in use on another host. */
 struct listener *listener_bind(struct loop *loop, const char *hosts, int port, listener_fn *serve,
                                char *error, size_t error_size)
 {
-    struct listener *listener = xmemdup(&(struct listener){.loop = loop, .serve = serve}, sizeof(*listener));
+    struct listener *listener = xcalloc(1, sizeof(*listener));
+    int attempts = port == 0 ? BIND_ATTEMPTS_MAX : 1;
     char host[LISTENER_HOST_SIZE] = "";
-    const char *reason;
-    int failure, tries = port == 0 ? BIND_ATTEMPTS_MAX : 1;
+    const char *reason = "";
 
-    do {
-        listener_close(listener);
-        failure = listen_on_all_hosts(listener, hosts, port, host, &reason);
-    } while (failure == EADDRINUSE && --tries > 0);
-    if (failure == 0)
-        return listener;
+    listener->loop = loop;
+    listener->serve = serve;
+
+    for (int i = 0; i < attempts; i++) {
+        int rc;
+
+        listener_close(listener); /* release whatever the previous attempt bound */
+        rc = listen_on_all_hosts(listener, hosts, port, host, &reason);
+        if (rc == 0)
+            return listener;
+        if (rc != EADDRINUSE)
+            break;
+    }
+
     snprintf(error, error_size, "cannot listen on %s port %d: %s", host, port, reason);
     listener_free(listener);
     return NULL;

@@ -62,50 +62,70 @@ static bool open_port(struct node_ports *ports, int node, char error[NODE_PORTS_
 {
     const char *hosts = ports->config->hosts;
     struct node_listeners *entry = &ports->nodes[node];
-    int base = ports->options->base_port, port = base != 0 ? base + node : 0;
+    int base_port = ports->options->base_port;
+    int requested_port = base_port != 0 ? base_port + node : 0;
+    int attempts = requested_port == 0 ? BIND_ATTEMPTS_MAX : 1;
 
-    for (int i = 0; i < (port == 0 ? BIND_ATTEMPTS_MAX : 1); i++) {
-        close_port(entry);
-        entry->port =
-            listener_bind(ports->loop, hosts, port, serve_node_client, error, NODE_PORTS_ERROR_SIZE);
+    for (int i = 0; i < attempts; i++) {
+        close_port(entry); /* release whatever the previous attempt bound */
+        entry->port = listener_bind(ports->loop, hosts, requested_port, serve_node_client, error,
+                                    NODE_PORTS_ERROR_SIZE);
         if (entry->port == NULL)
             return false;
-        ports->numbers[node] = entry->port->port;
-        if (ports->remote_links == NULL)
+
+        int port = entry->port->port;
+
+        ports->numbers[node] = port;
+        if (ports->remote_links == NULL) /* the bus port is disabled */
             return true;
-        snprintf(error, NODE_PORTS_ERROR_SIZE, "no free port up to %d; higher ports require --bus no",
-                 CLUSTER_PORT_MAX);
-        if (entry->port->port <= CLUSTER_PORT_MAX)
-            entry->bus = listener_bind(ports->loop, hosts, entry->port->port + BUS_PORT_OFFSET,
-                                       remote_links_accept, error, NODE_PORTS_ERROR_SIZE);
+
+        if (port > CLUSTER_PORT_MAX) {
+            snprintf(error, NODE_PORTS_ERROR_SIZE, "no free port up to %d; higher ports require --bus no",
+                     CLUSTER_PORT_MAX);
+            continue;
+        }
+        entry->bus = listener_bind(ports->loop, hosts, port + BUS_PORT_OFFSET, remote_links_accept, error,
+                                   NODE_PORTS_ERROR_SIZE);
         if (entry->bus != NULL)
             return true;
     }
     return false;
 }
 
+/* Adds the Unix socket, if one is configured, to the first node's listener. */
 static bool open_unix_socket(struct node_ports *ports, char error[NODE_PORTS_ERROR_SIZE])
 {
     const char *path = ports->config->unixsocket;
-    int rc = path != NULL && ports->size == 1 ? listener_add_path(ports->nodes[0].port, path) : 0;
+    int rc;
 
-    if (rc != 0)
+    if (path == NULL)
+        return true;
+
+    rc = listener_add_path(ports->nodes[0].port, path);
+    if (rc != 0) {
         snprintf(error, NODE_PORTS_ERROR_SIZE, "cannot listen on %s: %s", path, strerror(rc));
-    return rc == 0;
+        return false;
+    }
+    return true;
 }
 
 bool node_ports_reserve(struct node_ports *ports, int nodes, char error[NODE_PORTS_ERROR_SIZE])
 {
-    int size = ports->size;
+    int old_size = ports->size;
 
-    while (ports->size < nodes) {
-        if (open_port(ports, ports->size++, error) && open_unix_socket(ports, error))
-            continue;
-        while (ports->size > size)
-            close_port(&ports->nodes[--ports->size]);
-        return false;
+    for (int node = old_size; node < nodes; node++) {
+        ports->size++; /* count the node first, so that a failure also closes its ports */
+        if (!open_port(ports, node, error))
+            goto fail;
+        if (node == 0 && !open_unix_socket(ports, error))
+            goto fail;
     }
     return true;
+
+fail:
+    while (ports->size > old_size)
+        close_port(&ports->nodes[--ports->size]);
+    return false;
 }
 
 void node_ports_free(struct node_ports *ports)
@@ -161,18 +181,27 @@ static void on_accept_state_change(void *ctx, int index, bool is_accepting)
     struct node_ports *ports = ctx;
     const struct mockd *cluster = ports->cluster;
     struct node_listeners *entry = &ports->nodes[index];
-    struct node *node = cluster_has_node(cluster, index) ? cluster->processes[index].node : NULL;
+    struct node *node = NULL;
 
-    if (node == NULL && cluster_has_node(cluster, index) && cluster->processes[index].error != NULL)
-        fprintf(stderr, "mockd: node %s is down: %s\n", mockd_node_name(cluster, index),
-                cluster->processes[index].error);
+    if (cluster_has_node(cluster, index)) {
+        const struct process *process = &cluster->processes[index];
+
+        node = process->node;
+        if (node == NULL && process->error != NULL)
+            fprintf(stderr, "mockd: node %s is down: %s\n", mockd_node_name(cluster, index), process->error);
+    }
+
+    /* A NULL context closes a listener. */
     listener_open(entry->port, is_accepting ? node : NULL);
     if (node != NULL && !is_accepting && node->is_ignoring)
         listener_drop_new_connections(entry->port);
-    if (entry->bus != NULL)
+
+    if (entry->bus != NULL) {
         listener_open(entry->bus, node);
-    if (entry->bus != NULL && node == NULL)
-        remote_links_close_unidentified(ports->remote_links, index);
+        if (node == NULL)
+            remote_links_close_unidentified(ports->remote_links, index);
+    }
+
     if (ports->config->stop_on_shutdown && is_cluster_shut_down(cluster))
         host_stop(ports->loop);
 }

@@ -53,7 +53,7 @@ static void abort_link(struct remote_link *link)
     close_stream(link);
     if (link->connection == NULL)
         free_link(link);
-    else if (link->node < 0)
+    else if (link->node < 0) /* outbound */
         bus_report_connection_lost(link->connection);
     else
         bus_close(&link->channel);
@@ -133,10 +133,13 @@ static bool identify_sender(struct remote_link *link, int port)
 
     if (port == link->port)
         return true;
+
     index = bus_find_or_add_remote_node(link->bus, link->host, port);
     if (index < 0)
         return false;
     link->port = port;
+
+    /* The bus connection cannot be opened until the first message tells us the sender. */
     if (link->connection == NULL) {
         bus_open(link->bus, &link->channel, index, link->node);
         link->connection = link->channel.connection;
@@ -149,25 +152,31 @@ static bool identify_sender(struct remote_link *link, int port)
 /* Processes all complete messages in `input`. Returns false on a protocol error. */
 static bool process_received_messages(struct remote_link *link, struct evbuffer *input)
 {
-    char start[WIRE_START_SIZE];
-    struct message *message;
-    size_t size;
+    bool is_outbound = link->node < 0;
 
-    for (;;) {
-        if (evbuffer_get_length(input) < sizeof(start))
-            return true;
+    while (evbuffer_get_length(input) >= WIRE_START_SIZE) {
+        char start[WIRE_START_SIZE];
+        size_t size;
+
         evbuffer_copyout(input, start, sizeof(start));
         size = wire_message_size(start);
-        if (size == 0 || evbuffer_get_length(input) < size)
-            return size != 0;
-        message =
-            wire_read_message((struct bytes){(const char *)evbuffer_pullup(input, (ssize_t)size), size});
+        if (size == 0)
+            return false;
+        if (evbuffer_get_length(input) < size)
+            break;
+
+        const char *data = (const char *)evbuffer_pullup(input, (ssize_t)size);
+        struct message *message = wire_read_message((struct bytes){data, size});
+
         evbuffer_drain(input, size);
-        if (link->node < 0 || identify_sender(link, message->sender_port))
+
+        /* The sender on an outbound link is already known: it is the node that we connected to. */
+        if (is_outbound || identify_sender(link, message->sender_port))
             message_receive_remote(message, link->connection, link->local_host);
         else
             message->base.free(&message->base);
     }
+    return true;
 }
 
 /* Reads more data into `input`, bypassing libevent's limit of 4 KB per loop iteration. The buffer must be
@@ -188,18 +197,19 @@ static void on_readable(struct bufferevent *stream, void *ctx)
 {
     struct remote_link *link = ctx;
     struct evbuffer *input = bufferevent_get_input(stream);
-    bool ok;
 
     host_begin_callback(link->links->loop);
-    do
-        ok = process_received_messages(link, input);
-    while (ok && read_more_input(input, bufferevent_getfd(stream)));
-    if (!ok)
-        abort_link(link);
+    do {
+        if (!process_received_messages(link, input)) {
+            abort_link(link);
+            return;
+        }
+    } while (read_more_input(input, bufferevent_getfd(stream)));
 }
 
 /* ---- Connections ---- */
 
+/* Creates a link that owns the socket `fd`. If `fd` is negative, the link has no stream. */
 static struct remote_link *link_new(struct remote_links *links, struct bus *bus, int fd)
 {
     struct remote_link *link = xcalloc(1, sizeof(*link));
@@ -214,6 +224,8 @@ static struct remote_link *link_new(struct remote_links *links, struct bus *bus,
     return link;
 }
 
+/* Starts connecting to a remote node on behalf of the bus. The link is created even if that fails at once,
+ * because the bus will close it. */
 static void connect_link(void *ctx, struct connection *connection)
 {
     struct remote_links *links = ctx;

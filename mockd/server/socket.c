@@ -83,21 +83,25 @@ static void on_writable(evutil_socket_t fd, short what, void *ctx)
     loop_wake(socket->session.loop, &socket->session);
 }
 
+/* Sends as much pending output as the socket accepts, then pauses or resumes reading as the session needs. */
 static void socket_send(struct session *session)
 {
     struct socket *socket = container_of(session, struct socket, session);
     struct bytes output = session_peek_output(session);
-    ssize_t size;
 
     if (session_can_send(session) && output.size > 0) {
-        size = send(socket->fd, output.data, output.size, MSG_NOSIGNAL);
+        ssize_t size = send(socket->fd, output.data, output.size, MSG_NOSIGNAL);
+
         if (size >= 0)
             session_consume_output(session, (size_t)size);
         else if (!is_transient_error(errno))
             session->end = SESSION_LOST;
+
         if (session_peek_output(session).size > 0 && session_can_send(session))
             event_add(socket->writable, NULL);
     }
+
+    /* Check again, because sending may have ended the session. */
     if (session_can_send(session))
         set_read_enabled(socket, !session->has_input_ended && session_accepts_input(session));
 }
@@ -156,11 +160,15 @@ static void set_peer_address(struct client *client, int fd)
     socklen_t size = sizeof(address);
     char host[NI_MAXHOST], port[NI_MAXSERV];
 
-    if (getpeername(fd, (struct sockaddr *)&address, &size) == 0 && address.ss_family != AF_UNIX &&
-        getnameinfo((struct sockaddr *)&address, size, host, sizeof(host), port, sizeof(port),
-                    NI_NUMERICHOST | NI_NUMERICSERV) == 0)
-        snprintf(client->address, sizeof(client->address), strchr(host, ':') != NULL ? "[%s]:%s" : "%s:%s",
-                 host, port);
+    if (getpeername(fd, (struct sockaddr *)&address, &size) != 0 || address.ss_family == AF_UNIX)
+        return;
+    if (getnameinfo((struct sockaddr *)&address, size, host, sizeof(host), port, sizeof(port),
+                    NI_NUMERICHOST | NI_NUMERICSERV) != 0)
+        return;
+
+    bool is_v6 = strchr(host, ':') != NULL;
+
+    snprintf(client->address, sizeof(client->address), is_v6 ? "[%s]:%s" : "%s:%s", host, port);
 }
 
 struct session *socket_start_session(struct loop *loop, struct node *node, int fd, const char *name)
@@ -172,6 +180,7 @@ struct session *socket_start_session(struct loop *loop, struct node *node, int f
     socket->fd = fd;
     socket->readable = event_new(host_get_event_base(loop), fd, EV_READ | EV_PERSIST, on_readable, socket);
     socket->writable = event_new(host_get_event_base(loop), fd, EV_WRITE, on_writable, socket);
+
     session_init(&socket->session, loop, node, &transport, name);
     session_report_change(&socket->session, SESSION_OPENED);
     if (node != NULL)
@@ -190,11 +199,15 @@ void socket_set_close_callback(struct session *session, socket_close_fn *on_clos
 
 int mockd_connect_fd(struct mockd *cluster, const char *name)
 {
-    int index = mockd_node_index(cluster, name), ends[2];
+    int index = mockd_node_index(cluster, name);
     struct node *node = index >= 0 ? cluster->processes[index].node : NULL;
+    int ends[2];
 
-    if (node == NULL || node->is_refusing || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+    if (node == NULL || node->is_refusing)
         return -1;
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
+        return -1;
+
     socket_start_session(cluster->loop, node, ends[1], cluster_conn_name(name));
     return ends[0];
 }
