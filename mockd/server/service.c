@@ -26,16 +26,20 @@
 
 static bool print_file_error(const char *path, int error)
 {
-    const char *reason = error == EWOULDBLOCK ? "locked by another server; give each server its own --dir"
-                         : error == EINVAL    ? "not a regular file"
-                                              : strerror(error);
+    const char *reason = strerror(error);
 
+    if (error == EWOULDBLOCK)
+        reason = "locked by another server; give each server its own --dir";
+    else if (error == EINVAL)
+        reason = "not a regular file";
     return print_error("cannot use %s: %s", path, reason);
 }
 
 static bool make_directory(const char *path)
 {
-    return mkdir(path, 0777) == 0 || errno == EEXIST || print_file_error(path, errno);
+    if (mkdir(path, 0777) != 0 && errno != EEXIST)
+        return print_file_error(path, errno);
+    return true;
 }
 
 /* Loads a node's file. `name` is relative to `directory` unless it is an absolute path. */
@@ -69,33 +73,52 @@ static bool load_config(const struct settings *settings, struct disk *disk, cons
     return true;
 }
 
+/* Creates one node's directory and loads any files in it. Prints an error and returns false on failure. */
+static bool load_node_directory(const struct settings *settings, struct disk *disk, const char *directory)
+{
+    if (!make_directory(directory))
+        return false;
+    if (!load_config(settings, disk, directory))
+        return false;
+    if (!load_file(disk, DISK_NODES_CONF, directory, settings->nodes_conf_name))
+        return false;
+    return load_file(disk, DISK_JOBS, directory, settings->aof_name);
+}
+
 /* Creates the node directories and loads any existing files. A single node uses settings->directory itself,
  * whereas multiple nodes each use a subdirectory. */
 static bool load_node_directories(struct service *service)
 {
     const struct settings *settings = service->settings;
     int count = settings->cluster.nodes;
-    bool ok;
 
     if (settings->directory == NULL)
         return true;
     service->disks = xcalloc((size_t)count, sizeof(*service->disks));
-    ok = make_directory(settings->directory);
-    for (int i = 0; i < count && ok; i++) {
+    if (!make_directory(settings->directory))
+        return false;
+
+    for (int i = 0; i < count; i++) {
         struct disk *disk = &service->disks[i];
         struct buffer directory = {0};
         char name[NODE_NAME_SIZE];
+        bool ok;
 
         node_name_format(i, name);
-        buffer_printf(&directory, count > 1 ? "%s/%s" : "%s", settings->directory, name);
-        ok = make_directory(directory.data) && load_config(settings, disk, directory.data) &&
-             load_file(disk, DISK_NODES_CONF, directory.data, settings->nodes_conf_name) &&
-             load_file(disk, DISK_JOBS, directory.data, settings->aof_name);
+        buffer_printf(&directory, "%s", settings->directory);
+        if (count > 1)
+            buffer_printf(&directory, "/%s", name);
+        ok = load_node_directory(settings, disk, directory.data);
         buffer_fini(&directory);
-        service->has_preexisting_jobs |= disk_get_contents(disk, DISK_JOBS).size > 0;
-        service->has_preexisting_nodes_conf |= disk_get_contents(disk, DISK_NODES_CONF).size > 0;
+        if (!ok)
+            return false;
+
+        if (disk_get_contents(disk, DISK_JOBS).size > 0)
+            service->has_preexisting_jobs = true;
+        if (disk_get_contents(disk, DISK_NODES_CONF).size > 0)
+            service->has_preexisting_nodes_conf = true;
     }
-    return ok;
+    return true;
 }
 
 /* ---- Cluster startup ---- */
@@ -105,19 +128,26 @@ static bool load_node_directories(struct service *service)
 static void configure_storage(struct service *service, struct cluster_options *cluster_options)
 {
     const struct disque_server *server = service->settings->server;
-    char *directory = server != NULL ? getcwd(NULL, 0) : NULL;
 
+    /* disque-server's config file is overridden by its command line, then by the cluster's own options. */
     if (server != NULL) {
-        service->config_overrides.size = 0;
-        buffer_printf(&service->config_overrides, "%s\n%s\ndir ", buffer_bytes(&server->arg_lines).data,
-                      cluster_options->options.config != NULL ? cluster_options->options.config : "");
+        const char *config = cluster_options->options.config;
+        struct buffer *overrides = &service->config_overrides;
+        char *directory = getcwd(NULL, 0);
+
+        overrides->size = 0;
+        buffer_printf(overrides, "%s\n", buffer_bytes(&server->arg_lines).data);
+        buffer_printf(overrides, "%s\n", config != NULL ? config : "");
+
         /* Use the absolute path, because `scn sweep` checks it with CONFIG GET dir. */
-        buffer_add_quoted(&service->config_overrides, bytes_of(directory != NULL ? directory : "."),
-                          SIZE_MAX);
-        cluster_options->config_overrides = service->config_overrides.data;
+        buffer_add_text(overrides, "dir ");
+        buffer_add_quoted(overrides, bytes_of(directory != NULL ? directory : "."), SIZE_MAX);
+        free(directory);
+
+        cluster_options->config_overrides = overrides->data;
         cluster_options->options.config = server->file.data;
     }
-    free(directory);
+
     if (cluster_options->options.nodes == service->settings->cluster.nodes)
         cluster_options->disks = service->disks;
 }
@@ -131,6 +161,7 @@ static void on_event(void *ctx, const char *line)
     web_publish(service, line);
 }
 
+/* Initializes service->cluster from `options`, either at startup or for the `new` command. */
 static void init_cluster(struct service *service, const struct mockd_options *options)
 {
     const struct settings *settings = service->settings;
@@ -142,12 +173,16 @@ static void init_cluster(struct service *service, const struct mockd_options *op
          * clock, where runs must be reproducible. */
         cluster_options.pid = (int)getpid();
     }
+
+    /* A different seed was chosen with `new`, and must give reproducible IDs. */
     if (options->seed == settings->cluster.seed)
         cluster_options.salt = service->salt;
+
     if (service->log.file != NULL || settings->control_enabled) {
         cluster_options.options.on_event = on_event;
         cluster_options.options.event_ctx = service;
     }
+
     configure_storage(service, &cluster_options);
     node_ports_configure_cluster(service->ports, &cluster_options);
     cluster_init(service->cluster, &cluster_options);
@@ -158,8 +193,9 @@ static uint64_t generate_salt(void)
 {
     uint64_t salt = 0;
 
-    return getrandom(&salt, sizeof(salt), GRND_NONBLOCK) == sizeof(salt) && salt != 0 ? salt
-                                                                                      : (uint64_t)getpid();
+    if (getrandom(&salt, sizeof(salt), GRND_NONBLOCK) != sizeof(salt) || salt == 0)
+        return (uint64_t)getpid();
+    return salt;
 }
 
 static void report_livelock(void)
@@ -170,7 +206,8 @@ static void report_livelock(void)
 /* Opens the event log, if configured. The log is line-buffered so that `tail -f` can follow it. */
 static bool open_log(struct service *service)
 {
-    const char *path = service->settings->log_path, *reason;
+    const char *path = service->settings->log_path;
+    const char *reason;
 
     if (path == NULL)
         return true;
@@ -181,6 +218,8 @@ static bool open_log(struct service *service)
     return true;
 }
 
+/* Loads the node files, binds the ports and starts the nodes. Prints an error and returns false on failure.
+ */
 static bool start_cluster(struct service *service)
 {
     const struct settings *settings = service->settings;
@@ -188,23 +227,30 @@ static bool start_cluster(struct service *service)
 
     if (!load_node_directories(service))
         return false;
+
     service->loop = loop_new();
     service->loop->on_livelock = report_livelock;
     service->ports = node_ports_new(&settings->listening, &settings->cluster, service->loop);
     if (!node_ports_reserve(service->ports, settings->cluster.nodes, error))
         return print_error("%s", error);
+
     /* Open the log only after reserving the ports, because opening it truncates any previous log. */
     if (!open_log(service))
         return false;
+
     /* Salt the node and job IDs to avoid collisions with remote nodes that use the same default seed. */
     if (settings->listening.has_bus && !settings->has_explicit_seed)
         service->salt = generate_salt();
+
     service->cluster = xcalloc(1, sizeof(*service->cluster));
     init_cluster(service, &settings->cluster);
-    for (int i = 0; i < settings->cluster.nodes; i++)
-        if (service->cluster->processes[i].error != NULL)
-            return print_error("node %s cannot start: %s", mockd_node_name(service->cluster, i),
-                               service->cluster->processes[i].error);
+    for (int i = 0; i < settings->cluster.nodes; i++) {
+        const char *reason = service->cluster->processes[i].error;
+
+        if (reason != NULL)
+            return print_error("node %s cannot start: %s", mockd_node_name(service->cluster, i), reason);
+    }
+
     node_ports_open(service->ports, service->cluster);
     return true;
 }
@@ -219,38 +265,53 @@ static bool has_requests(const struct recording *recording)
     return recording->dropped_requests > 0;
 }
 
-/* Saves the recording if --record was given. Each replacement cluster gets a numbered file: shop.scn is
- * followed by shop.2.scn and so on. A recording without requests never overwrites an existing file. On
- * failure, writes a message to `error` and returns false. */
+/* Appends the path of the current cluster's recording. Each replacement cluster gets a numbered file:
+ * shop.scn is followed by shop.2.scn and so on. */
+static void format_record_path(const struct service *service, struct buffer *path)
+{
+    const char *record_path = service->settings->record_path;
+    const char *extension = strrchr(record_path, '.');
+
+    /* A dot in a directory name does not start an extension. */
+    if (extension == NULL || strchr(extension, '/') != NULL)
+        extension = record_path + strlen(record_path);
+
+    buffer_add(path, record_path, (size_t)(extension - record_path));
+    if (service->replace_count > 0)
+        buffer_printf(path, ".%zu", service->replace_count + 1);
+    buffer_add_text(path, extension);
+}
+
+/* Saves the recording if --record was given. On failure, writes a message to `error` and returns false. */
 static bool save_recording(struct service *service, char error[NODE_PORTS_ERROR_SIZE])
 {
-    const char *record_path = service->settings->record_path, *dot;
     struct buffer path = {0};
     char save_error[NODE_PORTS_ERROR_SIZE - sizeof("--record: ")];
-    bool ok;
+    int rc = 0;
 
-    if (record_path == NULL)
+    if (service->settings->record_path == NULL)
         return true;
-    dot = strrchr(record_path, '.');
-    if (dot == NULL || strchr(dot, '/') != NULL)
-        dot = record_path + strlen(record_path);
-    buffer_add(&path, record_path, (size_t)(dot - record_path));
-    if (service->replace_count > 0)
-        buffer_printf(&path, ".%zu", service->replace_count + 1);
-    buffer_add_text(&path, dot);
-    ok = (access(path.data, F_OK) == 0 && !has_requests(service->cluster->recording)) ||
-         mockd_save(service->cluster, path.data, save_error, sizeof(save_error)) == 0;
-    if (!ok)
-        snprintf(error, NODE_PORTS_ERROR_SIZE, "--record: %s", save_error);
+
+    /* A recording without requests never overwrites an existing file. */
+    format_record_path(service, &path);
+    if (has_requests(service->cluster->recording) || access(path.data, F_OK) != 0)
+        rc = mockd_save(service->cluster, path.data, save_error, sizeof(save_error));
     buffer_fini(&path);
-    return ok;
+
+    if (rc != 0) {
+        snprintf(error, NODE_PORTS_ERROR_SIZE, "--record: %s", save_error);
+        return false;
+    }
+    return true;
 }
 
 bool service_save(struct service *service)
 {
     char error[NODE_PORTS_ERROR_SIZE];
 
-    return save_recording(service, error) || print_error("%s", error);
+    if (!save_recording(service, error))
+        return print_error("%s", error);
+    return true;
 }
 
 /* ---- Control port and web UI ---- */
@@ -263,14 +324,30 @@ static const char *check_replace_allowed(const struct service *service, const st
 
     if (options->clock != MOCKD_CLOCK_WALL && service->settings->listening.has_bus)
         return "the cluster bus requires the wall clock; start mockd with --bus no";
-    if (service->disks != NULL && (server == NULL || config_get_text(&server->config, CONFIG_DIR).size > 0))
+    if (service->disks == NULL)
+        return NULL;
+
+    /* mockd has files only with --dir, whereas disque-server defaults to the working directory. */
+    if (server == NULL || config_get_text(&server->config, CONFIG_DIR).size > 0)
         return "`new` would delete the files in --dir";
     if (service->has_preexisting_nodes_conf)
         return "nodes.conf belongs to a previous server; remove the file and restart";
-    if (service->disks != NULL && config_get_number(&server->config, CONFIG_APPENDONLY) != 0 &&
-        service->has_preexisting_jobs)
+    if (service->has_preexisting_jobs && config_get_number(&server->config, CONFIG_APPENDONLY) != 0)
         return "the append-only file contains jobs from a previous server; remove the file and restart";
     return NULL;
+}
+
+/* Deletes the old cluster's files, except append-only files if any had jobs from a previous process. */
+static void delete_node_files(struct service *service)
+{
+    if (service->disks == NULL)
+        return;
+
+    for (int i = 0; i < service->settings->cluster.nodes; i++) {
+        disk_delete_file(&service->disks[i], DISK_NODES_CONF);
+        if (!service->has_preexisting_jobs)
+            disk_delete_file(&service->disks[i], DISK_JOBS);
+    }
 }
 
 /* Implements the `new` command. With `fresh_ports`, the new ports are bound before the old ones are released,
@@ -286,9 +363,13 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
     assert(mockd_options_error(options) == NULL);
     if (reason == NULL && fresh_ports && settings->cluster.base_port != 0)
         reason = "`new fresh-ports` requires --port 0";
-    if (reason != NULL)
+    if (reason != NULL) {
         snprintf(error, CONTROL_ERROR_SIZE, "%s", reason);
-    if (reason != NULL || !save_recording(service, error))
+        return false;
+    }
+
+    /* Do everything that can fail while the old cluster is still intact. */
+    if (!save_recording(service, error))
         return false;
     if (fresh_ports)
         ports = node_ports_new(&settings->listening, &settings->cluster, service->loop);
@@ -297,38 +378,55 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
             node_ports_free(ports);
         return false;
     }
+
     service->replace_count++;
     mockd_end_log(service->cluster);
     cluster_fini(service->cluster);
-    /* Delete the old cluster's files, unless they contain jobs from a previous process. */
-    for (int i = 0; service->disks != NULL && i < service->settings->cluster.nodes; i++) {
-        disk_delete_file(&service->disks[i], DISK_NODES_CONF);
-        if (!service->has_preexisting_jobs)
-            disk_delete_file(&service->disks[i], DISK_JOBS);
-    }
+    delete_node_files(service);
     if (fresh_ports) {
         node_ports_free(service->ports);
         service->ports = ports;
         memset(service->cluster->announced, 0, CLUSTER_NODES_MAX * sizeof(struct address));
     }
-    web_publish(service, NULL);
+    web_publish(service, NULL); /* make the browsers reconnect */
+
     init_cluster(service, options);
     node_ports_open(service->ports, service->cluster);
     return true;
 }
 
-/* Implements the `save` command. The path is restricted so that clients cannot create shell startup files. */
+/* Returns true if `path` cannot lead out of the working directory, other than through a symbolic link. */
+static bool is_under_working_directory(const char *path)
+{
+    if (strstr(path, "..") != NULL)
+        return false;
+    if (path[0] != '/')
+        return true;
+
+    char *directory = getcwd(NULL, 0);
+
+    if (directory == NULL)
+        return false;
+
+    size_t size = strlen(directory);
+    bool is_root = strcmp(directory, "/") == 0;
+    bool is_inside = strncmp(path, directory, size) == 0 && path[size] == '/';
+
+    free(directory);
+    return is_root || is_inside;
+}
+
+/* Implements the `save` command. The path is restricted so that clients cannot create shell startup files.
+ * Appends the absolute path to `reply`, or appends an error message and returns false. */
 static bool save_recording_to_path(void *ctx, const char *path, struct buffer *reply)
 {
     const struct service *service = ctx;
-    char *dir = getcwd(NULL, 0), *real_path;
-    size_t size = strlen(path), dir_size = dir != NULL ? strlen(dir) : 0;
-    bool is_under_cwd = path[0] != '/' || (dir != NULL && strncmp(path, dir, dir_size) == 0 &&
-                                           (dir_size == 1 || path[dir_size] == '/'));
+    const char *extension = strrchr(path, '.');
+    bool is_scenario = extension != NULL && extension != path && strcmp(extension, ".scn") == 0;
     char error[SAVE_FILE_ERROR_SIZE];
+    char *real_path;
 
-    free(dir);
-    if (size < 5 || strcmp(path + size - 4, ".scn") != 0 || !is_under_cwd || strstr(path, "..") != NULL) {
+    if (!is_scenario || !is_under_working_directory(path)) {
         buffer_printf(reply, "cannot save %s: expected a *.scn file under mockd's working directory", path);
         return false;
     }
@@ -336,6 +434,7 @@ static bool save_recording_to_path(void *ctx, const char *path, struct buffer *r
         buffer_add_text(reply, error);
         return false;
     }
+
     real_path = realpath(path, NULL);
     buffer_add_text(reply, real_path != NULL ? real_path : path);
     free(real_path);
@@ -344,9 +443,12 @@ static bool save_recording_to_path(void *ctx, const char *path, struct buffer *r
 
 static void accept_control_client(struct loop *loop, void *control, int fd)
 {
-    socket_start_session(loop, NULL, fd, "")->handler = control_get_request_handler(control);
+    struct session *session = socket_start_session(loop, NULL, fd, "");
+
+    session->handler = control_get_request_handler(control);
 }
 
+/* Starts the control port and the web UI, if enabled. Prints an error and returns false on failure. */
 static bool start_control(struct service *service)
 {
     const struct settings *settings = service->settings;
@@ -354,8 +456,10 @@ static bool start_control(struct service *service)
 
     if (!settings->control_enabled)
         return true;
+
     service->control_host = (struct control_host){service, replace_cluster, save_recording_to_path};
     service->control = control_new(service->cluster, &settings->cluster, &service->control_host);
+
     if (settings->control_port >= 0) {
         service->control_port = listener_bind(service->loop, settings->control_hosts, settings->control_port,
                                               accept_control_client, error, sizeof(error));
@@ -363,7 +467,10 @@ static bool start_control(struct service *service)
             return print_error("--control: %s", error);
         listener_open(service->control_port, service->control);
     }
-    return settings->web_port < 0 || web_start(service, error) || print_error("--web: %s", error);
+
+    if (settings->web_port >= 0 && !web_start(service, error))
+        return print_error("--web: %s", error);
+    return true;
 }
 
 /* ---- Service lifecycle ---- */
@@ -373,15 +480,20 @@ void service_describe(const struct service *service, struct buffer *line)
     const struct mockd *cluster = service->cluster;
 
     buffer_add_text(line, "{\"nodes\": [");
-    for (int i = 0; i < mockd_node_count(cluster); i++)
-        buffer_printf(line, "%s{\"name\": \"%s\", \"id\": \"%s\", \"host\": \"%s\", \"port\": %d}",
-                      i > 0 ? ", " : "", mockd_node_name(cluster, i), mockd_node_id(cluster, i),
-                      mockd_node_host(cluster, i), mockd_node_port(cluster, i));
+    for (int i = 0; i < mockd_node_count(cluster); i++) {
+        if (i > 0)
+            buffer_add_text(line, ", ");
+        buffer_printf(line, "{\"name\": \"%s\", \"id\": \"%s\", \"host\": \"%s\", \"port\": %d}",
+                      mockd_node_name(cluster, i), mockd_node_id(cluster, i), mockd_node_host(cluster, i),
+                      mockd_node_port(cluster, i));
+    }
     buffer_add_text(line, "]");
+
     if (service->control_port != NULL)
         buffer_printf(line, ", \"control\": %d", service->control_port->port);
     if (service->web != NULL)
         buffer_printf(line, ", \"web\": %d", http_server_port(service->web));
+
     if (service->salt == 0)
         buffer_printf(line, ", \"seed\": %" PRIu64 "}\n", service->settings->cluster.seed);
     else /* the IDs are salted, so no seed can reproduce this run */
@@ -390,35 +502,49 @@ void service_describe(const struct service *service, struct buffer *line)
 
 bool service_start(struct service *service, const struct settings *settings)
 {
-    const char *path = settings->record_path, *error;
-
     *service = (struct service){.settings = settings};
     list_init(&service->viewers);
-    if (!start_cluster(service) || !start_control(service))
+
+    if (!start_cluster(service))
         return false;
+    if (!start_control(service))
+        return false;
+
     /* Check the --record path at startup, so that a typo does not lose the recording of a long session. */
-    error = path != NULL ? save_file_check(path) : NULL;
-    return error == NULL || print_error("--record: cannot save %s: %s", path, error);
+    if (settings->record_path != NULL) {
+        const char *error = save_file_check(settings->record_path);
+
+        if (error != NULL)
+            return print_error("--record: cannot save %s: %s", settings->record_path, error);
+    }
+    return true;
 }
 
 bool service_stop(struct service *service)
 {
-    const char *reason = NULL;
-
     http_server_free(service->web);
     listener_free(service->control_port);
     control_free(service->control);
+
     if (service->cluster != NULL) {
         mockd_end_log(service->cluster);
         cluster_free(service->cluster);
     }
     node_ports_free(service->ports);
     loop_free(service->loop);
-    for (int i = 0; service->disks != NULL && i < service->settings->cluster.nodes; i++)
-        disk_fini(&service->disks[i]);
-    free(service->disks);
+
+    if (service->disks != NULL) {
+        for (int i = 0; i < service->settings->cluster.nodes; i++)
+            disk_fini(&service->disks[i]);
+        free(service->disks);
+    }
     buffer_fini(&service->config_overrides);
-    if (service->log.file != NULL)
-        reason = output_close(&service->log);
-    return reason == NULL || print_error("cannot write %s: %s", service->settings->log_path, reason);
+
+    if (service->log.file != NULL) {
+        const char *error = output_close(&service->log);
+
+        if (error != NULL)
+            return print_error("cannot write %s: %s", service->settings->log_path, error);
+    }
+    return true;
 }
