@@ -32,15 +32,26 @@ struct auto_clock {
     int64_t held_until_real_us;  /* real time at which a real cluster would requeue the job */
 };
 
+/* Returns true if the job is waiting for its delay or retry time to elapse. */
+static bool will_be_queued(const struct job *job)
+{
+    return job->state == JOB_ACTIVE && job_can_be_queued(job);
+}
+
 /* Returns true if a responsive node has a job that is, or will be, queued on one of the waiter's queues. */
 static bool has_pending_job(const struct mockd *cluster, const struct waiter *waiter)
 {
-    FOR_EACH_NODE_UP (node, cluster)
-        if (!node->is_frozen)
-            AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age)
-                if ((job->state == JOB_QUEUED || (job->state == JOB_ACTIVE && job_can_be_queued(job))) &&
-                    waiter_is_blocked_on(waiter, job_queue_name(job)))
-                    return true;
+    FOR_EACH_NODE_UP (node, cluster) {
+        if (node->is_frozen)
+            continue;
+
+        AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age) {
+            bool is_pending = job->state == JOB_QUEUED || will_be_queued(job);
+
+            if (is_pending && waiter_is_blocked_on(waiter, job_queue_name(job)))
+                return true;
+        }
+    }
     return false;
 }
 
@@ -48,15 +59,26 @@ static bool has_pending_job(const struct mockd *cluster, const struct waiter *wa
  * is delaying a reply, because the affected client may time out first. */
 static bool has_pending_reply(const struct mockd *cluster)
 {
-    LIST_FOR_EACH (const struct session, session, &cluster->loop->sessions, in_loop)
+    LIST_FOR_EACH (const struct session, session, &cluster->loop->sessions, in_loop) {
         if (session->throttle != NULL && !session->throttle->ends_with_input)
             return false;
-    FOR_EACH_NODE_UP (node, cluster)
-        AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)
-            if (!node->is_frozen && session_is_waiting(container_of(client, const struct session, client)) &&
-                (client->job_waiter.wait_count == 0 || client->deadline_ms != 0 ||
-                 has_pending_job(cluster, &client->job_waiter)))
+    }
+
+    FOR_EACH_NODE_UP (node, cluster) {
+        if (node->is_frozen)
+            continue;
+
+        AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age) {
+            if (!session_is_waiting(container_of(client, const struct session, client)))
+                continue;
+
+            /* A GETJOB without a timeout gets a reply only if there is a job for it. */
+            bool needs_job = client->job_waiter.wait_count > 0 && client->deadline_ms == 0;
+
+            if (!needs_job || has_pending_job(cluster, &client->job_waiter))
                 return true;
+        }
+    }
     return false;
 }
 
@@ -77,15 +99,21 @@ static int64_t earliest_retry_time_us(const struct mockd *cluster, const struct 
     int64_t first_us = CLOCK_NEVER;
 
     FOR_EACH_NODE_UP (node, cluster) {
-        const struct job *job = !node->is_frozen ? node_find_job(node, id) : NULL;
+        const struct job *job = node_find_job(node, id);
 
-        if (job != NULL && job->state == JOB_ACTIVE && job_can_be_queued(job) &&
-            node_clock_us(node, job->qtime_ms) < first_us)
-            first_us = node_clock_us(node, job->qtime_ms);
+        if (node->is_frozen || job == NULL || !will_be_queued(job))
+            continue;
+
+        int64_t at_us = node_clock_us(node, job->qtime_ms);
+
+        if (at_us < first_us)
+            first_us = at_us;
     }
     return first_us;
 }
 
+/* Lowers retry_at_us to the earliest requeue time of a job held by a connected client, and sets `worker` to
+ * that client. */
 static void find_earliest_retry(struct auto_clock *auto_clock)
 {
     const struct mockd *cluster = auto_clock->cluster;
@@ -95,10 +123,10 @@ static void find_earliest_retry(struct auto_clock *auto_clock)
             const struct client *worker = find_worker(node, job);
             int64_t at_us = worker != NULL ? earliest_retry_time_us(cluster, &job->id) : CLOCK_NEVER;
 
-            if (at_us >= auto_clock->retry_at_us)
-                continue;
-            auto_clock->retry_at_us = at_us;
-            auto_clock->worker = worker;
+            if (at_us < auto_clock->retry_at_us) {
+                auto_clock->retry_at_us = at_us;
+                auto_clock->worker = worker;
+            }
         }
     }
 }
@@ -114,6 +142,7 @@ static bool is_queued_anywhere(const struct mockd *cluster, const struct job_id 
     return false;
 }
 
+/* Returns true if the job is outstanding and belongs to a queue that the current `drain` step covers. */
 static bool is_drain_waiting_for(const struct mockd *cluster, const struct job_id *id)
 {
     const struct ledger_job *job = ledger_find_open_job(cluster->ledger, id);
@@ -127,7 +156,7 @@ static bool is_drain_waiting_for(const struct mockd *cluster, const struct job_i
         if (queues[i] == job->queue)
             return true;
     }
-    return count == 0;
+    return count == 0; /* an empty list stands for all queues */
 }
 
 /* Returns the earliest time at which a job that a `drain` step is waiting for will be queued, or CLOCK_NEVER.
@@ -136,6 +165,7 @@ static int64_t find_next_drained_enqueue_us(const struct mockd *cluster)
 {
     int64_t first_us = CLOCK_NEVER;
 
+    /* A `drain` step that has not polled within DRAIN_US is no longer running. */
     if (cluster->drained_at_real_us == 0 || cluster->loop->real_us - cluster->drained_at_real_us >= DRAIN_US)
         return CLOCK_NEVER;
 
@@ -143,7 +173,7 @@ static int64_t find_next_drained_enqueue_us(const struct mockd *cluster)
         AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age) {
             int64_t at_us = node_clock_us(node, job->qtime_ms);
 
-            if (job->state != JOB_ACTIVE || !job_can_be_queued(job) || at_us >= first_us)
+            if (!will_be_queued(job) || at_us >= first_us)
                 continue;
             if (is_drain_waiting_for(cluster, &job->id) && !is_queued_anywhere(cluster, &job->id))
                 first_us = at_us;
@@ -171,14 +201,21 @@ static void scan_pending_work(struct auto_clock *auto_clock, int64_t now_us, boo
     auto_clock->rescan_at_us = now_us + JUMP_US;
     if (enqueue_us < auto_clock->rescan_at_us)
         auto_clock->rescan_at_us = enqueue_us > now_us ? enqueue_us : now_us + STEP_US;
+
+    /* Retry times matter only if the clock will move and workers may still be processing their jobs. */
+    bool will_advance = auto_clock->is_reply_pending || cluster->loop->timed_faults > 0;
+
     auto_clock->retry_at_us = CLOCK_NEVER;
-    if ((!auto_clock->is_reply_pending && cluster->loop->timed_faults == 0) || idle_timed_out)
+    if (!will_advance || idle_timed_out)
         return;
     find_earliest_retry(auto_clock);
-    if (auto_clock->retry_at_us == CLOCK_NEVER || auto_clock->retry_at_us == auto_clock->held_retry_at_us)
-        return;
-    auto_clock->held_retry_at_us = auto_clock->retry_at_us;
-    auto_clock->held_until_real_us = auto_clock->cluster->loop->real_us + auto_clock->retry_at_us - now_us;
+
+    /* Give the worker as much real time as a real cluster would, counting from the first scan that found this
+     * retry time. */
+    if (auto_clock->retry_at_us != CLOCK_NEVER && auto_clock->retry_at_us != auto_clock->held_retry_at_us) {
+        auto_clock->held_retry_at_us = auto_clock->retry_at_us;
+        auto_clock->held_until_real_us = cluster->loop->real_us + auto_clock->retry_at_us - now_us;
+    }
 }
 
 /* Returns the time at which the clock must pause so that workers can finish their jobs, or CLOCK_NEVER. */
@@ -187,42 +224,68 @@ static int64_t wait_for_worker(struct auto_clock *auto_clock, int64_t now_us, bo
     struct mockd *cluster = auto_clock->cluster;
     int64_t stop_at_us = auto_clock->retry_at_us - STEP_US;
 
-    if (auto_clock->retry_at_us == CLOCK_NEVER || idle_timed_out ||
-        cluster->loop->real_us >= auto_clock->held_until_real_us)
+    if (auto_clock->retry_at_us == CLOCK_NEVER || idle_timed_out)
         return CLOCK_NEVER;
+    if (cluster->loop->real_us >= auto_clock->held_until_real_us)
+        return CLOCK_NEVER; /* a real cluster would have requeued the job by now */
     if (now_us < stop_at_us)
         return stop_at_us;
+
+    /* Forget the worker after logging the pause, so that it is not logged on every run. */
     if (auto_clock->worker != NULL)
         log_event(&cluster->log, EVENT_NOTE, .word = "time waits for", .text = auto_clock->worker->label);
     auto_clock->worker = NULL;
     return now_us;
 }
 
+/* Returns the real time since the last client traffic. If the host knows that every client is waiting, the
+ * result is at least QUIET_US, so that the clock can jump at once. */
+static int64_t get_quiet_us(const struct auto_clock *auto_clock)
+{
+    const struct loop *loop = auto_clock->cluster->loop;
+    int64_t quiet_us = loop->real_us - auto_clock->quiet_since_real_us;
+
+    if (loop->is_idle && quiet_us < QUIET_US)
+        return QUIET_US;
+    return quiet_us;
+}
+
+/* Task callback. Returns the time to which the clock should advance, or TASK_WAITING to leave it paused. */
 static int64_t auto_clock_run(struct task *task)
 {
     struct auto_clock *auto_clock = container_of(task, struct auto_clock, task);
     struct loop *loop = auto_clock->cluster->loop;
-    int64_t now_us = clock_now_us(auto_clock->cluster->clock), quiet_us, until_us;
-    bool idle_timed_out;
+    int64_t now_us = clock_now_us(auto_clock->cluster->clock);
+    int64_t until_us;
 
     if (auto_clock->wakes != loop->wakes)
         start_quiet_period(auto_clock, loop->wakes);
-    quiet_us = loop->real_us - auto_clock->quiet_since_real_us;
-    if (loop->is_idle && quiet_us < QUIET_US)
-        quiet_us = QUIET_US;
-    idle_timed_out = quiet_us >= auto_clock->cluster->options.idle_timeout_us;
-    if (quiet_us >= STEP_US && (now_us >= auto_clock->rescan_at_us || now_us >= auto_clock->retry_at_us))
+
+    int64_t quiet_us = get_quiet_us(auto_clock);
+    bool are_clients_active = quiet_us < STEP_US;
+    bool may_jump = quiet_us >= QUIET_US;
+    bool idle_timed_out = quiet_us >= auto_clock->cluster->options.idle_timeout_us;
+    bool is_scan_stale = now_us >= auto_clock->rescan_at_us || now_us >= auto_clock->retry_at_us;
+
+    if (!are_clients_active && is_scan_stale)
         scan_pending_work(auto_clock, now_us, idle_timed_out);
     loop->follow_until_us = wait_for_worker(auto_clock, now_us, idle_timed_out);
-    if (quiet_us < STEP_US || loop->timed_faults > 0)
+
+    /* No event marks the passing of real time, so poll whenever the next decision depends on it. */
+    if (are_clients_active || loop->timed_faults > 0)
         loop_run_tasks_soon(loop);
-    if (quiet_us < STEP_US || !auto_clock->is_reply_pending)
+    if (are_clients_active || !auto_clock->is_reply_pending)
         return TASK_WAITING;
-    until_us = quiet_us >= QUIET_US ? auto_clock->rescan_at_us
-                                    : auto_clock->quiet_since_us + quiet_us / STEP_US * STEP_US;
-    if (quiet_us < QUIET_US || loop->follow_until_us <= now_us)
+    if (!may_jump || loop->follow_until_us <= now_us)
         loop_run_tasks_soon(loop);
-    until_us = until_us < loop->follow_until_us ? until_us : loop->follow_until_us;
+
+    /* Until it may jump, the clock follows real time in whole steps. */
+    if (may_jump)
+        until_us = auto_clock->rescan_at_us;
+    else
+        until_us = auto_clock->quiet_since_us + quiet_us / STEP_US * STEP_US;
+    if (until_us > loop->follow_until_us)
+        until_us = loop->follow_until_us;
     return until_us > now_us ? until_us : TASK_WAITING;
 }
 
