@@ -26,6 +26,17 @@ enum {
 
 #define HOST "127.0.0.1"
 
+static int64_t get_default_link_delay_us(const struct mockd_options *options, bool is_served)
+{
+    if (!is_served)
+        return LINK_DELAY_US;
+
+    /* A served cluster whose clock can pause has no link delay, so that jobs replicate while it is paused. */
+    return options->clock == MOCKD_CLOCK_WALL ? SERVED_LINK_DELAY_US : 0;
+}
+
+/* Returns a copy of `params`, which may be NULL, with defaults in place of the zero fields. `is_served` is
+ * true if clients reach the cluster through its ports. */
 static struct mockd_options apply_default_options(const struct mockd_options *params, bool is_served)
 {
     struct mockd_options options = params != NULL ? *params : (struct mockd_options){0};
@@ -34,17 +45,16 @@ static struct mockd_options apply_default_options(const struct mockd_options *pa
         options.nodes = 1;
     if (options.seed == 0)
         options.seed = 1;
-    /* A served cluster whose clock can pause has no link delay, so that jobs replicate while it is paused. */
-    if (options.link_delay_us == 0)
-        options.link_delay_us = !is_served                          ? LINK_DELAY_US
-                                : options.clock == MOCKD_CLOCK_WALL ? SERVED_LINK_DELAY_US
-                                                                    : 0;
-    if (options.link_delay_us < 0)
-        options.link_delay_us = 0;
     if (options.idle_timeout_us == 0)
         options.idle_timeout_us = IDLE_TIMEOUT_US;
     if (options.base_port == 0)
         options.base_port = BASE_PORT;
+
+    /* Since 0 selects the default delay, a negative value is the way to ask for none. */
+    if (options.link_delay_us == 0)
+        options.link_delay_us = get_default_link_delay_us(&options, is_served);
+    else if (options.link_delay_us < 0)
+        options.link_delay_us = 0;
     return options;
 }
 
@@ -87,26 +97,32 @@ bool cluster_is_fault_free_since(const struct mockd *cluster, int64_t since_us)
     for (int i = 0; i < cluster->process_count; i++) {
         const struct node *node = cluster->processes[i].node;
 
-        if (node == NULL || node->is_frozen || node->skew_us != 0 ||
-            cluster->processes[i].last_fault_at_us >= since_us)
+        if (node == NULL || node->is_frozen || node->skew_us != 0)
+            return false;
+        if (cluster->processes[i].last_fault_at_us >= since_us)
             return false;
     }
     return link_faults_are_inactive_since(cluster->link_faults, since_us);
 }
 
+/* Starts the nodes and, unless options.no_join is set, joins them into a cluster. `disks` has one entry per
+ * node, or is NULL to keep the files in memory. */
 static void start_nodes(struct mockd *cluster, struct disk *disks)
 {
     cluster->processes = xcalloc((size_t)cluster->options.nodes, sizeof(cluster->processes[0]));
-    for (; cluster->process_count < cluster->options.nodes; cluster->process_count++)
-        process_init(&cluster->processes[cluster->process_count], cluster, cluster->process_count,
-                     disks != NULL ? &disks[cluster->process_count] : NULL);
+    for (int i = 0; i < cluster->options.nodes; i++) {
+        process_init(&cluster->processes[i], cluster, i, disks != NULL ? &disks[i] : NULL);
+        cluster->process_count++;
+    }
     cluster->options.config = NULL; /* the string is borrowed, and the nodes have copied it */
+
     if (cluster->options.no_join)
         return;
     FOR_EACH_NODE_UP (node, cluster) {
-        FOR_EACH_NODE_UP (other, cluster)
+        FOR_EACH_NODE_UP (other, cluster) {
             if (other != node)
                 membership_join(node, other);
+        }
         membership_refresh(node);
     }
 }
@@ -118,6 +134,7 @@ static void init_bus(struct mockd *cluster, const struct cluster_options *params
     cluster->bus->is_alias = params->is_local_host;
     cluster->bus->alias_ctx = params->local_host_ctx;
     cluster->bus->log = &cluster->log;
+
     /* Assign all addresses before starting any node, because a nodes.conf file may refer to any of them. */
     for (int i = 0; i < cluster->options.nodes; i++) {
         cluster->bus->nodes[i].host = cluster->host;
@@ -134,7 +151,9 @@ static void check_all_node_invariants(void *ctx)
 
     cluster->instants++;
     FOR_EACH_NODE_UP (node, cluster) {
-        if (cluster->instants % (1 + node->jobs.count / 32) != 0)
+        size_t check_interval = 1 + node->jobs.count / 32;
+
+        if (cluster->instants % check_interval != 0)
             continue;
         node_check_invariants(node);
         clients_check_invariants(node);
@@ -160,15 +179,20 @@ static void init_loop(struct mockd *cluster, const struct cluster_options *param
  * instead, so that they are not requeued early. */
 static struct clock *create_cluster_clock(const struct real_time *time, const struct disk *disks, int count)
 {
-    int64_t now_us = time->speed > 0 ? time->unix_time_us : MOCKD_EPOCH_US;
+    bool follows_real_time = time->speed > 0;
+    int64_t now_us = follows_real_time ? time->unix_time_us : MOCKD_EPOCH_US;
     int64_t start_us = now_us - now_us % 1000000;
     struct clock *clock;
 
-    for (int i = 0; disks != NULL && i < count; i++)
-        if (disk_get_contents(&disks[i], DISK_JOBS).size > 0)
-            start_us = now_us;
+    if (disks != NULL) {
+        for (int i = 0; i < count; i++) {
+            if (disk_get_contents(&disks[i], DISK_JOBS).size > 0)
+                start_us = now_us;
+        }
+    }
+
     clock = clock_new(start_us);
-    if (time->speed > 0)
+    if (follows_real_time)
         clock_follow_real_time(clock, now_us, time->real_us, time->speed);
     clock->is_exact = time->is_exact;
     return clock;
@@ -183,14 +207,33 @@ struct mockd_bytes mockd_events(struct mockd *cluster)
     return (struct mockd_bytes){buffer_bytes(lines).data, lines->size};
 }
 
+/* Sets up the event log and writes its first event, which gives the number of nodes. */
+static void init_log(struct mockd *cluster, const struct cluster_options *params)
+{
+    const struct mockd_options *options = &cluster->options;
+    char nodes[16];
+
+    cluster->log = (struct log){.clock = cluster->clock,
+                                .on_event = options->on_event,
+                                .ctx = options->event_ctx,
+                                .ports = params->options.base_port == 0 ? params->ports : NULL,
+                                .port_count = options->nodes,
+                                .half_size_max = LOG_HALF_SIZE_MAX};
+
+    snprintf(nodes, sizeof(nodes), "%d", options->nodes);
+    log_event(&cluster->log, EVENT_NOTE, .word = "cluster", .text = nodes);
+}
+
 void cluster_init(struct mockd *cluster, const struct cluster_options *params)
 {
-    struct mockd_options *options = &cluster->options;
-    char nodes[16];
+    const struct mockd_options *options = &cluster->options;
+    bool is_served = params->loop != NULL;
 
     /* Skip validation for disque-server, which supports options that CONFIG SET rejects. */
     assert(params->config_overrides != NULL || mockd_options_error(&params->options) == NULL);
-    *cluster = (struct mockd){.options = apply_default_options(&params->options, params->loop != NULL),
+
+    /* A cluster that replaces another in the same struct keeps its announced addresses. */
+    *cluster = (struct mockd){.options = apply_default_options(&params->options, is_served),
                               .config_overrides = params->config_overrides,
                               .pid = params->pid,
                               .salt = params->salt,
@@ -198,30 +241,28 @@ void cluster_init(struct mockd *cluster, const struct cluster_options *params)
     if (cluster->announced == NULL)
         cluster->announced = xcalloc(CLUSTER_NODES_MAX, sizeof(*cluster->announced));
     snprintf(cluster->host, sizeof(cluster->host), "%s", params->host != NULL ? params->host : HOST);
+    list_init(&cluster->deferred_steps);
+    list_init(&cluster->background_clients);
+
     cluster->clock = create_cluster_clock(&params->time, params->disks, options->nodes);
-    cluster->log = (struct log){.clock = cluster->clock,
-                                .on_event = options->on_event,
-                                .ctx = options->event_ctx,
-                                .ports = params->options.base_port == 0 ? params->ports : NULL,
-                                .port_count = options->nodes,
-                                .half_size_max = LOG_HALF_SIZE_MAX};
-    snprintf(nodes, sizeof(nodes), "%d", options->nodes);
-    log_event(&cluster->log, EVENT_NOTE, .word = "cluster", .text = nodes);
+    init_log(cluster, params);
     init_bus(cluster, params);
+
     cluster->activities.log = &cluster->log;
     list_init(&cluster->activities.entries);
     cluster->link_faults = link_faults_new(cluster->bus, options->seed, &cluster->activities);
-    list_init(&cluster->deferred_steps);
     cluster->client_faults = client_faults_new(options->seed, &cluster->activities, cluster);
     init_loop(cluster, params);
+
+    /* The ledger must see the jobs that the nodes load, whereas the recording needs running nodes. */
     if (options->track_jobs)
         cluster->ledger = ledger_new(cluster);
-    list_init(&cluster->background_clients);
     start_nodes(cluster, params->disks);
     if (options->record)
         cluster->recording = recording_new(cluster, params->options.config);
     cluster->loop->observer = cluster->recording != NULL ? &cluster->recording->observer : NULL;
-    if (params->loop != NULL && options->clock == MOCKD_CLOCK_AUTO)
+
+    if (is_served && options->clock == MOCKD_CLOCK_AUTO)
         cluster->auto_clock = auto_clock_new(cluster);
 }
 
@@ -235,34 +276,41 @@ struct mockd *cluster_new(const struct cluster_options *params)
 
 struct mockd *mockd_new(const struct mockd_options *options)
 {
+    struct cluster_options params = {0};
+
     if (mockd_options_error(options) != NULL)
         return NULL;
-    return cluster_new(
-        &(struct cluster_options){.options = options != NULL ? *options : (struct mockd_options){0}});
+    if (options != NULL)
+        params.options = *options;
+    return cluster_new(&params);
 }
 
-/* Clients must be freed before nodes, because blocked clients refer to the nodes' jobs. */
 void cluster_fini(struct mockd *cluster)
 {
     ledger_free(cluster->ledger);
     cluster->ledger = NULL; /* the jobs that are freed below need no record */
+
     auto_clock_free(cluster->auto_clock);
     LIST_FOR_EACH_SAFE (struct deferred_step, step, &cluster->deferred_steps, in_list)
         step->free(step);
     LIST_FOR_EACH_SAFE (struct activity, entry, &cluster->activities.entries, in_list)
         activity_stop(entry);
+
+    /* Free the clients before the nodes, because blocked clients refer to the nodes' jobs. */
     if (cluster->is_loop_borrowed)
         loop_restart(cluster->loop, NULL, NULL);
     else
         loop_free(cluster->loop);
     for (int i = 0; i < cluster->process_count; i++)
         process_fini(&cluster->processes[i]);
+
     recording_free(cluster->recording);
     free(cluster->client_faults);
     link_faults_free(cluster->link_faults);
     activity_list_fini(&cluster->activities);
     bus_free(cluster->bus);
     free(cluster->processes); /* undelivered messages report to the process that sent them */
+
     free(cluster->failed_producer);
     buffer_fini(&cluster->drained_queues);
     clock_free(cluster->clock);
@@ -371,14 +419,22 @@ const char *cluster_conn_name(const char *name)
 {
     const char *dot = strchr(name, '.');
 
-    return dot != NULL && !isdigit((unsigned char)name[0]) ? dot + 1 : "";
+    /* A leading digit starts an address such as 127.0.0.1:7711, whose dots separate no connection name. */
+    if (dot == NULL || isdigit((unsigned char)name[0]))
+        return "";
+    return dot + 1;
 }
 
 struct mockd_conn *mockd_connect(struct mockd *cluster, const char *name)
 {
-    int index = cluster->log.in_callback ? -1 : mockd_node_index(cluster, name);
+    if (cluster->log.in_callback)
+        return NULL;
 
-    return index >= 0 ? process_open_connection(&cluster->processes[index], cluster_conn_name(name)) : NULL;
+    int index = mockd_node_index(cluster, name);
+
+    if (index < 0)
+        return NULL;
+    return process_open_connection(&cluster->processes[index], cluster_conn_name(name));
 }
 
 void mockd_record_refused(struct mockd *cluster, const char *name, const void *data, size_t size)
@@ -386,10 +442,14 @@ void mockd_record_refused(struct mockd *cluster, const char *name, const void *d
     struct bytes request = {data, size};
     int node = mockd_node_index(cluster, name);
 
-    if (node >= 0 && log_is_enabled(&cluster->log))
+    if (node < 0)
+        return;
+
+    if (log_is_enabled(&cluster->log)) {
         session_log_unread(&cluster->log, bus_node_name(cluster->bus, node), name, true /* is_refused */,
                            request);
-    if (node >= 0 && cluster->recording != NULL)
+    }
+    if (cluster->recording != NULL)
         recording_add_refused_request(cluster->recording, node, cluster_conn_name(name), request);
 }
 
@@ -431,7 +491,9 @@ static struct job *find_job(const struct mockd *cluster, int index, const char *
     struct node *node = get_node_by_index(cluster, index);
     struct job_id parsed;
 
-    return node != NULL && job_id_parse(bytes_of(id), &parsed) ? node_find_job(node, &parsed) : NULL;
+    if (node == NULL || !job_id_parse(bytes_of(id), &parsed))
+        return NULL;
+    return node_find_job(node, &parsed);
 }
 
 int mockd_inspect_job(const struct mockd *cluster, int index, const char *id, struct mockd_job *info)
@@ -451,30 +513,51 @@ bool mockd_next_job(const struct mockd *cluster, int index, struct mockd_job *in
 
     if (node == NULL)
         return false;
+
+    /* `info` is also the cursor: it holds the ID of the previous job, or an empty ID on the first call. */
     if (info->id[0] == '\0') {
         next = age_list_first(&node->jobs_by_age);
     } else {
-        struct job *job = find_job(cluster, index, info->id);
+        struct job *previous = find_job(cluster, index, info->id);
 
-        next = job != NULL ? age_list_next(&node->jobs_by_age, &job->by_age) : NULL;
+        if (previous == NULL)
+            return false;
+        next = age_list_next(&node->jobs_by_age, &previous->by_age);
     }
-    if (next != NULL)
-        fill_job_info(container_of(next, struct job, by_age), info);
-    return next != NULL;
+    if (next == NULL)
+        return false;
+
+    fill_job_info(container_of(next, struct job, by_age), info);
+    return true;
+}
+
+static enum mockd_event_kind classify_event(const struct event *event)
+{
+    /* Bus messages that concern neither a job nor a queue only maintain the cluster's membership. */
+    bool is_about_jobs = event->job[0] != '\0' || event->queue.data != NULL;
+
+    switch (event->kind) {
+    case EVENT_REQUEST:
+        return MOCKD_EVENT_REQUEST;
+    case EVENT_SENT:
+        return is_about_jobs ? MOCKD_EVENT_SENT : MOCKD_EVENT_OTHER;
+    case EVENT_ARRIVED:
+        return is_about_jobs ? MOCKD_EVENT_CHANGE : MOCKD_EVENT_OTHER;
+    case EVENT_REPLY:
+    case EVENT_JOB:
+    case EVENT_LINK:
+    case EVENT_PEER:
+        return MOCKD_EVENT_CHANGE;
+    default:
+        return MOCKD_EVENT_OTHER;
+    }
 }
 
 void mockd_inspect_event(const struct mockd *cluster, struct mockd_event *info)
 {
-    static const enum mockd_event_kind kinds[EVENT_RELEASED + 1] = {
-        [EVENT_SENT] = MOCKD_EVENT_SENT,      [EVENT_REQUEST] = MOCKD_EVENT_REQUEST,
-        [EVENT_ARRIVED] = MOCKD_EVENT_CHANGE, [EVENT_REPLY] = MOCKD_EVENT_CHANGE,
-        [EVENT_JOB] = MOCKD_EVENT_CHANGE,     [EVENT_LINK] = MOCKD_EVENT_CHANGE,
-        [EVENT_PEER] = MOCKD_EVENT_CHANGE,
-    };
     size_t count;
-    const struct event *events = log_events(&cluster->log, &count), *last = &events[count - 1];
-    bool is_membership_event = last->kind >= EVENT_SENT && last->job[0] == '\0' && last->queue.data == NULL;
+    const struct event *events = log_events(&cluster->log, &count);
+    const struct event *last = &events[count - 1];
 
-    *info = (struct mockd_event){is_membership_event ? MOCKD_EVENT_OTHER : kinds[last->kind], last->node,
-                                 last->from, last->word};
+    *info = (struct mockd_event){classify_event(last), last->node, last->from, last->word};
 }

@@ -10,6 +10,7 @@
 
 /* ---- Rules ---- */
 
+/* Returns the state that the facts about the job imply. The first rule that applies decides. */
 static enum ledger_state derive_state(const struct ledger_job *job)
 {
     bool is_known_to_client = job->was_id_returned || job->has_reached_client;
@@ -144,6 +145,7 @@ static struct ledger_queue *find_or_create_queue(struct ledger *ledger, struct b
     return queue;
 }
 
+/* Creates the record of an outstanding job. Its origin is ORIGIN_PEER until record_fact learns otherwise. */
 static struct ledger_job *open_record(struct ledger *ledger, int node, const struct job *replica)
 {
     struct bytes body = job_body(replica);
@@ -282,6 +284,7 @@ static void record_reached_client(struct ledger *ledger, struct ledger_job *job)
     ledger->totals.reached_client++;
 }
 
+/* Updates the facts about a job for an event of the given node. update_record then derives the state. */
 static void record_fact(struct ledger *ledger, struct ledger_job *job, int node, enum node_event event,
                         struct job *replica)
 {

@@ -10,11 +10,14 @@
 static const char *find_failure_reason(const struct mockd *cluster, const struct job *job,
                                        const struct peer *peer)
 {
-    int from = job_node(job)->self->address.bus_index, to = peer->address.bus_index;
-    const struct node *node;
+    int from = job_node(job)->self->address.bus_index;
+    int to = peer->address.bus_index;
+    struct node *node;
 
+    /* We cannot inspect a node in another process. */
     if (!cluster_has_node(cluster, to))
         return NULL;
+
     node = cluster->processes[to].node;
     if (node == NULL)
         return "is down";
@@ -24,34 +27,40 @@ static const char *find_failure_reason(const struct mockd *cluster, const struct
         return "is unreachable";
     if (!node_can_store_jobs(node))
         return node->self->is_leaving ? "is leaving" : "is out of memory";
-    return (queue_get_pause_state((struct node *)node, job_queue_name(job)) & PAUSED_IN) != 0
-               ? "has paused the queue"
-               : NULL;
+    if ((queue_get_pause_state(node, job_queue_name(job)) & PAUSED_IN) != 0)
+        return "has paused the queue";
+    return NULL;
 }
 
 bool explain_missing_replicas(const struct mockd *cluster, const struct job *job, struct buffer *out)
 {
     const struct node *node = job_node(job);
-    size_t confirmed = node_set_size(&job->nodes_confirmed), begin = out->size;
-    const char *reason;
-    int listed = 0;
+    size_t confirmed = node_set_size(&job->nodes_confirmed);
+    bool has_reason = false;
 
     assert(job->state == JOB_WAIT_REPL);
-    buffer_printf(out, "ADDJOB needs %d replicas", job->repl);
+
     for (size_t i = 0; i < node->peer_count; i++) {
-        if (node_set_has(&job->nodes_confirmed, i) ||
-            (reason = find_failure_reason(cluster, job, node->peers[i])) == NULL)
+        const struct peer *peer = node->peers[i];
+        const char *reason;
+
+        if (node_set_has(&job->nodes_confirmed, i))
             continue;
-        buffer_printf(out, "%s%s %s", listed++ == 0 ? ", but " : ", and ",
-                      bus_node_name(cluster->bus, node->peers[i]->address.bus_index), reason);
+        reason = find_failure_reason(cluster, job, peer);
+        if (reason == NULL)
+            continue;
+
+        if (has_reason)
+            buffer_add_text(out, ", and ");
+        else
+            buffer_printf(out, "ADDJOB needs %d replicas, but ", job->repl);
+        buffer_printf(out, "%s %s", bus_node_name(cluster->bus, peer->address.bus_index), reason);
+        has_reason = true;
     }
-    if (listed == 0) {
-        out->size = begin;
-        return false;
-    }
-    if (confirmed > 0)
+
+    if (has_reason && confirmed > 0)
         buffer_printf(out, ": lower REPLICATE to %zu", confirmed);
-    return true;
+    return has_reason;
 }
 
 void log_missing_replicas(struct mockd *cluster, const struct node *node, const struct job_id *id)
@@ -61,10 +70,15 @@ void log_missing_replicas(struct mockd *cluster, const struct node *node, const 
 
     if (!log_is_enabled(&cluster->log) || job == NULL)
         return;
+
     buffer_add_text(&diagnosis, REPLICATION_FAILED_PREFIX);
-    AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age)
-        if (client->job == job && explain_missing_replicas(cluster, job, &diagnosis))
+    AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age) {
+        if (client->job != job)
+            continue;
+        if (explain_missing_replicas(cluster, job, &diagnosis)) {
             log_event(&cluster->log, EVENT_CLIENT, .node = node->name, .from = client->label,
                       .word = diagnosis.data);
+        }
+    }
     buffer_fini(&diagnosis);
 }

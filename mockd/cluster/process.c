@@ -86,41 +86,44 @@ static void report_accepting_state(const struct process *process, bool is_accept
         cluster->on_accepting(cluster->accepting_ctx, process->index, is_accepting);
 }
 
+/* Creates the node and loads its files. On failure, sets process->error and leaves process->node NULL. */
 static void start_node(struct process *process)
 {
     struct mockd *cluster = process->cluster;
+    const struct node params = {
+        .process_id = cluster->pid,
+        .clock = cluster->clock,
+        .bus = cluster->bus,
+        .log = &cluster->log,
+        .disk = process->disk,
+        .config_overrides = cluster->config_overrides,
+        .on_exit = on_node_exit,
+        .on_event = on_node_event,
+        .events_end = REPLICATION_ABORTED + 1, /* start_reporting_jobs enables the other events */
+        .ctx = process,
+        .command_counts = process->command_counts,
+        .announced = cluster->announced,
+        .skew_us = process->skew_us,
+        .no_jitter = cluster->options.no_jitter,
+        .salt = cluster->salt,
+    };
 
     process->has_exited = false;
-    process->node = node_new(
-        &(struct node){
-            .process_id = cluster->pid,
-            .clock = cluster->clock,
-            .bus = cluster->bus,
-            .log = &cluster->log,
-            .disk = process->disk,
-            .config_overrides = cluster->config_overrides,
-            .on_exit = on_node_exit,
-            .on_event = on_node_event,
-            .events_end = REPLICATION_ABORTED + 1,
-            .ctx = process,
-            .command_counts = process->command_counts,
-            .announced = cluster->announced,
-            .skew_us = process->skew_us,
-            .no_jitter = cluster->options.no_jitter,
-            .salt = cluster->salt,
-        },
-        process->index, cluster->options.seed, process->runs++);
+    process->node = node_new(&params, process->index, cluster->options.seed, process->runs);
+    process->runs++;
+
     log_begin_cause(&cluster->log, "", bytes_of("appendonly"), 0);
     process->error = node_load(process->node);
     log_end_cause(&cluster->log);
-    if (process->error == NULL) {
-        if (cluster->ledger != NULL)
-            start_reporting_jobs(process);
+    if (process->error != NULL) {
+        process->id = process->node->self->id;
+        node_free(process->node);
+        process->node = NULL;
         return;
     }
-    process->id = process->node->self->id;
-    node_free(process->node);
-    process->node = NULL;
+
+    if (cluster->ledger != NULL)
+        start_reporting_jobs(process);
 }
 
 static void record_fault_time(struct process *process)
@@ -152,11 +155,13 @@ void process_set_frozen(struct process *process, bool is_frozen)
     assert(node != NULL);
     if (is_frozen == node->is_frozen)
         return;
+
     node->is_frozen = is_frozen;
     record_fault_time(process);
     process->cluster->loop->wakes++; /* make the automatic clock recheck blocked clients */
     log_event(&process->cluster->log, EVENT_NODE, .node = node->name,
               .word = is_frozen ? "frozen" : "thawed");
+
     if (is_frozen)
         node_stop(node);
     else
@@ -197,9 +202,12 @@ void process_stop(struct process *process, bool is_crash)
     clock_disarm(process->cluster->clock, &process->exit_timer);
     log_event(&process->cluster->log, EVENT_NODE, .node = node->name, .word = "down",
               .text = disk_file_exists(node->disk, DISK_JOBS) ? "with a file" : "", .is_crash = is_crash);
+
+    /* Keep the state that outlives the node. */
     process->id = node->self->id;
     process->skew_us = node->skew_us;
     nodes_conf_save(node);
+
     peers_disconnect(node);
     loop_close_sessions(process->cluster->loop, node, is_crash);
     report_saved_jobs(process);
@@ -223,13 +231,16 @@ void process_init(struct process *process, struct mockd *cluster, int index, str
     *process = (struct process){.cluster = cluster, .index = index};
     process->disk = disk != NULL ? disk : &process->own_disk;
     process->exit_timer = (struct timer){.fire = on_exit_timer};
+    process->command_counts = xcalloc(command_count, sizeof(*process->command_counts));
+
     /* The run number seeds the node's random generators, so that job IDs are not reused after a restart. If
      * nodes.conf is missing, the size of the append-only file serves as the run number, because it is
      * unlikely to have been used before. */
-    process->runs = disk_file_exists(process->disk, DISK_NODES_CONF)
-                        ? nodes_conf_get_run_number(disk_get_contents(process->disk, DISK_NODES_CONF)) + 1
-                        : disk_get_contents(process->disk, DISK_JOBS).size;
-    process->command_counts = xcalloc(command_count, sizeof(*process->command_counts));
+    if (disk_file_exists(process->disk, DISK_NODES_CONF))
+        process->runs = nodes_conf_get_run_number(disk_get_contents(process->disk, DISK_NODES_CONF)) + 1;
+    else
+        process->runs = disk_get_contents(process->disk, DISK_JOBS).size;
+
     if (config != NULL && !disk_file_exists(process->disk, DISK_CONFIG))
         disk_replace_file(process->disk, DISK_CONFIG, bytes_of(config));
     start_node(process);

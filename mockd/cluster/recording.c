@@ -18,7 +18,9 @@ enum { SUMMARIES_MAX = 2000000 }; /* bounds the memory that a client in an endle
 
 static void free_conn_if_unused(struct recorded_conn *conn)
 {
-    if (conn->event_count > 0 || conn->ended_at == UINT64_MAX)
+    bool is_open = conn->ended_at == UINT64_MAX;
+
+    if (is_open || conn->event_count > 0)
         return;
     list_remove(&conn->in_list);
     free(conn->name);
@@ -34,15 +36,18 @@ void recording_drop_event(struct recording *recording, struct recorded_event *ev
     free(event->failure);
     free(event->words);
     free(event);
-    if (conn == NULL)
-        return;
-    conn->event_count--;
-    free_conn_if_unused(conn);
+
+    if (conn != NULL) {
+        conn->event_count--;
+        free_conn_if_unused(conn);
+    }
 }
 
 uint64_t *recording_dropped_unexpected(struct recording *recording, int node, const struct command *command)
 {
-    return &recording->dropped_unexpected[(size_t)node * command_count + (size_t)(command - command_table)];
+    size_t command_index = (size_t)(command - command_table);
+
+    return &recording->dropped_unexpected[(size_t)node * command_count + command_index];
 }
 
 static void count_dropped_request(struct recording *recording, const struct recorded_event *request)
@@ -54,10 +59,13 @@ static void count_dropped_request(struct recording *recording, const struct reco
     recording->dropped_requests++;
 
     token_parse(&rest, &token); /* the array header */
-    token_parse(&rest, &token);
+    token_parse(&rest, &token); /* the command name */
     command = command_find(token.text);
-    if (command != NULL && !request->is_expected)
-        ++*recording_dropped_unexpected(recording, request->conn->node, command);
+    if (command != NULL && !request->is_expected) {
+        uint64_t *count = recording_dropped_unexpected(recording, request->conn->node, command);
+
+        (*count)++;
+    }
 }
 
 static void parse_request(struct recorded_event *request)
@@ -65,7 +73,7 @@ static void parse_request(struct recorded_event *request)
     struct bytes rest = {request->data, request->size};
     struct token token;
 
-    token_parse(&rest, &token);
+    token_parse(&rest, &token); /* the array header */
     request->word_count = (size_t)token.number;
     request->words = xcalloc(request->word_count, sizeof(*request->words));
     for (size_t i = 0; i < request->word_count; i++) {
@@ -136,11 +144,13 @@ static struct recorded_event *add_event(struct recording *recording, struct reco
     struct recorded_event *event = xmalloc(sizeof(*event) + data.size + 1);
 
     evict_oldest_events(recording);
+
     *event = (struct recorded_event){
         .kind = kind, .at_us = clock_now_us(recording->clock), .conn = conn, .size = data.size};
     if (data.size > 0)
         memcpy(event->data, data.data, data.size);
     event->data[data.size] = '\0';
+
     list_append(&recording->events, &event->in_list);
     recording->size += sizeof(*event) + event->size;
     recording->count++;
@@ -158,8 +168,11 @@ static void update_conn_name(struct recorded_conn *conn, const struct session *s
 
     if (name.size == 0)
         name = buffer_bytes(&session->client.name);
-    if (name.size == 0 || (conn->name != NULL && bytes_equal(name, bytes_of(conn->name))))
+    if (name.size == 0)
         return;
+    if (conn->name != NULL && bytes_equal(name, bytes_of(conn->name)))
+        return;
+
     free(conn->name);
     conn->name = xcalloc(1, name.size + 1);
     memcpy(conn->name, name.data, name.size);
@@ -180,7 +193,10 @@ static struct recorded_conn *find_or_create_conn(struct recording *recording, st
         list_append(&recording->conns, &conn->in_list);
         session->observed = conn;
     }
-    conn->needs_explicit_open |= session->client.node->is_refusing;
+
+    /* A replay could not connect now, so it has to connect at the recorded time. */
+    if (session->client.node->is_refusing)
+        conn->needs_explicit_open = true;
     update_conn_name(conn, session);
     return conn;
 }
@@ -218,7 +234,8 @@ static void add_placeholder(struct recording *recording, struct recorded_conn *c
     if (conn->placeholder != NULL)
         return;
     conn->placeholder = add_event(recording, conn, RECORDED_PLACEHOLDER, bytes_of(""));
-    conn->placeholder->is_running = conn->needs_explicit_open = true;
+    conn->placeholder->is_running = true; /* protects it from eviction */
+    conn->needs_explicit_open = true;
 }
 
 /* Removes the connection's placeholder, if any, and frees the connection if it is no longer referenced. */
@@ -238,15 +255,20 @@ static bool is_session_delayed(const struct session *session)
     return session->throttle != NULL || client_is_frozen(&session->client);
 }
 
+/* Records each complete reply in the connection's pending output, and leaves any incomplete one there. */
 static void record_replies(struct recording *recording, struct recorded_conn *conn)
 {
     struct bytes rest = {conn->pending_output.data, conn->pending_output.size};
-    ssize_t size;
 
-    while (rest.size > 0 && (size = reply_size(rest)) > 0) {
+    while (rest.size > 0) {
+        ssize_t size = reply_size(rest);
+
+        if (size <= 0)
+            break;
         add_event(recording, conn, RECORDED_REPLY, (struct bytes){rest.data, (size_t)size});
-        rest = (struct bytes){rest.data + size, rest.size - (size_t)size};
+        rest = bytes_skip_prefix(rest, (size_t)size);
     }
+
     if (rest.size > 0)
         buffer_consume(&conn->pending_output, conn->pending_output.size - rest.size);
     else
@@ -262,15 +284,20 @@ static void on_output(void *ctx, struct session *session, struct bytes output)
         record_replies(ctx, conn);
 }
 
+/* Records which side ended the session and how, unless the end has already been recorded. */
 static void record_connection_end(struct recording *recording, struct recorded_conn *conn,
-                                  enum recorded_kind kind, const char *reason)
+                                  const struct session *session)
 {
+    bool is_by_client = session->has_input_ended || session->end == SESSION_LOST;
+    const char *reason = session->end == SESSION_RESET ? "reset" : "closed";
+
     if (conn->ended_at != UINT64_MAX)
         return;
-    if (kind == RECORDED_CLOSE)
-        record_client_input(recording, conn, kind, bytes_of(reason));
+
+    if (is_by_client)
+        record_client_input(recording, conn, RECORDED_CLOSE, bytes_of(reason));
     else
-        add_event(recording, conn, kind, bytes_of(reason));
+        add_event(recording, conn, RECORDED_END, bytes_of(reason));
     conn->ended_at = recording->count;
 }
 
@@ -278,42 +305,50 @@ static void record_connection_end(struct recording *recording, struct recorded_c
 static void record_fault(const struct recording *recording, const struct recorded_conn *conn,
                          const char *fault)
 {
-    struct recorded_event *event;
-
     for (struct list_node *at = recording->events.prev; at != &recording->events; at = at->prev) {
-        event = container_of(at, struct recorded_event, in_list);
-        if (event->conn != conn || event->kind != RECORDED_REQUEST)
-            continue;
-        free(event->failure); /* replace any earlier fault on this request */
-        event->failure = xmemdup(fault, strlen(fault) + 1);
-        return;
+        struct recorded_event *event = container_of(at, struct recorded_event, in_list);
+
+        if (event->conn == conn && event->kind == RECORDED_REQUEST) {
+            free(event->failure); /* replace any earlier fault on this request */
+            event->failure = xmemdup(fault, strlen(fault) + 1);
+            return;
+        }
     }
 }
 
+/* Observer callback that records a change in the state of a client's session. */
 static void on_session_change(void *ctx, struct session *session, enum session_change change)
 {
     struct recording *recording = ctx;
     struct recorded_conn *conn = session->observed;
-    bool is_by_client = session->has_input_ended || session->end == SESSION_LOST;
 
+    /* Only these two changes start the record of a connection. The others need an existing one. */
     if (change == SESSION_OPENED)
         add_event(recording, find_or_create_conn(recording, session), RECORDED_OPEN, bytes_of(""));
     if (change == SESSION_DEFERRED)
         add_placeholder(recording, find_or_create_conn(recording, session));
     if (conn == NULL)
         return;
-    if (change == SESSION_FAULTED) {
+
+    switch (change) {
+    case SESSION_FAULTED:
         record_fault(recording, conn, client_fault_text(session->client_fault));
-    } else if (change == SESSION_CLOSED) {
-        record_connection_end(recording, conn, is_by_client ? RECORDED_CLOSE : RECORDED_END,
-                              session->end == SESSION_RESET ? "reset" : "closed");
+        break;
+    case SESSION_READ:
+        remove_placeholder(recording, conn);
+        break;
+    case SESSION_CLOSED:
+        record_connection_end(recording, conn, session);
         buffer_fini(&conn->pending_output);
         session->observed = NULL;
-        remove_placeholder(recording, conn);
-    } else if (change == SESSION_READ) {
-        remove_placeholder(recording, conn);
-    } else if (!is_session_delayed(session)) {
-        record_replies(recording, conn);
+        remove_placeholder(recording, conn); /* may free `conn` */
+        break;
+    case SESSION_OPENED:
+    case SESSION_DEFERRED:
+    case SESSION_SENT:
+        if (!is_session_delayed(session))
+            record_replies(recording, conn);
+        break;
     }
 }
 
@@ -341,11 +376,13 @@ struct recorded_event *recording_add_step(struct recording *recording, const cha
 
 /* ---- Lifecycle ---- */
 
+/* Appends a line for each parameter that differs from its default and that CONFIG SET accepts. */
 static void append_non_default_config(const struct config *config, struct buffer *lines)
 {
     struct buffer line = {0};
 
-    for (enum config_name name = 0; name < CONFIG_COUNT; name++, line.size = 0) {
+    for (enum config_name name = 0; name < CONFIG_COUNT; name++) {
+        line.size = 0;
         buffer_printf(&line, "%s ", config_parameter_name(name));
         config_format(config, name, &line);
         if (!config_is_default(config, name) && config_lines_are_valid(buffer_bytes(&line)))
@@ -367,6 +404,7 @@ struct recording *recording_new(struct mockd *cluster, const char *config)
     recording->dropped_unexpected = xcalloc(count * command_count, sizeof(*recording->dropped_unexpected));
     list_init(&recording->events);
     list_init(&recording->conns);
+
     /* The configuration may instead come from files or disque-server's arguments, so fall back on node 0. */
     if (config != NULL && config_lines_are_valid(bytes_of(config)))
         buffer_add_text(&recording->config, config);
@@ -374,6 +412,7 @@ struct recording *recording_new(struct mockd *cluster, const char *config)
         append_non_default_config(&cluster->processes[0].node->config, &recording->config);
     recording->options = cluster->options;
     recording->options.config = recording->config.data;
+
     recording->node_ids = xcalloc(count, sizeof(*recording->node_ids));
     for (size_t i = 0; i < count; i++)
         recording->node_ids[i] = *process_get_node_id(&cluster->processes[i]);
