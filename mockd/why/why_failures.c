@@ -123,6 +123,9 @@ static void note_failure(const struct job_history *history, const struct event *
 
 /* ---- Jobs that were added twice ---- */
 
+/* Following up a lost ADDJOB reply scans the whole log, so an unlimited number would take quadratic time. */
+enum { LOST_REPLIES_MAX = 100 };
+
 static bool requests_equal(const struct event *request, const struct event *other)
 {
     if (request->argc != other->argc)
@@ -175,8 +178,9 @@ static const struct event *find_second_job(const struct job_history *history, co
 }
 
 /* Writes a note if the event `job` is the creation of a job whose ADDJOB was sent again because the reply was
- * lost or late. */
-static void note_resent_job(const struct job_history *history, const struct event *job, struct buffer *out)
+ * lost or late. Adds the reply to *lost_replies, whether or not the ADDJOB was resent. */
+static void note_resent_job(const struct job_history *history, const struct event *job, int *lost_replies,
+                            struct buffer *out)
 {
     const struct event *addjob;
     const struct event *abandoned;
@@ -192,6 +196,15 @@ static void note_resent_job(const struct job_history *history, const struct even
     abandoned = find_abandonment(history, addjob, job);
     if (abandoned == NULL || !history_is_reply_lost(history, job, abandoned))
         return;
+
+    (*lost_replies)++;
+    if (*lost_replies > LOST_REPLIES_MAX) {
+        history_cite(history, job);
+        buffer_printf(
+            out, "note %s: more ADDJOB replies were lost, but only the first %d were checked for a resend\n",
+            job->from, LOST_REPLIES_MAX);
+        return;
+    }
 
     second = find_second_job(history, addjob, job, abandoned);
     if (second == NULL)
@@ -215,6 +228,7 @@ void why_explain_failures(const struct log *log, enum why_citations mode, struct
         .out = &text,
         .citations = &citations,
     };
+    int lost_replies = 0;
 
     for (const struct event *event = events; event < history.end; event++) {
         size_t size_before = out->size;
@@ -222,7 +236,8 @@ void why_explain_failures(const struct log *log, enum why_citations mode, struct
         text.size = 0;
         citations.size = 0;
         note_failure(&history, event, log->port_count, out);
-        note_resent_job(&history, event, out);
+        if (lost_replies <= LOST_REPLIES_MAX)
+            note_resent_job(&history, event, &lost_replies, out);
 
         if (mode == WHY_LIST_CITATIONS && out->size > size_before)
             buffer_printf(out, "events%s\n", citations.data);

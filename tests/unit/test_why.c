@@ -357,6 +357,30 @@ TEST_NO_FIXTURE(resent_addjob_reports_lost_reply)
     }
 }
 
+TEST_NO_FIXTURE(resend_detection_reports_its_limit)
+{
+    const char *request = "ADDJOB mail x 0\r\n";
+    struct buffer notes = {0};
+    struct mockd_conn *conn;
+    struct mockd *cluster =
+        start_cluster("fault A.shop on ADDJOB always : execute-then close", "A.shop", request, &conn);
+    int resent_count = 0;
+
+    for (int i = 0; i < 150; i++) {
+        conn = mockd_connect(cluster, "A.shop");
+        mockd_send(conn, request, strlen(request));
+        assert_int_equal(mockd_advance(cluster, 10000), 0);
+    }
+    why_explain_client_problems(cluster, &notes);
+
+    for (const char *at = notes.data; (at = strstr(at, "added the job again")) != NULL; at++)
+        resent_count++;
+    assert_int_equal(resent_count, 100);
+    assert_non_null(strstr(notes.data, "only the first 100"));
+    buffer_fini(&notes);
+    mockd_free(cluster);
+}
+
 TEST_NO_FIXTURE(resend_detection_compares_entire_job_body)
 {
     const char *requests[] = {
