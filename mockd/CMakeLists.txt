@@ -68,7 +68,6 @@ set(core_sources
     cluster/recording.c
     why/duplicate_ack.c
     why/duplicate_cause.c
-    why/duplicate_enqueue.c
     why/duplicate_worker.c
     why/event_filter.c
     why/history.c

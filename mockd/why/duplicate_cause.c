@@ -90,15 +90,6 @@ static bool is_ack_overtaken_by_skew(const struct job_history *history, const st
     return ack->at_us < retry_time_without_skew_us(history, requeue);
 }
 
-/* Returns the latest time at which another node could have forwarded an ACK in time to prevent `requeue`. */
-static int64_t get_ack_deadline_us(const struct job_history *history, const struct event *requeue)
-{
-    /* The timer of a frozen node expired some time before the node could act on it. */
-    if (retry_fired_on_thaw(history, requeue))
-        return retry_nominal_time_us(history, requeue) + JITTER_US - MESSAGE_US;
-    return requeue->at_us - MESSAGE_US;
-}
-
 /* Returns true if the redelivery should be blamed on the lateness of `ack`, meaning that an earlier
  * acknowledgment was possible and would have prevented it. */
 static bool is_ack_too_late(const struct job_history *history, const struct redelivery *redelivery,
@@ -108,8 +99,13 @@ static bool is_ack_too_late(const struct job_history *history, const struct rede
     const struct event *requeue = redelivery->first_requeue;
     const struct event *source = history_find_original_enqueue(history, redelivery->cur);
     const struct event_filter notification = FILTER(EVENT_SENT, "SETACK DELJOB", .node = source->node);
-    int64_t deadline_us = get_ack_deadline_us(history, requeue);
-    bool is_in_time = is_same_node(ack, requeue) ? ack < requeue : ack->at_us < deadline_us;
+    int64_t deadline_us = requeue->at_us - MESSAGE_US; /* for another node to forward the acknowledgment */
+    bool is_in_time;
+
+    /* The timer of a frozen node expired some time before the node could act on it. */
+    if (retry_fired_on_thaw(history, requeue))
+        deadline_us = retry_nominal_time_us(history, requeue) + JITTER_US - MESSAGE_US;
+    is_in_time = is_same_node(ack, requeue) ? ack < requeue : ack->at_us < deadline_us;
 
     /* This node would not have notified the requeuing node, however early the acknowledgment. */
     if (is_same_node(ack, delivery) && is_source_replica_untracked(history, delivery, requeue))
@@ -213,17 +209,6 @@ static bool should_blame_failed_ack(const struct job_history *history, const str
 
 /* ---- Late deliveries ---- */
 
-/* Returns the first enqueue since the delivery that preceded `delivery`, or NULL if it is not in the log. */
-static const struct event *find_start_of_wait(const struct job_history *history, const struct event *delivery)
-{
-    const struct event *begin =
-        event_find_last(history->events, delivery, FILTER(EVENT_JOB, "active", .by = "GETJOB"));
-
-    if (begin == NULL)
-        begin = history->events;
-    return event_find_first(begin, delivery, FILTER(EVENT_JOB, "queued"));
-}
-
 /* Returns true if `ack` would have prevented the redelivery had `delivery`, and so `ack`, come `delay_us`
  * earlier. `queued` is the enqueue that started the retry period. */
 static bool would_earlier_ack_succeed(const struct job_history *history, const struct event *queued,
@@ -261,7 +246,10 @@ static bool would_earlier_ack_succeed(const struct job_history *history, const s
 static const struct event *find_delivery_obstacle(const struct job_history *history,
                                                   const struct event *delivery, const struct event *ack)
 {
-    const struct event *queued = find_start_of_wait(history, delivery);
+    const struct event *earlier_delivery =
+        event_find_last(history->events, delivery, FILTER(EVENT_JOB, "active", .by = "GETJOB"));
+    const struct event *since = earlier_delivery != NULL ? earlier_delivery : history->events;
+    const struct event *queued = event_find_first(since, delivery, FILTER(EVENT_JOB, "queued"));
     const struct event *getjob =
         event_find_last(history->events, delivery, FILTER(EVENT_REQUEST, "GETJOB", .from = delivery->from));
     const struct event *requested;
@@ -385,8 +373,8 @@ static const struct event *find_missed_queued_message(const struct job_history *
 
 /* ---- Choosing the cause ---- */
 
-/* Fills in the first requeue and the worker's requests, given the deliveries and the requeue. */
-static void collect_requests(const struct job_history *history, struct redelivery *redelivery)
+/* Fills in the rest of `redelivery`, given the deliveries and the requeue. */
+static void collect_retry_events(const struct job_history *history, struct redelivery *redelivery)
 {
     const struct event *prev = redelivery->prev;
     const struct event *requeue = redelivery->requeue;
@@ -398,15 +386,11 @@ static void collect_requests(const struct job_history *history, struct redeliver
     const struct event *earlier_requeue = event_find_first(since, requeue, retry);
 
     redelivery->was_queued_twice = requeue < prev;
+    redelivery->reply_deadline = redelivery->was_queued_twice ? redelivery->cur : requeue;
     redelivery->first_requeue = earlier_requeue != NULL ? earlier_requeue : requeue;
     redelivery->working = working;
     redelivery->ack = find_executed_ack(history, prev, redelivery->cur);
     redelivery->failed_ack = find_failed_ack(history, redelivery); /* depends on the fields above */
-}
-
-const struct event *duplicate_get_reply_deadline(const struct redelivery *redelivery)
-{
-    return redelivery->was_queued_twice ? redelivery->cur : redelivery->requeue;
 }
 
 /* Diagnoses a redelivery that `failed_ack` did not prevent. */
@@ -501,7 +485,7 @@ static struct duplicate_diagnosis diagnose_retry(const struct job_history *histo
     if (should_blame_failed_ack(history, redelivery))
         return diagnose_failed_ack(history, redelivery);
 
-    if (history_is_reply_lost(history, prev, duplicate_get_reply_deadline(redelivery)))
+    if (history_is_reply_lost(history, prev, redelivery->reply_deadline))
         return (struct duplicate_diagnosis){.cause = CAUSE_REPLY_LOST,
                                             .led_to_requeue = !redelivery->was_queued_twice};
 
@@ -521,22 +505,10 @@ static bool is_requeued_by_client(const struct event *enqueue)
     return enqueue->from[0] != '\0' && is_one_of(enqueue->by, "NACK ENQUEUE");
 }
 
-/* Returns true if the log has enough events to explain why the job was delivered again after `prev`. */
-static bool is_cause_in_log(const struct job_history *history, const struct event *prev,
-                            const struct event *prev_enqueue, const struct event *cur_enqueue)
-{
-    if (cur_enqueue == NULL)
-        return false;
-    if (history->has_start)
-        return prev_enqueue != NULL;
-
-    /* A client's request is the only cause that does not depend on the job's earlier events. */
-    return is_requeued_by_client(cur_enqueue) && cur_enqueue > prev;
-}
-
 struct duplicate_diagnosis duplicate_diagnose(const struct job_history *history, const struct event *prev,
                                               const struct event *cur, struct redelivery *redelivery)
 {
+    const struct duplicate_diagnosis unknown = {.cause = CAUSE_UNKNOWN};
     const struct event *prev_enqueue = history_find_original_enqueue(history, prev);
     const struct event *cur_enqueue = history_find_original_enqueue(history, cur);
 
@@ -547,13 +519,23 @@ struct duplicate_diagnosis duplicate_diagnose(const struct job_history *history,
 
     *redelivery = (struct redelivery){.prev = prev, .cur = cur, .requeue = requeue};
 
-    if (!is_cause_in_log(history, prev, prev_enqueue, cur_enqueue))
-        return (struct duplicate_diagnosis){.cause = CAUSE_UNKNOWN};
+    if (cur_enqueue == NULL)
+        return unknown;
+
+    /* A client's request is the only cause that does not depend on the job's earlier events. */
+    if (!history->has_start) {
+        if (is_requeued_by_client(cur_enqueue) && cur_enqueue > prev)
+            return (struct duplicate_diagnosis){.cause = CAUSE_CLIENT_REQUEST};
+        return unknown;
+    }
+
+    if (prev_enqueue == NULL)
+        return unknown;
     if (is_one_of(requeue->by, "GOTJOB"))
         return (struct duplicate_diagnosis){.cause = CAUSE_SLOW_REPLICATION, .culprit = first_enqueue};
     if (is_requeued_by_client(requeue))
         return (struct duplicate_diagnosis){.cause = CAUSE_CLIENT_REQUEST};
 
-    collect_requests(history, redelivery);
+    collect_retry_events(history, redelivery);
     return diagnose_retry(history, redelivery);
 }

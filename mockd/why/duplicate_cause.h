@@ -14,6 +14,9 @@ struct redelivery {
     const struct event *requeue; /* the later of their enqueues; may be NULL for CAUSE_UNKNOWN */
     bool was_queued_twice;       /* true if `requeue` precedes `prev`, so that both were queued at once */
 
+    /* The event by which the worker needed the reply to its GETJOB. */
+    const struct event *reply_deadline;
+
     /* The first time that the retry timer expired. This precedes `requeue` if the job then left the queue
      * without being delivered. */
     const struct event *first_requeue;
@@ -52,8 +55,5 @@ struct duplicate_diagnosis {
 /* Returns why the job was delivered at `cur` after its delivery at `prev`, and fills in `redelivery`. */
 struct duplicate_diagnosis duplicate_diagnose(const struct job_history *history, const struct event *prev,
                                               const struct event *cur, struct redelivery *redelivery);
-
-/* Returns the event by which the worker needed the reply to its GETJOB. */
-const struct event *duplicate_get_reply_deadline(const struct redelivery *redelivery);
 
 #endif

@@ -68,10 +68,8 @@ static struct worker_timing measure_worker(const struct job_history *history,
     if (timing.taken_us < retry_us + precision_us)
         timing.had_partial_retry = true;
 
-    if (timing.had_partial_retry)
-        timing.is_visibly_late = timing.taken_us >= timing.available_us + precision_us;
-    else
-        timing.is_visibly_late = true;
+    timing.is_visibly_late =
+        !timing.had_partial_retry || timing.taken_us >= timing.available_us + precision_us;
     return timing;
 }
 

@@ -57,8 +57,8 @@ static int64_t estimate_arrival_us(const struct job_history *history, const stru
     int64_t resumed_us;
     int64_t delay_us;
 
-    /* Without a fault, the cause is a missing connection. A message sent before the receiver went down was
-     * safe. */
+    /* With no fault in the log to say when the cause ends, assume that it affects every message except
+     * those sent before the receiver went down. */
     if (begin == NULL) {
         const struct event *down =
             event_find_first(sent, stop, FILTER(EVENT_NODE, "down", .node = stop->node));
@@ -102,8 +102,8 @@ static bool did_freeze_block_message(const struct job_history *history, const st
     return delivery != NULL && delivery->at_us - before->at_us < IMMEDIATE_DELIVERY_US;
 }
 
-/* Returns the event that stopped a message: EVENT_LOST, EVENT_HELD, or the EVENT_NODE that froze the
- * receiver. If there are several, returns the first that would have stopped it on its own. Returns `sent` if
+/* Returns the event that stopped a message: EVENT_LOST, EVENT_HELD, or the EVENT_NODE of the receiver's
+ * outage. If there are several, returns the first that would have stopped it on its own. Returns `sent` if
  * the message was merely in flight, or NULL if it had arrived. */
 static const struct event *find_message_blocker(const struct job_history *history, const struct event *sent,
                                                 const struct event *before)
@@ -183,15 +183,6 @@ bool history_has_disrupted_message(const struct job_history *history, struct eve
     return missing != NULL && find_disruption(history, missing, end) != NULL;
 }
 
-/* Returns true if the fault behind `stop` expired by stopping that message, as a `drop ... x1` does. */
-static bool was_fault_used_up(const struct job_history *history, const struct event *stop)
-{
-    const struct event *end =
-        event_find_first(stop, history->end, FILTER(EVENT_FAULT, "ends", .from = stop->by));
-
-    return end != NULL && end->at_us <= stop->at_us;
-}
-
 bool history_would_disrupt_message(const struct job_history *history, struct event_filter filter,
                                    const struct event *begin, const struct event *then,
                                    const struct event *end)
@@ -208,9 +199,13 @@ bool history_would_disrupt_message(const struct job_history *history, struct eve
         stop = find_next_drop_or_hold(sent, history->end);
 
     while (stop != NULL) {
-        bool is_blocked_until_end = estimate_arrival_us(history, stop, then) >= end->at_us;
+        const struct event *fault_end =
+            event_find_first(stop, history->end, FILTER(EVENT_FAULT, "ends", .from = stop->by));
 
-        if (is_blocked_until_end && !was_fault_used_up(history, stop))
+        /* A fault such as `drop ... x1` ends by stopping this message, and so would not stop another. */
+        bool is_used_up = fault_end != NULL && fault_end->at_us <= stop->at_us;
+
+        if (!is_used_up && estimate_arrival_us(history, stop, then) >= end->at_us)
             return true;
         stop = find_next_drop_or_hold(stop, history->end);
     }
@@ -244,44 +239,33 @@ static bool is_sole_cause(const struct job_history *history, const struct event 
 
 /* ---- Wording ---- */
 
-/* Describes why there was no connection for a message. Adds the cause to `named` if it is an outage. */
-static void print_missing_connection(const struct job_history *history, const struct event *lost,
-                                     struct buffer *named)
-{
-    const struct event *outage = history_find_outage(history, lost->node, lost);
-    const struct event *restart =
-        event_find_last(history->events, lost, FILTER(EVENT_NODE, "up", .node = lost->node));
-
-    if (outage != NULL) {
-        history_report(history, outage, "%s was %s", lost->node, outage->word);
-        buffer_printf(named, "%s\n", outage->word);
-        return;
-    }
-
-    /* The receiver is up again, but the sender was still using the connection from before the restart. */
-    if (restart != NULL && strcmp(lost->by, "closed") == 0) {
-        const struct event *down =
-            event_find_last(history->events, lost, FILTER(EVENT_NODE, "down", .node = lost->node));
-
-        history_report(history, down, "%s was down earlier", lost->node);
-        buffer_add_text(named, "down\n");
-        return;
-    }
-
-    history_printf(history, "%s had no connection to %s", lost->from, lost->node);
-}
-
 /* Describes why a message was lost or held. Adds the cause to `named` if it is a fault or a crash. */
 static void print_stop_cause(const struct job_history *history, const struct event *stop,
                              struct buffer *named)
 {
+    const char *receiver = stop->node;
+    const struct event *outage = history_find_outage(history, receiver, stop);
+    const struct event *restart =
+        event_find_last(history->events, stop, FILTER(EVENT_NODE, "up", .node = receiver));
+    bool is_disconnected = is_one_of(stop->by, "down closed");
+
     if (stop->kind == EVENT_NODE) {
-        history_report(history, stop, "%s was frozen", stop->node);
+        history_report(history, stop, "%s was frozen", receiver);
     } else if (strcmp(stop->by, "unknown") == 0) {
-        history_printf(history, "%s did not know %s", stop->node, stop->from);
+        history_printf(history, "%s did not know %s", receiver, stop->from);
         history_set_advice(history, "forgotten-node");
-    } else if (is_one_of(stop->by, "down closed")) {
-        print_missing_connection(history, stop, named);
+    } else if (is_disconnected && outage != NULL) {
+        history_report(history, outage, "%s was %s", receiver, outage->word);
+        buffer_printf(named, "%s\n", outage->word);
+    } else if (strcmp(stop->by, "closed") == 0 && restart != NULL) {
+        /* The receiver is up again, but the sender was still using the connection from before. */
+        const struct event *down =
+            event_find_last(history->events, stop, FILTER(EVENT_NODE, "down", .node = receiver));
+
+        history_report(history, down, "%s was down earlier", receiver);
+        buffer_add_text(named, "down\n");
+    } else if (is_disconnected) {
+        history_printf(history, "%s had no connection to %s", stop->from, receiver);
     } else {
         const char *fault = history_cite_cause(history, stop);
 

@@ -123,20 +123,10 @@ static void print_only_replica_down(const struct job_history *history, const str
     }
 }
 
-/* Explains why the job was still waiting at its `expiry`, as if the log had ended there. */
-static void print_undelivered_expiry(const struct job_history *history, const struct event *expiry)
-{
-    struct job_history until_expiry = *history;
-
-    until_expiry.end = expiry;
-    history_report(history, expiry, "the job's TTL expired before a client received it: ");
-    explain_stored_job(&until_expiry);
-    history_set_advice(history, "ttl-expired"); /* overrides the advice for the details */
-}
-
 void loss_print(const struct job_history *history, const struct loss *loss)
 {
     const struct event *replica = loss->replica;
+    struct job_history until_expiry = *history;
 
     switch (loss->cause) {
     case LOSS_NONE:
@@ -152,7 +142,11 @@ void loss_print(const struct job_history *history, const struct loss *loss)
                        find_last_delivery(history, replica) != NULL ? "another GETJOB" : "GETJOB");
         break;
     case LOSS_EXPIRED_UNDELIVERED:
-        print_undelivered_expiry(history, replica);
+        /* Explain why the job was still waiting, as if the log had ended with its expiry. */
+        until_expiry.end = replica;
+        history_report(history, replica, "the job's TTL expired before a client received it: ");
+        explain_stored_job(&until_expiry);
+        history_set_advice(history, "ttl-expired"); /* overrides the advice for the details */
         break;
     case LOSS_ALL_REPLICAS_DOWN:
         print_all_replicas_down(history, replica);

@@ -19,11 +19,12 @@ enum loss_cause {
 
 struct loss {
     enum loss_cause cause;
-    const struct event
-        *replica; /* the expiry, the eviction, or the last state of the first replica that went down */
+
+    /* The expiry, the eviction, or the last state change of the first lost replica; otherwise NULL. */
+    const struct event *replica;
 };
 
-/* Returns why the job was lost. No replica must have survived. */
+/* Returns why the job was lost. Call only if no replica has survived. */
 struct loss loss_diagnose(const struct job_history *history);
 
 /* Writes the result of loss_diagnose. Writes nothing for LOSS_NONE. */

@@ -16,126 +16,63 @@ static bool is_null_reply(const struct event *reply)
 
 /* ---- GETJOB on another node ---- */
 
-/* A GETJOB that went to a node other than the one that has the job queued. */
-struct remote_getjob {
-    const struct event *getjob;
-    const struct event *queued;
-    const struct event *reply; /* NULL if there was none */
-    int64_t waited_us;         /* time until the reply, or else until the last event */
-
-    const struct event *outage; /* the outage that the client's node is still in, or NULL */
-    const struct event *down;   /* the first time that the client's node went down after GETJOB, or NULL */
-
-    struct event_filter needjobs; /* selects the NEEDJOBS messages that ask for the job */
-    const struct event *resent;   /* the first of them after the enqueue, if GETJOB preceded it; or NULL */
-    const struct event *since;    /* the first event from which they matter */
-};
-
-enum remote_cause {
-    REMOTE_NODE_UNAVAILABLE, /* the client's node is down or frozen */
-    REMOTE_NODE_WENT_DOWN,   /* the client's node went down without replying */
-    REMOTE_NEEDJOBS_DISRUPTED,
-    REMOTE_NOT_JOINED, /* the client's node does not know the node with the job */
-    REMOTE_SHORT_TIMEOUT,
-    REMOTE_NEEDJOBS_PENDING, /* the next NEEDJOBS is not due yet */
-    REMOTE_UNKNOWN,
-};
-
-/* Gathers the events that followed `getjob`, which went to a node other than that of the enqueue `queued`. */
-static struct remote_getjob collect_remote_getjob(const struct job_history *history,
-                                                  const struct event *getjob, const struct event *queued)
+/* Returns the event from which the NEEDJOBS messages, selected by `needjobs`, matter to `getjob`. */
+static const struct event *find_start_of_transfer(const struct job_history *history,
+                                                  const struct event *getjob, const struct event *queued,
+                                                  struct event_filter needjobs)
 {
-    struct remote_getjob remote = {
-        .getjob = getjob,
-        .queued = queued,
-        .reply = history_find_result(history, getjob, EVENT_REPLY),
-        .outage = history_find_outage(history, getjob->node, history->end),
-        .down = history_find_next_down_event(history, getjob),
-        .needjobs = FILTER(EVENT_SENT, "NEEDJOBS", .from = getjob->node, .node = queued->node),
-        .since = getjob,
-    };
-    const struct event *end_of_wait = remote.reply != NULL ? remote.reply : history->end - 1;
-
-    remote.waited_us = end_of_wait->at_us - getjob->at_us;
+    const struct event *resent = event_find_first(queued, history->end, needjobs);
+    const struct event *earlier = event_find_last(history->events, getjob, needjobs);
 
     /* If GETJOB arrived before the job was queued, only a NEEDJOBS sent after the enqueue matters. */
-    if (getjob < queued)
-        remote.resent = event_find_first(queued, history->end, remote.needjobs);
+    if (getjob < queued && resent != NULL)
+        return resent;
 
-    if (remote.resent != NULL) {
-        remote.since = remote.resent;
-    } else if (event_find_first(getjob, history->end, remote.needjobs) == NULL) {
-        /* With no NEEDJOBS of its own, the request depended on one that was sent for an earlier GETJOB. */
-        const struct event *shared = event_find_last(history->events, getjob, remote.needjobs);
-
-        if (shared != NULL)
-            remote.since = shared;
-    }
-    return remote;
+    /* With no NEEDJOBS of its own, the request depended on one that was sent for an earlier GETJOB. */
+    if (earlier != NULL && event_find_first(getjob, history->end, needjobs) == NULL)
+        return earlier;
+    return getjob;
 }
 
-/* Returns why the job was not transferred to the client's node. */
-static enum remote_cause diagnose_remote_getjob(const struct job_history *history,
-                                                const struct remote_getjob *remote)
+/* Adds a clause for each other replica holder that had gone down before `getjob`. Such a node might have
+ * requeued the job where the client's node could reach it. */
+static void print_lost_holders(const struct job_history *history, const struct event *getjob,
+                               const struct event *queued)
 {
-    const struct event *end = history->end;
-    bool has_asked_since_getjob = event_find_first(remote->getjob, end, remote->needjobs) != NULL;
-    bool has_asked_since_enqueue = event_find_first(remote->queued, end, remote->needjobs) != NULL;
-
-    /* An outage of the client's node is irrelevant if a fault still separates the two nodes. */
-    if (!history_would_disrupt_message(history, remote->needjobs, remote->since, end, end)) {
-        if (remote->outage != NULL)
-            return REMOTE_NODE_UNAVAILABLE;
-        if (remote->reply == NULL && remote->down != NULL)
-            return REMOTE_NODE_WENT_DOWN;
-    }
-
-    if (history_has_disrupted_message(history, remote->needjobs, remote->since, end))
-        return REMOTE_NEEDJOBS_DISRUPTED;
-
-    /* In this much time, the client's node would have asked every node that it knows. */
-    if (remote->waited_us >= NEEDJOBS_INTERVAL_MAX_US && !has_asked_since_getjob)
-        return REMOTE_NOT_JOINED;
-
-    if (remote->waited_us > 0 && is_null_reply(remote->reply))
-        return REMOTE_SHORT_TIMEOUT;
-    if (remote->reply == NULL && !has_asked_since_enqueue)
-        return REMOTE_NEEDJOBS_PENDING;
-    return REMOTE_UNKNOWN;
-}
-
-/* Returns the advice for a remote GETJOB whose cause has no advice of its own. */
-static const char *get_remote_getjob_advice(const struct job_history *history,
-                                            const struct remote_getjob *remote)
-{
-    if (has_option(remote->getjob, "NOHANG"))
-        return "nohang";
-    if (remote->outage != NULL || remote->down != NULL)
-        return "getjob-failed";
-    if (history_has_disrupted_message(history, remote->needjobs, remote->since, history->end))
-        return "getjob-failed";
-    return "still-queued";
-}
-
-/* Describes the NEEDJOBS messages that did not arrive, and the other replica holders that had gone down. */
-static void print_disrupted_needjobs(const struct job_history *history, const struct remote_getjob *remote)
-{
-    if (remote->resent != NULL)
-        history_print_missing_messages(history, ", and ", remote->needjobs, remote->since, history->end);
-    else
-        history_print_missed_notification(history, ", and ", remote->needjobs, remote->since, history->end);
-
-    /* Another holder might have requeued the job where the client's node could reach it. */
-    for (const struct event *event = history->events; event < remote->getjob; event++) {
+    for (const struct event *event = history->events; event < getjob; event++) {
         const struct event *down;
 
-        if (is_same_node(event, remote->queued) || !history_is_first_on_node(history, event))
+        if (is_same_node(event, queued) || !history_is_first_on_node(history, event))
             continue;
 
-        down = history_find_replica_loss(history, event->node, remote->getjob);
+        down = history_find_replica_loss(history, event->node, getjob);
         if (down != NULL)
             history_report(history, down, ", and replica holder %s %s", event->node,
                            history_describe_outage(down));
+    }
+}
+
+/* Adds a clause that says why a remote GETJOB did not receive the job although no fault stopped it, if the
+ * log shows a reason. `reply` is NULL if there was none. */
+static void print_unfinished_transfer(const struct job_history *history, const struct event *getjob,
+                                      const struct event *reply, const struct event *queued)
+{
+    const struct event_filter needjobs =
+        FILTER(EVENT_SENT, "NEEDJOBS", .from = getjob->node, .node = queued->node);
+    const struct event *end_of_wait = reply != NULL ? reply : history->end - 1;
+    int64_t waited_us = end_of_wait->at_us - getjob->at_us;
+
+    if (waited_us >= NEEDJOBS_INTERVAL_MAX_US && event_find_first(getjob, history->end, needjobs) == NULL) {
+        /* In this much time, the client's node would have asked every node that it knows. */
+        history_set_advice(history, "not-joined");
+        history_printf(history, ", which does not know %s", queued->node);
+    } else if (waited_us > 0 && is_null_reply(reply)) {
+        history_set_advice(history, "short-timeout");
+        history_printf(history, " and waited only %.*f s", SECONDS(waited_us));
+    } else if (reply == NULL && event_find_first(queued, history->end, needjobs) == NULL) {
+        history_set_advice(history, "transfer-pending");
+        history_printf(history, ", which %s not resent NEEDJOBS yet",
+                       history_select_tense(history, "has", "had"));
     }
 }
 
@@ -143,41 +80,41 @@ static void print_disrupted_needjobs(const struct job_history *history, const st
 static void explain_remote_getjob(const struct job_history *history, const struct event *getjob,
                                   const struct event *queued)
 {
-    const struct remote_getjob remote = collect_remote_getjob(history, getjob, queued);
-    bool is_last = event_find_first(getjob + 1, history->end, FILTER(EVENT_REQUEST, "GETJOB")) == NULL;
-    const char *which = is_last ? "the last" : "an earlier";
-    const char *nohang = has_option(getjob, "NOHANG") ? ", with NOHANG" : "";
+    const struct event *end = history->end;
+    const struct event_filter needjobs =
+        FILTER(EVENT_SENT, "NEEDJOBS", .from = getjob->node, .node = queued->node);
+    const struct event *since = find_start_of_transfer(history, getjob, queued, needjobs);
+    const struct event *reply = history_find_result(history, getjob, EVENT_REPLY);
+    const struct event *outage = history_find_outage(history, getjob->node, end);
+    const struct event *down = history_find_next_down_event(history, getjob);
+    bool was_disrupted = history_has_disrupted_message(history, needjobs, since, end);
+    bool is_still_blocked = history_would_disrupt_message(history, needjobs, since, end, end);
+    bool is_last = event_find_first(getjob + 1, end, FILTER(EVENT_REQUEST, "GETJOB")) == NULL;
+    bool is_nohang = has_option(getjob, "NOHANG");
 
-    history_report(history, getjob, "but %s GETJOB (from %s%s) went to %s", which, getjob->from, nohang,
+    history_report(history, getjob, "but %s GETJOB (from %s%s) went to %s",
+                   is_last ? "the last" : "an earlier", getjob->from, is_nohang ? ", with NOHANG" : "",
                    getjob->node);
-    history_set_advice(history, get_remote_getjob_advice(history, &remote));
+    if (is_nohang)
+        history_set_advice(history, "nohang");
+    else if (outage != NULL || down != NULL || was_disrupted)
+        history_set_advice(history, "getjob-failed");
 
-    switch (diagnose_remote_getjob(history, &remote)) {
-    case REMOTE_NODE_UNAVAILABLE:
-        history_report(history, remote.outage, ", which %s %s", history_select_tense(history, "is", "was"),
-                       remote.outage->word);
-        break;
-    case REMOTE_NODE_WENT_DOWN:
-        history_report(history, remote.down, ", which %s", history_describe_outage(remote.down));
-        break;
-    case REMOTE_NEEDJOBS_DISRUPTED:
-        print_disrupted_needjobs(history, &remote);
-        break;
-    case REMOTE_NOT_JOINED:
-        history_set_advice(history, "not-joined");
-        history_printf(history, ", which does not know %s", queued->node);
-        break;
-    case REMOTE_SHORT_TIMEOUT:
-        history_set_advice(history, "short-timeout");
-        history_printf(history, " and waited only %.*f s", SECONDS(remote.waited_us));
-        break;
-    case REMOTE_NEEDJOBS_PENDING:
-        history_set_advice(history, "transfer-pending");
-        history_printf(history, ", which %s not resent NEEDJOBS yet",
-                       history_select_tense(history, "has", "had"));
-        break;
-    case REMOTE_UNKNOWN:
-        break;
+    /* An outage of the client's node is irrelevant if a fault still separates the two nodes. */
+    if (!is_still_blocked && outage != NULL) {
+        history_report(history, outage, ", which %s %s", history_select_tense(history, "is", "was"),
+                       outage->word);
+    } else if (!is_still_blocked && down != NULL && reply == NULL) {
+        history_report(history, down, ", which %s", history_describe_outage(down));
+    } else if (was_disrupted) {
+        /* Reading the request late cannot have held up a NEEDJOBS that was resent after the enqueue. */
+        if (since > getjob)
+            history_print_missing_messages(history, ", and ", needjobs, since, end);
+        else
+            history_print_missed_notification(history, ", and ", needjobs, since, end);
+        print_lost_holders(history, getjob, queued);
+    } else {
+        print_unfinished_transfer(history, getjob, reply, queued);
     }
 }
 

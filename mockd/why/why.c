@@ -85,12 +85,10 @@ static void strip_client_name(const char *text, const char *client, struct buffe
     const char *name = strstr(text, client);
 
     key->size = 0;
-    if (name == NULL) {
+    if (name == NULL)
         buffer_printf(key, "%s", text);
-        return;
-    }
-    buffer_add(key, text, (size_t)(name - text));
-    buffer_printf(key, "%s", name + strlen(client));
+    else
+        buffer_printf(key, "%.*s%s", (int)(name - text), text, name + strlen(client));
 }
 
 /* Explains each redelivery in order, skipping repeated causes and stopping after CAUSES_MAX causes. */

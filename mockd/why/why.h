@@ -13,7 +13,8 @@ struct log;
  * 2. why.c merges one job's events with the node and fault events into a job_history, and counts deliveries.
  * 3. If the job was delivered more than once, why_duplicate.c and duplicate_*.c explain why it was requeued.
  *    Otherwise, why_undelivered.c and undelivered_*.c explain why no client received it. In each case, a
- *    diagnose function returns the first cause that applies, and another function puts it into words.
+ *    diagnose function returns the first cause that applies, and another function puts it into words and
+ *    adds the details.
  * 4. The rules call history_*.c to find the fault that stopped a message or request. A fault is named only if
  *    the outcome would have differed without it. The events used as evidence are cited for the HTML report.
  *

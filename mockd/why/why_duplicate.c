@@ -3,7 +3,6 @@
 
 #include "mockd/why/duplicate_ack.h"
 #include "mockd/why/duplicate_cause.h"
-#include "mockd/why/duplicate_enqueue.h"
 #include "mockd/why/duplicate_worker.h"
 #include "mockd/why/history_getjob.h"
 #include "mockd/why/history_messages.h"
@@ -98,6 +97,64 @@ static void print_blocked_transfer(const struct job_history *history, const stru
     }
 }
 
+/* Says why `requeue` did not cancel the earlier enqueue `queued`, or the reverse, by the event `end`. */
+static void print_overlap_cause(const struct job_history *history, const struct event *queued,
+                                const struct event *requeue, const struct event *end)
+{
+    const char *holder = queued->node;
+    const char *requeuer = requeue->node;
+    const struct event_filter sent = FILTER(EVENT_SENT, "QUEUED WILLQUEUE", .from = requeuer, .node = holder);
+    const struct event_filter arrived =
+        FILTER(EVENT_ARRIVED, "QUEUED WILLQUEUE", .from = requeuer, .node = holder);
+
+    if (retry_fired_early(history, requeue)) {
+        history_printf(history, "because ");
+        history_print_skew(history, requeuer, requeue);
+    } else if (retry_fired_on_thaw(history, requeue)) {
+        const struct event *freeze =
+            event_find_last(history->events, requeue, FILTER(EVENT_NODE, "frozen", .node = requeuer));
+
+        history_report(history, freeze, "because %s was frozen", requeuer);
+    } else if (history_find_missing_message(history, sent, queued, end) != NULL) {
+        history_print_missing_messages(history, "because ", sent, queued, end);
+    } else if (event_find_first(queued, end, arrived) == NULL) {
+        history_printf(history, "because ");
+        explain_unknown_holder(history, requeuer, holder, end);
+    } else {
+        /* Even a notified node may keep the job queued (§8.6). */
+        history_printf(history, "and neither node dequeued it");
+    }
+}
+
+/* Explains how the job came to be in two queues at once. */
+static void print_double_enqueue(const struct job_history *history, const struct redelivery *redelivery)
+{
+    const struct event *requeue = redelivery->requeue;
+
+    /* Find the enqueue behind the delivery that `requeue` did not lead to. */
+    bool led_to_prev = history_find_original_enqueue(history, redelivery->prev) == requeue;
+    const struct event *other_delivery = led_to_prev ? redelivery->cur : redelivery->prev;
+    const struct event *queued = history_trace_delivery(history, other_delivery, requeue).queued;
+    const char *holder = queued->node;
+
+    /* If one node queued the job both times, it had exported the job in between. */
+    if (is_same_node(queued, requeue)) {
+        const struct event_filter transfer = FILTER(EVENT_SENT, "YOURJOBS", .from = requeue->node);
+        bool is_in_transit = history_find_missing_message(history, transfer, queued, requeue) != NULL;
+
+        if (is_in_transit && !retry_fired_on_thaw(history, requeue)) {
+            history_print_missing_messages(history, "", transfer, queued, requeue);
+            history_printf(history, " when %s requeued the job", requeue->node);
+            return;
+        }
+        holder = other_delivery->node;
+    }
+
+    history_report(history, queued, "%s queued the job while it was still queued on %s, ", requeue->node,
+                   holder);
+    print_overlap_cause(history, queued, requeue, redelivery->prev);
+}
+
 /* Writes the cause of a redelivery and selects the advice for it. */
 static void print_cause(const struct job_history *history, const struct redelivery *redelivery,
                         const struct duplicate_diagnosis *diagnosis)
@@ -137,10 +194,10 @@ static void print_cause(const struct job_history *history, const struct redelive
         print_delivery_obstacle(history, culprit, prev);
         break;
     case CAUSE_REPLY_LOST:
-        history_print_lost_reply(history, prev, duplicate_get_reply_deadline(redelivery));
+        history_print_lost_reply(history, prev, redelivery->reply_deadline);
         break;
     case CAUSE_QUEUED_TWICE:
-        explain_double_enqueue(history, redelivery);
+        print_double_enqueue(history, redelivery);
         history_set_advice(history, "queued-twice"); /* overrides the advice for the details */
         break;
     case CAUSE_NO_ACK:
@@ -181,6 +238,7 @@ void explain_duplicate(const struct job_history *history, const struct event *pr
     print_cause(history, &redelivery, &diagnosis);
 
     if (diagnosis.led_to_requeue) {
+        /* This only chooses a pronoun, which depends on the words before it rather than on the cause. */
         bool was_job_mentioned = strstr(buffer_bytes(history->out).data, "the job") != NULL;
         const char *requeuer = redelivery.requeue->node;
 

@@ -77,35 +77,27 @@ static void print_failed_nodes(const struct job_history *history, const struct e
     }
 }
 
-/* Returns the number of events at or after `begin` whose note text is `failure`. */
-static int count_failures(const struct job_history *history, const struct event *begin, const char *failure)
-{
-    int count = 0;
-
-    for (const struct event *event = begin; event < history->end; event++) {
-        const char *other = find_failure(event);
-
-        if (other != NULL && strcmp(other, failure) == 0)
-            count++;
-    }
-    return count;
-}
-
 /* Writes a note if `event` is the first occurrence of an error. `node_count` is the size of the cluster. */
 static void note_failure(const struct job_history *history, const struct event *event, int node_count,
                          struct buffer *out)
 {
     const char *failure = find_failure(event);
     bool has_too_few_nodes;
-    int count;
+    int count = 0;
 
     if (failure == NULL)
         return;
 
-    /* Background producers continue after errors, so repeats are counted rather than listed. */
+    /* Background producers continue after errors, so repeats are counted rather than listed. `out` is
+     * searched because the note about a blocked client may already give the same reason. */
     if (out->size > 0 && strstr(out->data, failure) != NULL)
         return;
-    count = count_failures(history, event, failure);
+    for (const struct event *later = event; later < history->end; later++) {
+        const char *other = find_failure(later);
+
+        if (other != NULL && strcmp(other, failure) == 0)
+            count++;
+    }
 
     history_cite(history, event);
     buffer_printf(out, "note %s: ", event->from);
