@@ -17,22 +17,6 @@ int disq_report_invalid_options(struct disq *client)
     return disq_format_error(client->start_error, DISQ_INVALID, "%s", client->connect_error);
 }
 
-/* Takes a call from the free list or allocates one. Returns NULL if out of memory. */
-static struct disq_call *allocate_call(struct disq *client)
-{
-    struct disq_call *call = client->spare_calls;
-
-    if (call != NULL) {
-        client->spare_calls = call->next;
-        return call;
-    }
-
-    call = calloc(1, sizeof(*call));
-    if (call != NULL)
-        client->allocated_call_count++;
-    return call;
-}
-
 int disq_call_create(struct disq *client, const struct disq_command *command, struct disq_call **call)
 {
     struct disq_call *new_call;
@@ -52,9 +36,16 @@ int disq_call_create(struct disq *client, const struct disq_command *command, st
                                  pending);
     }
 
-    new_call = allocate_call(client);
-    if (new_call == NULL)
-        return disq_format_error(client->start_error, DISQ_NO_MEMORY, "%s", disq_strerror(DISQ_NO_MEMORY));
+    new_call = client->spare_calls;
+    if (new_call != NULL) {
+        client->spare_calls = new_call->next;
+    } else {
+        new_call = calloc(1, sizeof(*new_call));
+        if (new_call == NULL)
+            return disq_format_error(client->start_error, DISQ_NO_MEMORY, "%s",
+                                     disq_strerror(DISQ_NO_MEMORY));
+        client->allocated_call_count++;
+    }
     disq_read_clock(client);
 
     /* A reused call keeps its arena. The large fields after the arena are written before they are read. */
@@ -246,23 +237,10 @@ static void free_spares(struct disq *client)
     }
 }
 
-/* Sets the message that disq_error_text returns for a finished call. */
-static void finalize_error_text(struct disq_call *call)
-{
-    const char *connect_error = call->client->connect_error;
-    bool failed_to_connect = call->rc == DISQ_CANNOT_CONNECT || call->rc == DISQ_NOAUTH;
-
-    if (call->rc == 0)
-        call->error_text[0] = '\0'; /* discard any error from an earlier attempt */
-    else if (failed_to_connect && connect_error[0] != '\0')
-        disq_call_set_error_text(call, connect_error);
-    else
-        disq_call_set_error_text(call, disq_strerror(call->rc));
-}
-
 int disq_call_finish(struct disq_call *call)
 {
     struct disq *client = call->client;
+    bool failed_to_connect;
 
     assert(call->is_done);
     remove_pending_call(client, call);
@@ -278,8 +256,15 @@ int disq_call_finish(struct disq_call *call)
         client->allocated_call_count - client->call_count > SPARE_CALLS_MAX)
         free_spares(client);
 
+    /* Set the message that disq_error_text returns. */
     client->start_error[0] = '\0';
-    finalize_error_text(call);
+    failed_to_connect = call->rc == DISQ_CANNOT_CONNECT || call->rc == DISQ_NOAUTH;
+    if (call->rc == 0)
+        call->error_text[0] = '\0'; /* discard any error from an earlier attempt */
+    else if (failed_to_connect && client->connect_error[0] != '\0')
+        disq_call_set_error_text(call, client->connect_error);
+    else
+        disq_call_set_error_text(call, disq_strerror(call->rc));
     return call->rc;
 }
 
