@@ -74,7 +74,7 @@ struct node_action {
 };
 
 /* When adding a node fault, also update heal_all_faults (settle.c), is_fault_free_since (cluster.c) and the
- * diagnosis of unread requests (why/history.c). Otherwise `why` will report the wrong cause. */
+ * diagnosis of unread requests (why/history_requests.c), or `why` will report the wrong cause. */
 static const struct node_action node_actions[] = {
     {"crash", crash_node, .undo = "restart"},
     {"stop", stop_node, .undo = "restart"},
