@@ -37,14 +37,16 @@ const struct fault_kind *fault_kind_at(size_t index)
 
 void fault_print(const struct fault *fault, struct buffer *out)
 {
-    if (fault->connection > 0)
+    /* A fault with neither a connection nor a command has no trigger, so it takes effect at startup. */
+    if (fault->connection > 0) {
         buffer_printf(out, "fault any conn=%" PRIu64 " : ", fault->connection);
-    else if (fault->command.size > 0)
+    } else if (fault->command.size > 0) {
         buffer_printf(out, "fault any on %.*s", BYTES_ARG(fault->command));
-    if (fault->command.size > 0 && fault->after > 0)
-        buffer_printf(out, " after %" PRIu64, fault->after);
-    if (fault->command.size > 0)
+        if (fault->after > 0)
+            buffer_printf(out, " after %" PRIu64, fault->after);
         buffer_add_text(out, " : ");
+    }
+
     buffer_add_text(out, fault->kind->action);
     if (fault->kind->site >= BEFORE_CONNECTION)
         buffer_printf(out, " %.*s for " REFUSAL_DURATION, BYTES_ARG(fault->nodes));

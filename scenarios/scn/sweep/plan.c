@@ -80,6 +80,7 @@ __attribute__((format(printf, 2, 3))) static struct tally *tallies_get(struct ta
     va_start(args, format);
     buffer_vprintf(&tallies->key, format, args);
     va_end(args);
+
     tally = map_get(&tallies->map, buffer_bytes(&tallies->key));
     if (tally == NULL) {
         tally = arena_new(&tallies->arena, 1, sizeof(*tally));
@@ -107,47 +108,84 @@ void plan_load_requests(struct plan *plan, const struct value *reply)
     tallies_init(&seen);
     plan->requests = arena_new(&plan->arena, reply->count, sizeof(*plan->requests));
     plan->request_count = reply->count;
+
     for (size_t i = 0; i < reply->count; i++) {
         const struct value *fields = &reply->items[i];
         struct request *request = &plan->requests[i];
+        struct tally *same_connection;
+        struct tally *same_command;
 
         request->connection = (uint64_t)value_get_field(fields, "conn")->integer;
         request->opened_after = (uint64_t)value_get_field(fields, "opened-after")->integer;
         request->node = value_get_field(fields, "node")->text;
         request->command = copy_uppercase(&plan->arena, value_get_field(fields, "command")->text);
-        request->is_first = tallies_get(&seen, "connection %" PRIu64, request->connection)->count++ == 0;
-        request->earlier = tallies_get(&seen, "command %s", request->command.data)->count++;
+
+        same_connection = tallies_get(&seen, "connection %" PRIu64, request->connection);
+        request->is_first = same_connection->count == 0;
+        same_connection->count++;
+
+        same_command = tallies_get(&seen, "command %s", request->command.data);
+        request->earlier = same_command->count;
+        same_command->count++;
     }
     tallies_fini(&seen);
 }
 
 /* ---- The --only filter ---- */
 
-static bool is_fault_name(struct bytes word)
+enum name_kind { NAME_FAULT, NAME_COMMAND };
+
+static enum name_kind classify_name(struct bytes name)
 {
     for (size_t i = 0; fault_kind_at(i) != NULL; i++)
-        if (bytes_equal_text_nocase(word, fault_kind_at(i)->name))
-            return true;
-    return false;
+        if (bytes_equal_text_nocase(name, fault_kind_at(i)->name))
+            return NAME_FAULT;
+    return NAME_COMMAND;
 }
 
 /* Returns true if the comma-separated `list` of faults and commands selects `name`. A list without fault
  * names selects every fault, and a list without command names selects every command. */
-static bool matches_filter(const char *list, struct bytes name, bool is_fault)
+static bool matches_filter(const char *list, enum name_kind kind, const char *name)
 {
     struct bytes rest = bytes_of(list);
-    bool has_any = false;
+    bool is_restricted = false;
 
     while (rest.size > 0) {
         struct bytes word = bytes_next_token(&rest, ',');
 
-        if (is_fault_name(word) != is_fault)
+        if (classify_name(word) != kind)
             continue;
-        if (bytes_equal_text_nocase(word, name.data))
+        if (bytes_equal_text_nocase(word, name))
             return true;
-        has_any = true;
+        is_restricted = true;
     }
-    return !has_any;
+    return !is_restricted;
+}
+
+static bool is_known_name(const struct plan *plan, struct bytes name)
+{
+    if (classify_name(name) == NAME_FAULT || bytes_equal_text_nocase(name, CONNECT))
+        return true;
+    for (size_t i = 0; i < plan->request_count; i++)
+        if (bytes_equal_text_nocase(name, plan->requests[i].command.data))
+            return true;
+    return false;
+}
+
+/* Appends the error for an unknown name in --only, which lists the faults and the test's commands. */
+static void describe_unknown_name(const struct plan *plan, struct bytes name, struct buffer *error)
+{
+    buffer_printf(error, "--only: unknown name '%.*s'; expected a fault (", BYTES_ARG(name));
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++)
+        buffer_printf(error, "%s%s", i > 0 ? " " : "", fault_kind_at(i)->name);
+
+    buffer_add_text(error, ") or one of the test's commands:");
+    for (size_t i = 0; i < plan->request_count; i++) {
+        const struct request *request = &plan->requests[i];
+
+        if (request->earlier == 0 && request->command.size > 0)
+            buffer_printf(error, " %.*s", BYTES_ARG(request->command));
+    }
 }
 
 bool plan_validate_filter(const struct plan *plan, struct buffer *error)
@@ -155,62 +193,76 @@ bool plan_validate_filter(const struct plan *plan, struct buffer *error)
     struct bytes rest = bytes_of(plan->only);
 
     while (rest.size > 0) {
-        struct bytes word = bytes_next_token(&rest, ',');
-        bool is_known = is_fault_name(word) || bytes_equal_text_nocase(word, CONNECT);
+        struct bytes name = bytes_next_token(&rest, ',');
 
-        for (size_t i = 0; i < plan->request_count && !is_known; i++)
-            is_known = bytes_equal_text_nocase(word, plan->requests[i].command.data);
-        if (is_known)
-            continue;
-        buffer_printf(error, "--only: unknown name '%.*s'; expected a fault (", BYTES_ARG(word));
-        for (size_t i = 0; fault_kind_at(i) != NULL; i++)
-            buffer_printf(error, "%s ", fault_kind_at(i)->name);
-        error->size--;
-        buffer_add_text(error, ") or one of the test's commands:");
-        for (size_t i = 0; i < plan->request_count; i++)
-            if (plan->requests[i].earlier == 0 && plan->requests[i].command.size > 0)
-                buffer_printf(error, " %.*s", BYTES_ARG(plan->requests[i].command));
-        return false;
+        if (!is_known_name(plan, name)) {
+            describe_unknown_name(plan, name, error);
+            return false;
+        }
     }
     return true;
 }
 
 /* ---- Creating trials ---- */
 
+/* Returns the last request with a known command that was sent before the connection of `request` was opened,
+ * or NULL if there is none. */
+static const struct request *find_request_before_connect(const struct plan *plan,
+                                                         const struct request *request)
+{
+    for (size_t i = request->opened_after; i > 0; i--)
+        if (plan->requests[i - 1].command.size > 0)
+            return &plan->requests[i - 1];
+    return NULL;
+}
+
+/* Returns a fault that targets `request` or its connection, depending on `site`. */
 static struct fault build_fault(const struct plan *plan, const struct fault_kind *kind, enum fault_site site,
                                 const struct request *request)
 {
     struct fault fault = {.kind = kind};
-    size_t count = request->opened_after; /* the fault must be active before this connection opens */
+    const struct request *trigger = NULL;
 
-    while (count > 0 && plan->requests[count - 1].command.size == 0) /* skip unknown commands */
-        count--;
-    if (site == AT_CONNECTION) {
+    switch (site) {
+    case AT_REQUEST:
+        trigger = request;
+        break;
+    case AT_CONNECTION:
         fault.connection = request->connection;
-        return fault;
-    }
-    if (site >= BEFORE_CONNECTION) {
+        break;
+    case BEFORE_CONNECTION:
+    case BEFORE_ANY:
+        /* The fault must already be active when the client connects. */
+        trigger = find_request_before_connect(plan, request);
         fault.nodes = site == BEFORE_ANY ? bytes_of(plan->nodes) : request->node;
-        request = count > 0 ? &plan->requests[count - 1] : NULL;
+        break;
     }
-    if (request != NULL) {
-        fault.command = request->command;
-        fault.after = request->earlier;
+
+    if (trigger != NULL) {
+        fault.command = trigger->command;
+        fault.after = trigger->earlier;
     }
     return fault;
 }
 
+/* Returns true if the fault can be injected at `request` and is selected by --only. */
 static bool fault_applies(const struct plan *plan, const struct fault_kind *kind, enum fault_site site,
                           const struct request *request)
 {
-    bool is_request = site == AT_REQUEST;
+    const char *command = request->command.data;
+    bool has_one_node = strchr(plan->nodes, ' ') == NULL;
+    bool needs_second_node = strstr(kind->action, "<->") != NULL;
 
-    return (!is_request || request->command.size > 0) &&
-           (strchr(plan->nodes, ' ') != NULL || strstr(kind->action, "<->") == NULL) &&
-           (kind->commands == NULL ||
-            bytes_list_contains(bytes_of(kind->commands), ',', request->command.data)) &&
-           matches_filter(plan->only, bytes_of(kind->name), true) &&
-           matches_filter(plan->only, is_request ? request->command : bytes_of(CONNECT), false);
+    /* A step identifies its request by the command name, so it cannot target an unknown command. */
+    if (site == AT_REQUEST && request->command.size == 0)
+        return false;
+    if (needs_second_node && has_one_node)
+        return false;
+    if (kind->commands != NULL && !bytes_list_contains(bytes_of(kind->commands), ',', command))
+        return false;
+
+    return matches_filter(plan->only, NAME_FAULT, kind->name) &&
+           matches_filter(plan->only, NAME_COMMAND, site == AT_REQUEST ? command : CONNECT);
 }
 
 /* A potential trial. Kept much smaller than struct trial because --quick discards most candidates. */
@@ -232,8 +284,7 @@ static struct bytes get_candidate_command(const struct candidate *candidate)
     return candidate->site == AT_REQUEST ? candidate->request->command : bytes_of(CONNECT);
 }
 
-/* Adds a candidate unless the fault does not apply or its step is a duplicate. Duplicates occur when multiple
- * connections are opened after the same request. */
+/* Adds a candidate unless the fault does not apply or an earlier candidate has the same step. */
 static void add_candidate(struct planner *planner, const struct fault_kind *kind, enum fault_site site,
                           const struct request *request)
 {
@@ -241,19 +292,41 @@ static void add_candidate(struct planner *planner, const struct fault_kind *kind
 
     if (!fault_applies(plan, kind, site, request))
         return;
+
+    /* Connections that are opened after the same request can produce identical steps. */
     if (site != AT_REQUEST) {
         struct fault fault = build_fault(plan, kind, site, request);
         struct buffer step = {0};
+        struct tally *same_step;
 
         fault_print(&fault, &step);
-        if (tallies_get(&planner->seen, "step %s", arena_move_buffer(&planner->seen.arena, &step).data)
-                ->count++ > 0)
+        same_step = tallies_get(&planner->seen, "step %s", step.data);
+        buffer_fini(&step);
+        if (same_step->count > 0)
             return;
+        same_step->count++;
     }
+
     planner->candidates =
         arena_grow(&planner->seen.arena, planner->candidates, planner->count, sizeof(struct candidate));
     planner->candidates[planner->count++] =
         (struct candidate){.kind = kind, .request = request, .site = site};
+}
+
+/* Adds a candidate for each fault that can be injected at a request. */
+static void add_request_candidates(struct planner *planner, const struct request *request)
+{
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
+        const struct fault_kind *kind = fault_kind_at(i);
+
+        /* Also try hanging the whole connection, as Disque may not recognize its first command. */
+        if (request->is_first && strcmp(kind->name, "hang") == 0)
+            add_candidate(planner, kind, AT_CONNECTION, request);
+
+        /* A fault that targets a connection is planned only once, at the connection's first request. */
+        if (request->is_first || kind->site == AT_REQUEST)
+            add_candidate(planner, kind, kind->site, request);
+    }
 }
 
 static struct tally *tally_candidate(struct planner *planner, const char *name,
@@ -266,20 +339,25 @@ static struct tally *tally_candidate(struct planner *planner, const char *name,
 /* Keeps only the Nth candidate for each (fault, command) pair, wrapping around if N is too large. */
 static void sample_candidates(struct planner *planner)
 {
+    uint64_t wanted_index = planner->plan->sample - 1;
     size_t kept = 0;
 
     for (size_t i = 0; i < planner->count; i++)
         tally_candidate(planner, "total", &planner->candidates[i])->count++;
+
     for (size_t i = 0; i < planner->count; i++) {
         const struct candidate *candidate = &planner->candidates[i];
         uint64_t total = tally_candidate(planner, "total", candidate)->count;
+        struct tally *earlier = tally_candidate(planner, "earlier", candidate);
 
-        if (tally_candidate(planner, "index", candidate)->count++ == (planner->plan->sample - 1) % total)
+        if (earlier->count == wanted_index % total)
             planner->candidates[kept++] = *candidate;
+        earlier->count++;
     }
     planner->count = kept;
 }
 
+/* Expands a candidate into a trial, whose step and title are allocated in the plan's arena. */
 static struct trial build_trial(struct plan *plan, const struct candidate *candidate)
 {
     const struct request *request = candidate->request;
@@ -287,27 +365,35 @@ static struct trial build_trial(struct plan *plan, const struct candidate *candi
                           .command = get_candidate_command(candidate),
                           .request = request,
                           .request_command = request->command};
-    struct buffer step = {0}, title = {0};
+    struct buffer step = {0};
+    struct buffer title = {0};
 
-    trial.number = candidate->site == AT_REQUEST ? trial.fault.after + 1 : request->connection;
+    trial.number = candidate->site == AT_REQUEST ? request->earlier + 1 : request->connection;
+
     fault_print(&trial.fault, &step);
     trial.step = arena_move_buffer(&plan->arena, &step).data;
+
     buffer_printf(&title, "%s at %.*s %" PRIu64, candidate->kind->name, BYTES_ARG(trial.command),
                   trial.number);
     trial.title = arena_move_buffer(&plan->arena, &title).data;
     return trial;
 }
 
+/* Sets each trial's `first_open_ended` to the first trial that injects an open-ended fault at the same
+ * command. If the trial is itself open-ended, the fault kind must also match. */
 static void link_open_ended_trials(struct plan *plan, struct tallies *seen)
 {
-    for (size_t i = plan->count; i-- > 0;) { /* iterate backward so that the first trial wins */
-        const struct trial *trial = &plan->trials[i];
+    /* Iterate backward, so that the first trial overwrites the later ones. */
+    for (size_t i = plan->count; i > 0; i--) {
+        const struct trial *trial = &plan->trials[i - 1];
+        const char *command = trial->request_command.data;
 
         if (!trial_is_open_ended(trial))
             continue;
-        tallies_get(seen, "open any %s", trial->request_command.data)->trial = trial;
-        tallies_get(seen, "open %s %s", trial->fault.kind->name, trial->request_command.data)->trial = trial;
+        tallies_get(seen, "open any %s", command)->trial = trial;
+        tallies_get(seen, "open %s %s", trial->fault.kind->name, command)->trial = trial;
     }
+
     for (size_t i = 0; i < plan->count; i++) {
         struct trial *trial = &plan->trials[i];
         const char *fault = trial_is_open_ended(trial) ? trial->fault.kind->name : "any";
@@ -322,22 +408,15 @@ void plan_build(struct plan *plan)
 
     tallies_init(&planner.seen);
     for (size_t i = 0; i < plan->request_count; i++)
-        for (size_t k = 0; fault_kind_at(k) != NULL; k++) {
-            const struct request *request = &plan->requests[i];
-            const struct fault_kind *kind = fault_kind_at(k);
-
-            /* Also try hanging the whole connection, as Disque may not recognize its first command. */
-            if (request->is_first && strcmp(kind->name, "hang") == 0)
-                add_candidate(&planner, kind, AT_CONNECTION, request);
-            if (request->is_first || kind->site == AT_REQUEST)
-                add_candidate(&planner, kind, kind->site, request);
-        }
+        add_request_candidates(&planner, &plan->requests[i]);
     if (plan->sample > 0)
         sample_candidates(&planner);
+
     plan->trials = arena_new(&plan->arena, planner.count, sizeof(*plan->trials));
     plan->count = planner.count;
     for (size_t i = 0; i < planner.count; i++)
         plan->trials[i] = build_trial(plan, &planner.candidates[i]);
+
     link_open_ended_trials(plan, &planner.seen);
     tallies_fini(&planner.seen);
 }
@@ -346,9 +425,9 @@ void plan_build(struct plan *plan)
 
 bool plan_is_first_occurrence(const struct plan *plan, const struct trial *trial)
 {
-    for (const struct trial *other = trial;
-         other > plan->trials;) /* search backward; matches are usually close */
-        if (trials_are_same_kind(--other, trial))
+    /* Search backward, because a match is usually close. */
+    for (size_t i = (size_t)(trial - plan->trials); i > 0; i--)
+        if (trials_are_same_kind(&plan->trials[i - 1], trial))
             return false;
     return true;
 }
@@ -363,9 +442,9 @@ const struct trial *plan_find_step(const struct plan *plan, const char *step)
 
 bool plan_skips(const struct plan *plan, const struct trial *trial)
 {
-    const struct trial *first = trial_is_open_ended(trial) ? trial->first_open_ended : trial;
+    const struct trial *first = trial->first_open_ended;
 
-    return first != trial && first->result == TRIAL_HUNG;
+    return trial_is_open_ended(trial) && first != trial && first->result == TRIAL_HUNG;
 }
 
 void trial_reset(struct trial *trial)

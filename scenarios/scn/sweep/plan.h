@@ -75,6 +75,12 @@ static inline bool trial_is_open_ended(const struct trial *trial)
     return trial->fault.kind != NULL && trial->fault.kind->is_open_ended;
 }
 
+/* Returns true if the trial's fault keeps the client waiting for a reply that never arrives. */
+static inline bool trial_withholds_reply(const struct trial *trial)
+{
+    return trial_is_open_ended(trial) && (trial->fault.kind->preserves & REPLY) == 0;
+}
+
 /* Returns true if the trial's fault makes one or all nodes temporarily refuse connections. */
 static inline bool trial_has_connect_fault(const struct trial *trial)
 {
