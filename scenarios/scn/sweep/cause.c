@@ -50,47 +50,74 @@ static struct bytes extract_message(struct bytes line)
     return line;
 }
 
+/* Returns true if a line of output may contain an error message. */
 static bool has_message(struct bytes line)
 {
     if (bytes_trim(line).size == 0)
         return false;
     if (matches_regex(line, DIFFERENCE))
         return true;
-    return is_space(line.data[0]) ? matches_regex(line, INDENTED) : !matches_regex(line, TRAILER);
+    if (is_space(line.data[0]))
+        return matches_regex(line, INDENTED);
+    return !matches_regex(line, TRAILER);
 }
 
-static struct bytes first_line(struct bytes text)
+/* Removes the last line from `text` and returns it. */
+static struct bytes take_last_line(struct bytes *text)
 {
-    struct bytes rest = bytes_trim(text);
+    const char *newline = memrchr(text->data, '\n', text->size);
+    struct bytes whole = *text;
 
-    return bytes_next_token(&rest, '\n');
+    if (newline == NULL) {
+        text->size = 0;
+        return whole;
+    }
+    text->size = (size_t)(newline - text->data);
+    return bytes_skip_prefix(whole, text->size + 1);
 }
 
-/* Returns the last error message that is not in the baseline. Numbers are ignored unless `is_strict`. */
-static struct bytes find_message(struct bytes output, const struct baseline_output *baseline, bool is_strict)
-{
-    struct bytes after = {output.data + output.size, 0};
+typedef bool line_filter_fn(struct bytes line, const struct baseline_output *baseline);
 
-    while (output.size > 0) {
-        const char *end = memrchr(output.data, '\n', output.size);
-        size_t start = end != NULL ? (size_t)(end + 1 - output.data) : 0;
-        struct bytes line = {output.data + start, output.size - start};
+static bool is_changed_line(struct bytes line, const struct baseline_output *baseline)
+{
+    return !baseline_output_contains(line, baseline);
+}
+
+/* Returns the last error message in `output` whose line satisfies `is_new`, or an empty string. */
+static struct bytes find_message(struct bytes output, const struct baseline_output *baseline,
+                                 line_filter_fn *is_new)
+{
+    struct bytes unread = output;
+
+    while (unread.size > 0) {
+        struct bytes line = take_last_line(&unread);
         bool is_heading = matches_regex(line, HEADING);
 
-        output.size = end != NULL ? start - 1 : 0;
-        if ((is_heading || has_message(line)) &&
-            (is_strict ? !baseline_output_contains(line, baseline) : verdict_is_unseen_line(line, baseline)))
-            return is_heading && bytes_trim(after).size > 0 ? first_line(after) : extract_message(line);
-        after = (struct bytes){line.data, after.size + (size_t)(after.data - line.data)};
+        if (!is_heading && !has_message(line))
+            continue;
+        if (!is_new(line, baseline))
+            continue;
+
+        /* A heading only introduces the message, which is on the next non-empty line. */
+        if (is_heading) {
+            size_t line_end = (size_t)(line.data - output.data) + line.size;
+            struct bytes below = bytes_trim(bytes_skip_prefix(output, line_end));
+
+            if (below.size > 0)
+                return bytes_next_token(&below, '\n');
+        }
+        return extract_message(line);
     }
     return bytes_of("");
 }
 
 struct bytes cause_find_error_message(struct bytes output, const struct baseline_output *baseline)
 {
-    struct bytes error = find_message(output, baseline, false);
+    struct bytes error = find_message(output, baseline, verdict_is_unseen_line);
 
-    return error.size > 0 ? error : find_message(output, baseline, true);
+    if (error.size > 0)
+        return error;
+    return find_message(output, baseline, is_changed_line);
 }
 
 /* Returns true if the error reports a broken connection. Resets, timeouts and closes all need the same fix
@@ -103,24 +130,34 @@ static bool is_broken_connection(struct bytes error)
                          "[Bb]roken pipe");
 }
 
-/* An exception identifies a failure wherever the fault was injected. A failed assertion is less specific, so
- * its signature also includes the target command, unless the fault withheld the reply. */
+/* Builds the key that groups equivalent failures, so that the report shows each client bug once. */
 void cause_set_signature(struct trial *trial, struct bytes error)
 {
-    bool is_assertion = !matches_regex(error, EXCEPTION) || matches_regex(error, "[Aa]ssert");
-    bool withholds_reply = trial_is_open_ended(trial) && (trial->fault.kind->preserves & REPLY) == 0;
+    struct buffer *signature = &trial->signature;
+    bool withholds_reply = trial_withholds_reply(trial);
 
     if (trial->result == TRIAL_HUNG) {
-        buffer_add_text(&trial->signature, withholds_reply ? "no reply" : "a reply");
+        buffer_add_text(signature, withholds_reply ? "no reply" : "a reply");
         return;
     }
-    if (trial->result > TRIAL_FAILED) /* the job count check failed, not the test */
-        verdict_add_pattern(&trial->signature, buffer_bytes(&trial->failure_summary));
-    if (error.size > 0 && is_broken_connection(error))
-        buffer_add_text(&trial->signature, "connection");
-    else
-        verdict_add_pattern(&trial->signature, error);
-    if (is_assertion && !is_broken_connection(error))
-        buffer_add_bytes(&trial->signature, withholds_reply ? bytes_of("no reply") : trial->request_command);
-    buffer_add_text(&trial->signature, trial->was_resent ? " resent" : "");
+
+    /* If the job check failed rather than the test, the summary describes the failure. */
+    if (trial->result == TRIAL_ADDED_TWICE || trial->result == TRIAL_LOST)
+        verdict_add_pattern(signature, buffer_bytes(&trial->failure_summary));
+
+    if (is_broken_connection(error)) {
+        buffer_add_text(signature, "connection");
+    } else {
+        bool is_assertion = !matches_regex(error, EXCEPTION) || matches_regex(error, "[Aa]ssert");
+
+        verdict_add_pattern(signature, error);
+
+        /* An exception identifies a failure wherever the fault was injected. A failed assertion is less
+         * specific, so it is qualified by the target command, unless the fault withheld the reply. */
+        if (is_assertion)
+            buffer_add_bytes(signature, withholds_reply ? bytes_of("no reply") : trial->request_command);
+    }
+
+    if (trial->was_resent)
+        buffer_add_text(signature, " resent");
 }

@@ -67,6 +67,7 @@ struct grouped_run {
     struct job_totals others;
 };
 
+/* Divides the reply to `totals` into the baseline's groups. The result is allocated in `arena`. */
 static struct grouped_run group_run(const struct job_baseline *baseline, const struct value *totals,
                                     struct arena *arena)
 {
@@ -95,6 +96,8 @@ bool job_baseline_init(struct job_baseline *baseline, const struct value *first,
     struct job_totals first_others;
 
     *baseline = (struct job_baseline){.queues = arena_new(arena, second->count, sizeof(*baseline->queues))};
+
+    /* A queue becomes a group of its own if both runs agree on its name and job counts. */
     for (size_t i = 0; i < second->count; i++) {
         struct job_group queue = second_queues[i];
         const struct job_group *earlier = find_queue(first_queues, first->count, &queue);
@@ -107,6 +110,7 @@ bool job_baseline_init(struct job_baseline *baseline, const struct value *first,
         }
     }
 
+    /* The remaining queues can only be compared as a whole, so their combined counts must agree. */
     first_others = group_run(baseline, first, arena).others;
     baseline->others.compares_bodies = first_others.added.digest == second_others->added.digest;
     if (have_same_counts(&first_others, second_others))
@@ -236,6 +240,7 @@ static bool has_only_moved_jobs(const struct job_baseline *baseline, const struc
     return expected.added.digest == actual.added.digest && expected.received.digest == actual.received.digest;
 }
 
+/* Checks every group, describes all differences in `message` and returns the most severe result. */
 static enum trial_result check_all_groups(const struct job_baseline *baseline, const struct grouped_run *run,
                                           struct buffer *message)
 {

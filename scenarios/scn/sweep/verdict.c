@@ -19,19 +19,25 @@ enum {
 
 /* ---- Output ---- */
 
+static bool has_digit(struct bytes word)
+{
+    for (size_t i = 0; i < word.size; i++)
+        if (is_digit(word.data[i]))
+            return true;
+    return false;
+}
+
 void verdict_add_pattern(struct buffer *patterns, struct bytes output)
 {
+    /* Surround every line with newlines, so that a substring search matches only whole lines. */
     buffer_add_char(patterns, '\n');
     while (output.size > 0) {
         struct bytes line = bytes_next_token(&output, '\n');
 
         while (line.size > 0) {
             struct bytes word = bytes_next_token(&line, ' ');
-            bool has_digit = false;
 
-            for (size_t i = 0; i < word.size; i++)
-                has_digit |= is_digit(word.data[i]);
-            buffer_add_bytes(patterns, has_digit ? bytes_of("#") : word);
+            buffer_add_bytes(patterns, has_digit(word) ? bytes_of("#") : word);
             buffer_add_char(patterns, ' ');
         }
         buffer_add_char(patterns, '\n');
@@ -61,27 +67,34 @@ static bool has_pattern(const struct buffer *patterns, struct bytes line)
     return found;
 }
 
+/* Adds the output of a baseline run. A line remains constant only while every run has printed it. */
 void baseline_output_add(struct baseline_output *baseline, struct bytes output)
 {
+    bool is_first_run = baseline->patterns.size == 0;
+    struct bytes previously_constant = buffer_bytes(&baseline->constant);
     struct buffer constant = {0};
-    bool is_first = baseline->patterns.size == 0;
 
     verdict_add_pattern(&baseline->patterns, output);
+
+    /* Classify the lines of this run. */
     buffer_add_char(&constant, '\n');
     while (output.size > 0) {
         struct bytes line = bytes_next_token(&output, '\n');
 
-        if (is_first || has_line(&baseline->constant, line))
+        if (is_first_run || has_line(&baseline->constant, line))
             buffer_printf(&constant, "%.*s\n", BYTES_ARG(line));
         else
             verdict_add_pattern(&baseline->changing, line);
     }
-    for (struct bytes rest = buffer_bytes(&baseline->constant); rest.size > 0;) {
-        struct bytes line = bytes_next_token(&rest, '\n');
+
+    /* Lines that only earlier runs printed have also turned out to vary. */
+    while (previously_constant.size > 0) {
+        struct bytes line = bytes_next_token(&previously_constant, '\n');
 
         if (!has_line(&constant, line))
             verdict_add_pattern(&baseline->changing, line);
     }
+
     buffer_fini(&baseline->constant);
     baseline->constant = constant;
 }
@@ -133,7 +146,9 @@ void verdict_add_output_diff(struct buffer *out, struct bytes output, const stru
 
 /* A parsed `why` diagnosis of the form "KIND ID: TEXT". The ID identifies a job or a client. */
 struct diagnosis {
-    struct bytes kind, id, text;
+    struct bytes kind;
+    struct bytes id;
+    struct bytes text;
 };
 
 static struct diagnosis parse_diagnosis(const struct value *line)
@@ -145,13 +160,16 @@ static struct diagnosis parse_diagnosis(const struct value *line)
     return diagnosis;
 }
 
+/* Returns true if two diagnoses differ at most in their IDs. */
 static bool is_same_diagnosis(const struct value *a, const struct value *b)
 {
-    struct diagnosis one = parse_diagnosis(a), two = parse_diagnosis(b);
+    struct diagnosis one = parse_diagnosis(a);
+    struct diagnosis two = parse_diagnosis(b);
 
     return bytes_equal(one.kind, two.kind) && bytes_equal(one.text, two.text);
 }
 
+/* Appends a job's quoted body, or its ID if the body is empty or unknown. */
 static void add_job(struct buffer *out, const struct value *jobs, struct bytes id)
 {
     struct bytes body = {0};
@@ -166,24 +184,33 @@ static void add_job(struct buffer *out, const struct value *jobs, struct bytes i
 }
 
 /* Appends the diagnosis at index `at`, followed by the other jobs that have the same diagnosis. */
-static void add_diagnosis(struct buffer *out, const struct value *why, size_t at, const struct value *jobs)
+static const char *describe_job_fate(struct bytes kind)
 {
-    struct diagnosis diagnosis = parse_diagnosis(&why->items[at]);
+    if (bytes_equal_text(kind, "duplicate"))
+        return "redelivered";
+    if (bytes_equal_text(kind, "leftover"))
+        return "left over";
+    return "lost";
+}
+
+/* Appends the diagnosis at `index`, followed by the other jobs that have the same diagnosis. */
+static void add_diagnosis(struct buffer *out, const struct value *why, size_t index, const struct value *jobs)
+{
+    struct diagnosis diagnosis = parse_diagnosis(&why->items[index]);
     const char *separator = ". Also affected: ";
 
-    if (bytes_equal_text(diagnosis.kind, "note")) { /* notes describe a client, not a job */
+    /* A note describes a client, not a job. */
+    if (bytes_equal_text(diagnosis.kind, "note")) {
         buffer_printf(out, "%.*s:%.*s\n", BYTES_ARG(diagnosis.id), BYTES_ARG(diagnosis.text));
         return;
     }
+
     buffer_add_text(out, "job ");
     add_job(out, jobs, diagnosis.id);
-    buffer_printf(out, " was %s:%.*s",
-                  bytes_equal_text(diagnosis.kind, "duplicate")  ? "redelivered"
-                  : bytes_equal_text(diagnosis.kind, "leftover") ? "left over"
-                                                                 : "lost",
-                  BYTES_ARG(diagnosis.text));
-    for (size_t i = at + 1; i < why->count; i++) {
-        if (!is_same_diagnosis(&why->items[i], &why->items[at]))
+    buffer_printf(out, " was %s:%.*s", describe_job_fate(diagnosis.kind), BYTES_ARG(diagnosis.text));
+
+    for (size_t i = index + 1; i < why->count; i++) {
+        if (!is_same_diagnosis(&why->items[i], &why->items[index]))
             continue;
         buffer_add_text(out, separator);
         add_job(out, jobs, parse_diagnosis(&why->items[i]).id);
@@ -228,27 +255,53 @@ static struct bytes extract_request(const struct value *line)
     return bytes_skip_prefix(line->text, (size_t)(sign + 2 - line->text.data));
 }
 
-/* Returns true if line `i` is not worth showing: a connection with no request, a repeated fault marker, a
- * wait before the fault, or a short wait that was probably caused by machine load. */
+/* Returns the request on the line after the fault marker at index `fault`, or an empty string if none. */
+static struct bytes get_target_request(const struct value *transcript, size_t fault)
+{
+    if (fault + 1 >= transcript->count)
+        return bytes_of("");
+    return extract_request(&transcript->items[fault + 1]);
+}
+
+static bool is_reply(const struct value *line)
+{
+    return line->text.data[0] == ' ';
+}
+
+static bool is_bare_connect(const struct value *line)
+{
+    return bytes_equal_text(extract_request(line), BARE_CONNECT);
+}
+
+/* Returns true if line `i` is not worth showing. `fault` is the index of the fault marker. */
 static bool is_noise_line(const struct value *transcript, size_t i, size_t fault)
 {
     struct bytes line = transcript->items[i].text;
-    int64_t wait_us;
 
-    if (bytes_equal_text(extract_request(&transcript->items[i]), BARE_CONNECT))
+    if (is_bare_connect(&transcript->items[i]))
         return true;
-    if (!bytes_has_prefix(line, WAIT))
-        return i > fault && bytes_equal(line, transcript->items[fault].text);
-    bytes_next_token(&line, ' ');
-    return i < fault || (duration_parse(line, &wait_us) && wait_us < SHORT_WAIT_US);
+
+    /* Waits matter only after the fault, and a short one was probably caused by machine load. */
+    if (bytes_has_prefix(line, WAIT)) {
+        struct bytes duration = bytes_skip_prefix(line, strlen(WAIT));
+        int64_t wait_us;
+
+        if (i < fault)
+            return true;
+        return duration_parse(duration, &wait_us) && wait_us < SHORT_WAIT_US;
+    }
+
+    /* The fault marker is repeated for every request that the fault affects. */
+    return i > fault && bytes_equal(line, transcript->items[fault].text);
 }
 
-/* Returns true if the client that sent the request before line `i` receives no further replies. */
-static bool is_unanswered_request(const struct value *transcript, size_t i)
+/* Returns true if the client that sent the request before line `index` receives no further replies. */
+static bool is_unanswered_request(const struct value *transcript, size_t index)
 {
-    struct bytes request = transcript->items[i - 1].text, client = bytes_next_token(&request, '>');
+    struct bytes request = transcript->items[index - 1].text;
+    struct bytes client = bytes_next_token(&request, '>');
 
-    while (++i < transcript->count) {
+    for (size_t i = index + 1; i < transcript->count; i++) {
         struct bytes line = transcript->items[i].text;
 
         if (bytes_equal(bytes_next_token(&line, '<'), client))
@@ -257,103 +310,167 @@ static bool is_unanswered_request(const struct value *transcript, size_t i)
     return true;
 }
 
+/* Appends line `i`, truncated to `max` bytes. Scenario syntax that could mislead a reader is reworded. */
 static void add_transcript_line(struct buffer *out, const struct value *transcript, size_t i, size_t max)
 {
     struct bytes line = transcript->items[i].text;
 
     if (bytes_equal_text(line, "  later") && is_unanswered_request(transcript, i))
         line = bytes_of("  no reply");
-    buffer_add_bytes(out, (struct bytes){line.data, line.size < max ? line.size : max});
-    buffer_add_text(out, line.size > max                ? "...\n"
-                         : bytes_has_prefix(line, WAIT) ? " of cluster time\n"
-                                                        : "\n");
+
+    if (line.size > max) {
+        buffer_add(out, line.data, max);
+        buffer_add_text(out, "...\n");
+        return;
+    }
+
+    buffer_add_bytes(out, line);
+    if (bytes_has_prefix(line, WAIT))
+        buffer_add_text(out, " of cluster time");
+    buffer_add_char(out, '\n');
 }
 
 /* Returns the index of the first line at or after `from` that contains `request`, or the line count. */
 static size_t find_request(const struct value *transcript, size_t from, struct bytes request)
 {
-    while (from < transcript->count &&
-           (request.size == 0 || !bytes_equal(extract_request(&transcript->items[from]), request)))
-        from++;
-    return from;
+    for (size_t i = from; i < transcript->count; i++)
+        if (bytes_equal(extract_request(&transcript->items[i]), request))
+            return i;
+    return transcript->count;
 }
 
 /* Returns the index of the line where the target request is resent, or the line count if it never is. */
 static size_t find_resent_request(const struct value *transcript, size_t fault)
 {
-    if (fault + 1 >= transcript->count)
+    struct bytes target = get_target_request(transcript, fault);
+
+    if (target.size == 0)
         return transcript->count;
-    return find_request(transcript, fault + 2, extract_request(&transcript->items[fault + 1]));
+    return find_request(transcript, fault + 2, target); /* start after the marker and the target */
 }
 
 bool verdict_has_resent_request(const struct value *transcript, const struct value *baseline,
                                 const char *step)
 {
-    size_t resend = find_resent_request(transcript, find_fault(transcript, step));
-    struct bytes request =
-        resend < transcript->count ? extract_request(&transcript->items[resend]) : bytes_of("");
-    size_t first = find_request(baseline, 0, request);
+    size_t fault = find_fault(transcript, step);
+    struct bytes target = get_target_request(transcript, fault);
+    size_t first;
 
-    return request.size > 0 &&
-           (first == baseline->count || find_request(baseline, first + 1, request) == baseline->count);
+    if (find_resent_request(transcript, fault) == transcript->count)
+        return false;
+
+    /* If the test repeats the request even without a fault, the repetition is not a resend. */
+    first = find_request(baseline, 0, target);
+    if (first == baseline->count)
+        return true;
+    return find_request(baseline, first + 1, target) == baseline->count;
 }
 
-static void add_omitted_count(struct buffer *out, size_t *count)
+static void add_omitted_count(struct buffer *out, size_t count)
 {
-    if (*count > 0)
-        buffer_printf(out, "... %zu more line%s\n", *count, *count == 1 ? "" : "s");
-    *count = 0;
+    if (count > 0)
+        buffer_printf(out, "... %zu more line%s\n", count, count == 1 ? "" : "s");
 }
 
-/* A long transcript is truncated after TRANSCRIPT_LINES lines, but a resent request is always shown. */
+/* Returns the index of the line that is CONTEXT_REQUESTS requests or steps before the fault marker. The
+ * search stops at the transcript's header. */
+static size_t find_context_start(const struct value *transcript, size_t fault)
+{
+    size_t start = fault;
+    int found = 0;
+
+    while (start > HEAD_LINES && found < CONTEXT_REQUESTS) {
+        const struct value *line = &transcript->items[--start];
+
+        if (!is_reply(line) && !bytes_has_prefix(line->text, WAIT) && !is_bare_connect(line))
+            found++;
+    }
+    return start;
+}
+
+/* Appends the lines around the fault marker at index `fault`. The output is cut off at the first request
+ * after TRANSCRIPT_LINES lines, but a resend of the target request is always shown. */
+static void add_lines_around_fault(struct buffer *out, const struct value *transcript, size_t fault)
+{
+    size_t start = find_context_start(transcript, fault);
+    size_t resend = find_resent_request(transcript, fault);
+    size_t shown = 0; /* lines shown from the fault onward */
+    size_t omitted = 0;
+    bool is_showing = true;
+
+    if (start > HEAD_LINES)
+        buffer_add_text(out, "...\n");
+
+    for (size_t i = start; i < transcript->count; i++) {
+        /* A reply is shown or omitted together with its request. */
+        if (!is_reply(&transcript->items[i]))
+            is_showing = shown < TRANSCRIPT_LINES || i == resend;
+
+        if (is_noise_line(transcript, i, fault))
+            continue;
+        if (!is_showing) {
+            omitted++;
+            continue;
+        }
+
+        add_omitted_count(out, omitted);
+        omitted = 0;
+        add_transcript_line(out, transcript, i, LINE_MAX_BYTES);
+        if (i >= fault)
+            shown++;
+    }
+    add_omitted_count(out, omitted);
+}
+
 void verdict_add_transcript(struct buffer *out, const struct value *transcript, const char *step)
 {
-    size_t fault = step != NULL ? find_fault(transcript, step) : 0, from = fault, shown = 0, omitted = 0;
-    size_t resend = find_resent_request(transcript, fault);
-    bool is_shown = true;
-
-    for (int before = 0; from > HEAD_LINES && before < CONTEXT_REQUESTS;)
-        before += transcript->items[--from].text.data[0] != ' ' &&
-                  !bytes_has_prefix(transcript->items[from].text, WAIT) &&
-                  !bytes_equal_text(extract_request(&transcript->items[from]), BARE_CONNECT);
-    if (from > HEAD_LINES)
-        buffer_add_text(out, "...\n");
-    for (size_t i = from; i < transcript->count; i++) {
-        if (transcript->items[i].text.data[0] != ' ') /* replies follow their request */
-            is_shown = step == NULL || shown < TRANSCRIPT_LINES || i == resend;
-        if (step != NULL && is_noise_line(transcript, i, fault))
-            continue;
-        if (is_shown) {
-            add_omitted_count(out, &omitted);
-            add_transcript_line(out, transcript, i, step != NULL ? LINE_MAX_BYTES : SIZE_MAX);
-            shown += i >= fault;
-        } else {
-            omitted++;
-        }
+    if (step != NULL) {
+        add_lines_around_fault(out, transcript, find_fault(transcript, step));
+        return;
     }
-    add_omitted_count(out, &omitted);
+    for (size_t i = 0; i < transcript->count; i++)
+        add_transcript_line(out, transcript, i, SIZE_MAX);
+}
+
+/* Returns the index of the line that is EXCERPT_BEFORE requests before the fault marker, or 0. */
+static size_t find_excerpt_start(const struct value *transcript, size_t fault)
+{
+    size_t start = fault;
+    int found = 0;
+
+    while (start > 0 && found < EXCERPT_BEFORE) {
+        start--;
+        if (extract_request(&transcript->items[start]).size > 0)
+            found++;
+    }
+    return start;
 }
 
 void verdict_add_excerpt(struct buffer *out, const struct value *transcript, const char *step, size_t after)
 {
-    size_t fault = find_fault(transcript, step), from = fault, shown = 0;
-    struct bytes hit =
-        fault + 1 < transcript->count ? extract_request(&transcript->items[fault + 1]) : bytes_of("");
+    size_t fault = find_fault(transcript, step);
+    size_t target_line = fault + 1;
+    struct bytes target = get_target_request(transcript, fault);
+    size_t request_count = 0; /* requests from the target onward */
 
-    for (size_t before = 0; from > 0 && before < EXCERPT_BEFORE;)
-        before += extract_request(&transcript->items[--from]).size > 0;
-    for (size_t i = from; i < transcript->count; i++) {
+    for (size_t i = find_excerpt_start(transcript, fault); i < transcript->count; i++) {
         struct bytes request = extract_request(&transcript->items[i]);
+        bool is_request = request.size > 0;
 
-        if (bytes_equal_text(request, BARE_CONNECT))
+        if (is_bare_connect(&transcript->items[i]))
             continue;
-        shown += i > fault && request.size > 0;
-        if (shown > after)
+
+        /* Beyond the limit, requests are only counted. */
+        if (is_request && i >= target_line)
+            request_count++;
+        if (request_count > after)
             continue;
-        if (i > fault + 1 && hit.size > 0 && bytes_equal(request, hit))
+
+        if (is_request && i > target_line && bytes_equal(request, target))
             buffer_add_text(out, RESEND_MARKER "\n");
         add_transcript_line(out, transcript, i, EXCERPT_LINE_MAX);
     }
-    if (shown > after)
-        buffer_printf(out, "# %zu more\n", shown - after);
+
+    if (request_count > after)
+        buffer_printf(out, "# %zu more\n", request_count - after);
 }
