@@ -39,9 +39,11 @@ enum {
 
 /* ---- Starting a run ---- */
 
+/* Starts the test against the slot's cluster. Returns false and sets sweep->error on failure. */
 static bool start_test(struct sweep *sweep, struct slot *slot)
 {
     struct arena arena = {0};
+    char *const *argv = subprocess_expand_argv(&slot->server.placeholders, sweep->argv, &arena);
     int rc;
 
     setenv("DISQUE_NODES", slot->server.nodes.data, true);
@@ -49,10 +51,12 @@ static bool start_test(struct sweep *sweep, struct slot *slot)
     setenv("MOCKD_CLUSTER_OPTIONS", sweep->options.cluster, true);
     setenv("SCN_FAULT", slot->trial->title, true);
     setenv("SCN_SKIP_FILE", sweep->skip_path, true);
+
+    /* These two are defaults, which do not override the user's settings. */
     setenv("COLUMNS", "160", false); /* pytest truncates errors to this width (default 80) */
     setenv("NO_COLOR", "1", false);  /* in CI, Vitest colors its errors even when piped */
-    rc = subprocess_start(
-        &slot->test, subprocess_expand_argv(&slot->server.placeholders, sweep->argv, &arena), sweep->verbose);
+
+    rc = subprocess_start(&slot->test, argv, sweep->verbose);
     if (rc != 0)
         buffer_printf(&sweep->error, "cannot start the test: %s", strerror(rc));
     arena_fini(&arena);
@@ -61,31 +65,45 @@ static bool start_test(struct sweep *sweep, struct slot *slot)
 
 bool slot_start(struct sweep *sweep, struct slot *slot, struct trial *trial)
 {
-    int64_t now = real_now_us();
+    int64_t now_us = real_now_us();
 
+    /* Reset everything except the server and the subprocess, which are reused across runs. */
     *slot = (struct slot){
-        .server = slot->server, .test = slot->test, .trial = trial, .start_us = now, .checked_us = now};
-    if (!server_new_cluster(&slot->server, sweep->options.cluster, trial->step) || !start_test(sweep, slot))
+        .server = slot->server, .test = slot->test, .trial = trial, .start_us = now_us, .checked_us = now_us};
+
+    if (!server_new_cluster(&slot->server, sweep->options.cluster, trial->step) || !start_test(sweep, slot)) {
         slot->trial = NULL;
-    return slot->trial != NULL;
+        return false;
+    }
+    return true;
 }
 
 /* ---- Evaluating a run ---- */
+
+/* Appends the reason why the test was killed, and what the user can do about it. */
+static void describe_hang(const struct slot *slot, struct buffer *message)
+{
+    buffer_add_text(message, slot->is_flooding ? "still busy after " : "still running after ");
+    text_add_duration(message, slot->trial->took_us);
+
+    if (slot->is_flooding)
+        buffer_add_text(message, ", doing far more work than the baseline run");
+    else if (trial_is_open_ended(slot->trial))
+        buffer_add_text(message, "; set a read timeout in the client, or increase --timeout");
+    else
+        buffer_add_text(message, " of real time; the test is stuck or needs a longer --timeout");
+}
 
 /* Returns the result implied by how the test exited. On failure, appends the reason to `message`. */
 static enum trial_result classify_exit_status(const struct slot *slot, int status, struct buffer *message)
 {
     if (slot->was_killed) {
-        buffer_add_text(message, slot->is_flooding ? "still busy after " : "still running after ");
-        text_add_duration(message, slot->trial->took_us);
-        buffer_add_text(message, slot->is_flooding ? ", doing far more work than the baseline run"
-                                 : trial_is_open_ended(slot->trial)
-                                     ? "; set a read timeout in the client, or increase --timeout"
-                                     : " of real time; the test is stuck or needs a longer --timeout");
+        describe_hang(slot, message);
         return TRIAL_HUNG;
     }
     if (status == 0)
         return TRIAL_PASSED;
+
     if (WIFSIGNALED(status))
         buffer_printf(message, "killed by signal %d (%s)", WTERMSIG(status), strsignal(WTERMSIG(status)));
     else
@@ -139,6 +157,7 @@ static void collect_details(const struct sweep *sweep, struct slot *slot, struct
 {
     struct trial *trial = slot->trial;
     struct server *server = &slot->server;
+    bool is_baseline = trial->step[0] == '\0';
     struct value transcript;
     struct value why;
     struct value jobs = {0};
@@ -146,14 +165,15 @@ static void collect_details(const struct sweep *sweep, struct slot *slot, struct
     if (!server_query(server, "transcript", arena, &transcript))
         return;
     verdict_add_transcript(&trial->short_transcript, &transcript, sweep->verbose ? NULL : trial->step);
-    if (sweep->options.html != NULL)
-        verdict_add_excerpt(&trial->html_transcript, &transcript, trial->step,
-                            trial_has_failed(trial) ? FAILED_EXCERPT_REQUESTS : EXCERPT_REQUESTS);
+    if (sweep->options.html != NULL) {
+        size_t request_count = trial_has_failed(trial) ? FAILED_EXCERPT_REQUESTS : EXCERPT_REQUESTS;
 
-    /* Setup commands are expected to repeat. */
-    trial->was_resent = trial->step[0] != '\0' &&
-                        !bytes_list_contains(bytes_of(SETUP_COMMANDS), ',', trial->request_command.data) &&
-                        verdict_has_resent_request(&transcript, &sweep->transcript, trial->step);
+        verdict_add_excerpt(&trial->html_transcript, &transcript, trial->step, request_count);
+    }
+
+    /* A baseline run has no target request, and setup commands are expected to repeat. */
+    if (!is_baseline && !bytes_list_contains(bytes_of(SETUP_COMMANDS), ',', trial->request_command.data))
+        trial->was_resent = verdict_has_resent_request(&transcript, &sweep->transcript, trial->step);
 
     /* If jobs are not compared, the cluster may not be tracking them. */
     if (sweep->options.comparison != COMPARE_NONE)
@@ -171,9 +191,12 @@ static void evaluate_server_state(const struct sweep *sweep, struct slot *slot, 
 
     if (trial->result == TRIAL_PASSED)
         trial->result = job_result;
-    if (trial->result == TRIAL_PASSED && server_query(&slot->server, "requests", arena, &requests) &&
-        !fault_was_triggered(&requests, trial))
-        trial->result = TRIAL_MISSED;
+
+    /* A pass proves nothing unless the fault was actually injected. */
+    if (trial->result == TRIAL_PASSED && server_query(&slot->server, "requests", arena, &requests)) {
+        if (!fault_was_triggered(&requests, trial))
+            trial->result = TRIAL_MISSED;
+    }
 
     if (trial_has_failed(trial) || sweep->verbose || sweep->options.html != NULL)
         collect_details(sweep, slot, arena);
@@ -191,6 +214,7 @@ static void summarize_failure(struct sweep *sweep, struct trial *trial, struct b
     cause_set_signature(trial, error);
 }
 
+/* Determines the result of a trial whose test has exited, stores what the reports need and frees the slot. */
 static void finish_trial(struct sweep *sweep, struct slot *slot)
 {
     const struct exit_info *exit_info = slot->test.exit_info;
@@ -201,16 +225,20 @@ static void finish_trial(struct sweep *sweep, struct slot *slot)
     if (exit_info->error != 0)
         buffer_printf(&sweep->error, "cannot run %s: %s", sweep->argv[0], strerror(exit_info->error));
     trial->took_us = real_now_us() - slot->start_us;
+
     verdict_add_output_diff(&trial->new_output, output, &sweep->output);
-    if (sweep->options.html != NULL)
-        buffer_add_bytes(
-            &trial->output_tail,
-            bytes_skip_prefix(output, output.size > OUTPUT_TAIL_MAX ? output.size - OUTPUT_TAIL_MAX : 0));
+    if (sweep->options.html != NULL) {
+        size_t excess = output.size > OUTPUT_TAIL_MAX ? output.size - OUTPUT_TAIL_MAX : 0;
+
+        buffer_add_bytes(&trial->output_tail, bytes_skip_prefix(output, excess));
+    }
+
     trial->result = classify_exit_status(slot, exit_info->status, &trial->failure_summary);
     evaluate_server_state(sweep, slot, &arena);
-    arena_fini(&arena);
     if (trial_has_failed(trial))
         summarize_failure(sweep, trial, output);
+
+    arena_fini(&arena);
     slot->trial = NULL;
 }
 
@@ -233,7 +261,7 @@ static int64_t effective_us(const struct slot *slot)
     return slot->checked_us - slot->start_us - slot->stalled_us;
 }
 
-/* Counts the requests that the test has sent since the last check. */
+/* Counts the requests that the test has sent since the last check, and detects a flood of requests. */
 static void count_new_requests(const struct sweep *sweep, struct slot *slot)
 {
     struct value requests = {0};
@@ -242,6 +270,7 @@ static void count_new_requests(const struct sweep *sweep, struct slot *slot)
 
     snprintf(line, sizeof(line), "requests %zu", slot->request_count);
     server_query(&slot->server, line, &arena, &requests);
+
     for (size_t i = 0; i < requests.count; i++) {
         struct bytes command = value_get_field(&requests.items[i], "command")->text;
 
@@ -250,54 +279,83 @@ static void count_new_requests(const struct sweep *sweep, struct slot *slot)
     }
     slot->request_count += requests.count;
     slot->has_new_requests = requests.count > 0;
-    if (sweep->baseline_us > 0)
-        slot->is_flooding = requests.kind == VALUE_NIL_ARRAY ||
-                            slot->request_count > 2 * sweep->plan.request_count + FLOOD_MARGIN;
-
-    if (slot->connect_us == 0 && requests.count > 0)
+    if (slot->connect_us == 0 && slot->has_new_requests)
         slot->connect_us = effective_us(slot);
+
+    /* A flood is defined relative to the baseline, so a baseline run cannot be one. */
+    if (sweep->baseline_us > 0) {
+        bool has_overflowed = requests.kind == VALUE_NIL_ARRAY; /* too many for mockd to record */
+        size_t limit = 2 * sweep->plan.request_count + FLOOD_MARGIN;
+
+        slot->is_flooding = has_overflowed || slot->request_count > limit;
+    }
     arena_fini(&arena);
 }
 
-/* Updates stalled_us with the time that the test, its server or scn spent waiting for a CPU. An interval in
- * which the test sent requests never counts as stalled, because the test was evidently able to run. */
+/* Adds to stalled_us the time since the last check that the test, its server or scn spent waiting for a
+ * CPU. */
 static void update_stall_time(struct slot *slot)
 {
+    int64_t now_us = real_now_us();
+    int64_t interval_us = now_us - slot->checked_us;
     struct cpu_usage usage = {0};
-    int64_t now = real_now_us(), interval_us = now - slot->checked_us, effective_delta_us;
+    int64_t counted_us; /* how much of the interval may count as effective time */
 
     subprocess_add_cpu_usage(slot->test.supervisor, &usage);
     subprocess_add_cpu_usage(slot->server.process, &usage);
-    effective_delta_us = usage.is_runnable ? usage.cpu_time_us - slot->cpu_time_us : 2 * CHECK_INTERVAL_US;
-    effective_delta_us =
-        effective_delta_us > 0 ? effective_delta_us : 0; /* the total drops when threads exit */
-    if (effective_delta_us < interval_us && !slot->has_new_requests)
-        slot->stalled_us += interval_us - effective_delta_us;
+
+    if (usage.is_runnable) {
+        /* The processes have work to do, so only the CPU time that they received counts. */
+        counted_us = usage.cpu_time_us - slot->cpu_time_us;
+        if (counted_us < 0)
+            counted_us = 0; /* the total drops when threads exit */
+    } else {
+        /* Sleeping counts in full, unless this check is so late that scn itself must have stalled. */
+        counted_us = 2 * CHECK_INTERVAL_US;
+    }
+
+    /* A test that sent requests was evidently able to run. */
+    if (counted_us < interval_us && !slot->has_new_requests)
+        slot->stalled_us += interval_us - counted_us;
+
     slot->cpu_time_us = usage.cpu_time_us;
-    slot->checked_us = now;
+    slot->checked_us = now_us;
 }
 
-/* Advances the cluster's clock to match wall-clock time. The automatic clock pauses while no client is
- * blocked, so a client that sleeps until a node recovers would otherwise wait forever. If the test still
- * makes no progress, the clock jumps ahead so that unacknowledged jobs are redelivered. */
+/* Advances the cluster's clock to match wall-clock time, which governs the test's sleeps. The automatic clock
+ * pauses while no client is blocked, so a client that sleeps until a node recovers would otherwise wait
+ * forever. */
 static void sync_cluster_clock(struct slot *slot)
 {
-    uint64_t progress = slot->test.output.size + slot->useful_request_count;
-    int64_t elapsed_us = effective_us(slot), half_us = slot->trial->timeout_us / 2;
-    int64_t wall_us = slot->checked_us - slot->start_us; /* the test sleeps in wall-clock time */
+    int64_t wall_us = slot->checked_us - slot->start_us;
 
     if (trial_has_connect_fault(slot->trial) && slot->advanced_us == 0)
         slot->advanced_us = wall_us; /* exclude the test's startup time */
     advance_clock(slot, wall_us - slot->advanced_us);
     slot->advanced_us = wall_us;
+}
+
+/* Records whether the test has made progress. After half of its timeout without any, makes the cluster's
+ * clock jump ahead once, so that unacknowledged jobs are redelivered. */
+static void track_progress(struct slot *slot)
+{
+    uint64_t progress = slot->test.output.size + slot->useful_request_count;
+    int64_t elapsed_us = effective_us(slot);
+    int64_t half_timeout_us = slot->trial->timeout_us / 2;
+
     if (progress != slot->progress) {
         slot->progress = progress;
         slot->progress_us = elapsed_us;
         slot->has_jumped = false;
-    } else if (!slot->has_jumped && elapsed_us - slot->progress_us > half_us) {
+        return;
+    }
+
+    if (!slot->has_jumped && elapsed_us - slot->progress_us > half_timeout_us) {
         advance_clock(slot, CLOCK_JUMP_US);
-        slot->progress_us = elapsed_us - half_us;
         slot->has_jumped = true;
+
+        /* However late the jump came, leave the test half of its timeout to react. */
+        slot->progress_us = elapsed_us - half_timeout_us;
     }
 }
 
@@ -325,7 +383,8 @@ static bool should_advance_clock(const struct sweep *sweep, const struct slot *s
 /* Returns true if the run has timed out. Progress restarts the timeout, except in a baseline run. */
 static bool has_timed_out(const struct slot *slot, int64_t baseline_us)
 {
-    int64_t elapsed_us = effective_us(slot), timeout_us = slot->trial->timeout_us;
+    int64_t elapsed_us = effective_us(slot);
+    int64_t timeout_us = slot->trial->timeout_us;
 
     if (baseline_us > 0 && elapsed_us > 10 * baseline_us + TOTAL_MARGIN_US)
         return true;
@@ -334,21 +393,28 @@ static bool has_timed_out(const struct slot *slot, int64_t baseline_us)
 
 bool slot_is_done(struct sweep *sweep, struct slot *slot)
 {
+    bool is_baseline = sweep->baseline_us == 0;
+
     if (subprocess_has_exited(&slot->test)) {
         finish_trial(sweep, slot);
         return true;
     }
     if (slot->was_killed || real_now_us() - slot->checked_us < CHECK_INTERVAL_US)
         return false;
+
     update_stall_time(slot);
-    if (sweep->baseline_us == 0) {
+    if (is_baseline) {
         count_new_requests(sweep, slot);
     } else if (should_advance_clock(sweep, slot)) {
         count_new_requests(sweep, slot);
         sync_cluster_clock(slot);
+        track_progress(slot);
     }
-    slot->was_killed = slot->is_flooding || has_timed_out(slot, sweep->baseline_us);
-    if (slot->was_killed)
+
+    /* A killed test is finished by a later call, once it has exited. */
+    if (slot->is_flooding || has_timed_out(slot, sweep->baseline_us)) {
+        slot->was_killed = true;
         subprocess_kill(&slot->test);
+    }
     return false;
 }
