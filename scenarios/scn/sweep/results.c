@@ -10,9 +10,10 @@ bool results_mark_allowed(struct sweep *sweep)
 {
     const struct sweep_options *options = &sweep->options;
 
-    return (options->allow == NULL ||
-            allow_list_apply(&sweep->plan, bytes_of(options->allow), ',', "--allow", &sweep->error)) &&
-           allow_list_apply(&sweep->plan, buffer_bytes(&sweep->allow_entries), '\n', options->allow_file,
+    if (options->allow != NULL &&
+        !allow_list_apply(&sweep->plan, bytes_of(options->allow), ',', "--allow", &sweep->error))
+        return false;
+    return allow_list_apply(&sweep->plan, buffer_bytes(&sweep->allow_entries), '\n', options->allow_file,
                             &sweep->error);
 }
 
@@ -20,8 +21,9 @@ bool results_mark_allowed(struct sweep *sweep)
  * count as one failure because they share a cause: the client has no read timeout. */
 static bool is_same_hang(const struct trial *trial)
 {
-    return trial->result == TRIAL_HUNG && trial->group != NULL && trial->group != trial &&
-           trial_is_open_ended(trial) && (trial->fault.kind->preserves & REPLY) == 0;
+    bool is_repeat = trial->group != NULL && trial->group != trial;
+
+    return is_repeat && trial->result == TRIAL_HUNG && trial_withholds_reply(trial);
 }
 
 static bool is_new_failure(const struct trial *trial)
@@ -34,14 +36,20 @@ size_t results_count_new_failures(const struct plan *plan)
     size_t count = 0;
 
     for (size_t i = 0; i < plan->count; i++)
-        count += is_new_failure(&plan->trials[i]);
+        if (is_new_failure(&plan->trials[i]))
+            count++;
     return count;
 }
 
 /* ---- Results table ---- */
 
-enum { COLUMNS_MAX = 6 };
+enum {
+    COLUMNS_MAX = 6, /* maximum number of commands to show as columns */
+    HEADER_GAP = 3,  /* spaces after the row headers */
+    COLUMN_GAP = 2,  /* spaces between other columns */
+};
 
+/* The distinct names along one axis of the table. The first is empty and stands for the headers. */
 struct names {
     struct bytes *list;
     size_t count;
@@ -61,20 +69,26 @@ static bool has_name(const struct trial *trial, struct bytes name)
     return bytes_equal_text(name, trial->fault.kind->name) || bytes_equal(name, trial->command);
 }
 
-/* Appends the table cell for a fault and a command, e.g. "ok" or "2 failed, 1 hung". If either name is
- * empty, appends the other name as a header instead. */
-static void add_table_cell(struct buffer *out, const struct plan *plan, struct bytes row, struct bytes column)
+/* Adds an item such as "2 failed" to a table cell, unless the count is zero. */
+static void add_count(struct buffer *cell, size_t count, const char *label)
 {
-    size_t counts[TRIAL_RESULT_COUNT] = {0}, allowed = 0, same_hang = 0, tried = 0, start = out->size;
+    if (count > 0)
+        buffer_printf(cell, "%s%zu %s", cell->size > 0 ? ", " : "", count, label);
+}
 
-    if (row.size == 0 || column.size == 0)
-        buffer_add_bytes(out, row.size == 0 ? column : row);
+/* Fills an empty table cell with the results for a fault and a command, e.g. "ok" or "2 failed, 1 hung". The
+ * cell stays empty if the plan has no such trial. */
+static void fill_cell(struct buffer *cell, const struct plan *plan, struct bytes row, struct bytes column)
+{
+    size_t counts[TRIAL_RESULT_COUNT] = {0};
+    size_t allowed = 0;
+    size_t same_hang = 0;
+
     for (size_t i = 0; i < plan->count; i++) {
         const struct trial *trial = &plan->trials[i];
 
         if (!has_name(trial, row) || !has_name(trial, column))
             continue;
-        tried++;
         if (trial->is_allowed)
             allowed++;
         else if (is_same_hang(trial))
@@ -82,58 +96,84 @@ static void add_table_cell(struct buffer *out, const struct plan *plan, struct b
         else
             counts[trial->result]++;
     }
-    for (int result = TRIAL_RESULT_COUNT - 1; result >= TRIAL_SKIPPED; result--)
-        if (counts[result] > 0 && result != TRIAL_PASSED && (result != TRIAL_SKIPPED || out->size == start))
-            buffer_printf(out, "%s%zu %s", out->size > start ? ", " : "", counts[result],
-                          trial_result_name(result));
-    if (allowed > 0)
-        buffer_printf(out, "%s%zu known", out->size > start ? ", " : "", allowed);
-    if (same_hang > 0)
-        buffer_printf(out, "%s%zu same hang", out->size > start ? ", " : "", same_hang);
-    if (tried > 0 && out->size == start)
-        buffer_add_text(out, "ok");
+
+    /* List the most severe result first. Skipped trials are mentioned only if no result precedes them. */
+    for (int result = TRIAL_RESULT_COUNT - 1; result > TRIAL_SKIPPED; result--)
+        if (result != TRIAL_PASSED)
+            add_count(cell, counts[result], trial_result_name(result));
+    if (cell->size == 0)
+        add_count(cell, counts[TRIAL_SKIPPED], trial_result_name(TRIAL_SKIPPED));
+    add_count(cell, allowed, "known");
+    add_count(cell, same_hang, "same hang");
+
+    if (cell->size == 0 && counts[TRIAL_PASSED] > 0)
+        buffer_add_text(cell, "ok");
 }
 
+/* Appends a left-aligned table, in which row 0 and column 0 hold the headers. The lines are built one column
+ * at a time, because each column starts after the widest cell of the previous one. */
 static void print_table(struct buffer *out, const struct plan *plan, const struct names *rows,
                         const struct names *columns)
 {
-    struct buffer *lines = xcalloc(rows->count, sizeof(*lines)), cell = {0};
-    size_t at = 0, end = 0; /* start and end offsets of the current column */
+    struct buffer *lines = xcalloc(rows->count, sizeof(*lines));
+    size_t column_start = 0;
+    size_t longest_line = 0;
 
-    for (size_t c = 0; c < columns->count; c++) {
-        for (size_t r = 0; r < rows->count; r++) {
-            cell.size = 0;
-            add_table_cell(&cell, plan, rows->list[r], columns->list[c]);
+    for (size_t column = 0; column < columns->count; column++) {
+        for (size_t row = 0; row < rows->count; row++) {
+            struct buffer *line = &lines[row];
+            struct buffer cell = {0};
+
+            if (row == 0)
+                buffer_add_bytes(&cell, columns->list[column]);
+            else if (column == 0)
+                buffer_add_bytes(&cell, rows->list[row]);
+            else
+                fill_cell(&cell, plan, rows->list[row], columns->list[column]);
+
             if (cell.size > 0)
-                buffer_printf(&lines[r], "%*s%s", (int)(at - lines[r].size), "", cell.data);
-            end = lines[r].size > end ? lines[r].size : end;
+                buffer_printf(line, "%*s%s", (int)(column_start - line->size), "", cell.data);
+            if (line->size > longest_line)
+                longest_line = line->size;
+            buffer_fini(&cell);
         }
-        at = end + (c == 0 ? 3 : 2);
+        column_start = longest_line + (column == 0 ? HEADER_GAP : COLUMN_GAP);
     }
-    for (size_t r = 0; r < rows->count; r++) {
-        buffer_printf(out, "%s\n", lines[r].data);
-        buffer_fini(&lines[r]);
+
+    for (size_t row = 0; row < rows->count; row++) {
+        buffer_printf(out, "%s\n", lines[row].data);
+        buffer_fini(&lines[row]);
     }
-    buffer_fini(&cell);
     free(lines);
 }
 
 /* Appends the results table, with commands as columns if they fit and as rows otherwise. */
 static void add_table(struct buffer *out, const struct plan *plan)
 {
-    struct names faults = {0}, commands = {0};
-    bool is_transposed;
+    struct names faults = {0};
+    struct names commands = {0};
 
+    /* Each axis starts with an empty name, which makes room for the headers. */
     add_name(&faults, bytes_of(""));
     add_name(&commands, bytes_of(""));
+
     for (size_t i = 0; i < plan->count; i++)
         add_name(&commands, plan->trials[i].command);
-    for (size_t i = 0; fault_kind_at(i) != NULL; i++)
-        for (size_t k = 0; k < plan->count; k++)
-            if (plan->trials[k].fault.kind == fault_kind_at(i))
-                add_name(&faults, bytes_of(fault_kind_at(i)->name));
-    is_transposed = commands.count > 1 + COLUMNS_MAX;
-    print_table(out, plan, is_transposed ? &commands : &faults, is_transposed ? &faults : &commands);
+
+    /* List the faults in the order of the fault table, rather than that of the trials. */
+    for (size_t k = 0; fault_kind_at(k) != NULL; k++) {
+        const struct fault_kind *kind = fault_kind_at(k);
+
+        for (size_t i = 0; i < plan->count; i++)
+            if (plan->trials[i].fault.kind == kind)
+                add_name(&faults, bytes_of(kind->name));
+    }
+
+    if (commands.count - 1 <= COLUMNS_MAX)
+        print_table(out, plan, &faults, &commands);
+    else
+        print_table(out, plan, &commands, &faults);
+
     free(faults.list);
     free(commands.list);
 }
@@ -142,24 +182,36 @@ static void add_table(struct buffer *out, const struct plan *plan)
 
 static bool is_same_group(const struct trial *a, const struct trial *b)
 {
-    return a->result == b->result && (!trial_has_failed(a) || trials_are_same_kind(a, b) ||
-                                      bytes_equal(buffer_bytes(&a->signature), buffer_bytes(&b->signature)));
+    if (a->result != b->result)
+        return false;
+    if (!trial_has_failed(a) || trials_are_same_kind(a, b))
+        return true;
+    return bytes_equal(buffer_bytes(&a->signature), buffer_bytes(&b->signature));
+}
+
+/* Returns the first trial of an earlier group that `trial` belongs to, or `trial` if it starts a new one. */
+static const struct trial *find_group(const struct plan *plan, const struct trial *trial)
+{
+    for (const struct trial *earlier = plan->trials; earlier < trial; earlier++)
+        if (earlier->group == earlier && is_same_group(earlier, trial))
+            return earlier;
+    return trial;
 }
 
 void results_find_groups(const struct plan *plan)
 {
-    for (struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++) {
-        const struct trial *first = plan->trials;
+    for (size_t i = 0; i < plan->count; i++) {
+        struct trial *trial = &plan->trials[i];
 
-        while (first < trial && (first->group != first || !is_same_group(first, trial)))
-            first++;
-        trial->group = trial->is_allowed ? NULL : first;
+        trial->group = trial->is_allowed ? NULL : find_group(plan, trial);
     }
 }
 
+/* Orders pointers to trials by decreasing severity, then resent requests first, then by plan order. */
 static int compare_failures(const void *a, const void *b)
 {
-    const struct trial *one = *(const struct trial *const *)a, *two = *(const struct trial *const *)b;
+    const struct trial *one = *(const struct trial *const *)a;
+    const struct trial *two = *(const struct trial *const *)b;
 
     if (one->result != two->result)
         return one->result > two->result ? -1 : 1;
@@ -184,20 +236,23 @@ const struct trial **results_list_failures(const struct plan *plan, size_t *coun
 static void add_injection_points(struct buffer *out, const struct plan *plan, const struct trial *group)
 {
     for (size_t k = 0; fault_kind_at(k) != NULL; k++) {
-        struct bytes last = bytes_of("");
+        const struct fault_kind *kind = fault_kind_at(k);
+        const struct trial *previous = NULL;
 
         for (size_t i = 0; i < plan->count; i++) {
-            const struct trial *other = &plan->trials[i];
+            const struct trial *trial = &plan->trials[i];
 
-            if (other->fault.kind != fault_kind_at(k) || other->group != group)
+            if (trial->fault.kind != kind || trial->group != group)
                 continue;
-            if (last.size == 0)
-                buffer_printf(out, "\n    %s at", fault_kind_at(k)->name);
-            buffer_add_text(out, last.size > 0 ? "," : "");
-            if (!bytes_equal(other->command, last))
-                buffer_printf(out, " %.*s", BYTES_ARG(other->command));
-            buffer_printf(out, " %" PRIu64, other->number);
-            last = other->command;
+
+            if (previous == NULL)
+                buffer_printf(out, "\n    %s at %.*s", kind->name, BYTES_ARG(trial->command));
+            else if (!bytes_equal(trial->command, previous->command))
+                buffer_printf(out, ", %.*s", BYTES_ARG(trial->command));
+            else
+                buffer_add_char(out, ',');
+            buffer_printf(out, " %" PRIu64, trial->number);
+            previous = trial;
         }
     }
 }
@@ -209,6 +264,7 @@ static void add_option(struct buffer *out, const char *name, const char *value)
     buffer_add_char(out, ' ');
 }
 
+/* Appends a shell command that reruns the test with only this trial's fault. */
 void results_add_command(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
 {
     buffer_add_text(out, "scn sweep ");
@@ -217,6 +273,7 @@ void results_add_command(struct buffer *out, const struct sweep *sweep, const st
     if (sweep->options.comparison != COMPARE_BODIES)
         add_option(out, "--compare-jobs", sweep->options.comparison == COMPARE_COUNTS ? "counts" : "none");
     add_option(out, "--fault", trial->step);
+
     buffer_add_text(out, "--");
     for (char *const *word = sweep->argv; *word != NULL; word++) {
         buffer_add_char(out, ' ');
@@ -242,42 +299,47 @@ void results_add_failure_message(struct buffer *out, const struct trial *trial)
 /* Appends the details of a failure: test output, job diagnoses, transcript and how to reproduce it. */
 static void add_failure_details(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
 {
-    if (trial->new_output.size > 0)
+    const char *margin = "\n        ";
+
+    if (trial->new_output.size > 0) {
         buffer_printf(out, "\n\n    Test output after %s:", trial->title);
-    text_add_lines(out, buffer_bytes(&trial->new_output), OUTPUT_LINES, "\n        ");
-    if (trial->job_diagnoses.size > 0)
+        text_add_lines(out, buffer_bytes(&trial->new_output), OUTPUT_LINES, margin);
+    }
+    if (trial->job_diagnoses.size > 0) {
         buffer_printf(out, "\n\n    Jobs after %s:", trial->title);
-    text_add_lines(out, buffer_bytes(&trial->job_diagnoses), OUTPUT_LINES, "\n        ");
-    buffer_printf(out, "\n\n    Transcript of %s:%s", trial->title,
-                  trial->short_transcript.size == 0 ? " (empty)" : "");
-    text_add_lines(out, buffer_bytes(&trial->short_transcript), SIZE_MAX, "\n        ");
+        text_add_lines(out, buffer_bytes(&trial->job_diagnoses), OUTPUT_LINES, margin);
+    }
+
+    buffer_printf(out, "\n\n    Transcript of %s:", trial->title);
+    if (trial->short_transcript.size == 0)
+        buffer_add_text(out, " (empty)");
+    text_add_lines(out, buffer_bytes(&trial->short_transcript), SIZE_MAX, margin);
+
     buffer_add_text(out, "\n\n    ");
     results_add_command(out, sweep, trial);
     buffer_add_char(out, '\n');
 }
 
-static void add_group(struct buffer *out, const struct sweep *sweep, const struct trial *group,
-                      bool show_details)
+/* Appends the heading and injection points of a failure group, which is identified by its first trial. */
+static void add_group_summary(struct buffer *out, const struct plan *plan, const struct trial *group)
 {
-    const struct plan *plan = &sweep->plan;
     size_t count = 0;
-    bool is_same = true; /* all trials in the group have the same failure summary */
+    bool summaries_differ = false;
 
     for (size_t i = 0; i < plan->count; i++) {
         const struct trial *trial = &plan->trials[i];
 
-        count += trial->group == group;
-        is_same &= trial->group != group ||
-                   bytes_equal(buffer_bytes(&trial->failure_summary), buffer_bytes(&group->failure_summary));
+        if (trial->group != group)
+            continue;
+        count++;
+        if (!bytes_equal(buffer_bytes(&trial->failure_summary), buffer_bytes(&group->failure_summary)))
+            summaries_differ = true;
     }
+
     buffer_printf(out, "\n✗ %s in %zu run%s%s: ", trial_result_name((int)group->result), count,
-                  count == 1 ? "" : "s", is_same ? "" : ", for example");
+                  count == 1 ? "" : "s", summaries_differ ? ", for example" : "");
     results_add_failure_message(out, group);
     add_injection_points(out, plan, group);
-    if (show_details)
-        add_failure_details(out, sweep, group);
-    else
-        buffer_add_char(out, '\n');
 }
 
 /* ---- Full report ---- */
@@ -287,27 +349,55 @@ enum { DETAILED_FAILURES_MAX = 10 }; /* maximum number of failures shown in deta
 /* Appends an explanation of each inconclusive result and the injection points where it occurred. */
 static void add_inconclusive_results(struct buffer *out, const struct plan *plan)
 {
-    for (int result = TRIAL_RESULT_COUNT - 1; result >= TRIAL_SKIPPED; result--)
-        for (const struct trial *trial = plan->trials; trial < plan->trials + plan->count; trial++) {
-            if (trial->group != trial || (int)trial->result != result ||
-                trial_result_description(result) == NULL)
-                continue;
-            buffer_printf(out, "\n%s: %s", trial_result_name(result), trial_result_description(result));
-            add_injection_points(out, plan, trial);
-            buffer_add_char(out, '\n');
+    for (int result = TRIAL_RESULT_COUNT - 1; result >= TRIAL_SKIPPED; result--) {
+        const char *description = trial_result_description(result);
+
+        if (description == NULL)
+            continue; /* a pass or a failure */
+
+        for (size_t i = 0; i < plan->count; i++) {
+            const struct trial *trial = &plan->trials[i];
+            bool starts_group = trial->group == trial;
+
+            if (starts_group && (int)trial->result == result) {
+                buffer_printf(out, "\n%s: %s", trial_result_name(result), description);
+                add_injection_points(out, plan, trial);
+                buffer_add_char(out, '\n');
+            }
         }
+    }
+}
+
+/* Appends each group of new failures, starting with the most severe. */
+static void add_failures(struct buffer *out, const struct sweep *sweep)
+{
+    size_t count;
+    const struct trial **failures = results_list_failures(&sweep->plan, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        add_group_summary(out, &sweep->plan, failures[i]);
+        if (i < DETAILED_FAILURES_MAX)
+            add_failure_details(out, sweep, failures[i]);
+        else
+            buffer_add_char(out, '\n');
+    }
+    free(failures);
+
+    if (count > DETAILED_FAILURES_MAX)
+        buffer_printf(out, "\nOnly the first %d failures are shown in detail. Use --html to see them all.\n",
+                      DETAILED_FAILURES_MAX);
 }
 
 void results_add_caveats(struct buffer *out, const struct sweep *sweep)
 {
+    enum job_comparison comparison = sweep->options.comparison;
+    const char *scope = comparison == COMPARE_BODIES ? " where their bodies vary between runs" : "";
     struct bytes skips = buffer_bytes(&sweep->skips);
 
-    if (sweep->options.comparison == COMPARE_NONE)
+    if (comparison == COMPARE_NONE)
         buffer_add_text(out, "jobs were not compared with the baseline\n");
     else if (!job_baseline_compares_bodies(&sweep->jobs))
-        buffer_printf(out, "jobs were compared only by count%s\n",
-                      sweep->options.comparison == COMPARE_BODIES ? " where their bodies vary between runs"
-                                                                  : "");
+        buffer_printf(out, "jobs were compared only by count%s\n", scope);
 
     while (skips.size > 0) {
         struct bytes line = bytes_next_token(&skips, '\n');
@@ -316,22 +406,30 @@ void results_add_caveats(struct buffer *out, const struct sweep *sweep)
     }
 }
 
+/* Appends the last line of the report, e.g. "12 runs in 3.500 s: 10 passed, 2 failed; 1 known failure". */
 static void add_totals(struct buffer *out, const struct sweep *sweep)
 {
     const struct plan *plan = &sweep->plan;
-    size_t counts[TRIAL_RESULT_COUNT] = {0}, known = 0, count;
+    size_t counts[TRIAL_RESULT_COUNT] = {0};
+    size_t known = 0;
+    size_t finished;
 
     for (size_t i = 0; i < plan->count; i++) {
         counts[plan->trials[i].result]++;
-        known += plan->trials[i].is_allowed;
+        if (plan->trials[i].is_allowed)
+            known++;
     }
-    count = plan->count - counts[TRIAL_SKIPPED] - counts[TRIAL_CANCELLED];
-    buffer_printf(out, "%zu run%s in ", count, count == 1 ? "" : "s");
+    finished = plan->count - counts[TRIAL_SKIPPED] - counts[TRIAL_CANCELLED];
+
+    buffer_printf(out, "%zu run%s in ", finished, finished == 1 ? "" : "s");
     text_add_duration(out, real_now_us() - sweep->start_us);
+
+    /* The numbers of passed and failed runs are shown even if they are zero. */
     buffer_printf(out, ": %zu passed", counts[TRIAL_PASSED]);
     for (int result = TRIAL_RESULT_COUNT - 1; result > TRIAL_PASSED; result--)
         if (counts[result] > 0 || result == TRIAL_FAILED)
             buffer_printf(out, ", %zu %s", counts[result], trial_result_name(result));
+
     if (counts[TRIAL_CANCELLED] > 0)
         buffer_printf(out, ", %zu cancelled", counts[TRIAL_CANCELLED]);
     if (known > 0)
@@ -342,67 +440,94 @@ static void add_totals(struct buffer *out, const struct sweep *sweep)
 void results_write(const struct sweep *sweep, struct buffer *out)
 {
     const struct plan *plan = &sweep->plan;
-    const struct trial **failures;
-    size_t count;
 
     results_find_groups(plan);
     if (plan->count > 0)
         add_table(out, plan);
     add_inconclusive_results(out, plan);
-    failures = results_list_failures(plan, &count);
-    for (size_t i = 0; i < count; i++)
-        add_group(out, sweep, failures[i], i < DETAILED_FAILURES_MAX);
-    free(failures);
-    if (count > DETAILED_FAILURES_MAX)
-        buffer_printf(out, "\nOnly the first %d failures are shown in detail. Use --html to see them all.\n",
-                      DETAILED_FAILURES_MAX);
+    add_failures(out, sweep);
+
     buffer_add_char(out, '\n');
     results_add_caveats(out, sweep);
     add_totals(out, sweep);
 }
 
+/* ---- JUnit ---- */
+
+/* Appends the message of a failed test case, including a link to the trial if there is an HTML report. */
+static void add_junit_failure(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
+{
+    results_add_failure_message(out, trial);
+    if (sweep->options.html != NULL) {
+        buffer_printf(out, "; see %s", sweep->options.html);
+        results_add_anchor(out, trial);
+    }
+    add_failure_details(out, sweep, trial);
+}
+
+/* Returns the message of a test case that has neither a pass nor a new failure. */
+static const char *get_skip_reason(const struct trial *trial)
+{
+    if (trial->is_allowed)
+        return trial->failure_summary.data;
+    if (is_same_hang(trial))
+        return trial->group->title;
+    return trial_result_name((int)trial->result);
+}
+
+/* Adds one test case that covers `first` and all later trials with the same fault and command. The case
+ * fails if any of them is a new failure, and is skipped unless at least one passed. */
+static void add_junit_case(struct junit_cases *cases, const struct sweep *sweep, const struct trial *first)
+{
+    const struct trial *end = sweep->plan.trials + sweep->plan.count;
+    const struct trial *worst_failure = NULL;
+    bool has_passed = false;
+    int64_t took_us = 0;
+    struct buffer title = {0};
+    struct buffer message = {0};
+    enum outcome outcome;
+
+    for (const struct trial *trial = first; trial < end; trial++) {
+        if (!trials_are_same_kind(trial, first))
+            continue;
+        took_us += trial->took_us;
+        if (trial->result == TRIAL_PASSED)
+            has_passed = true;
+        if (is_new_failure(trial) && (worst_failure == NULL || trial->result > worst_failure->result))
+            worst_failure = trial;
+    }
+
+    if (worst_failure != NULL) {
+        outcome = RESULT_FAILED;
+        add_junit_failure(&message, sweep, worst_failure);
+    } else if (has_passed) {
+        outcome = RESULT_PASSED;
+    } else {
+        outcome = RESULT_SKIPPED;
+        buffer_add_text(&message, get_skip_reason(first));
+    }
+
+    buffer_printf(&title, "%s at %.*s", first->fault.kind->name, BYTES_ARG(first->command));
+    junit_add_case(cases, buffer_bytes(&title), "scn sweep", took_us, outcome, buffer_bytes(&message).data);
+    buffer_fini(&title);
+    buffer_fini(&message);
+}
+
 void results_print_junit(const struct sweep *sweep, FILE *out)
 {
     const struct plan *plan = &sweep->plan;
+    struct bytes skips = buffer_bytes(&sweep->skips);
     struct junit_cases cases = {0};
 
-    for (size_t i = 0; i < plan->count; i++) {
-        const struct trial *trial = &plan->trials[i], *worst = NULL; /* most severe new failure */
-        enum outcome outcome = RESULT_SKIPPED;
-        struct buffer title = {0}, message = {0};
-        int64_t took_us = 0;
+    for (size_t i = 0; i < plan->count; i++)
+        if (plan_is_first_occurrence(plan, &plan->trials[i]))
+            add_junit_case(&cases, sweep, &plan->trials[i]);
 
-        if (!plan_is_first_occurrence(plan, trial))
-            continue;
-        for (const struct trial *other = trial; other < plan->trials + plan->count; other++) {
-            if (!trials_are_same_kind(other, trial))
-                continue;
-            took_us += other->took_us;
-            if (is_new_failure(other) && (worst == NULL || other->result > worst->result))
-                worst = other;
-            if (worst != NULL || other->result == TRIAL_PASSED)
-                outcome = worst != NULL ? RESULT_FAILED : RESULT_PASSED;
-        }
-        buffer_printf(&title, "%s at %.*s", trial->fault.kind->name, BYTES_ARG(trial->command));
-        if (worst != NULL) {
-            results_add_failure_message(&message, worst);
-            if (sweep->options.html != NULL) { /* link to the trial in the HTML report */
-                buffer_printf(&message, "; see %s", sweep->options.html);
-                results_add_anchor(&message, worst);
-            }
-            add_failure_details(&message, sweep, worst);
-        } else if (outcome == RESULT_SKIPPED) {
-            buffer_add_text(&message, trial->is_allowed     ? trial->failure_summary.data
-                                      : is_same_hang(trial) ? trial->group->title
-                                                            : trial_result_name((int)trial->result));
-        }
-        junit_add_case(&cases, buffer_bytes(&title), "scn sweep", took_us, outcome,
-                       buffer_bytes(&message).data);
-        buffer_fini(&title);
-        buffer_fini(&message);
+    while (skips.size > 0) {
+        struct bytes name = bytes_next_token(&skips, '\n');
+
+        junit_add_case(&cases, name, "scn sweep", 0, RESULT_SKIPPED, "skipped by the test");
     }
-    for (struct bytes skips = buffer_bytes(&sweep->skips); skips.size > 0;)
-        junit_add_case(&cases, bytes_next_token(&skips, '\n'), "scn sweep", 0, RESULT_SKIPPED,
-                       "skipped by the test");
+
     junit_print(&cases, real_now_us() - sweep->start_us, out);
 }

@@ -120,11 +120,11 @@ static bool fault_was_triggered(const struct value *requests, const struct trial
     for (size_t i = 0; i < requests->count; i++) {
         struct bytes fault = value_get_field(&requests->items[i], "fault")->text;
 
-        /* The test may inject faults of its own. The steps given with --fault are checked one by one later.
-         */
-        if (bytes_equal_text(fault, trial->step) && !is_custom)
+        /* The test may inject faults of its own, so a planned fault must match exactly. For the steps given
+         * with --fault, any fault will do, because they are checked one by one later. */
+        if (!is_custom && bytes_equal_text(fault, trial->step))
             return true;
-        if (fault.size > 0 && is_custom)
+        if (is_custom && fault.size > 0)
             return true;
     }
     return requests->count > 0 && !bytes_has_prefix(bytes_of(trial->step), "fault ");

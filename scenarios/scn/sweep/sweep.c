@@ -71,41 +71,45 @@ static void check_baseline_run(struct sweep *sweep, const struct trial *run, con
         separator = "\n";
     }
 
-    if (requests->kind == VALUE_NIL_ARRAY)
+    /* mockd replies with a nil array if its recording has overflowed. */
+    if (requests->kind == VALUE_NIL_ARRAY) {
         buffer_printf(error, "%s%s sent too many requests (over two million); try a shorter test", separator,
                       name);
-    else if (requests->count == 0)
+    } else if (requests->count == 0) {
         buffer_printf(error,
                       "%s%s sent no commands to the Disque cluster; it must connect to {nodes} or "
                       "DISQUE_NODES, set to %s",
                       separator, name, sweep->slots[0].server.nodes.data);
+    }
 
+    /* The output may explain the problem. That of a failed run has already been added. */
     if (error->size > 0 && !trial_has_failed(run))
         text_add_lines(error, buffer_bytes(&run->new_output), OUTPUT_LINES, "\n  ");
 }
 
-/* Runs the test with no fault injected and returns its duration. Returns 0 if the sweep was stopped, or if
- * the run is unusable as a baseline, in which case sweep->error is set. Stores the job totals in `totals`,
- * unless jobs are not compared. */
-static int64_t run_baseline(struct sweep *sweep, struct value *totals)
+/* Runs the test with no fault injected. Stores its duration in `took_us` and, unless jobs are not compared,
+ * the job totals in `totals`. Returns false if the sweep was stopped, or if the run is unusable as a
+ * baseline, in which case sweep->error is set. */
+static bool run_baseline(struct sweep *sweep, struct value *totals, int64_t *took_us)
 {
     struct trial run = {.title = "", .step = ""};
     struct plan *plan = &sweep->plan;
-    struct server *server = &sweep->slots[0].server;
+    struct slot *slot = &sweep->slots[0];
     struct value requests;
 
-    if (scheduler_run_one(sweep, &run) && server_query(server, "requests", &plan->arena, &requests)) {
+    if (scheduler_run_one(sweep, &run) && server_query(&slot->server, "requests", &plan->arena, &requests)) {
         plan_load_requests(plan, &requests);
-        server_query(server, "transcript", &plan->arena, &sweep->transcript);
+        server_query(&slot->server, "transcript", &plan->arena, &sweep->transcript);
         if (sweep->options.comparison != COMPARE_NONE)
-            server_query(server, "totals", &plan->arena, totals);
+            server_query(&slot->server, "totals", &plan->arena, totals);
         if (sweep->error.size == 0)
             check_baseline_run(sweep, &run, &requests);
     }
 
-    baseline_output_add(&sweep->output, buffer_bytes(&sweep->slots[0].test.output));
+    baseline_output_add(&sweep->output, buffer_bytes(&slot->test.output));
+    *took_us = run.took_us;
     trial_reset(&run);
-    return sweep->error.size == 0 && !scheduler_is_stopped(sweep) ? run.took_us : 0;
+    return sweep->error.size == 0 && !scheduler_is_stopped(sweep);
 }
 
 static void print_error(const char *text)
@@ -124,12 +128,12 @@ static bool measure_baseline(struct sweep *sweep)
     struct buffer difference = {0};
     int64_t took_us;
 
-    if (run_baseline(sweep, &first_totals) == 0)
+    if (!run_baseline(sweep, &first_totals, &took_us))
         return false;
-    took_us = run_baseline(sweep, &second_totals);
-    if (took_us == 0)
+    if (!run_baseline(sweep, &second_totals, &took_us))
         return false;
 
+    /* Only the second run is timed, because the first may include a compile step. */
     sweep->baseline_us = took_us - slot->stalled_us;
     sweep->connect_us = slot->connect_us > 0 ? slot->connect_us : sweep->baseline_us;
     if (sweep->options.comparison == COMPARE_NONE)
@@ -219,9 +223,11 @@ static void write_summary(struct sweep *sweep, const char *report)
     buffer_fini(&summary);
 }
 
+/* Writes the report in each requested format, updates the allow file and returns the exit status. */
 static int report_sweep(struct sweep *sweep)
 {
     const struct sweep_options *options = &sweep->options;
+    FILE *text_out = options->is_junit ? stderr : stdout; /* keep the JUnit XML on stdout valid */
     bool has_tested = has_tested_a_fault(&sweep->plan);
     struct buffer text = {0};
 
@@ -232,8 +238,9 @@ static int report_sweep(struct sweep *sweep)
     results_write(sweep, &text);
     if (options->summary != NULL)
         write_summary(sweep, text.data);
-    fprintf(options->is_junit ? stderr : stdout, "%s%s", sweep->has_announced ? "\n" : "", text.data);
+    fprintf(text_out, "%s%s", sweep->has_announced ? "\n" : "", text.data);
     buffer_fini(&text);
+
     if (options->is_junit)
         results_print_junit(sweep, stdout);
     if (options->html != NULL)
@@ -251,14 +258,23 @@ static int report_sweep(struct sweep *sweep)
 
 /* ---- Running trials ---- */
 
+/* Reads --allow-file and validates all allowed failures. Returns false and sets sweep->error on failure. */
 static bool load_allow_file(struct sweep *sweep)
 {
     const struct sweep_options *options = &sweep->options;
-    int rc = options->allow_file != NULL ? cli_read_file(options->allow_file, &sweep->allow_entries) : 0;
 
-    if (rc != 0 && (rc != ENOENT || !options->update))
-        buffer_printf(&sweep->error, "cannot read %s: %s", options->allow_file, strerror(rc));
-    return sweep->error.size == 0 && results_mark_allowed(sweep); /* validates the entries */
+    if (options->allow_file != NULL) {
+        int rc = cli_read_file(options->allow_file, &sweep->allow_entries);
+        bool will_be_created = rc == ENOENT && options->update;
+
+        if (rc != 0 && !will_be_created) {
+            buffer_printf(&sweep->error, "cannot read %s: %s", options->allow_file, strerror(rc));
+            return false;
+        }
+    }
+
+    /* There are no trials yet, so this only validates the entries. */
+    return results_mark_allowed(sweep);
 }
 
 static bool has_lost_a_job(const struct plan *plan)
@@ -285,20 +301,27 @@ static void confirm_baseline(struct sweep *sweep)
     trial_reset(&run);
 }
 
+/* Plans and runs the trials, reports their results and returns the exit status. */
 static int sweep_faults(struct sweep *sweep)
 {
     struct plan *plan = &sweep->plan;
 
-    plan->sample = sweep->options.is_quick ? sweep->options.occurrence : 0;
     if (!plan_validate_filter(plan, &sweep->error))
         return EXIT_INVALID;
+
+    plan->sample = sweep->options.is_quick ? sweep->options.occurrence : 0;
     plan_build(plan);
-    if (plan->count == 0)
+    if (plan->count == 0) {
         buffer_printf(&sweep->error, "no faults match --only %s", plan->only);
+        return EXIT_INVALID;
+    }
+
     scheduler_run_all(sweep);
     if (sweep->error.size == 0 && !scheduler_is_stopped(sweep) && has_lost_a_job(plan))
         confirm_baseline(sweep);
-    return sweep->error.size > 0 ? EXIT_INVALID : report_sweep(sweep);
+    if (sweep->error.size > 0)
+        return EXIT_INVALID;
+    return report_sweep(sweep);
 }
 
 static bool save_run(struct sweep *sweep)
@@ -326,51 +349,83 @@ static bool split_step(struct bytes step, struct arena *arena, struct words *wor
 static bool is_same_step(struct bytes a, struct bytes b)
 {
     struct arena arena = {0};
-    struct words x = {0}, y = {0};
-    bool is_same = split_step(a, &arena, &x) && split_step(b, &arena, &y) && x.count == y.count;
+    struct words a_words = {0};
+    struct words b_words = {0};
+    bool are_valid = split_step(a, &arena, &a_words) && split_step(b, &arena, &b_words);
+    bool is_same = are_valid && a_words.count == b_words.count;
 
-    for (size_t i = 0; is_same && i < x.count; i++)
-        is_same =
-            bytes_equal(word_to_string(&x.list[i], NULL, &arena), word_to_string(&y.list[i], NULL, &arena));
+    for (size_t i = 0; is_same && i < a_words.count; i++) {
+        struct bytes a_word = word_to_string(&a_words.list[i], NULL, &arena);
+        struct bytes b_word = word_to_string(&b_words.list[i], NULL, &arena);
+
+        is_same = bytes_equal(a_word, b_word);
+    }
+
     arena_fini(&arena);
     return is_same;
 }
 
 static bool is_fault_step(struct bytes step)
 {
-    step = bytes_trim(step);
-    return bytes_equal_text_nocase(bytes_next_token(&step, ' '), "fault");
+    struct bytes rest = bytes_trim(step);
+
+    return bytes_equal_text_nocase(bytes_next_token(&rest, ' '), "fault");
 }
 
 /* Returns true for a `fault` step that is not `optional` and has no probability. */
 static bool is_required_fault(struct bytes step)
 {
-    struct bytes word;
+    struct bytes rest = step;
 
     if (!is_fault_step(step))
         return false;
-    while (step.size > 0 && !bytes_equal_text(word = bytes_next_token(&step, ' '), ":"))
-        if (bytes_equal_text_nocase(word, "optional") || (word.size > 0 && word.data[word.size - 1] == '%'))
+
+    while (rest.size > 0) {
+        struct bytes word = bytes_next_token(&rest, ' ');
+        bool is_probability = word.size > 0 && word.data[word.size - 1] == '%';
+
+        if (bytes_equal_text(word, ":"))
+            break; /* the rest is the fault's action */
+        if (is_probability || bytes_equal_text_nocase(word, "optional"))
             return false;
+    }
     return true;
 }
 
 /* Removes and returns the first of the steps, which are separated by an unquoted " then ". */
 static struct bytes next_step(struct bytes *steps)
 {
-    struct bytes step = {steps->data, 0};
+    const struct bytes all = *steps;
     bool is_quoted = false;
 
-    for (; steps->size > 0 && (is_quoted || !bytes_has_prefix(*steps, " then ")); step.size++) {
-        is_quoted ^= steps->data[0] == '"' && (step.size == 0 || steps->data[-1] != '\\');
-        *steps = bytes_skip_prefix(*steps, 1);
+    for (size_t i = 0; i < all.size; i++) {
+        bool is_escaped = i > 0 && all.data[i - 1] == '\\';
+
+        if (!is_quoted && bytes_has_prefix(bytes_skip_prefix(all, i), " then ")) {
+            *steps = bytes_skip_prefix(all, i + strlen(" then "));
+            return (struct bytes){all.data, i};
+        }
+        if (all.data[i] == '"' && !is_escaped)
+            is_quoted = !is_quoted;
     }
-    if (steps->size > 0)
-        *steps = bytes_skip_prefix(*steps, strlen(" then "));
-    return step;
+
+    *steps = bytes_skip_prefix(all, all.size);
+    return all;
 }
 
-/* Appends a line for each --fault step that should have triggered in the last run but did not. */
+/* Returns the number of times that `step` occurs in a list of steps separated by " then ". */
+static size_t count_same_steps(struct bytes steps, struct bytes step)
+{
+    size_t count = 0;
+
+    while (steps.size > 0)
+        if (is_same_step(next_step(&steps), step))
+            count++;
+    return count;
+}
+
+/* Appends a line for each --fault step that should have triggered in the last run but did not. Returns false
+ * and sets sweep->error if mockd cannot be queried. */
 static bool list_untriggered_faults(struct sweep *sweep, struct buffer *out)
 {
     struct bytes steps = buffer_bytes(&sweep->options.fault);
@@ -378,15 +433,20 @@ static bool list_untriggered_faults(struct sweep *sweep, struct buffer *out)
 
     if (!server_query(&sweep->slots[0].server, "requests", &sweep->plan.arena, &requests))
         return false;
+
     while (steps.size > 0) {
         struct bytes step = next_step(&steps);
-        size_t hits = 0, newer_duplicates = 0;
+        size_t hits = 0;
+
+        if (!is_required_fault(step))
+            continue;
 
         for (size_t i = 0; i < requests.count; i++)
-            hits += is_same_step(value_get_field(&requests.items[i], "fault")->text, step);
-        for (struct bytes rest = steps; rest.size > 0;)
-            newer_duplicates += is_same_step(next_step(&rest), step);
-        if (hits <= newer_duplicates && is_required_fault(step))
+            if (is_same_step(value_get_field(&requests.items[i], "fault")->text, step))
+                hits++;
+
+        /* Identical steps cannot be told apart, so the later ones are credited with one hit each first. */
+        if (hits <= count_same_steps(steps, step))
             buffer_printf(out, "never triggered: %.*s\n", BYTES_ARG(step));
     }
     return true;
@@ -405,34 +465,46 @@ static bool check_other_steps_finished(struct sweep *sweep)
     return true;
 }
 
-/* Prints the result of a run with --fault and returns the exit status. */
-static int report_custom_trial(struct sweep *sweep, struct trial *trial)
+/* Prints the transcript, the job diagnoses, any caveats and the result of a run with --fault. */
+static void print_custom_trial(const struct sweep *sweep, const struct trial *trial, const char *untriggered)
 {
-    struct buffer untriggered = {0};
     struct buffer report = {0};
     struct buffer message = {0};
-    bool has_failed;
-
-    if (!list_untriggered_faults(sweep, &untriggered))
-        return EXIT_INVALID;
-    read_skips(sweep);
-    has_failed = trial_has_failed(trial) || untriggered.size > 0;
-    if (trial->result == TRIAL_PASSED && (untriggered.size > 0 || !check_other_steps_finished(sweep)))
-        trial->result = TRIAL_MISSED;
 
     buffer_printf(&report, "\n%s\n%s\n", buffer_bytes(&trial->short_transcript).data,
                   buffer_bytes(&trial->job_diagnoses).data);
     results_add_caveats(&report, sweep);
-    buffer_printf(&report, "%s%s", buffer_bytes(&untriggered).data, trial_result_name((int)trial->result));
+    buffer_add_text(&report, untriggered);
+
+    buffer_add_text(&report, trial_result_name((int)trial->result));
     results_add_failure_message(&message, trial);
     if (message.size > 0)
         buffer_printf(&report, ": %s", message.data);
     puts(report.data);
-    buffer_fini(&untriggered);
+
     buffer_fini(&report);
     buffer_fini(&message);
+}
 
-    if (has_failed)
+/* Prints the result of a run with --fault and returns the exit status. */
+static int report_custom_trial(struct sweep *sweep, struct trial *trial)
+{
+    struct buffer untriggered = {0};
+    bool has_untriggered;
+
+    if (!list_untriggered_faults(sweep, &untriggered))
+        return EXIT_INVALID;
+    has_untriggered = untriggered.size > 0;
+    read_skips(sweep);
+
+    /* A pass proves nothing unless every step took effect. */
+    if (trial->result == TRIAL_PASSED && (has_untriggered || !check_other_steps_finished(sweep)))
+        trial->result = TRIAL_MISSED;
+
+    print_custom_trial(sweep, trial, buffer_bytes(&untriggered).data);
+    buffer_fini(&untriggered);
+
+    if (trial_has_failed(trial) || has_untriggered)
         return EXIT_FAILED;
     if (trial->result == TRIAL_PASSED)
         return EXIT_PASSED;
@@ -524,11 +596,34 @@ static const struct cli_option table[] = {
 
 static const struct cli cli = {"scn", table, CLI_COMMAND};
 
+/* Prints the name and description of each fault in two columns. */
+static void print_faults(void)
+{
+    struct buffer text = {0};
+    size_t name_width = 0;
+    size_t indent;
+
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
+        size_t length = strlen(fault_kind_at(i)->name);
+
+        if (length > name_width)
+            name_width = length;
+    }
+    indent = name_width + 4; /* two spaces on each side of the name */
+
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
+        const struct fault_kind *kind = fault_kind_at(i);
+
+        buffer_printf(&text, "  %-*s  ", (int)name_width, kind->name);
+        buffer_add_wrapped_text(&text, kind->description, indent, TEXT_WIDTH);
+        buffer_add_char(&text, '\n');
+    }
+    fputs(text.data, stdout);
+    buffer_fini(&text);
+}
+
 static int print_help(void)
 {
-    struct buffer faults = {0};
-    int width = 0; /* width of the fault name column */
-
     fputs("usage: scn sweep [OPTION ...] -- COMMAND [ARGUMENT ...]\n"
           "\n"
           "Runs a test against a simulated Disque cluster, first with no faults and then\n"
@@ -546,16 +641,8 @@ static int print_help(void)
           "\n",
           stdout);
     cli_print_options(&cli, stdout);
-    buffer_add_text(&faults, "\nFaults:\n\n");
-    for (size_t i = 0; fault_kind_at(i) != NULL; i++)
-        width = (int)strlen(fault_kind_at(i)->name) > width ? (int)strlen(fault_kind_at(i)->name) : width;
-    for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
-        buffer_printf(&faults, "  %-*s  ", width, fault_kind_at(i)->name);
-        buffer_add_wrapped_text(&faults, fault_kind_at(i)->description, (size_t)width + 4, TEXT_WIDTH);
-        buffer_add_char(&faults, '\n');
-    }
-    fputs(faults.data, stdout);
-    buffer_fini(&faults);
+    fputs("\nFaults:\n\n", stdout);
+    print_faults();
     options_print_docs_dir(stdout);
     return EXIT_PASSED;
 }
@@ -578,54 +665,91 @@ static const char *find_full_sweep_option(const struct sweep_options *options)
     return NULL;
 }
 
+/* Prints an error and returns false if some of the options cannot be used together. */
+static bool check_option_combination(const struct sweep_options *options)
+{
+    bool has_fault = options->fault.size > 0;
+    const char *full_sweep_option = find_full_sweep_option(options);
+
+    if (options->update && options->allow_file == NULL) {
+        print_error("--update requires --allow-file FILE");
+        return false;
+    }
+    if (has_fault && options->html != NULL) {
+        print_error("--html cannot be used with --fault; use --save, then `scn run --html`");
+        return false;
+    }
+    if (!has_fault && options->save != NULL) {
+        print_error("--save requires --fault STEP");
+        return false;
+    }
+    if (has_fault && full_sweep_option != NULL) {
+        fprintf(stderr, "scn: %s cannot be used with --fault\n", full_sweep_option);
+        return false;
+    }
+    if (options->occurrence > 1 && !options->is_quick) {
+        print_error("--occurrence requires --quick");
+        return false;
+    }
+    return true;
+}
+
 /* Parses the command line. Prints an error and returns false if it is invalid. */
 static bool parse_sweep_options(struct sweep *sweep, char **argv)
 {
-    const struct sweep_options *options = &sweep->options;
-    int count = cli_parse(&cli, &sweep->options, argv + 1, stderr);
+    int operand_count = cli_parse(&cli, &sweep->options, argv + 1, stderr);
 
-    sweep->argv = argv + 1;
-    if (count < 0 || options->show_help)
-        return count >= 0;
-    if (count == 0)
-        print_error("expected a command: scn sweep -- COMMAND");
-    else if (options->update && options->allow_file == NULL)
-        print_error("--update requires --allow-file FILE");
-    else if (options->html != NULL && options->fault.size > 0)
-        print_error("--html cannot be used with --fault; use --save, then `scn run --html`");
-    else if (options->save != NULL && options->fault.size == 0)
-        print_error("--save requires --fault STEP");
-    else if (options->fault.size > 0 && find_full_sweep_option(options) != NULL)
-        fprintf(stderr, "scn: %s cannot be used with --fault\n", find_full_sweep_option(options));
-    else if (options->occurrence > 1 && !options->is_quick)
-        print_error("--occurrence requires --quick");
-    else
+    if (operand_count < 0)
+        return false;
+    if (sweep->options.show_help)
         return true;
-    return false;
+    if (operand_count == 0) {
+        print_error("expected a command: scn sweep -- COMMAND");
+        return false;
+    }
+
+    sweep->argv = argv + 1; /* cli_parse has moved the operands to the front */
+    return check_option_combination(&sweep->options);
 }
 
+/* Measures the baseline, then runs the --fault steps or a full sweep. Returns the exit status. */
+static int run_baseline_and_trials(struct sweep *sweep)
+{
+    struct server *server = &sweep->slots[0].server;
+
+    if (!create_skip_file(sweep) || !load_allow_file(sweep))
+        return EXIT_INVALID;
+    if (!server_start(server, &sweep->error))
+        return EXIT_INVALID;
+    sweep->slot_count = 1;
+
+    if (!measure_baseline(sweep)) {
+        if (scheduler_is_stopped(sweep) && sweep->error.size == 0)
+            print_error("sweep stopped before any fault was injected");
+        return EXIT_INVALID;
+    }
+    sweep->plan.nodes = server->names.data;
+
+    if (sweep->options.fault.size > 0)
+        return run_custom_trial(sweep);
+    return sweep_faults(sweep);
+}
+
+/* Runs the sweep, prints any fatal error and stops all child processes. Returns the exit status. */
 static int run_sweep(struct sweep *sweep)
 {
-    const struct sweep_options *options = &sweep->options;
-    int code = EXIT_INVALID;
+    int code;
 
     sweep->start_us = real_now_us();
     signals_block_fatal(&sweep->blocked_signals);
-    sweep->slots = xcalloc(SLOTS_PER_JOB * options->jobs, sizeof(*sweep->slots));
-    sweep->plan.only = options->only;
-    if (create_skip_file(sweep) && load_allow_file(sweep) &&
-        server_start(&sweep->slots[0].server, &sweep->error)) {
-        sweep->slot_count = 1;
-        if (measure_baseline(sweep)) {
-            sweep->plan.nodes = sweep->slots[0].server.names.data;
-            code = options->fault.size > 0 ? run_custom_trial(sweep) : sweep_faults(sweep);
-        } else if (scheduler_is_stopped(sweep) && sweep->error.size == 0) {
-            print_error("sweep stopped before any fault was injected");
-        }
-    }
+    sweep->slots = xcalloc(SLOTS_PER_JOB * sweep->options.jobs, sizeof(*sweep->slots));
+    sweep->plan.only = sweep->options.only;
+
+    code = run_baseline_and_trials(sweep);
     fflush(stdout); /* keep an error below the report if both go to the same file */
     if (sweep->error.size > 0)
         print_error(sweep->error.data);
+
     for (size_t i = 0; i < sweep->slot_count; i++) {
         subprocess_fini(&sweep->slots[i].test);
         server_stop(&sweep->slots[i].server);
@@ -637,6 +761,7 @@ static int run_sweep(struct sweep *sweep)
     buffer_fini(&sweep->skips);
     if (sweep->skip_fd >= 0)
         close(sweep->skip_fd);
+
     sigprocmask(SIG_UNBLOCK, &sweep->blocked_signals, NULL); /* a pending signal terminates scn here */
     return code;
 }

@@ -15,16 +15,19 @@ static void write_flag(FILE *out, const char *name, bool is_set)
         fprintf(out, ", \"%s\": true", name);
 }
 
+/* Opens the report's JSON object and writes the members that describe the sweep as a whole. */
 static void write_metadata(FILE *out, const struct sweep *sweep)
 {
     struct buffer test = {0};
     struct buffer caveats = {0};
 
-    results_add_caveats(&caveats, sweep);
-    for (char *const *word = sweep->argv; *word != NULL; word++) {
-        buffer_add_text(&test, word > sweep->argv ? " " : "");
-        text_add_shell_word(&test, *word);
+    for (size_t i = 0; sweep->argv[i] != NULL; i++) {
+        if (i > 0)
+            buffer_add_char(&test, ' ');
+        text_add_shell_word(&test, sweep->argv[i]);
     }
+    results_add_caveats(&caveats, sweep);
+
     fprintf(out, "{\"took_us\": %" PRId64, real_now_us() - sweep->start_us);
     html_report_write_field(out, "test", buffer_bytes(&test));
     html_report_write_field(out, "only", bytes_of(sweep->plan.only));
@@ -32,10 +35,12 @@ static void write_metadata(FILE *out, const struct sweep *sweep)
     html_report_write_field(out, "setupCommands", bytes_of(SETUP_COMMANDS));
     html_report_write_field(out, "hitPrefix", bytes_of(HIT_BY));
     html_report_write_field(out, "target", bytes_of(TARGET));
+
     buffer_fini(&test);
     buffer_fini(&caveats);
 }
 
+/* Writes the "faults" member, which describes every fault kind. */
 static void write_faults(FILE *out)
 {
     const char *comma = "";
@@ -68,49 +73,75 @@ static void write_results(FILE *out)
     fputs("]", out);
 }
 
+/* Returns the number of baseline requests with this command. */
+static size_t count_sent_requests(const struct plan *plan, struct bytes command)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < plan->request_count; i++)
+        if (bytes_equal(plan->requests[i].command, command))
+            count++;
+    return count;
+}
+
+/* Returns the number of requests with this command at which at least one fault was injected. */
+static size_t count_hit_requests(const struct plan *plan, struct bytes command)
+{
+    const struct request *last_hit = NULL;
+    size_t count = 0;
+
+    for (size_t i = 0; i < plan->count; i++) {
+        const struct trial *trial = &plan->trials[i];
+
+        if (!trial_has_hit_target(trial) || !bytes_equal(trial->command, command))
+            continue;
+
+        /* The trials of one request are adjacent, so this counts each request once. */
+        if (trial->request != last_hit)
+            count++;
+        last_hit = trial->request;
+    }
+    return count;
+}
+
 /* Writes, for each command, how many requests the test sent and how many of them had a fault injected. */
 static void write_commands(FILE *out, const struct plan *plan)
 {
     const char *comma = "";
 
     fputs(", \"commands\": [", out);
-    for (const struct request *first = plan->requests; first < plan->requests + plan->request_count;
-         first++) {
-        const struct request *last_hit = NULL;
-        size_t sent = 0, hit = 0;
+    for (size_t i = 0; i < plan->request_count; i++) {
+        struct bytes command = plan->requests[i].command;
+        bool is_repeat = plan->requests[i].earlier > 0;
 
-        if (first->earlier > 0 || first->command.size == 0)
+        if (is_repeat || command.size == 0)
             continue;
-        for (const struct request *each = first; each < plan->requests + plan->request_count; each++)
-            sent += bytes_equal(each->command, first->command);
-        for (size_t i = 0; i < plan->count; i++) { /* the trials of one request are adjacent */
-            const struct trial *trial = &plan->trials[i];
 
-            if (trial_has_hit_target(trial) && bytes_equal(trial->command, first->command)) {
-                hit += trial->request != last_hit;
-                last_hit = trial->request;
-            }
-        }
-        fprintf(out, "%s{\"sent\": %zu, \"hit\": %zu", comma, sent, hit);
-        html_report_write_field(out, "name", first->command);
+        fprintf(out, "%s{\"sent\": %zu, \"hit\": %zu", comma, count_sent_requests(plan, command),
+                count_hit_requests(plan, command));
+        html_report_write_field(out, "name", command);
         fputs("}", out);
         comma = ",\n";
     }
     fputs("]", out);
 }
 
+/* Writes a trial as a JSON object. Its group is identified by the index of the group's first trial. */
 static void write_trial(FILE *out, const struct sweep *sweep, const struct trial *trial)
 {
-    struct buffer anchor = {0}, command = {0};
+    struct buffer anchor = {0};
+    struct buffer command = {0};
 
     results_add_anchor(&anchor, trial);
     results_add_command(&command, sweep, trial);
+
     fprintf(out, "{\"fault\": \"%s\", \"number\": %" PRIu64 ", \"result\": \"%s\", \"took_us\": %" PRId64,
             trial->fault.kind->name, trial->number, trial_result_name((int)trial->result), trial->took_us);
     write_flag(out, "isAllowed", trial->is_allowed);
     write_flag(out, "wasResent", trial->was_resent);
     if (trial->group != NULL)
         fprintf(out, ", \"group\": %td", trial->group - sweep->plan.trials);
+
     html_report_write_field(out, "address", buffer_bytes(&anchor));
     html_report_write_field(out, "command", trial->command);
     html_report_write_field(out, "targetCommand", trial->request_command);
@@ -121,10 +152,12 @@ static void write_trial(FILE *out, const struct sweep *sweep, const struct trial
     html_report_write_field(out, "transcript", buffer_bytes(&trial->html_transcript));
     html_report_write_field(out, "rerunCommand", buffer_bytes(&command));
     fputs("}", out);
+
     buffer_fini(&anchor);
     buffer_fini(&command);
 }
 
+/* Writes the "failures" member, which holds the index of each failure group's first trial, and "trials". */
 static void write_trials(FILE *out, const struct sweep *sweep)
 {
     const struct plan *plan = &sweep->plan;
@@ -134,6 +167,7 @@ static void write_trials(FILE *out, const struct sweep *sweep)
     fputs(", \"failures\": [", out);
     for (size_t i = 0; i < count; i++)
         fprintf(out, "%s%td", i > 0 ? ", " : "", failures[i] - plan->trials);
+
     fputs("], \"trials\": [\n", out);
     for (size_t i = 0; i < plan->count; i++) {
         fputs(i > 0 ? ",\n" : "", out);
