@@ -9,10 +9,15 @@
 #include "scenarios/scn/runner/run_client.h"
 #include "scenarios/scn/runner/steps.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { DRAIN_TRIES_MAX = 1000 }; /* limit on consecutive drain iterations that deliver no job */
+enum {
+    DRAIN_TRIES_MAX = 1000,   /* limit on consecutive drain iterations that deliver no job */
+    DRAIN_STEPS_PER_NODE = 2, /* a GETJOB and an ACKJOB */
+    OVERDUE_WAIT_US = 1000,   /* time to wait for a requeue that is already due */
+};
 
 static const struct bytes rest_queue = {"rest_queue", 10}; /* queue variable of the drain steps */
 
@@ -44,7 +49,8 @@ struct attempt {
     bool has_value;                  /* the current step received a reply or a result */
     struct injection_point now;      /* index and start time of the current step */
     int depth;                       /* nesting depth of `repeat` blocks */
-    uint32_t started, dead;          /* bit masks of the started and the killed clients */
+    uint32_t started;                /* bit mask of the clients that have run a step */
+    uint32_t dead;                   /* bit mask of the killed clients */
     struct seen_job *jobs;           /* jobs in the order in which clients first saw them */
     size_t job_count;
     uint64_t deliveries;        /* total number of job deliveries */
@@ -53,14 +59,34 @@ struct attempt {
 
 /* ---- Clients ---- */
 
+/* Returns the index of the client that runs the step, or -1 if the step has no client. */
 static int step_client_index(const struct step *step)
 {
     return step->kind->subject == STEP_BARE ? -1 : step->client;
 }
 
+/* Returns the client's bit in a mask of clients, or 0 if the index is -1 or too large to have a bit. */
 static uint32_t client_index_to_mask(int client)
 {
-    return client >= 0 && client < INJECTION_CLIENTS_MAX ? UINT32_C(1) << client : 0;
+    if (client < 0 || client >= INJECTION_CLIENTS_MAX)
+        return 0;
+    return UINT32_C(1) << client;
+}
+
+static bool collects_reply(const struct step *step)
+{
+    return (step->kind->flags & STEP_COLLECTS) != 0;
+}
+
+static size_t get_step_index(const struct attempt *attempt, const struct step *step)
+{
+    return (size_t)(step - attempt->subject->scenario->steps);
+}
+
+/* Returns true if the step was appended to the user's scenario in order to drain jobs. */
+static bool is_drain_step(const struct attempt *attempt, const struct step *step)
+{
+    return get_step_index(attempt, step) >= attempt->subject->end;
 }
 
 /* Returns the step that reads the reply to a blocked command. A valid scenario always has such a step. */
@@ -69,7 +95,7 @@ static const struct step *find_reply_reading_step(const struct run *run, const s
     const struct step *end = run->scenario->steps + run->scenario->step_count;
 
     for (const struct step *step = blocked + 1; step < end; step++)
-        if ((step->kind->flags & STEP_COLLECTS) && step_client_index(step) == step_client_index(blocked))
+        if (collects_reply(step) && step_client_index(step) == step_client_index(blocked))
             return step;
     return blocked;
 }
@@ -127,17 +153,25 @@ static void bind_vars(struct vars *vars, const struct pattern *pattern, const st
 {
     if (pattern->kind == PATTERN_NAME || pattern->kind == PATTERN_STATUS_NAME)
         set_var(vars, pattern->text, value != NULL ? value->text : bytes_of(""));
-    for (size_t i = 0; i < pattern->count; i++)
-        bind_vars(vars, &pattern->items[i], value != NULL && i < value->count ? &value->items[i] : NULL);
+
+    for (size_t i = 0; i < pattern->count; i++) {
+        bool has_item = value != NULL && i < value->count;
+
+        bind_vars(vars, &pattern->items[i], has_item ? &value->items[i] : NULL);
+    }
 }
 
+/* Returns true if every variable in the word is set to a non-empty value. */
 static bool has_all_variables(const struct run *run, const struct word *word)
 {
-    struct bytes text;
+    for (size_t i = 0; i < word->count; i++) {
+        struct bytes text;
 
-    for (size_t i = 0; i < word->count; i++)
-        if (word->parts[i].is_name && (!vars_get(&run->vars, word->parts[i].text, &text) || text.size == 0))
+        if (!word->parts[i].is_name)
+            continue;
+        if (!vars_get(&run->vars, word->parts[i].text, &text) || text.size == 0)
             return false;
+    }
     return true;
 }
 
@@ -151,12 +185,14 @@ static struct seen_job *find_seen_job(const struct attempt *attempt, struct byte
     return NULL;
 }
 
+/* Returns the record of a job, creating it if necessary. The pointer is valid until the next call. */
 static struct seen_job *track_job(struct attempt *attempt, struct bytes id)
 {
     struct seen_job *job = find_seen_job(attempt, id);
 
     if (job != NULL)
         return job;
+
     attempt->jobs = xrealloc(attempt->jobs, (attempt->job_count + 1) * sizeof(*attempt->jobs));
     job = &attempt->jobs[attempt->job_count++];
     *job = (struct seen_job){0};
@@ -164,20 +200,27 @@ static struct seen_job *track_job(struct attempt *attempt, struct bytes id)
     return job;
 }
 
+/* Records the deliveries in a GETJOB reply. Elements that do not start with [queue, ID, body] are ignored. */
 static void record_delivered_jobs(struct attempt *attempt, const struct step *command,
                                   const struct value *value)
 {
     for (size_t i = 0; i < value->count; i++) {
+        const struct value *fields = &value->items[i];
         struct seen_job *job;
 
-        if (value->items[i].count < 3 || value->items[i].items[1].text.size != DISQ_ID_LEN)
+        if (fields->count < 3 || fields->items[1].text.size != DISQ_ID_LEN)
             continue;
-        job = track_job(attempt, value->items[i].items[1].text);
+        job = track_job(attempt, fields->items[1].text);
+
         job->deliveries++;
         attempt->deliveries++;
-        job->is_after_ack |= job->is_acked;
         job->recipients |= client_index_to_mask(step_client_index(command));
-        job->is_done |= command >= attempt->subject->scenario->steps + attempt->subject->end;
+        if (job->is_acked)
+            job->is_after_ack = true;
+
+        /* The drain steps stand for a worker that processes every job it receives. */
+        if (is_drain_step(attempt, command))
+            job->is_done = true;
     }
 }
 
@@ -193,31 +236,42 @@ static void record_work_call(struct attempt *attempt, const struct step *command
 static void record_aborted_work_call(struct attempt *attempt, int client)
 {
     const struct work *work = attempt->run.clients[client].work;
+    const struct step *command = attempt->sent[client].latest;
 
-    if (work != NULL)
-        (work->is_done ? record_work_call : record_delivered_jobs)(attempt, attempt->sent[client].latest,
-                                                                   &work->result);
+    if (work == NULL)
+        return;
+    if (work->is_done)
+        record_work_call(attempt, command, &work->result);
+    else
+        record_delivered_jobs(attempt, command, &work->result);
 }
 
-/* Marks jobs as acknowledged. The baseline run also records which clients received these jobs, so that later
- * runs can skip the acknowledgment if none of those clients receives them (see filter_arguments). */
+/* Marks the jobs in an ACKJOB or FASTACK command as acknowledged, unless the command failed. */
 static void record_acked_jobs(struct attempt *attempt, const struct step *command, const struct value *value)
 {
-    uint32_t *recipients =
-        &attempt->subject->baseline->recipients[command - attempt->subject->scenario->steps];
-    uint32_t client = client_index_to_mask(step_client_index(command));
+    struct baseline *baseline = attempt->subject->baseline;
+    size_t step_index = get_step_index(attempt, command);
+    uint32_t sender = client_index_to_mask(step_client_index(command));
 
     if (value->kind != VALUE_INTEGER)
         return;
+
     for (size_t i = 1; i < command->words.count; i++) {
+        const struct word *id = &command->words.list[i];
         struct seen_job *job;
 
-        if (!has_all_variables(&attempt->run, &command->words.list[i]))
+        if (!has_all_variables(&attempt->run, id))
             continue;
-        job = track_job(attempt, run_expand_word(&attempt->run, &command->words.list[i]));
+        job = track_job(attempt, run_expand_word(&attempt->run, id));
         job->is_acked = true;
-        if (attempt->fault_count == 0)
-            *recipients = (job->recipients & client) != 0 ? client : job->recipients;
+
+        /* A fault-free run records on whose behalf the job is acknowledged, so that later runs can skip the
+         * acknowledgment if none of those clients receives the job. See filter_arguments. */
+        if (attempt->fault_count == 0) {
+            bool is_own_job = (job->recipients & sender) != 0;
+
+            baseline->recipients[step_index] = is_own_job ? sender : job->recipients;
+        }
     }
 }
 
@@ -244,106 +298,167 @@ static bool is_ack_or_delete(const struct step *step)
 /* Copies the usable arguments of `step` to `usable`, which must have room for all of them. Omits unset
  * variables and the IDs of jobs that the client received in the baseline run but not in this one. Returns
  * false if the step cannot be sent without the omitted arguments. */
+static bool accepts_id_list(const struct step *step)
+{
+    if (is_ack_or_delete(step))
+        return true;
+    return is_command(step, "NACK") || is_command(step, "ENQUEUE") || is_command(step, "DEQUEUE");
+}
+
+/* Copies the words of `step` that are usable in this run to `usable`, which must have room for all of them.
+ * Returns false if the step cannot be sent without the others. */
 static bool filter_arguments(struct attempt *attempt, const struct step *step, struct words *usable)
 {
-    uint32_t recipients = attempt->subject->baseline->recipients[step - attempt->subject->scenario->steps];
-    bool accepts_id_list = is_ack_or_delete(step) || is_command(step, "NACK") ||
-                           is_command(step, "ENQUEUE") || is_command(step, "DEQUEUE");
+    /* This mask is nonzero only for a step that acknowledged delivered jobs in the baseline run. */
+    uint32_t baseline_recipients = attempt->subject->baseline->recipients[get_step_index(attempt, step)];
 
     for (size_t i = 0; i < step->words.count; i++) {
         const struct word *word = &step->words.list[i];
+        bool is_acked_id = i > 0 && baseline_recipients != 0;
 
-        if (has_all_variables(&attempt->run, word) &&
-            (i == 0 || recipients == 0 ||
-             (track_job(attempt, run_expand_word(&attempt->run, word))->recipients & recipients) != 0))
-            usable->list[usable->count++] = *word;
+        if (!has_all_variables(&attempt->run, word))
+            continue;
+
+        /* A worker cannot acknowledge a job that it did not receive in this run. */
+        if (is_acked_id) {
+            const struct seen_job *job = track_job(attempt, run_expand_word(&attempt->run, word));
+
+            if ((job->recipients & baseline_recipients) == 0)
+                continue;
+        }
+        usable->list[usable->count++] = *word;
     }
-    return usable->count == step->words.count || (accepts_id_list && usable->count > 1);
+
+    if (usable->count == step->words.count)
+        return true;
+
+    /* A list of IDs can be shortened, as long as one ID still follows the command name. */
+    return accepts_id_list(step) && usable->count > 1;
 }
 
 /* Returns true if at least one client that received the job is still alive. */
 static bool is_job_held(const struct attempt *attempt, const struct seen_job *job)
 {
-    return job->deliveries > 0 && (job->recipients == 0 || (job->recipients & ~attempt->dead) != 0);
+    if (job->deliveries == 0)
+        return false;
+
+    /* A recipient that has no bit in the mask cannot be killed. */
+    return job->recipients == 0 || (job->recipients & ~attempt->dead) != 0;
 }
 
 /* Marks the jobs named by a `done` step as processed, provided that a client that received them is still
  * alive. If the scenario has no `done` step, ACKJOB, FASTACK and DELJOB have the same effect. */
 static void record_processed_jobs(struct attempt *attempt, const struct step *step)
 {
-    bool is_done_step = strcmp(step->kind->word, "done") == 0;
+    size_t first_id;
 
-    if (!is_done_step && (attempt->subject->has_done || !is_ack_or_delete(step)))
+    if (strcmp(step->kind->word, "done") == 0)
+        first_id = 0;
+    else if (!attempt->subject->has_done && is_ack_or_delete(step))
+        first_id = 1; /* skip the command name */
+    else
         return;
-    for (size_t i = is_done_step ? 0 : 1; i < step->words.count; i++) {
+
+    for (size_t i = first_id; i < step->words.count; i++) {
         struct seen_job *job = track_job(attempt, run_expand_word(&attempt->run, &step->words.list[i]));
 
-        job->is_done |= is_job_held(attempt, job);
+        if (is_job_held(attempt, job))
+            job->is_done = true;
     }
 }
 
 /* ---- Steps ---- */
 
+/* Binds the variables in a step's expected reply to the actual reply, even if the two differ. Returns true if
+ * the reply is acceptable with those bindings. */
+static bool bind_reply(struct run *run, const struct step *step, const struct value *value)
+{
+    const struct step *expecting = step;
+    const struct pattern *pattern;
+
+    /* If the command was expected to block, its reply is described by the step that would have read it. */
+    if (step->expect.kind == EXPECT_BLOCKED)
+        expecting = find_reply_reading_step(run, step);
+    if (expecting->expect.kind != EXPECT_VALUE)
+        return value->kind != VALUE_ERROR && value->kind != VALUE_FAILURE;
+
+    pattern = &expecting->expect.pattern;
+    if (pattern_matches(pattern, value, &run->vars))
+        return true;
+
+    /* Match again with the new bindings, so that a `within` step does not keep retrying. */
+    bind_vars(&run->vars, pattern, value);
+    return pattern_matches(pattern, value, &run->vars);
+}
+
+/* Replaces the runner's check of a reply, and records the reply's effect on jobs. An unexpected reply does
+ * not fail the run, so this returns false only to make a `within` step try again. */
 static bool on_step_result(struct run *run, const struct step *step, const struct value *value)
 {
     struct attempt *attempt = (struct attempt *)run;
     const struct step *command = take_answered_command(&attempt->sent[step_client_index(step)]);
-    const struct step *expecting = step;
-    bool matches = value->kind != VALUE_ERROR && value->kind != VALUE_FAILURE;
+    bool is_acceptable = bind_reply(run, step, value);
+    bool can_retry = step->duration_us != 0;
 
-    if (step->expect.kind == EXPECT_BLOCKED)
-        expecting = find_reply_reading_step(run, step);
-    if (expecting->expect.kind == EXPECT_VALUE) {
-        matches = pattern_matches(&expecting->expect.pattern, value, &run->vars);
-        if (!matches) {
-            bind_vars(&run->vars, &expecting->expect.pattern, value);
-            /* Match again with the new bindings, so that a `within` step does not keep retrying. */
-            matches = pattern_matches(&expecting->expect.pattern, value, &run->vars);
-        }
-    }
     for (size_t i = 0; i < ARRAY_LEN(recorders); i++)
         if (command != NULL && is_command(command, recorders[i].name))
             recorders[i].record(attempt, command, value);
+
     attempt->has_value = true;
-    return matches || step->duration_us == 0;
+    return is_acceptable || !can_retry;
 }
 
+/* Runs a step and tolerates its failure, which is the expected result of many faults. */
 static void send_step(struct attempt *attempt, const struct step *step)
 {
     struct run *run = &attempt->run;
     int client = step_client_index(step);
     int64_t start_us = run_now_us(run);
 
-    if (client >= 0 && !(step->kind->flags & STEP_COLLECTS))
+    if (client >= 0 && !collects_reply(step))
         note_sent_command(attempt, step);
     attempt->started |= client_index_to_mask(client);
     record_processed_jobs(attempt, step);
+
     attempt->has_value = false;
     step->kind->run(run, step);
-    if (run->has_failed && !attempt->has_value) { /* the connection was lost or the reply timed out */
+
+    /* If the connection was lost or the reply timed out, unset the step's variables and abandon the call. */
+    if (run->has_failed && !attempt->has_value) {
+        bool has_made_call = run_now_us(run) > start_us;
+
         if (step->expect.kind == EXPECT_VALUE)
             bind_vars(&run->vars, &step->expect.pattern, NULL);
+
         if (step->kind->subject == STEP_NODE)
             client_close(&run->clients[client]);
-        else if (client >= 0 && run_now_us(run) > start_us) /* if no time passed, no call was made */
+        else if (client >= 0 && has_made_call)
             record_aborted_work_call(attempt, client);
     }
+
+    /* Only a livelock ends the run. */
     run->has_failed = run->is_livelocked;
 }
 
+/* Runs a step with the arguments that are usable in this run, or skips it if it needs any of the others. */
 static void try_send_step(struct attempt *attempt, const struct step *step)
 {
-    struct words *words = &attempt->subject->scenario->steps[step - attempt->run.scenario->steps].words;
-    struct words all = *words, usable = {0};
+    struct run *run = &attempt->run;
+    struct step *writable = &attempt->subject->scenario->steps[get_step_index(attempt, step)];
+    struct words all = step->words;
+    struct words usable = {0};
 
-    arena_fini(&attempt->run.arena);
-    usable.list = arena_new(&attempt->run.arena, all.count, sizeof(*usable.list));
-    attempt->run.step = step;
-    if (filter_arguments(attempt, step, &usable)) {
-        *words = usable;
-        send_step(attempt, step);
-        *words = all;
-    }
+    arena_fini(&run->arena); /* free the previous step's temporary data */
+    run->step = step;
+
+    usable.list = arena_new(&run->arena, all.count, sizeof(*usable.list));
+    if (!filter_arguments(attempt, step, &usable))
+        return;
+
+    /* Steps are identified by their address, so the arguments are replaced in place and then restored. */
+    writable->words = usable;
+    send_step(attempt, step);
+    writable->words = all;
 }
 
 /* Reads the replies to blocked commands that completed earlier than in the baseline run. */
@@ -378,23 +493,28 @@ static void apply_step(struct mockd *cluster, const char *line)
     mockd_step_free(step);
 }
 
-static void inject_faults(struct attempt *attempt, int step)
+/* Injects or schedules the faults that belong to the step with this index. */
+static void inject_faults(struct attempt *attempt, int step_index)
 {
     for (size_t i = 0; i < attempt->fault_count; i++) {
         const struct injection *injection = &attempt->injections[i];
-        struct buffer line = {0};
 
-        if (injection->step != step)
+        if (injection->step != step_index)
             continue;
+
+        /* Replies that arrived before the fault must not be affected by it. */
         run_wait(&attempt->run, 0, NULL, NULL);
-        collect_early_replies(attempt); /* read replies that arrived before the fault */
+        collect_early_replies(attempt);
+
         if (injection->client >= 0) {
             kill_client(attempt, injection);
-            continue;
+        } else {
+            struct buffer line = {0};
+
+            injection_format(injection, attempt->subject->scenario->cluster.nodes, &line);
+            apply_step(attempt->run.target->mock, line.data);
+            buffer_fini(&line);
         }
-        injection_format(injection, attempt->subject->scenario->cluster.nodes, &line);
-        apply_step(attempt->run.target->mock, line.data);
-        buffer_fini(&line);
     }
 }
 
@@ -406,47 +526,71 @@ static int64_t elapsed_us(const struct run *run)
 /* Starts a top-level step and injects its faults. An entire `repeat` block counts as one step. */
 static void start_step(struct attempt *attempt, int index)
 {
-    const struct scenario *scenario = attempt->run.scenario;
-    const struct line_kind *kind = scenario->steps[index].kind;
+    const struct step *step = &attempt->run.scenario->steps[index];
+    bool is_repeat = step->end != 0;
 
-    attempt->now =
-        (struct injection_point){.target = TARGET_CLIENT,
-                                 .step = index,
-                                 .at_us = elapsed_us(&attempt->run),
-                                 .is_command = kind->subject != STEP_BARE || scenario->steps[index].end != 0,
-                                 .clients = attempt->started & ~attempt->dead};
+    attempt->now = (struct injection_point){
+        .target = TARGET_CLIENT,
+        .step = index,
+        .at_us = elapsed_us(&attempt->run),
+        .is_command = step->kind->subject != STEP_BARE || is_repeat,
+        .clients = attempt->started & ~attempt->dead,
+    };
     if (attempt->points != NULL)
         injection_points_add(attempt->points, &attempt->now);
+
     inject_faults(attempt, index);
 }
 
+/* Runs the cluster until it is idle, without advancing its clock, unless the step only reads a reply. */
+static void settle_before_step(struct run *run, const struct step *step)
+{
+    if (!collects_reply(step))
+        run_wait(run, 0, NULL, NULL);
+}
+
+/* Replaces the runner's handling of a step. Injects the step's faults, and then runs the step unless it no
+ * longer applies. Returns false if the run cannot continue. */
 static bool run_step(struct run *run, const struct step *step)
 {
     struct attempt *attempt = (struct attempt *)run;
-    size_t index = (size_t)(step - run->scenario->steps);
-    bool collects = (step->kind->flags & STEP_COLLECTS) != 0;
+    const bool *kept = attempt->subject->kept;
+    size_t index = get_step_index(attempt, step);
+    bool is_repeat = step->end != 0;
+    bool is_client_dead;
 
     if (step->kind->run == NULL)
         return true;
-    if (!collects)
-        run_wait(run, 0, NULL, NULL);
-    if (attempt->depth == 0 && index < attempt->subject->end)
-        start_step(attempt, (int)index);
-    if (index < attempt->subject->end && attempt->subject->kept != NULL && !attempt->subject->kept[index])
-        return true;
-    if (!collects)
-        run_wait(run, 0, NULL, NULL);
-    if (step->end != 0) {
+
+    settle_before_step(run, step);
+    if (!is_drain_step(attempt, step)) {
+        if (attempt->depth == 0)
+            start_step(attempt, (int)index);
+
+        /* A step that was removed to shorten a reproducer still has its faults injected. */
+        if (kept != NULL && !kept[index])
+            return true;
+    }
+    settle_before_step(run, step); /* let the faults take effect */
+
+    if (is_repeat) {
         attempt->depth++;
         step->kind->run(run, step);
         attempt->depth--;
         return !run->has_failed;
     }
-    if (!collects)
+
+    if (collects_reply(step)) {
+        const struct run_client *client = &run->clients[step->client];
+
+        if (client->blocked == NULL && !client->is_raw)
+            return true; /* the reply was already read, or the command was never sent */
+    } else {
         collect_early_replies(attempt);
-    if (collects && run->clients[step->client].blocked == NULL && !run->clients[step->client].is_raw)
-        return true; /* the reply was already read, or the command was never sent */
-    if ((attempt->dead & client_index_to_mask(step_client_index(step))) == 0)
+    }
+
+    is_client_dead = (attempt->dead & client_index_to_mask(step_client_index(step))) != 0;
+    if (!is_client_dead)
         try_send_step(attempt, step);
     return !run->has_failed;
 }
@@ -476,6 +620,8 @@ static bool has_content(const struct ledger_job *job, struct bytes queue, struct
 static bool was_added_twice(const struct attempt *attempt, const struct ledger_job *job)
 {
     const struct baseline *baseline = attempt->subject->baseline;
+    struct bytes queue = buffer_bytes(&job->queue->name);
+    struct bytes body = ledger_job_body(job);
     size_t delivered = 0;
     size_t intended = 0;
 
@@ -484,8 +630,7 @@ static bool was_added_twice(const struct attempt *attempt, const struct ledger_j
             intended++;
 
     LIST_FOR_EACH (const struct ledger_job, other, &get_ledger(attempt)->jobs, in_list)
-        if (has_content(other, buffer_bytes(&job->queue->name), ledger_job_body(job)) &&
-            other->has_reached_client)
+        if (other->has_reached_client && has_content(other, queue, body))
             delivered++;
 
     /* A body that the baseline never added, such as one that contains a job ID, may be added once. */
@@ -559,25 +704,38 @@ static void record_baseline_jobs(const struct attempt *attempt)
 
 /* ---- Draining and recovery ---- */
 
-/* Returns a node that has a queued job, and sets $rest_queue to that job's queue. If no job is queued,
- * returns -1 and sets *next_us to the time of the next requeue, or to DISQ_NEVER. */
-static int find_queued_job(struct attempt *attempt, int64_t *next_us)
+/* Returns the index of the GETJOB step that drains a node. The node's ACKJOB step follows it. */
+static size_t get_drain_step_index(const struct attempt *attempt, int node)
+{
+    size_t first = attempt->subject->end + 1; /* skip the enclosing `repeat` step */
+
+    return first + DRAIN_STEPS_PER_NODE * (size_t)node;
+}
+
+/* Returns a reachable node that has a queued job, and sets $rest_queue to that job's queue. If there is none,
+ * returns -1 and sets *next_requeue_us to the time of the next requeue, or to DISQ_NEVER. */
+static int find_queued_job(struct attempt *attempt, int64_t *next_requeue_us)
 {
     const struct mockd *mock = attempt->run.target->mock;
-    struct mockd_node node;
 
-    *next_us = DISQ_NEVER;
+    *next_requeue_us = DISQ_NEVER;
     for (int i = 0; i < mockd_node_count(mock); i++) {
         struct mockd_job job = {0};
+        struct mockd_node node;
 
         mockd_inspect_node(mock, i, &node);
-        while (!node.is_frozen && !node.is_refusing && mockd_next_job(mock, i, &job)) {
+        if (node.is_frozen || node.is_refusing)
+            continue;
+
+        while (mockd_next_job(mock, i, &job)) {
+            bool will_requeue = strcmp(job.state, "active") == 0 && job.requeued_at_us >= 0;
+
             if (strcmp(job.state, "queued") == 0) {
                 set_var(&attempt->run.vars, rest_queue, (struct bytes){job.queue.data, job.queue.size});
                 return i;
             }
-            if (strcmp(job.state, "active") == 0 && job.requeued_at_us >= 0 && job.requeued_at_us < *next_us)
-                *next_us = job.requeued_at_us;
+            if (will_requeue && job.requeued_at_us < *next_requeue_us)
+                *next_requeue_us = job.requeued_at_us;
         }
     }
     return -1;
@@ -587,32 +745,41 @@ static int find_queued_job(struct attempt *attempt, int64_t *next_us)
 static void drain_jobs(struct attempt *attempt)
 {
     struct run *run = &attempt->run;
-    int64_t next_us;
+    int tries = 0; /* iterations since the last delivery, including the one that made it */
 
-    for (int tries = 0; tries < DRAIN_TRIES_MAX && !run->has_failed; tries++) {
-        int node = find_queued_job(attempt, &next_us);
-        size_t step = attempt->subject->end + 1 + 2 * (size_t)node; /* skip the `repeat` step */
+    while (tries < DRAIN_TRIES_MAX && !run->has_failed) {
         uint64_t previous_deliveries = attempt->deliveries;
+        int64_t next_requeue_us;
+        int node = find_queued_job(attempt, &next_requeue_us);
 
-        if (node >= 0)
-            run_steps(run, step, step + 2);
-        else if (next_us == DISQ_NEVER)
-            break;
-        else
-            run_wait(run, next_us > run_now_us(run) ? next_us - run_now_us(run) : 1000, NULL, NULL);
+        if (node >= 0) {
+            size_t getjob = get_drain_step_index(attempt, node);
+
+            run_steps(run, getjob, getjob + DRAIN_STEPS_PER_NODE);
+        } else if (next_requeue_us != DISQ_NEVER) {
+            int64_t wait_us = next_requeue_us - run_now_us(run);
+
+            run_wait(run, wait_us > 0 ? wait_us : OVERDUE_WAIT_US, NULL, NULL);
+        } else {
+            return;
+        }
+
         if (attempt->deliveries > previous_deliveries)
             tries = 0;
+        tries++;
     }
 }
 
+/* Heals the network, restarts crashed nodes and thaws frozen ones, then lets the cluster run briefly. */
 static void repair_cluster(struct attempt *attempt)
 {
     struct mockd *mock = attempt->run.target->mock;
-    struct mockd_node node;
 
     apply_step(mock, "heal");
+
     for (int i = 0; i < mockd_node_count(mock); i++) {
         bool is_up = mockd_node_is_up(mock, i);
+        struct mockd_node node;
         char line[24];
 
         mockd_inspect_node(mock, i, &node);
@@ -621,34 +788,42 @@ static void repair_cluster(struct attempt *attempt)
         snprintf(line, sizeof(line), "%s %s", is_up ? "thaw" : "restart", mockd_node_name(mock, i));
         apply_step(mock, line);
     }
+
     run_wait(&attempt->run, attempt->run.target->probe_us, NULL, NULL);
 }
 
 /* If a job is lost, sends a GETJOB to its queue, so that the transcript ends with the empty reply. */
 static void show_lost_job(struct attempt *attempt)
 {
+    size_t getjob = get_drain_step_index(attempt, 0);
+
     LIST_FOR_EACH (const struct ledger_job, job, &get_ledger(attempt)->jobs, in_list) {
         if (!is_job_lost(attempt, job))
             continue;
         set_var(&attempt->run.vars, rest_queue, buffer_bytes(&job->queue->name));
-        run_steps(&attempt->run, attempt->subject->end + 1, attempt->subject->end + 2);
+        run_steps(&attempt->run, getjob, getjob + 1);
         return;
     }
 }
 
+/* Records the injection points for the cluster's current event. */
 static void on_event(void *ctx, const char *line)
 {
     struct attempt *attempt = ctx;
-    struct injection_point now = attempt->now;
+    int64_t step_start_us = attempt->now.at_us;
+    struct injection_point point = attempt->now;
     struct mockd_event event;
 
+    /* Ignore events after recording has stopped, and while the cluster is being created or destroyed. */
     if (attempt->points == NULL || attempt->run.scenario == NULL)
         return;
-    now.target = TARGET_NODE;
-    now.after_us = elapsed_us(&attempt->run) - now.at_us;
-    now.at_us += now.after_us;
+
+    point.target = TARGET_NODE;
+    point.at_us = elapsed_us(&attempt->run);
+    point.after_us = point.at_us - step_start_us;
+
     mockd_inspect_event(attempt->run.target->mock, &event);
-    injection_points_add_event(attempt->points, &event, now);
+    injection_points_add_event(attempt->points, &event, point);
 }
 
 static void save_transcript(struct attempt *attempt)
@@ -659,42 +834,77 @@ static void save_transcript(struct attempt *attempt)
     *attempt->script = mockd_transcript(attempt->run.target->mock);
 }
 
-/* Runs the scenario plus an empty step for late faults, then drains jobs before and after recovery. */
+/* Waits for each timed fault to end and for each other delayed fault to start, draining jobs after each. */
+static void wait_for_pending_faults(struct attempt *attempt)
+{
+    for (size_t i = 0; i < attempt->fault_count; i++) {
+        const struct injection *injection = &attempt->injections[i];
+        bool is_timed = injection->duration_us != INJECTION_UNTIMED;
+        int64_t left_us = injection->at_us - elapsed_us(&attempt->run);
+
+        if (!is_timed && injection->after_us == 0)
+            continue; /* the fault was applied at the start of its step */
+        if (is_timed)
+            left_us += injection->duration_us;
+
+        if (left_us >= 0) {
+            run_wait(&attempt->run, left_us + 1, NULL, NULL);
+            drain_jobs(attempt);
+        }
+    }
+}
+
+/* Runs the scenario with its faults, then drains the remaining jobs before and after repairing the
+ * cluster. */
 static void run_and_drain_scenario(struct attempt *attempt)
 {
     struct run *run = &attempt->run;
-    enum job_outcome outcome;
+    enum job_outcome outcome_before_repair;
 
     run_steps(run, 0, attempt->subject->end);
     run_wait(run, 0, NULL, NULL);
+
+    /* An extra, empty step holds the faults that are injected after the last real one. */
     start_step(attempt, (int)attempt->subject->end);
     run_wait(run, run->target->probe_us, NULL, NULL); /* let the last ACKJOB reach the other nodes */
     drain_jobs(attempt);
-    /* Wait for delayed faults to start and for timed faults to end before repairing the cluster. */
-    for (size_t i = 0; i < attempt->fault_count; i++) {
-        const struct injection *injection = &attempt->injections[i];
-        int64_t left_us = injection->at_us - elapsed_us(run);
+    wait_for_pending_faults(attempt);
 
-        if (injection->duration_us < INT64_MAX)
-            left_us += injection->duration_us;
-        else if (injection->after_us == 0)
-            continue;
-        if (left_us < 0)
-            continue;
-        run_wait(run, left_us + 1, NULL, NULL);
-        drain_jobs(attempt);
-    }
-    attempt->points = NULL;
+    attempt->points = NULL; /* no fault is injected during the repair */
     save_transcript(attempt);
     if (attempt->fault_count == 0)
         return;
-    outcome = worst_outcome(attempt);
+
+    outcome_before_repair = worst_outcome(attempt);
     repair_cluster(attempt);
     drain_jobs(attempt);
     show_lost_job(attempt);
-    if (worst_outcome(attempt) != outcome ||
-        outcome == JOB_OUTCOME_LOST) /* include the recovery in the transcript */
+
+    /* The transcript includes the repair only if it changed the outcome or failed to recover a lost job. */
+    if (worst_outcome(attempt) != outcome_before_repair || outcome_before_repair == JOB_OUTCOME_LOST)
         save_transcript(attempt);
+}
+
+/* Creates the scenario's cluster, with the tracking and recording that the attempt needs. */
+static struct target *create_cluster(struct attempt *attempt)
+{
+    struct mockd_options options = attempt->subject->scenario->cluster;
+    struct buffer error = {0};
+    struct target *target;
+
+    options.track_jobs = true;
+    if (attempt->script != NULL)
+        options.record = true;
+    options.on_event = attempt->points != NULL ? on_event : NULL;
+    options.event_ctx = attempt;
+
+    /* The options are valid, because the scenario has already passed with them. */
+    target = target_mock_new(&options, false, &error);
+    assert(target != NULL);
+
+    /* Every job is judged at the end of the run, so the ledger must not forget any. */
+    mockd_ledger(target->mock)->closed_jobs_max = SIZE_MAX;
+    return target;
 }
 
 enum job_outcome attempt_run(const struct test_scenario *subject, const struct injection *injections,
@@ -707,26 +917,20 @@ enum job_outcome attempt_run(const struct test_scenario *subject, const struct i
                               .fault_count = count,
                               .points = points,
                               .script = script};
-    struct mockd_options options = scenario->cluster;
-    struct target *target;
+    bool is_first_baseline_run = count == 0 && subject->baseline->job_count == 0;
+    struct target *target = create_cluster(&attempt);
     enum job_outcome outcome;
 
-    options.track_jobs = true;
-    options.record |= script != NULL; /* may already be set for `expect` steps */
-    options.on_event = points != NULL ? on_event : NULL;
-    options.event_ctx = &attempt;
-    target = target_mock_new(&options, false, &(struct buffer){0});
-    mockd_ledger(target->mock)->closed_jobs_max = SIZE_MAX;
     attempt.sent = xcalloc(scenario->client_count, sizeof(*attempt.sent));
-
     run_init(&attempt.run, scenario, target);
+
     run_and_drain_scenario(&attempt);
-    if (count == 0 && subject->baseline->job_count == 0)
+    if (is_first_baseline_run)
         record_baseline_jobs(&attempt);
     outcome = worst_outcome(&attempt);
 
     run_fini(&attempt.run);
-    attempt.run.scenario = NULL;
+    attempt.run.scenario = NULL; /* makes on_event ignore the shutdown */
     target_free(target);
     for (size_t i = 0; i < scenario->client_count; i++)
         free(attempt.sent[i].unanswered);

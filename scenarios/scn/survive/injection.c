@@ -38,48 +38,71 @@ void injection_points_add(struct injection_points *points, const struct injectio
     points->list[points->count++] = *point;
 }
 
+static bool is_same_traffic(const struct injection_point *a, const struct injection_point *b)
+{
+    if (a->target != b->target)
+        return false;
+    return strcmp(a->from, b->from) == 0 && strcmp(a->to, b->to) == 0 && strcmp(a->type, b->type) == 0;
+}
+
+/* Numbers a message or request among the identical ones that a fault aimed at it would also match. A request
+ * fault is armed at the start of the step, whereas a message fault is armed just before the message. */
 static void set_occurrence_number(const struct injection_points *points, struct injection_point *point)
 {
     point->count = 1;
-    for (size_t i = points->count; i > 0 && points->list[i - 1].step == point->step; i--) {
-        const struct injection_point *other = &points->list[i - 1];
+    for (size_t i = points->count; i > 0; i--) {
+        const struct injection_point *earlier = &points->list[i - 1];
 
-        if (other->target == point->target && strcmp(other->from, point->from) == 0 &&
-            strcmp(other->to, point->to) == 0 && strcmp(other->type, point->type) == 0 &&
-            (point->target == TARGET_REQUEST || other->after_us == point->after_us))
+        if (earlier->step != point->step)
+            break;
+        if (!is_same_traffic(earlier, point))
+            continue;
+        if (point->target == TARGET_REQUEST || earlier->after_us == point->after_us)
             point->count++;
     }
 }
 
+/* Returns true if there is already a point for node faults at the same time and in the same step. */
 static bool has_node_injection_point(const struct injection_points *points, const struct injection_point *now)
 {
-    for (size_t i = points->count; i > 0 && points->list[i - 1].at_us == now->at_us; i--)
-        if (points->list[i - 1].target == TARGET_NODE && points->list[i - 1].step == now->step)
+    for (size_t i = points->count; i > 0; i--) {
+        const struct injection_point *earlier = &points->list[i - 1];
+
+        if (earlier->at_us != now->at_us)
+            break;
+        if (earlier->target == TARGET_NODE && earlier->step == now->step)
             return true;
+    }
     return false;
 }
 
 void injection_points_add_event(struct injection_points *points, const struct mockd_event *event,
                                 struct injection_point now)
 {
+    struct injection_point point = now;
+
     if (event->kind == MOCKD_EVENT_OTHER)
         return;
+
+    /* A message or a request can itself be the target of a fault. */
     if (event->kind == MOCKD_EVENT_SENT) {
-        now.target = TARGET_MESSAGE;
-        snprintf(now.from, sizeof(now.from), "%s", event->from);
-        snprintf(now.to, sizeof(now.to), "%s", event->node);
-        snprintf(now.type, sizeof(now.type), "%s", event->word);
+        point.target = TARGET_MESSAGE;
+        snprintf(point.from, sizeof(point.from), "%s", event->from);
+        snprintf(point.to, sizeof(point.to), "%s", event->node);
+        snprintf(point.type, sizeof(point.type), "%s", event->word);
+        set_occurrence_number(points, &point);
+        injection_points_add(points, &point);
     } else if (event->kind == MOCKD_EVENT_REQUEST) {
-        now.target = TARGET_REQUEST;
-        snprintf(now.from, sizeof(now.from), "%s", event->node);
+        point.target = TARGET_REQUEST;
+        snprintf(point.from, sizeof(point.from), "%s", event->node);
+        set_occurrence_number(points, &point);
+        injection_points_add(points, &point);
     }
-    if (now.target != TARGET_NODE) {
-        set_occurrence_number(points, &now);
-        injection_points_add(points, &now);
-    }
-    now.target = TARGET_NODE;
-    if (!has_node_injection_point(points, &now))
-        injection_points_add(points, &now);
+
+    /* A node can fail after any event, but simultaneous events need only one point. */
+    point.target = TARGET_NODE;
+    if (!has_node_injection_point(points, &point))
+        injection_points_add(points, &point);
 }
 
 /* ---- Durations ---- */
@@ -96,16 +119,22 @@ struct durations durations_new(const struct injection *injection, const struct i
     struct durations durations = {0};
     int64_t last_us = 0;
 
+    /* End the fault 1 us before and 1 us after each event that occurs while it is active. */
     for (size_t i = 0; i < points->count; i++) {
-        int64_t after_us = points->list[i].at_us - injection->at_us;
+        int64_t event_us = points->list[i].at_us - injection->at_us;
+        const int64_t candidates_us[] = {event_us - 1, event_us + 1};
 
-        for (int64_t us = after_us - 1; us <= after_us + 1; us += 2) {
-            if (us <= last_us || us >= injection->duration_us)
-                continue;
-            durations_add(&durations, us);
-            last_us = us;
+        for (size_t k = 0; k < ARRAY_LEN(candidates_us); k++) {
+            int64_t duration_us = candidates_us[k];
+
+            /* The points are chronological, so comparing with the last duration eliminates duplicates. */
+            if (duration_us > last_us && duration_us < injection->duration_us) {
+                durations_add(&durations, duration_us);
+                last_us = duration_us;
+            }
         }
     }
+
     durations_add(&durations, injection->duration_us);
     return durations;
 }
@@ -114,20 +143,28 @@ struct durations durations_new(const struct injection *injection, const struct i
 
 void injection_format(const struct injection *injection, int nodes, struct buffer *line)
 {
-    char name[NODE_NAME_SIZE], isolated[NODE_NAME_SIZE];
+    char isolated[NODE_NAME_SIZE];
 
     if (injection->after_us > 0) {
         buffer_add_text(line, "after ");
         duration_print(injection->after_us, line);
         buffer_add_char(line, ' ');
     }
+
     buffer_add_text(line, injection->line);
-    for (int i = 0; i < nodes && sscanf(injection->line, "partition %7s", isolated) == 1; i++) {
-        node_name_format(i, name);
-        if (strcmp(name, isolated) != 0)
-            buffer_printf(line, " %s", name);
+
+    /* A partition is stored as "partition A |". All other nodes go on the far side. */
+    if (sscanf(injection->line, "partition %7s", isolated) == 1) {
+        for (int i = 0; i < nodes; i++) {
+            char name[NODE_NAME_SIZE];
+
+            node_name_format(i, name);
+            if (strcmp(name, isolated) != 0)
+                buffer_printf(line, " %s", name);
+        }
     }
-    if (injection->duration_us < INT64_MAX) {
+
+    if (injection->duration_us != INJECTION_UNTIMED) {
         buffer_add_text(line, " for ");
         duration_print(injection->duration_us, line);
     }
@@ -151,41 +188,66 @@ struct injection_builder {
     unsigned kinds;
 };
 
-/* Adds a fault with a printf-style step text, if its kind is enabled. Adds timed faults once per duration. */
+static bool is_enabled(const struct injection_builder *builder, int kind)
+{
+    return (builder->kinds & (1u << kind)) != 0;
+}
+
+static void add_injection(struct injection_list *injections, const struct injection *injection)
+{
+    injections->list =
+        arena_grow(&injections->arena, injections->list, injections->count, sizeof(*injection));
+    injections->list[injections->count++] = *injection;
+}
+
+/* Adds a fault that is armed `after_us` after the start of the point's step, if its kind is enabled. A timed
+ * fault is added once per duration. The remaining arguments give the text of the step, as for printf. */
 static __attribute__((format(printf, 5, 6))) void emit(struct injection_builder *builder, int kind,
                                                        const struct injection_point *point, int64_t after_us,
                                                        const char *format, ...)
 {
-    bool is_timed = injection_kinds[kind].is_timed;
-    struct injection_list *injections = &builder->injections;
+    int64_t step_start_us = point->at_us - point->after_us;
+    struct injection injection = {.kind = kind, .step = point->step, .after_us = after_us, .client = -1};
     va_list args;
 
-    for (size_t i = 0; i < (is_timed ? builder->durations->count : 1) && (builder->kinds & 1u << kind) != 0;
-         i++) {
-        struct injection injection = {.kind = kind, .step = point->step, .after_us = after_us, .client = -1};
+    if (!is_enabled(builder, kind))
+        return;
 
-        injection.at_us = point->at_us + (point->target == TARGET_REQUEST ? 0 : after_us - point->after_us);
-        injection.duration_us = is_timed ? builder->durations->list_us[i] : INT64_MAX;
-        va_start(args, format);
-        vsnprintf(injection.line, sizeof(injection.line), format, args);
-        va_end(args);
-        injections->list =
-            arena_grow(&injections->arena, injections->list, injections->count, sizeof(injection));
-        injections->list[injections->count++] = injection;
+    /* A request fault is armed in advance, but has no effect until the request arrives. */
+    injection.at_us = point->target == TARGET_REQUEST ? point->at_us : step_start_us + after_us;
+
+    va_start(args, format);
+    vsnprintf(injection.line, sizeof(injection.line), format, args);
+    va_end(args);
+
+    if (!injection_kinds[kind].is_timed) {
+        injection.duration_us = INJECTION_UNTIMED;
+        add_injection(&builder->injections, &injection);
+        return;
+    }
+    for (size_t i = 0; i < builder->durations->count; i++) {
+        injection.duration_us = builder->durations->list_us[i];
+        add_injection(&builder->injections, &injection);
     }
 }
 
+/* Adds every kind of node fault for every node, `after_us` after the start of the point's step. */
 static void emit_node_faults(struct injection_builder *builder, const struct injection_point *point,
                              int64_t after_us)
 {
-    char name[NODE_NAME_SIZE];
+    int node_count = builder->scenario->cluster.nodes;
 
-    for (int i = 0; i < builder->scenario->cluster.nodes; i++) {
-        node_name_format(i, name);
-        for (int kind = 0; kind < INJECTION_KIND_COUNT; kind++)
-            if (injection_kinds[kind].target == TARGET_NODE &&
-                (kind != PARTITION || builder->scenario->cluster.nodes > 1))
-                emit(builder, kind, point, after_us, injection_kinds[kind].step, name); /* NOLINT */
+    for (int node = 0; node < node_count; node++) {
+        char name[NODE_NAME_SIZE];
+
+        node_name_format(node, name);
+        for (int kind = 0; kind < INJECTION_KIND_COUNT; kind++) {
+            if (injection_kinds[kind].target != TARGET_NODE)
+                continue;
+            if (kind == PARTITION && node_count == 1)
+                continue;
+            emit(builder, kind, point, after_us, injection_kinds[kind].step, name); /* NOLINT */
+        }
     }
 }
 
@@ -196,10 +258,13 @@ static void emit_message_faults(struct injection_builder *builder, const struct 
     int64_t after_us = point->after_us > 0 ? point->after_us - 1 : 0;
     char times[16] = "";
 
+    /* To reach the Nth of several simultaneous messages, `drop` has to discard the first N. */
     if (point->count > 1)
         snprintf(times, sizeof(times), " x%u", point->count);
     emit(builder, MESSAGE_LOST, point, after_us, "drop %s->%s %s%s", point->from, point->to, point->type,
          times);
+
+    /* `hold` delays everything on the link, so the fault for the first message covers the others. */
     if (point->count == 1)
         emit(builder, MESSAGE_LATE, point, after_us, "hold %s->%s", point->from, point->to);
 }
@@ -215,13 +280,22 @@ static void emit_request_faults(struct injection_builder *builder, const struct 
     emit(builder, DISCONNECT, point, 0, "fault %s%s : execute-then reset", point->from, after);
 }
 
+/* Adds a fault that kills each client that is running at the point. */
 static void emit_client_faults(struct injection_builder *builder, const struct injection_point *point)
 {
-    for (int i = 0; i < (int)builder->scenario->client_count && i < INJECTION_CLIENTS_MAX; i++) {
-        if ((point->clients & 1u << i) == 0 || (builder->kinds & 1u << CLIENT_KILLED) == 0)
+    const struct scenario *scenario = builder->scenario;
+    struct injection_list *injections = &builder->injections;
+
+    if (!is_enabled(builder, CLIENT_KILLED))
+        return;
+
+    for (int i = 0; i < (int)scenario->client_count && i < INJECTION_CLIENTS_MAX; i++) {
+        bool is_running = (point->clients & (1u << i)) != 0;
+
+        if (!is_running)
             continue;
-        emit(builder, CLIENT_KILLED, point, 0, "%s close", builder->scenario->clients[i].name.data);
-        builder->injections.list[builder->injections.count - 1].client = i;
+        emit(builder, CLIENT_KILLED, point, 0, "%s close", scenario->clients[i].name.data);
+        injections->list[injections->count - 1].client = i; /* the fault that was just added */
     }
 }
 
@@ -235,16 +309,23 @@ struct injection_list injection_list_new(const struct injection_points *points,
         const struct injection_point *point = &points->list[i];
 
         builder.injections.points[point->target]++;
-        if (point->target == TARGET_NODE)
-            emit_node_faults(&builder, point, point->after_us + 1);
-        else if (point->target == TARGET_MESSAGE)
+        switch (point->target) {
+        case TARGET_NODE:
+            emit_node_faults(&builder, point, point->after_us + 1); /* just after the event */
+            break;
+        case TARGET_MESSAGE:
             emit_message_faults(&builder, point);
-        else if (point->target == TARGET_REQUEST)
+            break;
+        case TARGET_REQUEST:
             emit_request_faults(&builder, point);
-        else if (point->is_command)
-            emit_node_faults(&builder, point, 0);
-        if (point->target == TARGET_CLIENT)
+            break;
+        case TARGET_CLIENT:
+            /* The point is the start of a step, so a node can also fail just before its command. */
+            if (point->is_command)
+                emit_node_faults(&builder, point, 0);
             emit_client_faults(&builder, point);
+            break;
+        }
     }
     return builder.injections;
 }

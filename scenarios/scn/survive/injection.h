@@ -24,12 +24,15 @@ struct injection_kind {
 enum { INJECTION_KIND_COUNT = 9 };
 extern const struct injection_kind injection_kinds[INJECTION_KIND_COUNT];
 
+/* The duration of a fault that lasts until the cluster is repaired. */
+#define INJECTION_UNTIMED INT64_MAX
+
 struct injection {
     int kind;            /* index into injection_kinds */
     int step;            /* index of the scenario step before which the fault is scheduled */
     int64_t after_us;    /* delay from the start of that step, or 0 to inject immediately */
     int64_t at_us;       /* injection time, relative to the start of the scenario */
-    int64_t duration_us; /* duration, or INT64_MAX to last until the cluster is repaired */
+    int64_t duration_us; /* duration, or INJECTION_UNTIMED */
     int client;          /* index of the client to kill, or -1 */
     char line[80];       /* step text such as "crash A", which injection_format completes */
 };
@@ -54,7 +57,8 @@ struct injection_point {
     int step;                     /* index of the scenario step that was running */
     int64_t after_us;             /* time since the start of that step */
     int64_t at_us;                /* time since the start of the scenario */
-    char from[8], to[8];          /* names of the sending and receiving nodes */
+    char from[8];                 /* name of the node that sends the message or receives the request */
+    char to[8];                   /* name of the node that receives the message */
     char type[12];                /* message type */
     unsigned count;   /* 1-based occurrence number of this message or request; see set_occurrence_number */
     bool is_command;  /* for TARGET_CLIENT, true if the step sends a command */
