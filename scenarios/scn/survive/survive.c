@@ -90,20 +90,28 @@ static int print_help(void)
     return 0;
 }
 
+/* Parses the command line. Prints an error and returns false if it is invalid. */
 static bool parse_options(struct survive_options *options, char **argv)
 {
-    int count = cli_parse(&cli, options, argv + 1, stderr);
+    int file_count = cli_parse(&cli, options, argv + 1, stderr);
 
-    options->file = argv[1];
-    if (count > 1)
-        fprintf(stderr, "scn: expected one scenario file, got %d\n", count);
-    else if (count == 0 && !options->show_help)
+    if (file_count > 1) {
+        fprintf(stderr, "scn: expected one scenario file, got %d\n", file_count);
+        return false;
+    }
+    if (file_count == 0 && !options->show_help) {
         fputs("scn: expected a scenario file; see scn survive --help\n", stderr);
-    else if (options->html != NULL && options->output_dir == NULL) {
+        return false;
+    }
+    if (options->html != NULL && options->output_dir == NULL) {
         fputs("scn: --html requires --output-dir DIR\n", stderr);
         return false;
     }
-    return count == 1 || (count == 0 && options->show_help);
+    if (file_count < 0)
+        return false; /* cli_parse has printed the error */
+
+    options->file = argv[1]; /* cli_parse has moved the operands to the front */
+    return true;
 }
 
 /* ---- Search ---- */
@@ -111,13 +119,15 @@ static bool parse_options(struct survive_options *options, char **argv)
 /* Atomically counts an outcome and records the lowest case `number` that produced it (see struct row). */
 static void count_outcome(struct row *row, enum job_outcome outcome, uint64_t number)
 {
-    uint64_t first = __atomic_load_n(&row->first[outcome], __ATOMIC_RELAXED);
+    uint64_t *first = &row->first[outcome];
+    uint64_t lowest = __atomic_load_n(first, __ATOMIC_RELAXED);
 
     __atomic_fetch_add(&row->count[outcome], 1, __ATOMIC_RELAXED);
-    while ((first == 0 || number < first) &&
-           !__atomic_compare_exchange_n(&row->first[outcome], &first, number, false, __ATOMIC_RELAXED,
-                                        __ATOMIC_RELAXED))
-        ;
+
+    /* If another worker gets there first, the exchange fails and loads that worker's number into `lowest`. */
+    while (lowest == 0 || number < lowest)
+        if (__atomic_compare_exchange_n(first, &lowest, number, false, __ATOMIC_RELAXED, __ATOMIC_RELAXED))
+            break;
 }
 
 /* Returns the faults that can follow `first`, using the injection points of a run in which `first` is
@@ -125,20 +135,26 @@ static void count_outcome(struct row *row, enum job_outcome outcome, uint64_t nu
 static struct injection_list find_injections(const struct search *search, const struct injection *first,
                                              const struct durations *durations)
 {
+    size_t fault_count = first != NULL ? 1 : 0;
     struct injection_points points = {0};
     struct injection_list injections;
     size_t kept = 0;
 
-    attempt_run(&search->subject, first, first != NULL, &points, NULL);
+    attempt_run(&search->subject, first, fault_count, &points, NULL);
     injections = injection_list_new(&points, search->subject.scenario, durations, search->options.kinds);
     arena_fini(&points.arena);
+    if (first == NULL)
+        return injections;
+
+    /* A pair in the opposite order is tested when the other fault comes first. */
     for (size_t i = 0; i < injections.count; i++)
-        if (first == NULL || injection_precedes(first, &injections.list[i]))
+        if (injection_precedes(first, &injections.list[i]))
             injections.list[kept++] = injections.list[i];
     injections.count = kept;
     return injections;
 }
 
+/* Returns every duration of a timed fault that can affect the result. `injection` has the longest one. */
 static struct durations find_durations(const struct search *search, const struct injection *injection)
 {
     struct injection_points points = {0};
@@ -150,70 +166,95 @@ static struct durations find_durations(const struct search *search, const struct
     return durations;
 }
 
-/* The test cases that share the same first fault. Each case consists of one or two faults. */
-struct cases {
-    struct arena arena; /* owns `list`; free with arena_fini */
-    struct injection (*list)[2];
+/* The faults that are injected in one run. */
+struct fault_case {
+    struct injection faults[2];
     size_t count;
 };
 
-static void add_fault_case(struct cases *cases, const struct injection *first, const struct injection *second)
+/* The test cases that share the same first fault. */
+struct cases {
+    struct arena arena; /* owns `list`; free with arena_fini */
+    struct fault_case *list;
+    size_t count;
+};
+
+static void add_fault_case(struct cases *cases, struct fault_case fault_case)
 {
     cases->list = arena_grow(&cases->arena, cases->list, cases->count, sizeof(*cases->list));
-    cases->list[cases->count][0] = *first;
-    if (second != NULL)
-        cases->list[cases->count][1] = *second;
-    cases->count++;
+    cases->list[cases->count++] = fault_case;
 }
 
+/* Adds a case for each fault that can follow `first`. */
+static void add_pair_cases(struct cases *cases, const struct search *search, const struct injection *first)
+{
+    struct injection_list followers = find_injections(search, first, &search->options.durations);
+
+    for (size_t i = 0; i < followers.count; i++)
+        add_fault_case(cases, (struct fault_case){.faults = {*first, followers.list[i]}, .count = 2});
+    arena_fini(&followers.arena);
+}
+
+/* Returns the cases that start with the fault at `index`. There is one case for each of its durations or,
+ * `with_pairs`, for each combination of a duration and a second fault. The order is deterministic. */
 static struct cases find_fault_cases(const struct search *search, uint64_t index, bool with_pairs)
 {
     struct injection first = search->injections.list[index];
+    const struct durations *durations = &search->options.durations;
     struct durations computed = {0};
-    const struct durations *given = &search->options.durations, *durations = &computed;
     struct cases cases = {0};
 
-    if (first.duration_us == INT64_MAX)
-        durations_add(&computed, INT64_MAX);
-    else if (with_pairs || !search->auto_durations)
-        durations = given;
-    else
+    if (first.duration_us == INJECTION_UNTIMED) {
+        durations_add(&computed, INJECTION_UNTIMED);
+        durations = &computed;
+    } else if (search->auto_durations && !with_pairs) {
         computed = find_durations(search, &first);
-    for (size_t i = 0; i < durations->count; i++) {
-        struct injection_list followers = {0};
+        durations = &computed;
+    }
 
+    for (size_t i = 0; i < durations->count; i++) {
         first.duration_us = durations->list_us[i];
         if (with_pairs)
-            followers = find_injections(search, &first, given);
+            add_pair_cases(&cases, search, &first);
         else
-            add_fault_case(&cases, &first, NULL);
-        for (size_t j = 0; j < followers.count; j++)
-            add_fault_case(&cases, &first, &followers.list[j]);
-        arena_fini(&followers.arena);
+            add_fault_case(&cases, (struct fault_case){.faults = {first}, .count = 1});
     }
+
     arena_fini(&computed.arena);
     return cases;
 }
 
-static int get_result_row_index(const struct injection pair[2], bool is_pair)
+static int get_result_row_index(const struct fault_case *fault_case)
 {
-    int kind = pair[0].kind, other = pair[1].kind;
-    int low = other < kind ? other : kind; /* both orders of a pair share one row */
+    int first = fault_case->faults[0].kind;
+    int second = fault_case->faults[1].kind;
 
-    return is_pair ? PAIRS + low * INJECTION_KIND_COUNT + other + kind - low : kind;
+    if (fault_case->count == 1)
+        return first;
+
+    /* Both orders of a pair share one row. */
+    if (first < second)
+        return PAIRS + first * INJECTION_KIND_COUNT + second;
+    return PAIRS + second * INJECTION_KIND_COUNT + first;
 }
 
+/* The task of a worker process. Runs all cases that start with the fault at `index` and counts their
+ * outcomes. */
 static bool run_fault_cases(void *ctx, uint64_t index)
 {
     const struct search *search = ctx;
     struct cases cases = find_fault_cases(search, index, search->has_pairs);
 
     for (size_t i = 0; i < cases.count; i++) {
+        const struct fault_case *fault_case = &cases.list[i];
+        uint64_t number = ((index + 1) << 32) | i; /* see struct row */
+        enum job_outcome outcome;
+
         process_pool_arm_watchdog();
-        count_outcome(&search->rows[get_result_row_index(cases.list[i], search->has_pairs)],
-                      attempt_run(&search->subject, cases.list[i], search->has_pairs ? 2 : 1, NULL, NULL),
-                      (index + 1) << 32 | i);
+        outcome = attempt_run(&search->subject, fault_case->faults, fault_case->count, NULL, NULL);
+        count_outcome(&search->rows[get_result_row_index(fault_case)], outcome, number);
     }
+
     arena_fini(&cases.arena);
     return true;
 }
@@ -233,10 +274,13 @@ static void on_crash(void *ctx, uint64_t index)
 
 void search_add_progress(const struct search *search, uint64_t tried, int64_t now_us, struct buffer *out)
 {
-    int64_t elapsed_us = now_us - search->pass_start_us, left = (int64_t)(search->injections.count - tried);
+    const int64_t second_us = 1000000;
+    int64_t elapsed_us = now_us - search->pass_start_us;
+    int64_t faults_left = (int64_t)(search->injections.count - tried);
+    int64_t left_us = elapsed_us * faults_left / (int64_t)tried;
 
     buffer_printf(out, "%" PRIu64 " of %zu faults, ", tried, search->injections.count);
-    text_add_duration(out, elapsed_us * left / (int64_t)tried / 1000000 * 1000000);
+    text_add_duration(out, left_us - left_us % second_us); /* whole seconds */
     buffer_add_text(out, " left");
 }
 
@@ -255,22 +299,26 @@ static void show_progress(void *ctx, uint64_t tried)
  * Returns false if no worker process could be started. */
 static bool search_run(struct search *search)
 {
-    int64_t duration_us = search->options.budget_us;
+    int64_t budget_us = search->options.budget_us;
     struct process_pool processes = {.count = search->options.jobs,
-                                     .deadline_us = duration_us > 0 ? search->start_us + duration_us : 0,
+                                     .deadline_us = budget_us > 0 ? search->start_us + budget_us : 0,
                                      .ctx = search,
                                      .run_task = run_fault_cases,
                                      .on_failure = on_crash,
                                      .on_progress = show_progress};
-    int64_t tried = 0;
+    int64_t started = 0;
 
     search->pass_start_us = real_now_us();
     if (search->injections.count > 0)
-        tried = process_pool_run(&processes, 0, search->injections.count - 1);
+        started = process_pool_run(&processes, 0, search->injections.count - 1);
+
     if (isatty(STDERR_FILENO))
-        fprintf(stderr, "\r%60s\r", "");
-    search->tried = tried > 0 ? (uint64_t)tried : 0;
-    return tried >= 0;
+        fprintf(stderr, "\r%60s\r", ""); /* erase the progress line */
+
+    if (started < 0)
+        return false;
+    search->tried = (uint64_t)started;
+    return true;
 }
 
 static void print_search_size(const struct injection_list *injections, const struct test_scenario *subject)
@@ -286,15 +334,27 @@ static void print_search_size(const struct injection_list *injections, const str
 size_t search_get_case(const struct search *search, int row, enum job_outcome outcome,
                        struct injection pair[2])
 {
-    uint64_t number = row >= 0 ? search->rows[row].first[outcome] : 0;
+    struct fault_case found;
     struct cases cases;
+    uint64_t number;
+    uint64_t fault_index;
+    uint64_t case_index;
 
+    if (row == BASELINE_ROW)
+        return 0;
+    number = search->rows[row].first[outcome];
     if (number == 0)
         return 0;
-    cases = find_fault_cases(search, (number >> 32) - 1, row >= PAIRS);
-    memcpy(pair, cases.list[number & UINT32_MAX], sizeof(*cases.list));
+
+    /* The workers record only the case's number (see struct row), so the case is generated again. */
+    fault_index = (number >> 32) - 1;
+    case_index = number & UINT32_MAX;
+    cases = find_fault_cases(search, fault_index, row >= PAIRS);
+    found = cases.list[case_index];
     arena_fini(&cases.arena);
-    return row >= PAIRS ? 2 : 1;
+
+    memcpy(pair, found.faults, sizeof(found.faults));
+    return found.count;
 }
 
 /* ---- Entry point ---- */
@@ -318,55 +378,71 @@ static const char *explain_empty_search(const struct search *search)
     return "no run added a job";
 }
 
-static int search_all_faults(struct search *search)
+/* Lists the faults to test, using the injection points of a fault-free run, and chooses their durations. */
+static void plan_search(struct search *search)
 {
     struct durations longest = {0};
-    bool ok;
 
     search->baseline_outcome = attempt_run(&search->subject, NULL, 0, NULL, NULL);
+
+    /* Each timed fault is listed once. The workers expand it into one case per duration. */
     durations_add(&longest, search->subject.long_us);
     search->injections = find_injections(search, NULL, &longest);
     arena_fini(&longest.arena);
+
+    /* Without --durations, single faults get computed durations, and pairs get a short and a long one. */
     if (search->options.durations.count == 0) {
         search->auto_durations = true;
         durations_add(&search->options.durations, search->subject.short_us);
         durations_add(&search->options.durations, search->subject.long_us);
     }
+}
+
+/* Tests all single faults and, if requested, all pairs. Reports the results and returns the exit status. */
+static int search_all_faults(struct search *search)
+{
+    plan_search(search);
     print_search_size(&search->injections, &search->subject);
-    ok = search_run(search);
-    if (ok && search->options.max_faults == 2 && search->tried == search->injections.count) {
-        search->has_pairs = true;
-        ok = search_run(search);
-    }
-    if (!ok)
+    if (!search_run(search))
         return EXIT_INVALID;
+
+    /* Pairs are tested only if the time budget was enough for all single faults. */
+    if (search->options.max_faults == 2 && search->tried == search->injections.count) {
+        search->has_pairs = true;
+        if (!search_run(search))
+            return EXIT_INVALID;
+    }
 
     if (!results_report(search))
         return EXIT_FAILED;
     if (!has_followed_a_job(search)) {
-        fflush(stdout);
+        fflush(stdout); /* keep the error below the table if both go to the same file */
         fprintf(stderr, "scn: no fault was tested, because %s\n", explain_empty_search(search));
         return EXIT_INVALID;
     }
     return EXIT_PASSED;
 }
 
+/* Loads the scenario, tests it and returns the exit status. */
 static int search_scenario_file(struct search *search)
 {
+    size_t rows_size = ROW_COUNT * sizeof(*search->rows);
     struct buffer error = {0};
     int code = EXIT_INVALID;
 
-    search->rows = shared_memory_new(ROW_COUNT * sizeof(*search->rows));
-    if (test_scenario_init(&search->subject, search->options.file, &error))
+    search->rows = shared_memory_new(rows_size);
+    if (test_scenario_init(&search->subject, search->options.file, &error)) {
         code = search_all_faults(search);
-    else {
+    } else {
         text_print(buffer_bytes(&error), stderr);
-        fputs(error.data[error.size - 1] == '\n' ? "" : "\n", stderr);
+        if (error.data[error.size - 1] != '\n')
+            fputc('\n', stderr);
     }
+
     buffer_fini(&error);
     arena_fini(&search->injections.arena);
     test_scenario_fini(&search->subject);
-    munmap(search->rows, ROW_COUNT * sizeof(*search->rows));
+    munmap(search->rows, rows_size);
     return code;
 }
 

@@ -12,6 +12,8 @@
 /* The results table has one row per fault kind, followed by one row per pair of kinds, starting at PAIRS. */
 enum { PAIRS = INJECTION_KIND_COUNT, ROW_COUNT = PAIRS + INJECTION_KIND_COUNT * INJECTION_KIND_COUNT };
 
+enum { BASELINE_ROW = -1 }; /* stands for the fault-free run wherever a row index is expected */
+
 struct survive_options {
     const char *file;
     uint64_t max_faults;
@@ -47,7 +49,7 @@ struct search {
 };
 
 /* Copies the faults of the row's earliest case with this outcome to `pair`. Returns the number of faults,
- * which is 0 if `row` is -1. */
+ * which is 0 for BASELINE_ROW. */
 size_t search_get_case(const struct search *search, int row, enum job_outcome outcome,
                        struct injection pair[2]);
 
