@@ -45,6 +45,11 @@ TEST_NO_FIXTURE(finds_error_before_test_runner_summary)
     assert_error("Error: no order - tea is gone\n", "Error: no order - tea is gone"); /* not a summary */
 }
 
+TEST_NO_FIXTURE(summary_line_with_empty_message_is_kept_whole)
+{
+    assert_error("FAILED test_x.py::test_orders - \n", "FAILED test_x.py::test_orders -");
+}
+
 TEST_NO_FIXTURE(finds_indented_error_message_in_test_output)
 {
     assert_error(

@@ -40,14 +40,19 @@ static bool matches_regex(struct bytes line, const char *pattern)
 /* Extracts the error message from a line. In a pytest summary, the message follows the test name. */
 static struct bytes extract_message(struct bytes line)
 {
-    const char *dash = memmem(line.data, line.size, " - ", 3);
+    static const char separator[] = " - ";
+    struct bytes text = bytes_trim(line);
+    const char *found;
 
-    line = bytes_trim(line);
-    if (line.size > 0 && line.data[line.size - 1] == ',') /* strip the separator after a list element */
-        line.size--;
-    if (bytes_has_prefix(line, "FAILED ") && dash != NULL)
-        return bytes_skip_prefix(line, (size_t)(dash + 3 - line.data));
-    return line;
+    if (text.size > 0 && text.data[text.size - 1] == ',') /* strip the comma after a list element */
+        text.size--;
+    if (!bytes_has_prefix(text, "FAILED "))
+        return text;
+
+    found = memmem(text.data, text.size, separator, strlen(separator));
+    if (found == NULL)
+        return text;
+    return bytes_skip_prefix(text, (size_t)(found - text.data) + strlen(separator));
 }
 
 /* Returns true if a line of output may contain an error message. */
