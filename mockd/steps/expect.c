@@ -157,22 +157,18 @@ static bool parse_argument(struct args *args, struct expect_step *expected)
     return args_parse_text(args, &expected->patterns[expected->pattern_count++]);
 }
 
-/* Rejects patterns that no valid request can match, as in `expect A ADDJOB mail x0`, which could never fail.
- */
-static bool check_arity(const struct args *args, const struct expect_step *expected)
+/* Rejects fewer patterns than the command has arguments. `expect A ADDJOB mail x0` reads as if it forbade
+ * adding to the queue, but it would pass whatever jobs the client added. Extra patterns are fine, because
+ * clients do send requests that Disque rejects, such as HELLO 3. */
+static bool check_enough_patterns(const struct args *args, const struct expect_step *expected)
 {
-    const struct command *command = expected->command;
-    bool is_exact = command->arity > 0;
-    int required = abs(command->arity) - 1;
+    int required = abs(expected->command->arity) - 1; /* the arity includes the command's name */
     int given = (int)expected->pattern_count;
-    bool has_too_few = given < required && !expected->allows_more;
-    bool has_too_many = given > required && is_exact;
 
-    if (!has_too_few && !has_too_many)
+    if (given >= required || expected->allows_more)
         return true;
-    return args_fail(args, "%s takes %s %d argument%s, got %d; use ... to match the remaining ones",
-                     command->name, is_exact ? "exactly" : "at least", required, required == 1 ? "" : "s",
-                     given);
+    return args_fail(args, "%s takes at least %d argument%s, got %d; use ... to match the remaining ones",
+                     expected->command->name, required, required == 1 ? "" : "s", given);
 }
 
 bool step_parse_expect(struct args *args, struct mockd_step *step)
@@ -197,7 +193,7 @@ bool step_parse_expect(struct args *args, struct mockd_step *step)
     if (!args_parse_repeat(args, 0, &expected->count))
         return false;
     /* With any other count, the test may be checking that a client sent an invalid request. */
-    if (expected->count == 0 && !check_arity(args, expected))
+    if (expected->count == 0 && !check_enough_patterns(args, expected))
         return false;
     return args_check_count_can_wait(args, expected->count);
 }

@@ -441,8 +441,6 @@ static void ignored_input_is_rejected(void **state)
         {"A> ADDJOB q a 0 RETRY 5\nexpect A ADDJOB q ... RETRY 7\n", "no argument after ..."},
         {"expect A ADDJOB x0 within 10s\n", "count of 0"},
         {"A> ADDJOB q a 0\nexpect A ADDJOB q x0\n", "at least 3 arguments"},
-        {"A> QLEN q\nexpect A QLEN q _ x0\n", "exactly 1 argument"},
-        {"A> QLEN q\nexpect A QLEN q _ ... x0\n", "exactly 1 argument"},
         {"fault f = A optional : close\nhits f 0 within 10s\n", "count of 0"},
         {"fault A on PING on QLEN optional : close\n", "earlier condition"},
         {"fault A after 1 after 2 optional : close\n", "earlier condition"},
