@@ -4,8 +4,8 @@
 #include "mockd/base/duration.h"
 #include "mockd/base/node_name.h"
 #include "mockd/base/words.h"
+#include "mockd/sim/rng.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <strings.h>
 
@@ -14,42 +14,39 @@ int args_split(const char *line, struct arena *arena, const char *const **argv, 
     struct cursor cursor = {.at = line, .end = line + strlen(line), .arena = arena, .allow_comments = true};
     struct bytes text = bytes_trim(bytes_of(line));
     struct words words = {0};
+    const char *error = NULL;
 
     *outcome = (struct step_outcome){0};
-    /* Otherwise, a comment or a status reply on the first line would swallow the following lines. */
-    if (memchr(text.data, '\n', text.size) != NULL) {
-        snprintf(outcome->message, sizeof(outcome->message),
-                 "expected one line, got several; run each step separately");
+
+    /* Reject several lines before parsing, because a comment or a status reply would swallow the rest. */
+    if (memchr(text.data, '\n', text.size) != NULL)
+        error = "expected one line, got several; run each step separately";
+    else if (!words_parse_step_args(&words, &cursor))
+        error = cursor.error;
+    else if (words_contain_nul(&words, NULL))
+        error = WORDS_NUL_ERROR;
+
+    if (error != NULL) {
+        snprintf(outcome->message, sizeof(outcome->message), "%s", error);
         return -1;
     }
-    if (!words_parse_step_args(&words, &cursor)) {
-        snprintf(outcome->message, sizeof(outcome->message), "%s", cursor.error);
-        return -1;
-    }
-    if (words_contain_nul(&words, NULL)) {
-        snprintf(outcome->message, sizeof(outcome->message), "%s", WORDS_NUL_ERROR);
-        return -1;
-    }
+
     *argv = words_to_strings(&words, NULL, arena);
     return (int)words.count;
 }
 
 const char *args_peek(const struct args *args)
 {
-    return args->index < args->argc ? args->argv[args->index] + args->value_offset : NULL;
+    if (args->index >= args->argc)
+        return NULL;
+    return args->argv[args->index] + args->value_offset;
 }
 
-static struct bytes peek_bytes(const struct args *args)
+struct bytes args_peek_bytes(const struct args *args)
 {
-    return bytes_of(args_peek(args) != NULL ? args_peek(args) : "");
-}
+    const char *next = args_peek(args);
 
-bool args_advance_if(struct args *args, bool ok)
-{
-    if (ok)
-        args->value_offset = 0;
-    args->index += ok;
-    return ok;
+    return bytes_of(next != NULL ? next : "");
 }
 
 bool args_fail(const struct args *args, const char *format, ...)
@@ -72,11 +69,11 @@ bool args_fail_expected(const struct args *args, const char *what)
 
 bool args_fail_unknown(const struct args *args, const char *what, const char *(*usage)(int index))
 {
-    struct bytes word = peek_bytes(args);
+    struct bytes word = args_peek_bytes(args);
+    struct bytes key = bytes_next_token(&word, '=');
 
     args_fail_expected(args, what);
-    error_add_suggestion(args->outcome->message, sizeof(args->outcome->message), bytes_next_token(&word, '='),
-                         usage);
+    error_add_suggestion(args->outcome->message, sizeof(args->outcome->message), key, usage);
     return false;
 }
 
@@ -87,7 +84,10 @@ bool args_next_equals(const struct args *args, const char *word)
 
 bool args_consume_keyword(struct args *args, const char *word)
 {
-    return args_advance_if(args, args_next_equals(args, word));
+    if (!args_next_equals(args, word))
+        return false;
+    args_next(args);
+    return true;
 }
 
 static bool has_key(const char *word, const char *key)
@@ -103,10 +103,14 @@ bool args_consume_key(struct args *args, const char *key)
 
     if (next == NULL || !has_key(next, key))
         return false;
-    for (int i = 0; i < args->index; i++)
+
+    /* Returning false would mean that the key did not match, so args_expect_end reports a repetition. */
+    for (int i = 0; i < args->index; i++) {
         if (has_key(args->argv[i], key))
             args->repeated_key = key;
-    args->value_offset = strlen(key) + 1;
+    }
+
+    args->value_offset = strlen(key) + strlen("=");
     return true;
 }
 
@@ -114,7 +118,8 @@ const char *args_next(struct args *args)
 {
     const char *word = args_peek(args);
 
-    args_advance_if(args, true);
+    args->index++;
+    args->value_offset = 0;
     return word;
 }
 
@@ -126,36 +131,30 @@ bool args_parse_text(struct args *args, const char **text)
 
 bool args_split_at(struct args *args, const char *word, struct args *rest)
 {
-    int at = args->index;
-
-    while (at < args->argc && strcasecmp(args->argv[at], word) != 0)
-        at++;
     *rest = *args;
-    rest->index = at < args->argc ? at + 1 : at;
-    if (at == args->argc)
-        return false;
-    args->argc = at;
-    return true;
+
+    for (int i = args->index; i < args->argc; i++) {
+        if (strcasecmp(args->argv[i], word) == 0) {
+            args->argc = i;
+            rest->index = i + 1;
+            return true;
+        }
+    }
+
+    rest->index = rest->argc;
+    return false;
 }
 
 bool args_expect_end(const struct args *args)
 {
     if (args->repeated_key != NULL)
         return args_fail(args, "%s= is given twice", args->repeated_key);
-    return args_peek(args) == NULL || args_fail_expected(args, "no more arguments");
+    if (args_peek(args) != NULL)
+        return args_fail_expected(args, "no more arguments");
+    return true;
 }
 
-/* Parses the leading digits of `text`. Returns the digit count, or 0 if there are none or more than 15. */
-static size_t parse_digits(struct bytes text, uint64_t *number)
-{
-    size_t size = 0;
-
-    for (*number = 0; size < text.size && isdigit((unsigned char)text.data[size]); size++)
-        *number = *number * 10 + (uint64_t)(text.data[size] - '0');
-    return size <= 15 ? size : 0;
-}
-
-/* Splits `text` at the first occurrence of `separator`. Returns false if the separator is not found. */
+/* Splits `text` at the first `separator`. If there is none, returns false and leaves both parts unchanged. */
 static bool split_once(struct bytes text, const char *separator, struct bytes *left, struct bytes *right)
 {
     const char *at = memmem(text.data, text.size, separator, strlen(separator));
@@ -174,67 +173,96 @@ bool args_convert_node(const struct args *args, struct bytes name, int *node)
     *node = node_name_parse(name);
     if (*node < 0)
         return args_fail_expected(args, "a node name such as A");
-    return *node < args->nodes ||
-           args_fail(args, "no node '%.*s' in a %d-node cluster", BYTES_ARG(name), args->nodes);
+    if (*node >= args->nodes)
+        return args_fail(args, "no node '%.*s' in a %d-node cluster", BYTES_ARG(name), args->nodes);
+    return true;
 }
 
 bool args_parse_node(struct args *args, int *node)
 {
-    return args_advance_if(args, args_convert_node(args, peek_bytes(args), node));
+    if (!args_convert_node(args, args_peek_bytes(args), node))
+        return false;
+    args_next(args);
+    return true;
 }
 
 bool args_check_unique(struct args *args, int first)
 {
-    const char *name = args->argv[args->index - 1];
+    int last = args->index - 1;
 
-    for (int i = first; i < args->index - 1; i++)
-        if (strcasecmp(args->argv[i], name) == 0)
-            return args_fail(args_unget(args), "node %s is listed twice", name);
+    for (int i = first; i < last; i++) {
+        if (strcasecmp(args->argv[i], args->argv[last]) == 0)
+            return args_fail(args_unget(args), "node %s is listed twice", args->argv[last]);
+    }
     return true;
 }
 
-static bool split_address(struct bytes text, struct bytes *host, int64_t *port)
+/* Parses HOST:PORT or [HOST]:PORT. Returns false if either part is missing or invalid. */
+static bool parse_address(struct bytes text, struct address *address)
 {
-    const char *colon = text.size > 0 ? memrchr(text.data, ':', text.size) : NULL;
+    /* Split at the last colon, because an IPv6 address contains others. */
+    const char *colon = memrchr(text.data, ':', text.size);
+    struct bytes host;
+    int64_t port;
 
     if (colon == NULL)
         return false;
-    *host = (struct bytes){text.data, (size_t)(colon - text.data)};
-    if (host->size > 2 && host->data[0] == '[' && host->data[host->size - 1] == ']')
-        *host = (struct bytes){host->data + 1, host->size - 2};
-    return bytes_to_integer((struct bytes){colon + 1, (size_t)(text.data + text.size - colon - 1)}, port);
+    host = (struct bytes){text.data, (size_t)(colon - text.data)};
+
+    if (!bytes_to_integer(bytes_skip_prefix(text, host.size + 1), &port))
+        return false;
+    if (port < 1 || port > UINT16_MAX)
+        return false;
+
+    if (host.size > 2 && host.data[0] == '[' && host.data[host.size - 1] == ']')
+        host = (struct bytes){host.data + 1, host.size - 2};
+    if (!address_is_valid_host(host))
+        return false;
+
+    *address = (struct address){.port = (int)port};
+    memcpy(address->host, host.data, host.size);
+    return true;
 }
 
 bool args_parse_address(struct args *args, struct address *address)
 {
-    struct bytes host;
-    int64_t port;
-
-    if (!split_address(peek_bytes(args), &host, &port) || !address_is_valid_host(host) || port < 1 ||
-        port > UINT16_MAX)
+    if (!parse_address(args_peek_bytes(args), address))
         return args_fail_expected(args, "an address such as 127.0.0.1:32768");
-    *address = (struct address){.port = (int)port};
-    memcpy(address->host, host.data, host.size);
-    return args_advance_if(args, true);
+    args_next(args);
+    return true;
 }
 
 /* Parses one endpoint of a link. The wildcard `*` yields the node index -1. */
 static bool parse_endpoint(const struct args *args, struct bytes name, int *node)
 {
-    *node = -1;
-    return bytes_equal_text(name, "*") || args_convert_node(args, name, node);
+    if (bytes_equal_text(name, "*")) {
+        *node = -1;
+        return true;
+    }
+    return args_convert_node(args, name, node);
 }
 
 bool args_parse_link(struct args *args, int *from, int *to, bool *is_bidirectional)
 {
-    struct bytes text = peek_bytes(args), left, right;
+    struct bytes text = args_peek_bytes(args);
+    struct bytes left;
+    struct bytes right;
 
-    *is_bidirectional = split_once(text, "<->", &left, &right);
-    if (!*is_bidirectional && !split_once(text, "->", &left, &right))
+    /* Try the longer arrow first, because it contains the shorter one. */
+    if (split_once(text, "<->", &left, &right))
+        *is_bidirectional = true;
+    else if (split_once(text, "->", &left, &right))
+        *is_bidirectional = false;
+    else
         return args_fail_expected(args, "a link such as A->B, A<->B or *->B");
-    return parse_endpoint(args, left, from) && parse_endpoint(args, right, to) &&
-           (args_advance_if(args, *from != *to || *from < 0) ||
-            args_fail_expected(args, "two different nodes"));
+
+    if (!parse_endpoint(args, left, from) || !parse_endpoint(args, right, to))
+        return false;
+    if (*from == *to && !bytes_equal_text(left, "*"))
+        return args_fail_expected(args, "two different nodes");
+
+    args_next(args);
+    return true;
 }
 
 /* ---- Names ---- */
@@ -246,10 +274,15 @@ bool args_is_name(const char *text)
 
 bool args_is_conn_name(const char *text)
 {
-    size_t size = scan_lowercase_name(text);
-    const char *number = text + size + (size > 0 && text[size] == '.');
+    size_t name_size = scan_lowercase_name(text);
+    const char *number = text;
 
-    return args_is_name(text) || (*number != '\0' && number[strspn(number, "0123456789")] == '\0');
+    if (args_is_name(text))
+        return true;
+
+    if (name_size > 0 && text[name_size] == '.')
+        number = text + name_size + 1;
+    return number[0] != '\0' && strspn(number, "0123456789") == strlen(number);
 }
 
 bool args_parse_name(struct args *args, const char **name)
@@ -263,38 +296,66 @@ bool args_parse_name(struct args *args, const char **name)
 
 bool args_parse_label(struct args *args, const char **name)
 {
-    if (args->index + 1 >= args->argc || strcmp(args->argv[args->index + 1], "=") != 0)
+    bool has_label = args->index + 1 < args->argc && strcmp(args->argv[args->index + 1], "=") == 0;
+
+    if (!has_label)
         return true;
-    return args_parse_name(args, name) && args_advance_if(args, true);
+    if (!args_parse_name(args, name))
+        return false;
+    args_next(args); /* the equals sign */
+    return true;
 }
 
 /* ---- Numbers ---- */
 
+/* Parses an unsigned decimal number. Returns false if `text` is empty, too long or not all digits. */
 static bool parse_number(struct bytes text, uint64_t *number)
 {
-    return text.size > 0 && parse_digits(text, number) == text.size;
+    enum { DIGITS_MAX = 15 }; /* few enough to rule out an overflow */
+
+    if (text.size == 0 || text.size > DIGITS_MAX)
+        return false;
+
+    *number = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        if (!is_digit(text.data[i]))
+            return false;
+        *number = *number * 10 + (uint64_t)(text.data[i] - '0');
+    }
+    return true;
 }
 
 bool args_convert_number(const struct args *args, struct bytes text, uint64_t *number)
 {
-    return parse_number(text, number) || args_fail_expected(args, "a number");
+    if (!parse_number(text, number))
+        return args_fail_expected(args, "a number");
+    return true;
 }
 
 bool args_parse_number(struct args *args, uint64_t *number)
 {
-    return args_advance_if(args, args_convert_number(args, peek_bytes(args), number));
+    if (!args_convert_number(args, args_peek_bytes(args), number))
+        return false;
+    args_next(args);
+    return true;
 }
 
 bool args_parse_repeat(struct args *args, uint64_t min, uint64_t *times)
 {
-    struct bytes text = peek_bytes(args);
+    struct bytes text = args_peek_bytes(args);
 
-    *times = 1;
-    if (text.size == 0 || (text.data[0] != 'x' && text.data[0] != 'X'))
+    if (!bytes_has_prefix(text, "x") && !bytes_has_prefix(text, "X")) {
+        *times = 1;
         return true;
-    if (!parse_number((struct bytes){text.data + 1, text.size - 1}, times))
+    }
+
+    if (!parse_number(bytes_skip_prefix(text, 1), times))
         return args_fail_expected(args, "a repeat count such as x2");
-    return args_advance_if(args, *times >= min) || args_fail_expected(args, "x1 or more");
+    if (*times < min)
+        return args_fail_expected(args, "x1 or more");
+
+    args_next(args);
+    return true;
 }
 
 bool args_check_count_can_wait(const struct args *args, uint64_t count)
@@ -304,69 +365,112 @@ bool args_check_count_can_wait(const struct args *args, uint64_t count)
     return true;
 }
 
-static bool range_parse(struct bytes text, struct range *range)
+static bool parse_range(struct bytes text, struct range *range)
 {
-    struct bytes low = text, high = text;
+    /* A single number is both ends of the range. */
+    struct bytes low = text;
+    struct bytes high = text;
 
     split_once(text, "..", &low, &high);
-    return parse_number(low, &range->min) && parse_number(high, &range->max) && range->min <= range->max;
+    if (!parse_number(low, &range->min) || !parse_number(high, &range->max))
+        return false;
+    return range->min <= range->max;
 }
 
 bool args_parse_range(struct args *args, struct range *range)
 {
-    return args_advance_if(args, range_parse(peek_bytes(args), range)) ||
-           args_fail_expected(args, "a number or range such as 3 or 3..5");
+    if (!parse_range(args_peek_bytes(args), range))
+        return args_fail_expected(args, "a number or range such as 3 or 3..5");
+    args_next(args);
+    return true;
+}
+
+/* Parses a percentage from 0% to 100% into parts per million. Returns false if `text` is anything else. */
+static bool parse_percentage(struct bytes text, uint32_t *probability)
+{
+    enum { DECIMALS_MAX = 4 }; /* 0.0001% is one part per million */
+    struct bytes number;
+    struct bytes unit;
+    struct bytes decimals = bytes_of("0");
+    uint64_t percent;
+    uint64_t fraction;
+
+    if (!split_once(text, "%", &number, &unit) || unit.size > 0)
+        return false;
+
+    split_once(number, ".", &number, &decimals);
+    if (!parse_number(number, &percent) || percent > 100)
+        return false;
+    if (!parse_number(decimals, &fraction) || decimals.size > DECIMALS_MAX)
+        return false;
+
+    /* Pad the fraction with zeros, so that .5 becomes 5000 parts per million. */
+    for (size_t i = decimals.size; i < DECIMALS_MAX; i++)
+        fraction *= 10;
+
+    *probability = (uint32_t)(percent * (PROBABILITY_ONE / 100) + fraction);
+    return *probability <= PROBABILITY_ONE;
 }
 
 bool args_parse_probability(struct args *args, uint32_t *probability)
 {
-    struct bytes text = peek_bytes(args);
-    uint64_t whole, part = 0;
-    size_t size = parse_digits(text, &whole), part_size = 0;
-
-    if (size > 0 && size < text.size && text.data[size] == '.') {
-        part_size = parse_digits((struct bytes){text.data + size + 1, text.size - size - 1}, &part);
-        size = part_size > 0 && part_size <= 4 ? size + 1 + part_size : 0;
-    }
-    for (; part_size < 4; part_size++)
-        part *= 10;
-    *probability = (uint32_t)(whole * 10000 + part);
-    return args_advance_if(args, size > 0 && size + 1 == text.size && text.data[size] == '%' &&
-                                     whole <= 100 && *probability <= 1000000) ||
-           args_fail_expected(args, "a probability from 0% to 100%, such as 0.5%");
+    if (!parse_percentage(args_peek_bytes(args), probability))
+        return args_fail_expected(args, "a probability from 0% to 100%, such as 0.5%");
+    args_next(args);
+    return true;
 }
 
 bool args_parse_bool(struct args *args, bool *yes)
 {
-    *yes = args_consume_keyword(args, "yes");
-    return *yes || args_consume_keyword(args, "no") || args_fail_expected(args, "yes or no");
+    if (args_consume_keyword(args, "yes"))
+        *yes = true;
+    else if (args_consume_keyword(args, "no"))
+        *yes = false;
+    else
+        return args_fail_expected(args, "yes or no");
+    return true;
 }
 
 /* ---- Durations ---- */
 
 bool args_convert_duration(const struct args *args, struct bytes text, int64_t *duration_us)
 {
-    return duration_parse(text, duration_us) ||
-           args_fail_expected(args, "a duration such as 50ms, 10s, 5m, 2h or 1d");
+    if (!duration_parse(text, duration_us))
+        return args_fail_expected(args, "a duration such as 50ms, 10s, 5m, 2h or 1d");
+    return true;
 }
 
 bool args_parse_duration(struct args *args, int64_t *duration_us)
 {
-    return args_advance_if(args, args_convert_duration(args, peek_bytes(args), duration_us));
+    if (!args_convert_duration(args, args_peek_bytes(args), duration_us))
+        return false;
+    args_next(args);
+    return true;
 }
 
 bool args_parse_positive_duration(struct args *args, int64_t *duration_us)
 {
-    return args_convert_duration(args, peek_bytes(args), duration_us) &&
-           (args_advance_if(args, *duration_us > 0) || args_fail_expected(args, "a positive duration"));
+    if (!args_parse_duration(args, duration_us))
+        return false;
+    if (*duration_us == 0)
+        return args_fail_expected(args_unget(args), "a positive duration");
+    return true;
 }
 
 bool args_parse_duration_range(struct args *args, int64_t *min_us, int64_t *max_us)
 {
-    struct bytes low = peek_bytes(args), high = low;
+    struct bytes text = args_peek_bytes(args);
 
-    split_once(low, "..", &low, &high);
-    return args_convert_duration(args, low, min_us) && args_convert_duration(args, high, max_us) &&
-           (args_advance_if(args, *min_us <= *max_us) ||
-            args_fail_expected(args, "an ascending range such as 1ms..5ms"));
+    /* A single duration is both ends of the range. */
+    struct bytes low = text;
+    struct bytes high = text;
+
+    split_once(text, "..", &low, &high);
+    if (!args_convert_duration(args, low, min_us) || !args_convert_duration(args, high, max_us))
+        return false;
+    if (*min_us > *max_us)
+        return args_fail_expected(args, "an ascending range such as 1ms..5ms");
+
+    args_next(args);
+    return true;
 }

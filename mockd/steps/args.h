@@ -29,6 +29,9 @@ int args_split(const char *line, struct arena *arena, const char *const **argv, 
 /* Returns the next argument without consuming it, or NULL if there are no more. */
 const char *args_peek(const struct args *args);
 
+/* Like args_peek, but returns an empty string if there are no more arguments. */
+struct bytes args_peek_bytes(const struct args *args);
+
 bool args_next_equals(const struct args *args, const char *word);
 
 /* Consumes the next argument and returns true if it equals `word`, ignoring case. Never reports an error. */
@@ -43,9 +46,6 @@ const char *args_next(struct args *args);
 
 /* Consumes the next argument, which must exist, and sets *text to a copy allocated in the arena. */
 bool args_parse_text(struct args *args, const char **text);
-
-/* Advances to the next argument if `ok` is true. Returns `ok`. */
-bool args_advance_if(struct args *args, bool ok);
 
 /* Truncates *args at `word` and sets *rest to the arguments after it. Returns false if `word` is absent. */
 bool args_split_at(struct args *args, const char *word, struct args *rest);

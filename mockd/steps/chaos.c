@@ -66,22 +66,34 @@ static int pick_other_random_node(const struct mockd *cluster, struct rng *rng, 
 static void format_partition_step(const struct mockd *cluster, struct rng *rng, unsigned number,
                                   struct buffer *step)
 {
-    int left = pick_random_node(cluster, rng), right = pick_other_random_node(cluster, rng, left);
-    struct buffer others = {0};
+    int first_left = pick_random_node(cluster, rng);
+    int first_right = pick_other_random_node(cluster, rng, first_left);
+    struct buffer left = {0};
+    struct buffer right = {0};
 
-    buffer_printf(step, "partition chaos-%u = %s", number, mockd_node_name(cluster, left));
-    buffer_printf(&others, " | %s", mockd_node_name(cluster, right));
-    for (int i = 0; i < mockd_node_count(cluster); i++)
-        if (i != left && i != right)
-            buffer_printf(rng_next_below(rng, 2) ? step : &others, " %s", mockd_node_name(cluster, i));
-    buffer_add_bytes(step, buffer_bytes(&others));
-    buffer_fini(&others);
+    buffer_add_text(&left, mockd_node_name(cluster, first_left));
+    buffer_add_text(&right, mockd_node_name(cluster, first_right));
+
+    for (int i = 0; i < mockd_node_count(cluster); i++) {
+        struct buffer *group;
+
+        if (i == first_left || i == first_right)
+            continue;
+        group = rng_next_below(rng, 2) == 1 ? &left : &right;
+        buffer_printf(group, " %s", mockd_node_name(cluster, i));
+    }
+
+    buffer_printf(step, "partition chaos-%u = %s | %s", number, left.data, right.data);
+    buffer_fini(&left);
+    buffer_fini(&right);
 }
 
+/* Generates a `link` step that makes a random link slow and lossy. */
 static void format_link_step(const struct mockd *cluster, struct rng *rng, unsigned number,
                              struct buffer *step)
 {
-    int from = pick_random_node(cluster, rng), to = pick_other_random_node(cluster, rng, from);
+    int from = pick_random_node(cluster, rng);
+    int to = pick_other_random_node(cluster, rng, from);
 
     buffer_printf(step, "link chaos-%u = %s->%s delay=1ms..200ms loss=20%%", number,
                   mockd_node_name(cluster, from), mockd_node_name(cluster, to));
@@ -98,55 +110,90 @@ static const struct chaos_kind kinds[KIND_COUNT] = {
 /* Parses a rate N/D (N faults per duration D) and converts it to the mean interval between faults. */
 static bool parse_rate(struct args *args, uint64_t *interval_ms)
 {
-    struct bytes number, time = bytes_of(args_peek(args));
-    uint64_t times;
+    struct bytes period_text = args_peek_bytes(args);
+    struct bytes count_text;
+    uint64_t count;
     int64_t period_us;
+    uint64_t period_ms;
 
-    if (!bytes_split(&time, '/', &number))
+    if (!bytes_split(&period_text, '/', &count_text))
         return args_fail_expected(args, "a rate such as 1/10s");
-    if (!args_convert_number(args, number, &times) || !args_convert_duration(args, time, &period_us))
+    if (!args_convert_number(args, count_text, &count))
         return false;
-    *interval_ms = times > 0 ? (uint64_t)period_us / 1000 / times : 0;
-    return args_advance_if(args, *interval_ms > 0 && *interval_ms <= MEAN_MAX_MS) ||
-           args_fail_expected(args, "a rate from 1/1h to 1/1ms");
+    if (!args_convert_duration(args, period_text, &period_us))
+        return false;
+
+    period_ms = (uint64_t)period_us / 1000;
+    if (count == 0 || count > period_ms || period_ms / count > MEAN_MAX_MS)
+        return args_fail_expected(args, "a rate from 1/1h to 1/1ms");
+
+    *interval_ms = period_ms / count;
+    args_next(args);
+    return true;
+}
+
+static bool parse_fault_duration(struct args *args, uint64_t *mean_ms)
+{
+    int64_t mean_us;
+
+    if (!args_parse_positive_duration(args, &mean_us))
+        return false;
+
+    *mean_ms = (uint64_t)mean_us / 1000;
+    if (*mean_ms > MEAN_MAX_MS)
+        return args_fail_expected(args_unget(args), "a duration of at most 1h");
+    return true;
 }
 
 static bool parse_option(struct args *args, struct chaos *chaos)
 {
-    int64_t fault_us;
-
-    for (size_t i = 0; i < KIND_COUNT; i++)
+    for (size_t i = 0; i < KIND_COUNT; i++) {
         if (args_consume_key(args, kinds[i].name))
             return parse_rate(args, &chaos->intervals_ms[i]);
-    if (!args_consume_key(args, "duration"))
-        return args_fail_expected(args, "crash=, stop=, freeze=, partition=, link= or duration=");
-    if (!args_parse_positive_duration(args, &fault_us))
-        return false;
-    chaos->mean_fault_ms = (uint64_t)fault_us / 1000;
-    return chaos->mean_fault_ms <= MEAN_MAX_MS ||
-           args_fail_expected(args_unget(args), "a duration of at most 1h");
+    }
+    if (args_consume_key(args, "duration"))
+        return parse_fault_duration(args, &chaos->mean_fault_ms);
+    return args_fail_expected(args, "crash=, stop=, freeze=, partition=, link= or duration=");
 }
 
+/* Checks that at least one kind of fault is enabled, and that the cluster is large enough for each. */
+static bool check_enabled_kinds(const struct args *args, const struct chaos *chaos)
+{
+    bool has_rate = false;
+
+    for (size_t i = 0; i < KIND_COUNT; i++) {
+        bool is_link_fault = kinds[i].format != NULL;
+
+        if (chaos->intervals_ms[i] == 0)
+            continue;
+        if (is_link_fault && args->nodes == 1)
+            return args_fail(args, "%s= requires a cluster of at least two nodes", kinds[i].name);
+        has_rate = true;
+    }
+
+    if (!has_rate)
+        return args_fail_expected(args, "a fault rate such as crash=1/10s");
+    return true;
+}
+
+/* Parses `for D KIND=N/D ... [duration=D]`. */
 bool step_parse_chaos(struct args *args, struct mockd_step *step)
 {
     struct chaos *chaos = step_alloc_data(step, sizeof(*chaos));
-    bool has_rate = false;
 
     chaos->mean_fault_ms = DEFAULT_FAULT_MS;
     list_init(&chaos->faults);
+
     if (!args_consume_keyword(args, "for"))
         return args_fail_expected(args, "for DURATION");
     if (!args_parse_positive_duration(args, &chaos->duration_us))
         return false;
-    while (args_peek(args) != NULL)
+
+    while (args_peek(args) != NULL) {
         if (!parse_option(args, chaos))
             return false;
-    for (size_t i = 0; i < KIND_COUNT; i++) {
-        has_rate |= chaos->intervals_ms[i] > 0;
-        if (chaos->intervals_ms[i] > 0 && args->nodes == 1 && kinds[i].format != NULL)
-            return args_fail(args, "%s= requires a cluster of at least two nodes", kinds[i].name);
     }
-    return has_rate || args_fail_expected(args, "a fault rate such as crash=1/10s");
+    return check_enabled_kinds(args, chaos);
 }
 
 /* ---- Execution ---- */
@@ -156,13 +203,15 @@ static bool run_line(struct mockd *cluster, const char *line)
 {
     struct step_outcome outcome;
     struct mockd_step *step = mockd_step_parse(cluster, line, &outcome);
-    bool ok;
+    int rc;
 
-    if (step != NULL)
-        step->is_from_chaos = true;
-    ok = step != NULL && mockd_step_run(cluster, step, &outcome) == 0;
+    if (step == NULL)
+        return false;
+
+    step->is_from_chaos = true;
+    rc = mockd_step_run(cluster, step, &outcome);
     mockd_step_free(step);
-    return ok;
+    return rc == 0;
 }
 
 /* Returns true if the node is frozen. A second timed freeze would thaw the node early, so it is skipped. */
@@ -197,56 +246,78 @@ static void inject_fault(struct mockd *cluster, struct mockd_step *step, const s
     buffer_fini(&line);
 }
 
-/* Clears expired faults and injects those that are due. Returns the time of the next event. */
-static int64_t process_due_faults(struct mockd *cluster, struct mockd_step *step)
+/* Clears the faults that have expired, and injects those that are due. */
+static void process_due_faults(struct mockd *cluster, struct mockd_step *step)
 {
     struct chaos *chaos = step->data;
-    int64_t now_us = mockd_now_us(cluster), next_us = chaos->end_at_us;
+    int64_t now_us = mockd_now_us(cluster);
 
     LIST_FOR_EACH_SAFE (struct chaos_fault, fault, &chaos->faults, in_list) {
-        if (fault->end_at_us > now_us)
-            continue;
-        run_line(cluster, fault->undo);
-        list_remove(&fault->in_list);
+        if (fault->end_at_us <= now_us) {
+            run_line(cluster, fault->undo);
+            list_remove(&fault->in_list);
+        }
     }
+
     for (size_t i = 0; i < KIND_COUNT; i++) {
-        if (chaos->intervals_ms[i] == 0)
-            continue;
-        if (chaos->next_at_us[i] <= now_us) {
+        if (chaos->intervals_ms[i] > 0 && chaos->next_at_us[i] <= now_us) {
             inject_fault(cluster, step, &kinds[i]);
             chaos->next_at_us[i] = now_us + random_duration_us(chaos, chaos->intervals_ms[i]);
         }
-        next_us = chaos->next_at_us[i] < next_us ? chaos->next_at_us[i] : next_us;
     }
-    LIST_FOR_EACH (struct chaos_fault, fault, &chaos->faults, in_list)
-        next_us = fault->end_at_us < next_us ? fault->end_at_us : next_us;
+}
+
+/* Returns the earliest time at which a fault is due, a fault expires or the step ends. */
+static int64_t get_next_event_us(const struct chaos *chaos)
+{
+    int64_t next_us = chaos->end_at_us;
+
+    for (size_t i = 0; i < KIND_COUNT; i++) {
+        if (chaos->intervals_ms[i] > 0 && chaos->next_at_us[i] < next_us)
+            next_us = chaos->next_at_us[i];
+    }
+    LIST_FOR_EACH (const struct chaos_fault, fault, &chaos->faults, in_list) {
+        if (fault->end_at_us < next_us)
+            next_us = fault->end_at_us;
+    }
     return next_us;
+}
+
+/* Seeds the step's random generator and schedules the first fault of each enabled kind. */
+static void start_chaos(struct mockd *cluster, struct mockd_step *step)
+{
+    struct chaos *chaos = step->data;
+    const struct activity *earlier = activity_find(&cluster->activities, CHAOS_ENTRY);
+    int64_t now_us = mockd_now_us(cluster);
+
+    /* Mark the run as unfinished until the next `settle`, unless an earlier `chaos` step already has. */
+    if (earlier == NULL || earlier->unfinished == NULL)
+        activity_add(&cluster->activities, CHAOS_ENTRY, step->text, "not followed by `settle`", NULL, NULL);
+
+    chaos->rng = rng_derive_stream(cluster->options.seed, "chaos", (uint64_t)now_us);
+    chaos->end_at_us = now_us + chaos->duration_us;
+    for (size_t i = 0; i < KIND_COUNT; i++) {
+        if (chaos->intervals_ms[i] > 0)
+            chaos->next_at_us[i] = now_us + random_duration_us(chaos, chaos->intervals_ms[i]);
+    }
 }
 
 /* Injects random faults until the step ends. Any faults still active then remain until `settle`. */
 int step_run_chaos(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     struct chaos *chaos = step->data;
-    const struct activity *entry = activity_find(&cluster->activities, CHAOS_ENTRY);
-    int64_t now_us = mockd_now_us(cluster);
 
-    if (chaos->end_at_us == 0) {
-        /* Mark the run as unfinished until the next `settle`. */
-        if (entry == NULL || entry->unfinished == NULL)
-            activity_add(&cluster->activities, CHAOS_ENTRY, step->text, "not followed by `settle`", NULL,
-                         NULL);
-        chaos->rng = rng_derive_stream(cluster->options.seed, "chaos", (uint64_t)now_us);
-        chaos->end_at_us = now_us + chaos->duration_us;
-        for (size_t i = 0; i < KIND_COUNT; i++)
-            if (chaos->intervals_ms[i] > 0)
-                chaos->next_at_us[i] = now_us + random_duration_us(chaos, chaos->intervals_ms[i]);
-    }
-    if (now_us >= chaos->end_at_us) {
+    if (chaos->end_at_us == 0)
+        start_chaos(cluster, step);
+
+    if (mockd_now_us(cluster) >= chaos->end_at_us) {
         /* Like any random fault, chaos may inject nothing for some seeds, but the user must be told. */
         if (chaos->count == 0)
             step_set_output(outcome, "chaos injected no faults; raise the rates or the duration");
         return 0;
     }
-    outcome->again_at_us = process_due_faults(cluster, step);
+
+    process_due_faults(cluster, step);
+    outcome->again_at_us = get_next_event_us(chaos);
     return MOCKD_AGAIN;
 }

@@ -2,22 +2,27 @@
 /* Parser for cluster options such as "3 seed=7 link_delay=5ms". */
 #include "mockd/steps/args.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
 
 #define CONFIG_PREFIX "config."
 
+/* Parses a seed. This does not use args_parse_number, because a seed may need all 64 bits. */
 static bool parse_seed(struct args *args, uint64_t *seed)
 {
     const char *text = args_peek(args);
+    bool is_number;
     char *end;
 
+    /* strtoull would also accept a leading sign or space. */
     errno = 0;
     *seed = strtoull(text, &end, 10);
-    return args_advance_if(args,
-                           isdigit((unsigned char)text[0]) && *end == '\0' && errno == 0 && *seed > 0) ||
-           args_fail(args, "seed must be a number from 1 to 2^64 - 1, got \"%s\"", text);
+    is_number = is_digit(text[0]) && *end == '\0' && errno == 0;
+    if (!is_number || *seed == 0)
+        return args_fail(args, "seed must be a number from 1 to 2^64 - 1, got \"%s\"", text);
+
+    args_next(args);
+    return true;
 }
 
 /* Parses a duration. Zero is stored as -1, because 0 selects the default in struct mockd_options. */
@@ -32,13 +37,15 @@ static bool parse_duration_option(struct args *args, int64_t *duration_us)
 
 static bool parse_clock(struct args *args, enum mockd_clock *clock)
 {
-    static const char *const clocks[] = {
-        [MOCKD_CLOCK_WALL] = "wall", [MOCKD_CLOCK_MANUAL] = "manual", [MOCKD_CLOCK_AUTO] = "auto"};
-
-    for (*clock = MOCKD_CLOCK_WALL; *clock <= MOCKD_CLOCK_AUTO; ++*clock)
-        if (args_consume_keyword(args, clocks[*clock]))
-            return true;
-    return args_fail(args, "expected wall, manual or auto, got \"%s\"", args_peek(args));
+    if (args_consume_keyword(args, "wall"))
+        *clock = MOCKD_CLOCK_WALL;
+    else if (args_consume_keyword(args, "manual"))
+        *clock = MOCKD_CLOCK_MANUAL;
+    else if (args_consume_keyword(args, "auto"))
+        *clock = MOCKD_CLOCK_AUTO;
+    else
+        return args_fail(args, "expected wall, manual or auto, got \"%s\"", args_peek(args));
+    return true;
 }
 
 /* Parses `yes` or `no` for a field that has the opposite meaning, such as no_jitter. */
@@ -55,30 +62,44 @@ static bool parse_inverted_bool(struct args *args, bool *is_no)
 /* Parses a "config.NAME=VALUE" argument and appends the line "NAME VALUE" to `config`. */
 static bool parse_config(struct args *args, struct buffer *config)
 {
-    const char *word = args_peek(args), *name = word + strlen(CONFIG_PREFIX), *equals = strchr(word, '=');
-    size_t old_size = config->size;
+    struct bytes value = bytes_skip_prefix(args_peek_bytes(args), strlen(CONFIG_PREFIX));
+    struct bytes name;
+    size_t line_start = config->size;
+    struct mockd_options probe = {0};
 
-    if (equals == NULL)
-        return args_fail(args, "expected config.NAME=VALUE, got \"%s\"", word);
-    buffer_printf(config, "%.*s %s\n", (int)(equals - name), name, equals + 1);
-    if (mockd_options_error(&(struct mockd_options){.config = config->data + old_size}) != NULL)
-        return args_fail(args, "invalid CONFIG SET setting: %.*s %s", (int)(equals - name), name, equals + 1);
-    return args_advance_if(args, true);
+    if (!bytes_split(&value, '=', &name))
+        return args_fail(args, "expected config.NAME=VALUE, got \"%s\"", args_peek(args));
+    buffer_printf(config, "%.*s %.*s\n", BYTES_ARG(name), BYTES_ARG(value));
+
+    /* Validate the new line on its own, so that an error points at this argument. */
+    probe.config = config->data + line_start;
+    if (mockd_options_error(&probe) != NULL)
+        return args_fail(args, "invalid CONFIG SET setting: %.*s %.*s", BYTES_ARG(name), BYTES_ARG(value));
+
+    args_next(args);
+    return true;
 }
 
 /* Returns a pointer to option number `index` within the usage string, or NULL if there is no such option. */
 static const char *find_option_usage(int index)
 {
-    const char *at = strchr(MOCKD_SERVED_OPTIONS_USAGE, '[');
+    const char *option = MOCKD_SERVED_OPTIONS_USAGE;
 
-    while (at != NULL && index-- > 0)
-        at = strchr(at + 1, '[');
-    return at != NULL ? at + 1 : NULL;
+    /* Each option follows an opening bracket. */
+    for (int i = 0; i <= index; i++) {
+        const char *bracket = strchr(option, '[');
+
+        if (bracket == NULL)
+            return NULL;
+        option = bracket + 1;
+    }
+    return option;
 }
 
+/* Parses one KEY=VALUE option into `options`, or into `config` if it is a server setting. */
 static bool parse_option(struct args *args, struct mockd_options *options, struct buffer *config)
 {
-    if (strncmp(args_peek(args), CONFIG_PREFIX, strlen(CONFIG_PREFIX)) == 0)
+    if (bytes_has_prefix(args_peek_bytes(args), CONFIG_PREFIX))
         return parse_config(args, config);
     if (args_consume_key(args, "seed"))
         return parse_seed(args, &options->seed);
@@ -104,24 +125,35 @@ static bool parse_node_count(struct args *args, struct mockd_options *options)
 
     if (!args_parse_number(args, &nodes))
         return args_fail_expected(args, "the number of nodes as the first argument");
-    options->nodes = nodes > 0 && nodes < INT_MAX ? (int)nodes : -1;
+
+    /* Storing 0 would select the default, so use a count that mockd_options_error rejects instead. */
+    if (nodes == 0 || nodes >= INT_MAX)
+        options->nodes = -1;
+    else
+        options->nodes = (int)nodes;
+
     error = mockd_options_error(options);
-    return error == NULL || args_fail(args_unget(args), "%s", error);
+    if (error != NULL)
+        return args_fail(args_unget(args), "%s", error);
+    return true;
 }
 
 int mockd_options_parse(struct mockd_options *options, char **config, int argc, const char *const *argv,
                         struct step_outcome *outcome)
 {
     struct args args = {.argc = argc, .argv = argv, .outcome = outcome};
-    struct buffer lines = {0};
+    struct buffer config_lines = {0};
     bool ok;
 
     *outcome = (struct step_outcome){0};
+
     ok = parse_node_count(&args, options);
     while (ok && args_peek(&args) != NULL)
-        ok = parse_option(&args, options, &lines);
-    *config = lines.data;
-    if (lines.data != NULL)
-        options->config = lines.data;
+        ok = parse_option(&args, options, &config_lines);
+
+    /* The caller frees the text, even after an error. */
+    *config = config_lines.data;
+    if (config_lines.data != NULL)
+        options->config = config_lines.data;
     return ok ? 0 : MOCKD_INVALID;
 }

@@ -35,15 +35,17 @@ static bool parse_scope(struct args *args, struct client_fault_rule *rule)
     if (strlen(name) >= sizeof(rule->client))
         return args_fail(args, "client name is longer than %zu characters", sizeof(rule->client) - 1);
     memcpy(rule->client, name, strlen(name) + 1);
-    return args_advance_if(args, true);
+    args_next(args);
+    return true;
 }
 
 bool step_parse_command(struct args *args, const struct command **command)
 {
-    const char *name = args_peek(args);
-
-    *command = command_find(bytes_of(name != NULL ? name : ""));
-    return args_advance_if(args, *command != NULL) || args_fail_expected(args, "a Disque command");
+    *command = command_find(args_peek_bytes(args));
+    if (*command == NULL)
+        return args_fail_expected(args, "a Disque command");
+    args_next(args);
+    return true;
 }
 
 static bool is_next_probability(const struct args *args)
@@ -68,20 +70,27 @@ static bool is_condition_repeated(const struct args *args, const struct client_f
     return is_next_probability(args) && rule->probability != PROBABILITY_ONE;
 }
 
+static bool parse_connection_number(struct args *args, uint64_t *number)
+{
+    if (!args_parse_number(args, number))
+        return false;
+    if (*number == 0)
+        return args_fail_expected(args_unget(args), "a positive connection number");
+    return true;
+}
+
+/* Parses one of the conditions that select the requests to hit, such as `on ADDJOB` or `x2`. */
 static bool parse_condition(struct args *args, struct client_fault_rule *rule)
 {
-    const char *next = args_peek(args);
-
     if (is_condition_repeated(args, rule))
-        return args_fail(args, "\"%s\" would replace an earlier condition of the same kind", next);
+        return args_fail(args, "\"%s\" would replace an earlier condition of the same kind", args_peek(args));
 
     if (args_consume_keyword(args, "on"))
         return step_parse_command(args, &rule->command);
     if (args_consume_key(args, "queue"))
         return args_parse_text(args, &rule->queue);
     if (args_consume_key(args, "conn"))
-        return args_parse_number(args, &rule->connection) &&
-               (rule->connection > 0 || args_fail_expected(args_unget(args), "a positive connection number"));
+        return parse_connection_number(args, &rule->connection);
     if (args_consume_keyword(args, "after"))
         return args_parse_number(args, &rule->after);
     if (is_next_repeat_count(args))
@@ -103,51 +112,83 @@ static bool parse_condition(struct args *args, struct client_fault_rule *rule)
 /* Parses the conditions between the scope and the colon. They may appear in any order. */
 static bool parse_conditions(struct args *args, struct client_fault_rule *rule)
 {
+    bool is_random;
+
     rule->probability = PROBABILITY_ONE;
     rule->must_hit = true;
-    while (!args_consume_keyword(args, ":"))
+    while (!args_consume_keyword(args, ":")) {
         if (!parse_condition(args, rule))
             return false;
-    if (rule->probability < PROBABILITY_ONE)
+    }
+
+    if (rule->queue != NULL && rule->command != NULL && rule->command->queue_keyword == NULL)
+        return args_fail(args_unget(args), "cannot use queue=: %s has no queue argument",
+                         rule->command->name);
+
+    /* A random fault may never hit for some seeds, so that must not fail the test. */
+    is_random = rule->probability < PROBABILITY_ONE;
+    if (is_random)
         rule->must_hit = false;
+
+    /* Without `xN` or `always`, a random fault has no limit and any other fault hits once. */
     if (rule->times == 0)
-        rule->times = rule->probability < PROBABILITY_ONE ? UINT64_MAX : 1;
-    return rule->queue == NULL || rule->command == NULL || rule->command->queue_keyword != NULL ||
-           args_fail(args_unget(args), "cannot use queue=: %s has no queue argument", rule->command->name);
+        rule->times = is_random ? UINT64_MAX : 1;
+    return true;
 }
 
 /* ---- Fault actions ---- */
 
-/* Parses the argument of an `error` or `reply` action and stores its RESP encoding in rule->bytes. */
-static bool parse_reply(struct args *args, struct client_fault_rule *rule)
+/* Parses the argument of an `error` action and stores its RESP encoding in rule->bytes. */
+static bool parse_error(struct args *args, struct client_fault_rule *rule)
 {
-    bool is_error = strcmp(rule->action->name, "error") == 0;
     const char *text = args_peek(args);
     struct buffer reply = {0};
-    struct cursor cursor = {.arena = args->arena};
+
+    if (text == NULL || text[0] != '-' || !isupper((unsigned char)text[1]))
+        return args_fail_expected(args, "an error such as \"-LEAVING shutting down\"");
+
+    reply_error(&reply, "%s", text + 1); /* reply_error adds the minus sign */
+    rule->bytes = arena_move_buffer(args->arena, &reply);
+    args_next(args);
+    return true;
+}
+
+/* Parses the argument of a `reply` action, a value in scenario syntax, into RESP in rule->bytes. */
+static bool parse_reply(struct args *args, struct client_fault_rule *rule)
+{
+    const char *text = args_peek(args);
+    struct buffer reply = {0};
+    struct cursor cursor;
     struct pattern pattern;
 
-    if (text == NULL || (is_error && (text[0] != '-' || !isupper((unsigned char)text[1]))))
-        return args_fail_expected(args, is_error ? "an error such as \"-LEAVING shutting down\"" : "a reply");
-    cursor.at = text;
-    cursor.end = text + strlen(text);
-    if (is_error)
-        reply_error(&reply, "%s", text + 1);
-    else if (pattern_parse(&pattern, &cursor))
+    if (text == NULL)
+        return args_fail_expected(args, "a reply");
+
+    /* Both the parser and the conversion report their errors in the cursor. */
+    cursor = (struct cursor){.at = text, .end = text + strlen(text), .arena = args->arena};
+    if (pattern_parse(&pattern, &cursor))
         pattern_to_reply(&pattern, &cursor, &reply);
     rule->bytes = arena_move_buffer(args->arena, &reply);
-    if (cursor.error_at != NULL)
+
+    if (cursor.error_at != NULL) {
         args->outcome->offset = (int)(cursor.error_at - text);
-    return args_advance_if(args, cursor.error_at == NULL) || args_fail(args, "%s", cursor.error);
+        return args_fail(args, "%s", cursor.error);
+    }
+
+    args_next(args);
+    return true;
 }
 
 static bool parse_byte_count(struct args *args, struct client_fault_rule *rule)
 {
+    /* A reply can be truncated to nothing, but dribbling 0 bytes at a time would never finish. */
     uint64_t min = strcmp(rule->action->name, "truncate") == 0 ? 0 : 1;
 
-    return args_parse_number(args, &rule->count) &&
-           ((rule->count >= min && rule->count <= BYTES_MAX) ||
-            args_fail_expected(args_unget(args), "a byte count up to 1048576"));
+    if (!args_parse_number(args, &rule->count))
+        return false;
+    if (rule->count < min || rule->count > BYTES_MAX)
+        return args_fail_expected(args_unget(args), "a byte count up to 1048576");
+    return true;
 }
 
 static void schedule_action_step(void *cluster, const char *line, bool must_succeed)
@@ -158,51 +199,66 @@ static void schedule_action_step(void *cluster, const char *line, bool must_succ
 /* Parses a node or link step used as a fault action. In that step, `here` refers to the client's node. */
 static bool parse_step_action(struct args *args, struct client_fault_rule *rule)
 {
+    const char *line = step_join_args(args->argc - args->index, args->argv + args->index, args->arena);
     struct buffer expanded = {0};
     bool is_valid;
 
-    rule->bytes = bytes_of(step_join_args(args->argc - args->index, args->argv + args->index, args->arena));
+    rule->bytes = bytes_of(line);
     rule->run_step = schedule_action_step;
-    client_fault_expand_step(rule->bytes.data, "A", &expanded);
+
+    /* The client's node is not known yet, so validate the step with A, which every cluster has. */
+    client_fault_expand_step(line, "A", &expanded);
     is_valid = step_parse_deferred(args, expanded.data);
     buffer_fini(&expanded);
     return is_valid;
 }
 
+/* Parses the arguments that rule->action needs, if any. */
 static bool parse_action_args(struct args *args, struct client_fault_rule *rule)
 {
-    unsigned needs = rule->action->needs;
+    const struct client_fault_action *action = rule->action;
+    bool needs_count = (action->needs & NEEDS_COUNT) != 0;
+    bool needs_duration = (action->needs & NEEDS_DURATION) != 0;
 
-    if ((needs & NEEDS_STEP) != 0)
+    if ((action->needs & NEEDS_STEP) != 0)
         return parse_step_action(args, rule);
-    if ((needs & NEEDS_REPLY) != 0)
+    if (strcmp(action->name, "error") == 0)
+        return parse_error(args, rule);
+    if ((action->needs & NEEDS_REPLY) != 0)
         return parse_reply(args, rule);
-    if ((needs & NEEDS_COUNT) != 0 && !parse_byte_count(args, rule))
+
+    /* The other actions take `N`, `D`, `N every D` or nothing. */
+    if (needs_count && !parse_byte_count(args, rule))
         return false;
-    if (needs == (NEEDS_COUNT | NEEDS_DURATION) && !args_consume_keyword(args, "every"))
+    if (!needs_duration)
+        return true;
+    if (needs_count && !args_consume_keyword(args, "every"))
         return args_fail_expected(args, "every DURATION");
-    return (needs & NEEDS_DURATION) == 0 ||
-           args_parse_duration_range(args, &rule->duration_min_us, &rule->duration_max_us);
+    return args_parse_duration_range(args, &rule->duration_min_us, &rule->duration_max_us);
 }
 
+/* Parses `SCOPE [CONDITION ...] : [execute-then] ACTION`. */
 bool step_parse_fault(struct args *args, struct mockd_step *step)
 {
+    static const char actions[] =
+        "error TEXT, reply TEXT, close, reset, no-reply, hang, truncate N, dribble N every DURATION, "
+        "delay DURATION, late or a step such as crash A";
     struct client_fault_rule *rule = step_alloc_data(step, sizeof(*rule));
+    const char *action_name;
 
     if (!parse_scope(args, rule) || !parse_conditions(args, rule))
         return false;
     rule->run_command = args_consume_keyword(args, "execute-then");
-    rule->action = client_fault_find_action(args_peek(args) != NULL ? args_peek(args) : "");
+
+    action_name = args_peek_bytes(args).data;
+    rule->action = client_fault_find_action(action_name);
     if (rule->action != NULL)
         args_next(args);
-    else if (step_is_cluster_action(args_peek(args)))
-        rule->action = &client_fault_step;
+    else if (step_is_cluster_action(action_name))
+        rule->action = &client_fault_step; /* the name is left to be parsed as part of the step */
     else
-        return args_fail_unknown(
-            args,
-            "error TEXT, reply TEXT, close, reset, no-reply, hang, truncate N, dribble N every DURATION, "
-            "delay DURATION, late or a step such as crash A",
-            mockd_step_usage);
+        return args_fail_unknown(args, actions, mockd_step_usage);
+
     return parse_action_args(args, rule);
 }
 
@@ -232,9 +288,11 @@ int step_run_cancel(struct mockd *cluster, struct mockd_step *step, struct step_
 {
     if (activity_find(&cluster->activities, step->name) == NULL)
         return step_fail_unknown_fault(step, outcome);
-    LIST_FOR_EACH_SAFE (struct activity, entry, &cluster->activities.entries, in_list)
+
+    LIST_FOR_EACH_SAFE (struct activity, entry, &cluster->activities.entries, in_list) {
         if (entry->name != NULL && strcmp(entry->name, step->name) == 0)
             activity_stop(entry);
+    }
     return 0;
 }
 
@@ -258,6 +316,7 @@ bool step_parse_hits(struct args *args, struct mockd_step *step)
     return args_check_count_can_wait(args, allowed->min);
 }
 
+/* Outputs the hit count of a fault or background client, or waits for it to be in the allowed range. */
 int step_run_hits(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct activity *entry = activity_find(&cluster->activities, step->name);
