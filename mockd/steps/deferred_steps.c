@@ -35,26 +35,35 @@ static void keep_failure(struct mockd *cluster, const char *text, const struct s
     buffer_printf(&cluster->failed_step_reason, "the scheduled step failed: %s", outcome->message);
 }
 
+/* Runs a scheduled step that has become due, and frees it. */
 static void on_timer(struct timer *timer)
 {
     struct scheduled_step *scheduled = container_of(timer, struct scheduled_step, timer);
     struct mockd *cluster = scheduled->cluster;
     struct recording *recording = cluster->recording;
     struct step_outcome outcome;
+    int rc;
 
-    cluster->recording = NULL; /* do not record the step, because a replay schedules it again */
-    if (mockd_step_run(cluster, scheduled->step, &outcome) != 0 && scheduled->must_succeed)
-        keep_failure(cluster, scheduled->step->text, &outcome);
+    /* Do not record the step, because a replay schedules it again. */
+    cluster->recording = NULL;
+    rc = mockd_step_run(cluster, scheduled->step, &outcome);
     cluster->recording = recording;
+
+    if (rc != 0 && scheduled->must_succeed)
+        keep_failure(cluster, scheduled->step->text, &outcome);
     free_scheduled_step(&scheduled->base);
 }
 
+/* Arms a timer that runs `step` after `after_us`. Takes ownership of the step. */
 static struct scheduled_step *schedule_step(struct mockd *cluster, int64_t after_us, struct mockd_step *step)
 {
     struct scheduled_step *scheduled = xcalloc(1, sizeof(*scheduled));
 
-    *scheduled = (struct scheduled_step){
-        .base = {.free = free_scheduled_step}, .cluster = cluster, .timer.fire = on_timer, .step = step};
+    scheduled->base.free = free_scheduled_step;
+    scheduled->cluster = cluster;
+    scheduled->timer.fire = on_timer;
+    scheduled->step = step;
+
     list_append(&cluster->deferred_steps, &scheduled->base.in_list);
     cluster->loop->timed_faults++;
     clock_arm(cluster->clock, &scheduled->timer, clock_now_us(cluster->clock) + after_us);
@@ -79,22 +88,32 @@ void step_run_deferred(struct mockd *cluster, int64_t after_us, const char *line
     scheduled->must_succeed = must_succeed;
 }
 
+static void cancel_pending_undo(struct mockd *cluster, const char *undo, const char *subject)
+{
+    LIST_FOR_EACH_SAFE (struct scheduled_step, scheduled, &cluster->deferred_steps, base.in_list) {
+        if (scheduled->subject == NULL)
+            continue; /* not an undo step */
+        if (strcmp(scheduled->step->kind->name, undo) == 0 && strcmp(scheduled->subject, subject) == 0)
+            free_scheduled_step(&scheduled->base);
+    }
+}
+
 void step_schedule_undo(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject)
 {
+    const char *const words[] = {undo, subject};
     struct step_outcome outcome;
     struct mockd_step *step;
-    struct scheduled_step *undoing;
+    struct scheduled_step *scheduled;
 
-    LIST_FOR_EACH_SAFE (struct scheduled_step, scheduled, &cluster->deferred_steps, base.in_list)
-        if (scheduled->subject != NULL && strcmp(scheduled->step->kind->name, undo) == 0 &&
-            strcmp(scheduled->subject, subject) == 0)
-            free_scheduled_step(&scheduled->base);
+    cancel_pending_undo(cluster, undo, subject);
     if (after_us == 0)
         return;
-    step = mockd_step_new(cluster->process_count, 2, (const char *const[]){undo, subject}, &outcome);
+
+    step = mockd_step_new(cluster->process_count, ARRAY_LEN(words), words, &outcome);
     assert(step != NULL);
-    undoing = schedule_step(cluster, after_us, step);
-    undoing->subject = arena_copy(&step->arena, bytes_of(subject)).data;
+
+    scheduled = schedule_step(cluster, after_us, step);
+    scheduled->subject = arena_copy(&step->arena, bytes_of(subject)).data;
 }
 
 bool step_parse_deferred(struct args *args, const char *line)
@@ -102,14 +121,17 @@ bool step_parse_deferred(struct args *args, const char *line)
     struct mockd_step *step = step_parse_line(args->nodes, line, args->outcome);
 
     if (step == NULL) {
-        args->outcome->word += args->index;
+        args->outcome->word += args->index; /* make the error's position relative to the enclosing step */
         return false;
     }
+
+    /* The line is parsed again when it is scheduled. */
     mockd_step_free(step);
     args->index = args->argc;
     return true;
 }
 
+/* Parses `D STEP`. step->data points to the text of the step to run. */
 bool step_parse_after(struct args *args, struct mockd_step *step)
 {
     const char **line = step_alloc_data(step, sizeof(*line));
@@ -118,12 +140,15 @@ bool step_parse_after(struct args *args, struct mockd_step *step)
         return false;
     if (!step_is_cluster_action(args_peek(args)))
         return args_fail_unknown(args, "a node or link step such as crash A", mockd_step_usage);
+
     *line = step_join_args(args->argc - args->index, args->argv + args->index, args->arena);
     return step_parse_deferred(args, *line);
 }
 
 int step_run_after(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    step_run_deferred(cluster, step->for_us, *(const char **)step->data, true /* must_succeed */);
+    const char *const *line = step->data;
+
+    step_run_deferred(cluster, step->for_us, *line, true /* must_succeed */);
     return 0;
 }

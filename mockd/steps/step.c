@@ -16,7 +16,7 @@
 #define MINUTE_US (60 * INT64_C(1000000))
 
 enum {
-    POLL_US = 1000,              /* polling interval of a waiting step when no timer is pending */
+    POLL_US = 1000,              /* polling interval of a waiting step when a timer is already due */
     CLIENT_POLL_US = 10000,      /* polling interval on the wall clock, where clients can act at any time */
     REAL_WAIT_MAX_US = 10000000, /* maximum real time to wait for clients before advancing the clock */
 };
@@ -74,15 +74,39 @@ static const struct step_kind kinds[] = {
 
 const char *mockd_step_usage(int index)
 {
-    return index >= 0 && (size_t)index < ARRAY_LEN(kinds) ? kinds[index].usage : NULL;
+    if (index < 0 || (size_t)index >= ARRAY_LEN(kinds))
+        return NULL;
+    return kinds[index].usage;
+}
+
+/* Returns the kind of step with the given name, ignoring case. Returns NULL if `name` is unknown or NULL. */
+static const struct step_kind *find_kind(const char *name)
+{
+    if (name == NULL)
+        return NULL;
+
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        if (strcasecmp(name, kinds[i].name) == 0)
+            return &kinds[i];
+    }
+    return NULL;
+}
+
+static bool has_flag(const struct mockd_step *step, enum step_flag flag)
+{
+    return (step->kind->flags & flag) != 0;
+}
+
+static bool can_wait(const struct mockd_step *step)
+{
+    return has_flag(step, CAN_WAIT) || has_flag(step, WAITS_BY_DEFAULT);
 }
 
 bool step_is_cluster_action(const char *name)
 {
-    for (size_t i = 0; i < ARRAY_LEN(kinds) && name != NULL; i++)
-        if (strcasecmp(name, kinds[i].name) == 0)
-            return (kinds[i].flags & CLUSTER_ACTION) != 0;
-    return false;
+    const struct step_kind *kind = find_kind(name);
+
+    return kind != NULL && (kind->flags & CLUSTER_ACTION) != 0;
 }
 
 int step_fail(struct step_outcome *outcome, int rc, const char *format, ...)
@@ -136,7 +160,9 @@ const char *step_join_args(int argc, const char *const *argv, struct arena *aren
     struct buffer text = {0};
 
     for (int i = 0; i < argc; i++) {
-        buffer_add_text(&text, i > 0 ? " " : "");
+        if (i > 0)
+            buffer_add_char(&text, ' ');
+
         if (is_pattern(argv, i))
             buffer_add_text(&text, argv[i]);
         else
@@ -145,28 +171,33 @@ const char *step_join_args(int argc, const char *const *argv, struct arena *aren
     return arena_move_buffer(arena, &text).data;
 }
 
+/* Parses `KIND [NAME =] ARGUMENTS [for D] [within D]`. The kind's flags say which optional parts it has. */
 static bool parse_step(struct args *args, struct mockd_step *step)
 {
-    const struct step_kind *kind = kinds, *end = kinds + ARRAY_LEN(kinds);
-
-    while (kind < end && !args_consume_keyword(args, kind->name))
-        kind++;
-    if (kind == end && args_next_equals(args, "advance"))
+    if (args_next_equals(args, "advance"))
         return args_fail(args, "advance is a control port command, not a step; use `wait`, as in `wait 3h`");
-    if (kind == end)
+
+    step->kind = find_kind(args_peek(args));
+    if (step->kind == NULL)
         return args_fail_unknown(args, "a step such as crash A", mockd_step_usage);
-    step->kind = kind;
-    step->within_us = (kind->flags & WAITS_BY_DEFAULT) != 0 ? MINUTE_US : 0;
-    if ((kind->flags & STARTS_FAULT) != 0 && !args_parse_label(args, &step->name))
+    args_next(args);
+
+    if (has_flag(step, WAITS_BY_DEFAULT))
+        step->within_us = MINUTE_US;
+
+    if (has_flag(step, STARTS_FAULT) && !args_parse_label(args, &step->name))
         return false;
-    if (kind->parse != NULL && !kind->parse(args, step))
+    if (step->kind->parse != NULL && !step->kind->parse(args, step))
         return false;
-    if ((kind->flags & ACCEPTS_FOR) != 0 && args_consume_keyword(args, "for") &&
-        !args_parse_positive_duration(args, &step->for_us))
-        return false;
-    if ((kind->flags & (CAN_WAIT | WAITS_BY_DEFAULT)) != 0 && args_consume_keyword(args, "within") &&
-        !args_parse_duration(args, &step->within_us))
-        return false;
+
+    if (has_flag(step, ACCEPTS_FOR) && args_consume_keyword(args, "for")) {
+        if (!args_parse_positive_duration(args, &step->for_us))
+            return false;
+    }
+    if (can_wait(step) && args_consume_keyword(args, "within")) {
+        if (!args_parse_duration(args, &step->within_us))
+            return false;
+    }
     return args_expect_end(args);
 }
 
@@ -177,12 +208,13 @@ struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv, 
         .nodes = nodes, .argc = argc, .argv = argv, .outcome = outcome, .arena = &step->arena};
 
     *outcome = (struct step_outcome){0};
-    if (parse_step(&args, step)) {
-        step->text = step_join_args(argc, argv, &step->arena);
-        return step;
+    if (!parse_step(&args, step)) {
+        mockd_step_free(step);
+        return NULL;
     }
-    mockd_step_free(step);
-    return NULL;
+
+    step->text = step_join_args(argc, argv, &step->arena);
+    return step;
 }
 
 struct mockd_step *step_parse_line(int nodes, const char *line, struct step_outcome *outcome)
@@ -221,19 +253,15 @@ void mockd_step_free(struct mockd_step *step)
     }
 }
 
-/* Returns true if the step can wait. Such steps are recorded on completion, after the events they await. */
-static bool step_can_wait(const struct mockd_step *step)
-{
-    return (step->kind->flags & (CAN_WAIT | WAITS_BY_DEFAULT)) != 0;
-}
-
+/* Adds the step to the recording. Returns the new event, or NULL if the step is not recorded. */
 static struct recorded_event *record_step(struct mockd *cluster, const struct mockd_step *step)
 {
-    return cluster->recording != NULL && (step->kind->flags & UNRECORDED) == 0
-               ? recording_add_step(cluster->recording, step->text)
-               : NULL;
+    if (cluster->recording == NULL || has_flag(step, UNRECORDED))
+        return NULL;
+    return recording_add_step(cluster->recording, step->text);
 }
 
+/* Completes the event that record_step returned, given the step's final result `rc`. */
 static void record_result(struct mockd *cluster, const struct mockd_step *step,
                           struct recorded_event *recorded, int rc, const struct step_outcome *outcome)
 {
@@ -241,163 +269,241 @@ static void record_result(struct mockd *cluster, const struct mockd_step *step,
 
     assert(rc != MOCKD_AGAIN);
     recorded->is_running = false;
-    if (rc == MOCKD_INVALID || (rc != 0 && step->is_from_chaos)) {
+    if (rc == 0)
+        return;
+
+    /* An invalid step did nothing, and the steps of `chaos` may fail without failing the test. */
+    if (rc == MOCKD_INVALID || step->is_from_chaos) {
         recording_drop_event(cluster->recording, recorded);
         return;
     }
-    if (rc == 0)
-        return;
+
     if (outcome->actual[0] != '\0')
         buffer_printf(&failure, "expected %s, got %s", outcome->message, outcome->actual);
     else
         buffer_add_text(&failure, outcome->message);
-    recorded->failure = failure.data;
+    recorded->failure = failure.data; /* the recording takes ownership */
 }
 
 /* Rejects a duplicate fault name, and names an anonymous timed fault so that it can be canceled later. */
 static int assign_fault_name(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct activity *existing;
-    char name[64];
 
     if (step->name == NULL && step->for_us > 0) {
-        snprintf(name, sizeof(name), "%s-%" PRIu64, step->kind->name, cluster->activities.count + 1);
+        uint64_t fault_number = cluster->activities.count + 1;
+        char name[64];
+
+        snprintf(name, sizeof(name), "%s-%" PRIu64, step->kind->name, fault_number);
         step->name = arena_copy(&step->arena, bytes_of(name)).data;
     }
-    existing = step->name != NULL ? activity_find(&cluster->activities, step->name) : NULL;
-    if (existing == NULL || existing->done)
+    if (step->name == NULL)
         return 0;
-    outcome->word = 1;
-    return step_fail(outcome, MOCKD_INVALID, "an active fault named %s already exists", step->name);
+
+    existing = activity_find(&cluster->activities, step->name);
+    if (existing != NULL && !existing->done) {
+        outcome->word = 1; /* the name follows the step's keyword */
+        return step_fail(outcome, MOCKD_INVALID, "an active fault named %s already exists", step->name);
+    }
+    return 0;
+}
+
+/* Calls the step's handler, notes the fault that it started, and adds the step to the recording. */
+static int run_and_record(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
+{
+    uint64_t earlier_faults = cluster->activities.count;
+    struct recorded_event *recorded = NULL;
+    int rc;
+
+    /* A step is recorded before the events that it causes, but after those that it waits for. */
+    if (!can_wait(step))
+        recorded = record_step(cluster, step);
+
+    rc = step->kind->run(cluster, step, outcome);
+    if (step->fault == 0 && cluster->activities.count > earlier_faults)
+        step->fault = earlier_faults + 1;
+
+    if (can_wait(step) && rc != MOCKD_AGAIN)
+        recorded = record_step(cluster, step);
+    if (recorded != NULL)
+        record_result(cluster, step, recorded, rc, outcome);
+    return rc;
 }
 
 int mockd_step_run(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    bool starts_fault = (step->kind->flags & STARTS_FAULT) != 0;
-    struct recorded_event *recorded = NULL;
-    uint64_t fault = cluster->activities.count + 1;
+    bool starts_fault = has_flag(step, STARTS_FAULT);
     int rc;
 
     *outcome = (struct step_outcome){0};
     if (cluster->log.in_callback)
         return step_fail(outcome, MOCKD_INVALID, "cannot run a step from an on_event callback");
-    if (starts_fault && (rc = assign_fault_name(cluster, step, outcome)) != 0)
-        return rc;
-    if (!step->was_run && !starts_fault && !step->is_unlogged) /* activity_add logs faults */
+
+    if (starts_fault) {
+        rc = assign_fault_name(cluster, step, outcome);
+        if (rc != 0)
+            return rc;
+    }
+
+    /* Log a step only once, however often it is retried. Faults are logged by activity_add instead. */
+    if (!step->was_run && !starts_fault && !step->is_unlogged) {
         log_event(&cluster->log, EVENT_NOTE, .word = step->is_from_chaos ? "chaos" : "step",
                   .text = step->text);
-    if (!step_can_wait(step))
-        recorded = record_step(cluster, step);
+    }
     step->was_run = true;
-    rc = step->kind->run(cluster, step, outcome);
-    if (step->fault == 0 && cluster->activities.count >= fault)
-        step->fault = fault;
+
+    rc = run_and_record(cluster, step, outcome);
+    if (rc != 0 && rc != MOCKD_AGAIN)
+        log_event(&cluster->log, EVENT_NOTE, .word = "failed", .text = step->text);
+
     /* Schedule the cancellation of a timed fault. Node steps such as `crash` schedule their own undo. */
     if (rc == 0 && starts_fault && step->name != NULL)
         step_schedule_undo(cluster, step->for_us, "cancel", step->name);
-    if (step_can_wait(step) && rc != MOCKD_AGAIN)
-        recorded = record_step(cluster, step);
-    if (recorded != NULL)
-        record_result(cluster, step, recorded, rc, outcome);
-    if (rc != 0 && rc != MOCKD_AGAIN)
-        log_event(&cluster->log, EVENT_NOTE, .word = "failed", .text = step->text);
     return rc;
 }
 
 int step_wait(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    int64_t now_us = mockd_now_us(cluster), next_us = clock_next_deadline_us(cluster->clock);
+    int64_t now_us = mockd_now_us(cluster);
+    int64_t retry_at_us;
 
     assert(step->within_us >= 0);
     if (step->deadline_us == 0)
         step->deadline_us = now_us + step->within_us;
     if (now_us >= step->deadline_us)
         return MOCKD_FAILED;
-    if (next_us <= now_us)
-        next_us = now_us + POLL_US;
-    outcome->again_at_us = next_us < step->deadline_us ? next_us : step->deadline_us;
+
+    /* Retry when the next timer fires, because that may satisfy the condition. */
+    retry_at_us = clock_next_deadline_us(cluster->clock);
+    if (retry_at_us <= now_us)
+        retry_at_us = now_us + POLL_US;
+    if (retry_at_us > step->deadline_us)
+        retry_at_us = step->deadline_us;
+
+    outcome->again_at_us = retry_at_us;
+    return MOCKD_AGAIN;
+}
+
+/* Returns how much real time the step gives external clients to satisfy its condition. */
+static int64_t get_grace_period_us(const struct mockd *cluster, const struct mockd_step *step)
+{
+    if (has_flag(step, IN_REAL_TIME))
+        return step->within_us;
+
+    /* Background clients act only when the cluster's clock advances, so waiting would just delay them. */
+    if (background_find_unfinished(cluster) != NULL)
+        return 0;
+    return step->within_us < REAL_WAIT_MAX_US ? step->within_us : REAL_WAIT_MAX_US;
+}
+
+/* Holds back the virtual clock for a waiting step until the clients' grace period is over, by replacing the
+ * retry time in `outcome`. Returns MOCKD_AGAIN, or the step's final result if it times out in real time. */
+static int wait_for_clients(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
+{
+    int64_t real_now_us = cluster->loop->real_us;
+
+    if (step->real_deadline_us == 0)
+        step->real_deadline_us = real_now_us + get_grace_period_us(cluster, step);
+
+    if (real_now_us < step->real_deadline_us) {
+        step->deadline_us = 0; /* start the `within` timeout only after the grace period */
+        outcome->again_at_us = TASK_WAITING;
+        loop_run_tasks_soon(cluster->loop);
+        return MOCKD_AGAIN;
+    }
+
+    if (has_flag(step, IN_REAL_TIME)) {
+        /* Run the step once more with no time left, so that it describes its failure. */
+        step->deadline_us = 0;
+        step->within_us = 0;
+        return mockd_step_run(cluster, step, outcome);
+    }
     return MOCKD_AGAIN;
 }
 
 int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    bool is_in_real_time = (step->kind->flags & IN_REAL_TIME) != 0;
-    int64_t real_now_us, real_us;
     int rc;
 
-    outcome->again_at_us = step->again_at_us;
-    if (mockd_now_us(cluster) < step->again_at_us)
+    if (mockd_now_us(cluster) < step->again_at_us) {
+        outcome->again_at_us = step->again_at_us;
         return MOCKD_AGAIN;
+    }
+
     rc = mockd_step_run(cluster, step, outcome);
+    if (rc == MOCKD_AGAIN && has_flag(step, NEEDS_CLIENTS)) {
+        if (clock_is_real(cluster->clock)) {
+            /* The wall clock cannot be held back, and a client may act before the next timer fires. */
+            int64_t poll_at_us = mockd_now_us(cluster) + CLIENT_POLL_US;
+
+            if (outcome->again_at_us > poll_at_us)
+                outcome->again_at_us = poll_at_us;
+        } else if (!step->needs_cluster_time) {
+            rc = wait_for_clients(cluster, step, outcome);
+        }
+    }
+
     step->again_at_us = outcome->again_at_us;
-    if (rc != MOCKD_AGAIN || (step->kind->flags & NEEDS_CLIENTS) == 0)
-        return rc;
-    if (clock_is_real(cluster->clock)) {
-        if (step->again_at_us > mockd_now_us(cluster) + CLIENT_POLL_US)
-            step->again_at_us = outcome->again_at_us = mockd_now_us(cluster) + CLIENT_POLL_US;
-        return rc;
-    }
-    if (step->needs_cluster_time)
-        return rc;
-    real_now_us = cluster->loop->real_us;
-    real_us = is_in_real_time || step->within_us < REAL_WAIT_MAX_US ? step->within_us : REAL_WAIT_MAX_US;
-    /* Skip the real-time wait, because background clients act only when the cluster's clock advances. */
-    if (!is_in_real_time && background_find_unfinished(cluster) != NULL)
-        real_us = 0;
-    if (step->real_deadline_us == 0)
-        step->real_deadline_us = real_now_us + real_us;
-    if (real_now_us >= step->real_deadline_us && is_in_real_time) {
-        step->deadline_us = step->within_us = 0;
-        return mockd_step_run(cluster, step, outcome);
-    }
-    if (real_now_us >= step->real_deadline_us)
-        return rc;
-    step->deadline_us = 0; /* start the `within` timeout only after the real-time wait */
-    step->again_at_us = outcome->again_at_us = TASK_WAITING;
-    loop_run_tasks_soon(cluster->loop);
     return rc;
 }
 
 int step_parse_script(int nodes, const char *script, struct mockd_step **steps, struct step_outcome *outcome)
 {
-    struct mockd_step **next = steps;
+    struct mockd_step **tail = steps;
     struct bytes rest = bytes_of(script);
     struct arena arena = {0};
     int rc = 0;
 
     *steps = NULL;
     *outcome = (struct step_outcome){0};
-    for (int line = 1; rest.size > 0 && rc == 0; line++) {
+
+    for (int line = 1; rest.size > 0; line++) {
         struct bytes text = bytes_trim(bytes_next_token(&rest, '\n'));
+        struct mockd_step *step;
 
         if (text.size == 0 || text.data[0] == '#')
             continue;
-        *next = step_parse_line(nodes, arena_copy(&arena, text).data, outcome);
-        if (*next == NULL) {
+
+        step = step_parse_line(nodes, arena_copy(&arena, text).data, outcome);
+        if (step == NULL) {
             outcome->line = line;
             rc = MOCKD_INVALID;
-        } else {
-            (*next)->line = line;
-            next = &(*next)->next;
+            break;
         }
+
+        step->line = line;
+        *tail = step;
+        tail = &step->next;
     }
+
     arena_fini(&arena);
     return rc;
 }
 
+/* Prints a message such as "mockd: line 2: failed step: crash A: A is down" to stderr. */
 static void print_failure(const char *script, int rc, const struct step_outcome *outcome)
 {
-    struct bytes rest = bytes_of(script), text = rest;
-    bool has_actual = rc == MOCKD_FAILED && outcome->actual[0] != '\0';
-    char where[32] = "";
+    struct bytes rest = bytes_of(script);
+    struct bytes step_text = rest;
+    struct buffer message = {0};
+    bool has_several_lines;
 
     for (int line = 1; line <= outcome->line; line++)
-        text = bytes_trim(bytes_next_token(&rest, '\n'));
-    if (outcome->line > 1 || (outcome->line == 1 && rest.size > 0))
-        snprintf(where, sizeof(where), "line %d: ", outcome->line);
-    fprintf(stderr, "mockd: %s%s step: %.*s: %s%s%s%s\n", where, rc == MOCKD_INVALID ? "invalid" : "failed",
-            BYTES_ARG(text), has_actual ? "expected " : "", outcome->message, has_actual ? ", got " : "",
-            has_actual ? outcome->actual : "");
+        step_text = bytes_trim(bytes_next_token(&rest, '\n'));
+
+    has_several_lines = outcome->line > 1 || (outcome->line == 1 && rest.size > 0);
+    if (has_several_lines)
+        buffer_printf(&message, "line %d: ", outcome->line);
+
+    buffer_printf(&message, "%s step: %.*s: ", rc == MOCKD_INVALID ? "invalid" : "failed",
+                  BYTES_ARG(step_text));
+    if (rc == MOCKD_FAILED && outcome->actual[0] != '\0')
+        buffer_printf(&message, "expected %s, got %s", outcome->message, outcome->actual);
+    else
+        buffer_add_text(&message, outcome->message);
+
+    fprintf(stderr, "mockd: %s\n", message.data);
+    buffer_fini(&message);
 }
 
 void step_report_outcome(const char *script, int rc, const struct step_outcome *outcome,
@@ -417,12 +523,18 @@ void step_report_outcome(const char *script, int rc, const struct step_outcome *
 /* Runs a step until it finishes, then fires all due timers so that the next step sees their effects. */
 static int run_to_completion(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    int rc;
+    int rc = mockd_step_run(cluster, step, outcome);
 
-    while ((rc = mockd_step_run(cluster, step, outcome)) == MOCKD_AGAIN)
-        if ((rc = mockd_run_until(cluster, outcome->again_at_us, NULL, NULL)) != 0)
+    while (rc == MOCKD_AGAIN) {
+        rc = mockd_run_until(cluster, outcome->again_at_us, NULL, NULL);
+        if (rc != 0)
             return rc;
-    return rc == 0 ? mockd_advance(cluster, 0) : rc;
+        rc = mockd_step_run(cluster, step, outcome);
+    }
+
+    if (rc != 0)
+        return rc;
+    return mockd_advance(cluster, 0);
 }
 
 int mockd_step(struct mockd *cluster, const char *script, struct mockd_outcome *outcome)
