@@ -6,13 +6,16 @@
 #include "mockd/why/why.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 struct check_step {
     step_run_fn *run;
+
     /* Allowed number of occurrences of each finding, for `check guarantees`. */
     struct range allowed[FINDING_COUNT];
-    const char *diagnosis; /* diagnosis expected by `check why`, in event log format */
+
+    /* The job ID of `check why`, and its expected diagnosis in event log format. */
+    const char *job;
+    const char *diagnosis;
 };
 
 /* ---- check guarantees: verifies that the cluster kept Disque's delivery guarantees ----
@@ -32,24 +35,29 @@ static const struct {
     [FINDING_DUPLICATE] = {"duplicates", UINT64_MAX},
 };
 
-static bool parse_guarantees_check(struct args *args, struct range *allowed)
+/* Parses one FINDING=N[..M] option into that finding's element of `allowed`. */
+static bool parse_finding(struct args *args, struct range allowed[FINDING_COUNT])
+{
+    for (int i = 0; i < FINDING_COUNT; i++) {
+        if (args_consume_key(args, findings[i].name))
+            return args_parse_range(args, &allowed[i]);
+    }
+    return args_fail_expected(args, "FINDING=N, where FINDING is one of " GUARANTEE_FINDINGS);
+}
+
+static bool parse_guarantees_check(struct args *args, struct range allowed[FINDING_COUNT])
 {
     for (int i = 0; i < FINDING_COUNT; i++)
         allowed[i].max = findings[i].max;
 
     while (args_peek(args) != NULL) {
-        int i = 0;
-
-        while (i < FINDING_COUNT && !args_consume_key(args, findings[i].name))
-            i++;
-        if (i == FINDING_COUNT)
-            return args_fail_expected(args, "FINDING=N, where FINDING is one of " GUARANTEE_FINDINGS);
-        if (!args_parse_range(args, &allowed[i]))
+        if (!parse_finding(args, allowed))
             return false;
     }
     return true;
 }
 
+/* Describes a finding whose number of occurrences is outside the allowed range. */
 static void report_finding(const struct ledger *ledger, int finding, const struct range *allowed,
                            struct step_outcome *outcome)
 {
@@ -68,6 +76,7 @@ static void report_finding(const struct ledger *ledger, int finding, const struc
                         BYTES_ARG(job_id_bytes(&ledger->first_finding[finding])));
 }
 
+/* Sets the step's output to a summary such as "5 added, 5 delivered, duplicates=1". */
 static void summarize_ledger(const struct ledger *ledger, struct step_outcome *outcome)
 {
     const struct ledger_totals *totals = &ledger->totals;
@@ -86,17 +95,20 @@ static void summarize_ledger(const struct ledger *ledger, struct step_outcome *o
     buffer_fini(&summary);
 }
 
+/* Succeeds if jobs were added and the ledger has an allowed number of each finding. */
 static int run_guarantees_check(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    const struct range *allowed = ((const struct check_step *)step->data)->allowed;
+    const struct check_step *check = step->data;
     const struct ledger *ledger = cluster->ledger;
 
     if (ledger == NULL)
         return step_fail(outcome, MOCKD_INVALID, "check guarantees requires a cluster with track_jobs=yes");
 
     for (int i = 0; i < FINDING_COUNT; i++) {
-        if (ledger->findings[i] < allowed[i].min || ledger->findings[i] > allowed[i].max) {
-            report_finding(ledger, i, &allowed[i], outcome);
+        const struct range *allowed = &check->allowed[i];
+
+        if (ledger->findings[i] < allowed->min || ledger->findings[i] > allowed->max) {
+            report_finding(ledger, i, allowed, outcome);
             return MOCKD_FAILED;
         }
     }
@@ -115,96 +127,113 @@ static int run_guarantees_check(struct mockd *cluster, struct mockd_step *step, 
 
 /* ---- check why: verifies the diagnosis of a duplicate, lost or leftover job ---- */
 
-static bool parse_diagnosis_check(struct args *args, const char **diagnosis)
+/* Parses `JOB KIND DIAGNOSIS` into the form that the event log uses, which is "KIND JOB: DIAGNOSIS". */
+static bool parse_diagnosis_check(struct args *args, struct check_step *check)
 {
-    const char *const *words = args->argv + args->index;
     struct buffer text = {0};
+    const char *kind;
+    const char *diagnosis;
 
     if (args->argc - args->index != 3)
         return args_fail_expected(args, "JOB KIND DIAGNOSIS, as shown at the end of the event log");
-    buffer_printf(&text, "%s %s: %s", words[1], words[0], words[2]);
-    *diagnosis = arena_move_buffer(args->arena, &text).data;
-    args->index = args->argc;
+
+    args_parse_text(args, &check->job);
+    kind = args_next(args);
+    diagnosis = args_next(args);
+
+    buffer_printf(&text, "%s %s: %s", kind, check->job, diagnosis);
+    check->diagnosis = arena_move_buffer(args->arena, &text).data;
     return true;
 }
 
+/* Succeeds if the first line of the job's diagnosis is exactly as expected. */
 static int run_diagnosis_check(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    const char *expected = ((const struct check_step *)step->data)->diagnosis,
-               *id = strchr(expected, ' ') + 1;
-    struct buffer diagnosis = {0};
-    struct bytes rest, got;
+    const struct check_step *check = step->data;
+    struct buffer explanation = {0};
+    struct bytes lines;
+    struct bytes first_line;
     int rc = 0;
 
     if (!log_is_enabled(&cluster->log))
         return step_fail(outcome, MOCKD_FAILED, "check why requires an event log (set on_event)");
+
     /* Even a recent job's diagnosis can depend on discarded events, such as the start of a fault. */
     if (log_is_truncated(&cluster->log))
         return step_fail(outcome, MOCKD_FAILED, "the event log was truncated; run `check why` earlier");
 
-    why_explain(&cluster->log, (struct bytes){id, strcspn(id, ":")}, &diagnosis);
-    rest = buffer_bytes(&diagnosis);
-    got = bytes_next_token(&rest, '\n');
-    if (!bytes_equal_text(got, expected)) {
-        rc = step_fail(outcome, MOCKD_FAILED, "%s", expected);
-        snprintf(outcome->actual, sizeof(outcome->actual), "%.*s", BYTES_ARG(got));
+    why_explain(&cluster->log, bytes_of(check->job), &explanation);
+    lines = buffer_bytes(&explanation);
+    first_line = bytes_next_token(&lines, '\n');
+
+    if (!bytes_equal_text(first_line, check->diagnosis)) {
+        step_set_expected(outcome, "%s", check->diagnosis);
+        step_set_actual(outcome, "%.*s", BYTES_ARG(first_line));
+        rc = MOCKD_FAILED;
     }
-    buffer_fini(&diagnosis);
+
+    buffer_fini(&explanation);
     return rc;
 }
 
 /* ---- check finished: verifies that all steps, or only the named one, have finished ---- */
 
-static int run_unfinished_steps_check(struct mockd *cluster, struct mockd_step *step,
-                                      struct step_outcome *outcome)
+/* Waits until the fault or background client step->name has finished, or every step if there is no name. */
+static int run_finished_check(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    const char *reason = NULL;
-    const char *unfinished;
+    const char *unfinished_step;
+    const char *reason;
 
     if (step->name == NULL) {
-        unfinished = mockd_unfinished(cluster, &reason);
+        unfinished_step = mockd_unfinished(cluster, &reason);
+        if (unfinished_step == NULL)
+            return 0;
     } else {
         const struct activity *entry = activity_find(&cluster->activities, step->name);
 
         if (entry == NULL)
             return step_fail_unknown_fault(step, outcome);
+        if (entry->unfinished == NULL)
+            return 0;
+        unfinished_step = entry->text;
         reason = entry->unfinished;
-        unfinished = reason != NULL ? entry->text : NULL;
     }
-    if (unfinished == NULL)
-        return 0;
 
     step_set_expected(outcome, "no unfinished step");
-    step_set_actual(outcome, "%s: %s", unfinished, reason);
+    step_set_actual(outcome, "%s: %s", unfinished_step, reason);
     return step_wait(cluster, step, outcome);
 }
 
+/* Parses the keyword that selects a check, followed by that check's arguments. */
 bool step_parse_check(struct args *args, struct mockd_step *step)
 {
-    struct check_step *data = step_alloc_data(step, sizeof(*data));
+    struct check_step *check = step_alloc_data(step, sizeof(*check));
 
     if (args_consume_keyword(args, "guarantees")) {
-        data->run = run_guarantees_check;
-        return parse_guarantees_check(args, data->allowed);
+        check->run = run_guarantees_check;
+        return parse_guarantees_check(args, check->allowed);
     }
     if (args_consume_keyword(args, "converged")) {
-        data->run = step_run_converged;
+        check->run = step_run_converged;
         return true;
     }
     if (args_consume_keyword(args, "finished")) {
-        data->run = run_unfinished_steps_check;
+        check->run = run_finished_check;
         if (args_peek(args) == NULL || args_next_equals(args, "within"))
             return true;
         return args_parse_name(args, &step->name);
     }
-    data->run = run_diagnosis_check;
-    step->is_unlogged = true;
-    return args_consume_keyword(args, "why")
-               ? parse_diagnosis_check(args, &data->diagnosis)
-               : args_fail_expected(args, "guarantees, converged, finished or why");
+    if (args_consume_keyword(args, "why")) {
+        check->run = run_diagnosis_check;
+        step->is_unlogged = true;
+        return parse_diagnosis_check(args, check);
+    }
+    return args_fail_expected(args, "guarantees, converged, finished or why");
 }
 
 int step_run_check(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    return ((const struct check_step *)step->data)->run(cluster, step, outcome);
+    const struct check_step *check = step->data;
+
+    return check->run(cluster, step, outcome);
 }

@@ -33,6 +33,7 @@ static bool argument_matches(const char *pattern, struct bytes word)
     return is_same;
 }
 
+/* Returns true if the request has the expected command and its arguments match the patterns. */
 static bool request_matches(const struct expect_step *expected, const struct recorded_event *request)
 {
     const struct bytes *arguments = request->words + 1;
@@ -44,9 +45,11 @@ static bool request_matches(const struct expect_step *expected, const struct rec
         return false;
     if (count > expected->pattern_count && !expected->allows_more)
         return false;
-    for (size_t i = 0; i < expected->pattern_count; i++)
+
+    for (size_t i = 0; i < expected->pattern_count; i++) {
         if (!argument_matches(expected->patterns[i], arguments[i]))
             return false;
+    }
     return true;
 }
 
@@ -75,16 +78,18 @@ static uint64_t count_requests(struct mockd *cluster, const struct expect_step *
     uint64_t count = 0;
 
     if (!expected->has_arguments) {
-        for (int i = 0; i < cluster->process_count; i++)
+        for (int i = 0; i < cluster->process_count; i++) {
             if (node_matches(expected, i))
                 count += *get_command_counter(cluster, expected, i);
+        }
         return count;
     }
 
     recording_parse_requests(cluster->recording);
-    LIST_FOR_EACH (struct recorded_event, event, &cluster->recording->events, in_list)
+    LIST_FOR_EACH (struct recorded_event, event, &cluster->recording->events, in_list) {
         if (is_new_match(expected, event))
             count++;
+    }
     return count;
 }
 
@@ -93,19 +98,20 @@ static void consume_requests(struct mockd *cluster, const struct expect_step *ex
 {
     struct recording *recording = cluster->recording;
 
+    /* Update both the recording and the counters, because a later step may use either. */
     if (recording != NULL) {
         recording_parse_requests(recording);
         LIST_FOR_EACH (struct recorded_event, event, &recording->events, in_list) {
             if (!is_new_match(expected, event))
                 continue;
             event->is_expected = true;
-            --*get_command_counter(cluster, expected, event->conn->node);
+            *get_command_counter(cluster, expected, event->conn->node) -= 1;
         }
     }
     if (expected->has_arguments)
         return;
 
-    /* This step also counted the requests that were evicted or never recorded. */
+    /* A step without arguments also counted the requests that were evicted or never recorded. */
     for (int i = 0; i < cluster->process_count; i++) {
         if (!node_matches(expected, i))
             continue;
@@ -124,23 +130,28 @@ static int check_recording(struct mockd *cluster, const struct expect_step *expe
     if (cluster->recording == NULL)
         return step_fail(outcome, MOCKD_INVALID, "matching arguments requires options.record to be set");
 
-    for (int i = 0; i < cluster->process_count; i++)
+    for (int i = 0; i < cluster->process_count; i++) {
         if (node_matches(expected, i))
             dropped += *recording_dropped_unexpected(cluster->recording, i, expected->command);
+    }
     if (dropped == 0)
         return 0;
+
     return step_fail(outcome, MOCKD_FAILED,
                      "the recording was truncated and lacks %" PRIu64 " of the %s requests; "
                      "run `expect` earlier, or without arguments",
                      dropped, expected->command->name);
 }
 
+/* Returns true for `xN` and `within`, which end the list of argument patterns. */
 static bool is_trailing_option(const char *word)
 {
-    return strcasecmp(word, "within") == 0 ||
-           (tolower((unsigned char)word[0]) == 'x' && isdigit((unsigned char)word[1]));
+    bool is_repeat_count = tolower((unsigned char)word[0]) == 'x' && is_digit(word[1]);
+
+    return is_repeat_count || strcasecmp(word, "within") == 0;
 }
 
+/* Parses the pattern for one of the command's arguments, or a final `...`. */
 static bool parse_argument(struct args *args, struct expect_step *expected)
 {
     const char *pattern = args_peek(args);
@@ -202,11 +213,15 @@ bool step_parse_expect(struct args *args, struct mockd_step *step)
 int step_run_expect(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct expect_step *expected = step->data;
-    int rc = expected->has_arguments ? check_recording(cluster, expected, outcome) : 0;
+    const char *node_name;
     uint64_t count;
 
-    if (rc != 0)
-        return rc;
+    if (expected->has_arguments) {
+        int rc = check_recording(cluster, expected, outcome);
+
+        if (rc != 0)
+            return rc;
+    }
 
     count = count_requests(cluster, expected);
     if (count == expected->count) {
@@ -214,9 +229,13 @@ int step_run_expect(struct mockd *cluster, struct mockd_step *step, struct step_
         return 0;
     }
 
+    node_name = expected->node >= 0 ? mockd_node_name(cluster, expected->node) : "any node";
     step_set_expected(outcome, "%s%s x%" PRIu64 " on %s", expected->command->name,
-                      expected->has_arguments ? " with these arguments" : "", expected->count,
-                      expected->node >= 0 ? mockd_node_name(cluster, expected->node) : "any node");
+                      expected->has_arguments ? " with these arguments" : "", expected->count, node_name);
     step_set_actual(outcome, "x%" PRIu64, count);
-    return count < expected->count ? step_wait(cluster, step, outcome) : MOCKD_FAILED;
+
+    /* Waiting cannot help if there are already too many requests. */
+    if (count > expected->count)
+        return MOCKD_FAILED;
+    return step_wait(cluster, step, outcome);
 }

@@ -52,6 +52,7 @@ static void reply_add_digest_field(struct buffer *out, const char *name, uint64_
     reply_add_text_field(out, name, text);
 }
 
+/* Appends an array that describes at most LEDGER_LOST_JOBS_KEPT of the queue's lost jobs. */
 static void reply_add_first_lost_jobs(const struct ledger_queue *queue, struct buffer *out)
 {
     size_t list_start = out->size;
@@ -73,6 +74,7 @@ static void reply_add_first_lost_jobs(const struct ledger_queue *queue, struct b
     reply_wrap_in_array(out, list_start);
 }
 
+/* Appends an array of field names and values with the ledger's totals for one queue. */
 static void reply_add_queue_totals(const struct ledger_queue *queue, struct buffer *out)
 {
     const struct ledger_totals *totals = &queue->totals;
@@ -138,6 +140,7 @@ static bool drain_includes_queue(const struct drain_step *drain, struct bytes qu
     return drain->count == 0 || drain_names_queue(drain, queue);
 }
 
+/* Parses `[QUEUE ...] [lost=N[..M]]`. */
 bool step_parse_drain(struct args *args, struct mockd_step *step)
 {
     size_t queues_size = (size_t)args->argc * sizeof(const char *);
@@ -198,9 +201,8 @@ static struct drain_counts count_jobs(const struct ledger *ledger, const struct 
 /* Returns true if a `consume` step may finish one of the jobs, which it can do only as the clock advances. */
 static bool is_waiting_for_consumer(const struct mockd *cluster, const struct drain_step *drain)
 {
-    const struct background_client *consumer = background_next_consumer(cluster, NULL);
-
-    for (; consumer != NULL; consumer = background_next_consumer(cluster, consumer)) {
+    for (const struct background_client *consumer = background_next_consumer(cluster, NULL); consumer != NULL;
+         consumer = background_next_consumer(cluster, consumer)) {
         struct bytes name = background_get_queue(consumer);
         const struct ledger_queue *queue = ledger_find_queue(cluster->ledger, name);
 
@@ -278,6 +280,7 @@ static void report_jobs(const struct mockd *cluster, const struct drain_step *dr
     buffer_fini(&actual);
 }
 
+/* Describes why the queues are not drained. Excess lost jobs take precedence over outstanding ones. */
 static void report_failure(const struct mockd *cluster, const struct drain_step *drain,
                            const struct drain_counts *counts, struct step_outcome *outcome)
 {
@@ -297,30 +300,35 @@ static void report_failure(const struct mockd *cluster, const struct drain_step 
         report_jobs(cluster, drain, LEDGER_OUTSTANDING, counts->outstanding, outcome);
 }
 
-/* The rule: no job is outstanding, and the number of lost jobs is as expected. */
+/* Succeeds once no job is outstanding and the number of lost jobs is as expected. */
 static int wait_for_jobs(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct drain_step *drain = step->data;
     const struct range *expected = &drain->expected_lost;
     struct drain_counts counts = count_jobs(cluster->ledger, drain);
+    bool has_lost_too_many = counts.lost_for_good > expected->max;
+    bool cannot_lose_enough = counts.lost + counts.outstanding < expected->min;
 
     /* Fail without waiting if no outcome of the remaining jobs could bring the number into range. */
-    bool is_hopeless =
-        counts.lost_for_good > expected->max || counts.lost + counts.outstanding < expected->min;
-
-    if (!is_hopeless && counts.outstanding == 0 && counts.lost <= expected->max)
-        return 0;
-
-    if (!is_hopeless && step_wait(cluster, step, outcome) == MOCKD_AGAIN) {
-        step->needs_cluster_time = is_waiting_for_consumer(cluster, drain);
-        publish_drained_queues(cluster, drain);
-        return MOCKD_AGAIN;
+    if (has_lost_too_many || cannot_lose_enough) {
+        report_failure(cluster, drain, &counts, outcome);
+        return MOCKD_FAILED;
     }
 
-    report_failure(cluster, drain, &counts, outcome);
-    return MOCKD_FAILED;
+    if (counts.outstanding == 0 && counts.lost <= expected->max)
+        return 0;
+
+    if (step_wait(cluster, step, outcome) != MOCKD_AGAIN) {
+        report_failure(cluster, drain, &counts, outcome);
+        return MOCKD_FAILED;
+    }
+
+    step->needs_cluster_time = is_waiting_for_consumer(cluster, drain);
+    publish_drained_queues(cluster, drain);
+    return MOCKD_AGAIN;
 }
 
+/* Waits for the producers of the selected queues to finish, and then for their jobs. */
 int step_run_drain(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct drain_step *drain = step->data;
@@ -328,7 +336,8 @@ int step_run_drain(struct mockd *cluster, struct mockd_step *step, struct step_o
 
     if (cluster->ledger == NULL)
         return step_fail(outcome, MOCKD_INVALID, "drain requires a cluster with track_jobs=yes");
-    cluster->drained_at_real_us = 0;
+    cluster->drained_at_real_us =
+        0; /* set again by publish_drained_queues if the step has to wait for jobs */
 
     /* The queues are not drained while a `produce` step still has jobs to add. */
     producer = background_find_producer(cluster, drain->queues, drain->count);

@@ -10,12 +10,13 @@
 
 /* ---- Quiescence checks ---- */
 
-static __attribute__((format(printf, 3, 4))) bool fail_check(struct step_outcome *outcome, const char *what,
-                                                             const char *format, ...)
+/* Describes an unmet condition in `outcome`, with the actual state in printf style. Returns false. */
+static __attribute__((format(printf, 3, 4))) bool fail_check(struct step_outcome *outcome,
+                                                             const char *expected, const char *format, ...)
 {
     va_list args;
 
-    snprintf(outcome->message, sizeof(outcome->message), "%s", what);
+    step_set_expected(outcome, "%s", expected);
     va_start(args, format);
     vsnprintf(outcome->actual, sizeof(outcome->actual), format, args);
     va_end(args);
@@ -26,12 +27,20 @@ static __attribute__((format(printf, 3, 4))) bool fail_check(struct step_outcome
  * The node will eventually reconnect, and any messages that it sends until then are lost. */
 static bool has_lost_ping(const struct mockd *cluster, const struct peer *peer, int from, int to)
 {
-    if (peer->ping_sent_at_ms == 0 || peer->ping_sent_at_ms < peer->connected_at_ms)
-        return peer->ping_sent_at_ms != 0;
-    LIST_FOR_EACH (const struct bus_message, next, &cluster->bus->messages, on_bus)
-        if ((next->kind == MSG_PING && next->from == from && next->to == to) ||
-            (next->kind == MSG_PONG && next->from == to && next->to == from))
+    if (peer->ping_sent_at_ms == 0)
+        return false;
+
+    /* The PING was sent on an earlier connection. */
+    if (peer->ping_sent_at_ms < peer->connected_at_ms)
+        return true;
+
+    LIST_FOR_EACH (const struct bus_message, message, &cluster->bus->messages, on_bus) {
+        bool is_ping = message->kind == MSG_PING && message->from == from && message->to == to;
+        bool is_pong = message->kind == MSG_PONG && message->from == to && message->to == from;
+
+        if (is_ping || is_pong)
             return false;
+    }
     return true;
 }
 
@@ -40,52 +49,66 @@ static const char *check_peer_view(const struct mockd *cluster, const struct nod
 {
     const struct node *other = cluster->processes[index].node;
     const struct peer *peer = peer_find(node, process_get_node_id(&cluster->processes[index])->text);
-    bool is_marked = peer != NULL && (peer->is_suspected || peer->is_failed);
+    int own_index = node->self->address.bus_index;
+    bool is_believed_up = peer != NULL && !peer->is_suspected && !peer->is_failed;
 
     if (other == NULL)
-        return peer == NULL || is_marked ? NULL : "has not detected the failure of";
-    if (link_is_blocked(cluster->link_faults, node->self->address.bus_index, index))
+        return is_believed_up ? "has not detected the failure of" : NULL;
+
+    if (link_is_blocked(cluster->link_faults, own_index, index))
         return "is partitioned from";
     if (peer == NULL)
         return "does not know";
     if (peer->is_in_handshake)
         return "has not finished the handshake with";
-    if (is_marked)
+    if (!is_believed_up)
         return "suspects a failure of";
     if (peer->has_no_address)
         return "does not know the address of";
-    if (!bus_is_open(&peer->channel) ||
-        bus_is_peer_down(&peer->channel)) /* the channel is dead if the peer restarted */
+
+    /* A channel can be open but dead if the peer has restarted. */
+    if (!bus_is_open(&peer->channel) || bus_is_peer_down(&peer->channel))
         return "has no connection to";
     if (peer->is_leaving != other->self->is_leaving)
         return "has an outdated leaving flag for";
-    return has_lost_ping(cluster, peer, node->self->address.bus_index, index) ? "is waiting for a PONG from"
-                                                                              : NULL;
+    if (has_lost_ping(cluster, peer, own_index, index))
+        return "is waiting for a PONG from";
+    return NULL;
 }
 
+/* Returns true if `node` has an up-to-date view of every other node. Otherwise, says why in `outcome`. */
 static bool check_all_peers_known(const struct mockd *cluster, const struct node *node,
                                   struct step_outcome *outcome)
 {
     static const char expected[] = "every node to know every other";
 
     for (int i = 0; i < mockd_node_count(cluster); i++) {
-        const char *mismatch = cluster->processes[i].node != node ? check_peer_view(cluster, node, i) : NULL;
+        const char *mismatch;
 
+        if (cluster->processes[i].node == node)
+            continue;
+        mismatch = check_peer_view(cluster, node, i);
         if (mismatch != NULL)
             return fail_check(outcome, expected, "%s %s %s", node->name, mismatch,
                               mockd_node_name(cluster, i));
     }
-    return !node->is_reachable_stale ||
-           fail_check(outcome, expected, "%s has not yet updated its list of reachable nodes", node->name);
+
+    if (node->is_reachable_stale)
+        return fail_check(outcome, expected, "%s has not yet updated its list of reachable nodes",
+                          node->name);
+    return true;
 }
 
+/* Returns true if no job on `node` satisfies `predicate`. Otherwise, names the oldest one in `outcome`. */
 static bool check_no_job_matches(const struct node *node, bool (*predicate)(const struct job *job),
-                                 const char *what, struct step_outcome *outcome)
+                                 const char *expected, struct step_outcome *outcome)
 {
-    AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age)
-        if (predicate(job))
-            return fail_check(outcome, what, "%.40s is %s on %s", job->id.text,
+    AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age) {
+        if (predicate(job)) {
+            return fail_check(outcome, expected, "%.*s is %s on %s", BYTES_ARG(job_id_bytes(&job->id)),
                               job_state_name((enum job_state)job->state), node->name);
+        }
+    }
     return true;
 }
 
@@ -103,20 +126,27 @@ static bool is_deliverable(const struct job *job)
 /* Returns false if an in-flight heartbeat has an outdated leaving flag, which would mislead its receiver. */
 static bool check_no_stale_heartbeats(const struct mockd *cluster, struct step_outcome *outcome)
 {
-    LIST_FOR_EACH (const struct bus_message, next, &cluster->bus->messages, on_bus) {
-        const struct message *message = container_of(next, struct message, base);
-        const struct node *sender =
-            next->from < mockd_node_count(cluster) ? cluster->processes[next->from].node : NULL;
+    LIST_FOR_EACH (const struct bus_message, in_flight, &cluster->bus->messages, on_bus) {
+        const struct message *message = container_of(in_flight, struct message, base);
+        bool is_heartbeat = in_flight->kind >= MSG_PING && in_flight->kind <= MSG_MEET;
+        bool is_from_local_node = in_flight->from < mockd_node_count(cluster);
+        const struct node *sender;
 
-        if (next->kind >= MSG_PING && next->kind <= MSG_MEET && sender != NULL &&
-            message->sender_is_leaving != sender->self->is_leaving)
+        if (!is_heartbeat || !is_from_local_node)
+            continue;
+
+        sender = cluster->processes[in_flight->from].node;
+        if (sender != NULL && message->sender_is_leaving != sender->self->is_leaving) {
             return fail_check(outcome, "every node to know which others are leaving",
                               "an outdated heartbeat from %s is in flight", sender->name);
+        }
     }
     return true;
 }
 
-static bool is_converged(const struct mockd *cluster, struct step_outcome *outcome)
+/* Returns true if the running nodes agree on the cluster's membership and no job is being replicated or
+ * garbage collected. Otherwise, says why in `outcome`. */
+static bool check_converged(const struct mockd *cluster, struct step_outcome *outcome)
 {
     if (cluster_next_running_node(cluster, NULL) == NULL)
         return fail_check(outcome, "at least one running node", "none");
@@ -125,19 +155,21 @@ static bool is_converged(const struct mockd *cluster, struct step_outcome *outco
         if (node->group.paused > 0)
             return fail_check(outcome, "every node to be running", "%s is frozen or in DEBUG SLEEP",
                               node->name);
-        if (!check_all_peers_known(cluster, node, outcome) ||
-            !check_no_job_matches(node, is_job_in_transient_state, "no job in a transient state", outcome))
+        if (!check_all_peers_known(cluster, node, outcome))
+            return false;
+        if (!check_no_job_matches(node, is_job_in_transient_state, "no job in a transient state", outcome))
             return false;
     }
     return check_no_stale_heartbeats(cluster, outcome);
 }
 
-/* Returns true if no job is awaiting delivery or redelivery. */
-static bool is_drained(const struct mockd *cluster, struct step_outcome *outcome)
+/* Returns true if no job is awaiting delivery or redelivery. Otherwise, names one in `outcome`. */
+static bool check_drained(const struct mockd *cluster, struct step_outcome *outcome)
 {
-    FOR_EACH_NODE_UP (node, cluster)
+    FOR_EACH_NODE_UP (node, cluster) {
         if (!check_no_job_matches(node, is_deliverable, "no job left to be delivered", outcome))
             return false;
+    }
     return true;
 }
 
@@ -155,9 +187,11 @@ run_line(struct mockd *cluster, struct step_outcome *outcome, const char *format
     va_start(args, format);
     vsnprintf(line, sizeof(line), format, args);
     va_end(args);
+
     step = mockd_step_parse(cluster, line, outcome);
     assert(step != NULL);
     step->is_unlogged = true;
+
     rc = mockd_step_run(cluster, step, outcome);
     mockd_step_free(step);
     return rc == 0;
@@ -185,27 +219,38 @@ static bool heal_all_faults(struct mockd *cluster, struct step_outcome *outcome)
 
 int step_run_converged(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    return is_converged(cluster, outcome) ? 0 : step_wait(cluster, step, outcome);
+    if (!check_converged(cluster, outcome))
+        return step_wait(cluster, step, outcome);
+    return 0;
 }
 
+/* Clears all node and link faults, then waits for background clients with a job limit to finish, for all jobs
+ * to be processed and for the cluster to converge. */
 int step_run_settle(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    struct activity *chaos = activity_find(&cluster->activities, CHAOS_ENTRY);
-    const char *running;
+    bool is_first_attempt = step->deadline_us == 0;
+    const char *running_client;
+    struct activity *chaos;
 
-    if (step->deadline_us == 0 && !heal_all_faults(cluster, outcome))
+    if (is_first_attempt && !heal_all_faults(cluster, outcome))
         return MOCKD_FAILED;
-    running = background_find_unfinished(cluster);
-    if (running != NULL) {
-        step_set_expected(outcome, "`%s` to finish", running);
-        step_set_actual(outcome, "still running");
-    }
+
     /* Run the cheapest check first, because this step may be polled every millisecond. */
-    if (running != NULL || !is_drained(cluster, outcome) || !is_converged(cluster, outcome))
+    running_client = background_find_unfinished(cluster);
+    if (running_client != NULL) {
+        step_set_expected(outcome, "`%s` to finish", running_client);
+        step_set_actual(outcome, "still running");
         return step_wait(cluster, step, outcome);
+    }
+    if (!check_drained(cluster, outcome) || !check_converged(cluster, outcome))
+        return step_wait(cluster, step, outcome);
+
+    /* Endless clients and `chaos` count as unfinished until the cluster has settled. */
     background_stop_endless_clients(cluster);
+    chaos = activity_find(&cluster->activities, CHAOS_ENTRY);
     if (chaos != NULL)
         chaos->unfinished = NULL;
+
     return background_check_finished_producers(cluster, outcome);
 }
 
@@ -218,5 +263,6 @@ bool step_parse_wait(struct args *args, struct mockd_step *step)
 
 int step_run_wait(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
+    /* This step has no condition, so it succeeds where others would time out. */
     return step_wait(cluster, step, outcome) == MOCKD_AGAIN ? MOCKD_AGAIN : 0;
 }
