@@ -11,8 +11,9 @@
 #include <stdlib.h>
 
 enum {
+    SECOND_US = 1000000,
     DEFAULT_PAUSE_US = 1000,
-    TIMEOUT_US = 1000000,
+    DEFAULT_TIMEOUT_US = SECOND_US,
     RETRY_US = 100000, /* delay before retrying after an error reply or a connection failure */
 };
 
@@ -53,17 +54,21 @@ static bool is_producer_without_jobs(const struct background_client *client)
     return !client->config.is_consumer && client->entry->hits == 0;
 }
 
+/* Ends the client's activity, closes its connection and frees it. `owner` is the background_client. */
 static void stop_client(void *owner)
 {
     struct background_client *client = owner;
+    struct mockd *cluster = client->cluster;
     const char *text = client->entry->text;
 
-    if (is_producer_without_jobs(client) && client->cluster->failed_producer == NULL)
-        client->cluster->failed_producer = xmemdup(text, strlen(text) + 1);
+    /* Remember the first producer that added nothing, so that a later check can report it. */
+    if (is_producer_without_jobs(client) && cluster->failed_producer == NULL)
+        cluster->failed_producer = xmemdup(text, strlen(text) + 1);
 
     client->entry->unfinished = NULL;
     activity_end(client->entry);
-    clock_disarm(client->cluster->clock, &client->timer);
+
+    clock_disarm(cluster->clock, &client->timer);
     list_remove(&client->in_list);
     mockd_close(client->conn);
     buffer_fini(&client->in);
@@ -76,27 +81,37 @@ static void delay_next_request(struct background_client *client, int64_t duratio
     client->next_at_us = clock_now_us(client->cluster->clock) + duration_us;
 }
 
-/* Encodes the next request as a RESP array, because inline commands disallow empty queue names (S-02). */
-static void write_request(struct background_client *client, struct buffer *request)
+/* Encodes `ADDJOB queue body timeout [options]` for the producer's job number client->count. */
+static void write_addjob(const struct background_client *client, struct buffer *request)
 {
+    enum { REQUIRED_WORDS = 4 };
     const struct client_config *config = &client->config;
-    struct bytes queue = bytes_of(config->queue);
+    int64_t timeout_ms = config->timeout_us / 1000;
 
-    if (client->has_job) {
-        reply_bulk_array(request, (struct bytes[]){bytes_of("ACKJOB"), job_id_bytes(&client->job)}, 2);
-    } else if (config->is_consumer) {
-        reply_bulk_array(request, (struct bytes[]){bytes_of("GETJOB"), bytes_of("FROM"), queue}, 3);
+    reply_array(request, REQUIRED_WORDS + config->option_count);
+    reply_text(request, "ADDJOB");
+    reply_text(request, config->queue);
+    if (config->body != NULL)
+        reply_text(request, config->body);
+    else
+        reply_bulk_integer(request, (int64_t)client->count);
+    reply_bulk_integer(request, timeout_ms);
+    buffer_add_text(request, config->options);
+}
+
+/* Encodes the next request as a RESP array, because inline commands disallow empty queue names (S-02). */
+static void write_request(const struct background_client *client, struct buffer *request)
+{
+    if (!client->config.is_consumer) {
+        write_addjob(client, request);
+    } else if (client->has_job) {
+        struct bytes words[] = {bytes_of("ACKJOB"), job_id_bytes(&client->job)};
+
+        reply_bulk_array(request, words, ARRAY_LEN(words));
     } else {
-        reply_array(request, 4 + config->option_count);
-        reply_add_bytes_field(request, "ADDJOB", queue);
-        client->count++;
-        if (config->body != NULL)
-            reply_text(request, config->body);
-        else
-            reply_bulk_integer(request, (int64_t)client->count);
-        reply_bulk_integer(request, config->timeout_us / 1000);
-        buffer_add_text(request, config->options);
-        delay_next_request(client, config->pause_us);
+        struct bytes words[] = {bytes_of("GETJOB"), bytes_of("FROM"), bytes_of(client->config.queue)};
+
+        reply_bulk_array(request, words, ARRAY_LEN(words));
     }
 }
 
@@ -105,22 +120,33 @@ static bool parse_job_id(struct bytes reply, struct job_id *id)
 {
     struct token token;
 
-    for (int i = 0; i < 4; i++)
+    /* The ID is the fourth token, after the two array headers and the queue name. */
+    for (int i = 0; i < 4; i++) {
         if (token_parse(&reply, &token) <= 0)
             return false;
+    }
     return job_id_parse(token.text, id);
 }
 
 /* Processes one complete reply. A rejected ADDJOB counts toward the job limit but not toward `hits`. */
 static void handle_reply(struct background_client *client, struct bytes reply)
 {
+    bool is_status = reply.data[0] == '+';
+    bool is_error = reply.data[0] == '-';
+
     client->is_waiting = false;
+
     if (!client->config.is_consumer) {
-        client->entry->hits += reply.data[0] == '+';
-    } else if (reply.data[0] == '-') {
+        /* ADDJOB returns the job ID as a status reply. */
+        if (is_status)
+            client->entry->hits++;
+        return;
+    }
+
+    if (is_error) {
         delay_next_request(client, RETRY_US);
     } else if (client->has_job) {
-        client->has_job = false;
+        client->has_job = false; /* this is the reply to ACKJOB */
     } else if (parse_job_id(reply, &client->job)) {
         client->count++;
         client->entry->hits++;
@@ -132,19 +158,31 @@ static void handle_reply(struct background_client *client, struct bytes reply)
 /* Reads input and handles a complete reply. Returns false on disconnect or on invalid or unsolicited data. */
 static bool read_reply(struct background_client *client)
 {
-    char bytes[4096];
-    ssize_t received, size = 0;
+    char chunk[4096];
+    ssize_t received;
+    ssize_t size;
+    bool is_connected;
 
-    while ((received = mockd_recv(client->conn, bytes, sizeof(bytes))) > 0)
-        buffer_add(&client->in, bytes, (size_t)received);
-    if (client->in.size > 0)
-        size = client->is_waiting ? reply_size(buffer_bytes(&client->in)) : -1;
-    if (size > 0) {
-        handle_reply(client, (struct bytes){client->in.data, (size_t)size});
-        buffer_consume(&client->in, (size_t)size);
-        size = client->in.size > 0 ? -1 : 0;
-    }
-    return received == MOCKD_AGAIN && size == 0;
+    while ((received = mockd_recv(client->conn, chunk, sizeof(chunk))) > 0)
+        buffer_add(&client->in, chunk, (size_t)received);
+    is_connected = received == MOCKD_AGAIN;
+
+    if (client->in.size == 0)
+        return is_connected;
+    if (!client->is_waiting)
+        return false;
+
+    size = reply_size(buffer_bytes(&client->in));
+    if (size < 0)
+        return false;
+    if (size == 0)
+        return is_connected; /* the reply is incomplete */
+
+    handle_reply(client, (struct bytes){client->in.data, (size_t)size});
+    buffer_consume(&client->in, (size_t)size);
+
+    /* Only one request was in flight, so anything after its reply is unsolicited. */
+    return is_connected && client->in.size == 0;
 }
 
 static void on_readable(void *ctx)
@@ -154,32 +192,52 @@ static void on_readable(void *ctx)
     clock_arm(client->cluster->clock, &client->timer, clock_now_us(client->cluster->clock));
 }
 
-static void send_request(struct background_client *client)
+/* Opens the client's connection. Returns false if its node is down or is refusing connections. */
+static bool connect_client(struct background_client *client)
 {
+    struct process *process = &client->cluster->processes[client->config.node];
     const char *name = client->entry->name;
-    struct buffer request = {0};
 
     if (name == NULL)
         name = client->config.is_consumer ? "consumer" : "producer";
-    if (client->conn == NULL) {
-        client->conn = process_open_connection(&client->cluster->processes[client->config.node], name);
-        if (client->conn == NULL) {
-            delay_next_request(client, RETRY_US);
-            return;
-        }
-        memory_conn_set_read_callback(client->conn, on_readable, client);
+
+    client->conn = process_open_connection(process, name);
+    if (client->conn == NULL)
+        return false;
+
+    memory_conn_set_read_callback(client->conn, on_readable, client);
+    return true;
+}
+
+/* Sends the next request, connecting first if necessary. If that fails, postpones the request. */
+static void send_request(struct background_client *client)
+{
+    struct buffer request = {0};
+
+    if (client->conn == NULL && !connect_client(client)) {
+        delay_next_request(client, RETRY_US);
+        return;
     }
+
+    /* A producer counts and paces its requests whatever their outcome. A consumer does so in handle_reply. */
+    if (!client->config.is_consumer) {
+        client->count++;
+        delay_next_request(client, client->config.pause_us);
+    }
+
     client->is_waiting = true;
     write_request(client, &request);
     mockd_send(client->conn, request.data, request.size);
     buffer_fini(&request);
 }
 
+/* Runs the client: handles any reply, then stops, sends the next request or sleeps until that is due. */
 static void on_timer(struct timer *timer)
 {
     struct background_client *client = container_of(timer, struct background_client, timer);
     struct clock *clock = client->cluster->clock;
 
+    /* Drop a broken connection. The next request opens a new one. */
     if (client->conn != NULL && !read_reply(client)) {
         mockd_close(client->conn);
         client->conn = NULL;
@@ -189,12 +247,16 @@ static void on_timer(struct timer *timer)
     }
     if (client->is_waiting)
         return;
+
     if (client->count >= client->config.count && !client->has_job) {
         stop_client(client);
         return;
     }
+
     if (clock_now_us(clock) >= client->next_at_us)
         send_request(client);
+
+    /* While a request is in flight, on_readable arms the timer instead. */
     if (!client->is_waiting)
         clock_arm(clock, &client->timer, client->next_at_us);
 }
@@ -209,15 +271,18 @@ int step_run_background(struct mockd *cluster, struct mockd_step *step, struct s
 {
     const struct client_config *config = step->data;
     struct background_client *client = xcalloc(1, sizeof(*client));
+    const char *unfinished;
 
     *client = (struct background_client){.cluster = cluster, .config = *config, .timer.fire = on_timer};
     client->config.queue = arena_copy(&client->arena, bytes_of(config->queue)).data;
     client->config.options = arena_copy(&client->arena, bytes_of(config->options)).data;
     if (config->body != NULL)
         client->config.body = arena_copy(&client->arena, bytes_of(config->body)).data;
-    client->entry = activity_add(
-        &cluster->activities, step->name, step->text,
-        is_endless_client(client) ? "runs until `settle` or `cancel`" : "still running", client, stop_client);
+
+    unfinished = is_endless_client(client) ? "runs until `settle` or `cancel`" : "still running";
+    client->entry =
+        activity_add(&cluster->activities, step->name, step->text, unfinished, client, stop_client);
+
     list_append(&cluster->background_clients, &client->in_list);
     clock_arm(cluster->clock, &client->timer, clock_now_us(cluster->clock));
     return 0;
@@ -241,12 +306,15 @@ const char *background_find_unfinished(const struct mockd *cluster)
 const char *background_find_producer(const struct mockd *cluster, const char *const *queues, int count)
 {
     LIST_FOR_EACH (struct background_client, client, &cluster->background_clients, in_list) {
-        bool matches = count == 0;
-
-        for (int i = 0; i < count; i++)
-            matches |= strcmp(client->config.queue, queues[i]) == 0;
-        if (matches && !client->config.is_consumer)
+        if (client->config.is_consumer)
+            continue;
+        if (count == 0)
             return client->entry->text;
+
+        for (int i = 0; i < count; i++) {
+            if (strcmp(client->config.queue, queues[i]) == 0)
+                return client->entry->text;
+        }
     }
     return NULL;
 }
@@ -300,9 +368,9 @@ static bool parse_whole_seconds(struct args *args, uint64_t *seconds)
 
     if (!args_parse_duration(args, &duration_us))
         return false;
-    if (duration_us % 1000000 != 0)
+    if (duration_us % SECOND_US != 0)
         return args_fail_expected(args_unget(args), "a whole number of seconds");
-    *seconds = (uint64_t)(duration_us / 1000000);
+    *seconds = (uint64_t)(duration_us / SECOND_US);
     return true;
 }
 
@@ -355,24 +423,42 @@ static bool parse_consumer_option(struct args *args, struct client_config *confi
     return args_fail_expected(args, "queue=, count=, ack= or takes=");
 }
 
+/* Parses one KEY=VALUE option of `produce` or `consume`. ADDJOB's own options are appended to `options`. */
+static bool parse_option(struct args *args, struct client_config *config, struct buffer *options)
+{
+    if (args_consume_key(args, "queue"))
+        return args_parse_text(args, &config->queue);
+    if (args_consume_key(args, "count"))
+        return args_parse_number(args, &config->count);
+    if (config->is_consumer)
+        return parse_consumer_option(args, config);
+    return parse_producer_option(args, config, options);
+}
+
+/* Parses `NODE queue=QUEUE [OPTION ...]` for `produce` and `consume`. */
 bool step_parse_background(struct args *args, struct mockd_step *step)
 {
     struct client_config *config = step_alloc_data(step, sizeof(*config));
-    bool is_consumer = strcmp(step->kind->name, "consume") == 0, ok = true;
     struct buffer options = {0};
 
-    *config = (struct client_config){.is_consumer = is_consumer,
-                                     .acks = true,
-                                     .count = is_consumer ? UINT64_MAX : 1,
-                                     .pause_us = DEFAULT_PAUSE_US,
-                                     .timeout_us = TIMEOUT_US};
+    config->is_consumer = strcmp(step->kind->name, "consume") == 0;
+    config->acks = true;
+    config->count = config->is_consumer ? UINT64_MAX : 1;
+    config->pause_us = DEFAULT_PAUSE_US;
+    config->timeout_us = DEFAULT_TIMEOUT_US;
+
     if (!args_parse_node(args, &config->node))
         return false;
-    while (ok && args_peek(args) != NULL)
-        ok = args_consume_key(args, "queue")   ? args_parse_text(args, &config->queue)
-             : args_consume_key(args, "count") ? args_parse_number(args, &config->count)
-             : is_consumer                     ? parse_consumer_option(args, config)
-                                               : parse_producer_option(args, config, &options);
+
+    while (args_peek(args) != NULL) {
+        if (!parse_option(args, config, &options)) {
+            buffer_fini(&options);
+            return false;
+        }
+    }
     config->options = arena_move_buffer(args->arena, &options).data;
-    return ok && (config->queue != NULL || args_fail_expected(args, "queue=QUEUE"));
+
+    if (config->queue == NULL)
+        return args_fail_expected(args, "queue=QUEUE");
+    return true;
 }
