@@ -37,22 +37,29 @@ struct pending_request {
     struct step_outcome outcome;
 };
 
+/* Replies with a step's output (OK if it has none), with ERR if it is invalid, or with FAILED. */
 static void reply_with_step_outcome(struct buffer *out, int rc, const struct step_outcome *outcome)
 {
     int64_t number;
 
-    if (rc == 0 && outcome->message[0] == '\0')
-        reply_status(out, "OK");
-    else if (rc == 0 && bytes_to_integer(bytes_of(outcome->message), &number))
-        reply_integer(out, number);
-    else if (rc == 0)
-        reply_text(out, outcome->message);
-    else if (rc == MOCKD_INVALID)
+    if (rc == MOCKD_INVALID) {
         reply_error(out, "ERR %s", outcome->message);
-    else if (outcome->actual[0] != '\0')
-        reply_error(out, "FAILED expected %s, got %s", outcome->message, outcome->actual);
+        return;
+    }
+    if (rc != 0) {
+        if (outcome->actual[0] != '\0')
+            reply_error(out, "FAILED expected %s, got %s", outcome->message, outcome->actual);
+        else
+            reply_error(out, "FAILED %s", outcome->message);
+        return;
+    }
+
+    if (outcome->message[0] == '\0')
+        reply_status(out, "OK");
+    else if (bytes_to_integer(bytes_of(outcome->message), &number))
+        reply_integer(out, number);
     else
-        reply_error(out, "FAILED %s", outcome->message);
+        reply_text(out, outcome->message);
 }
 
 static void free_request(struct pending_request *request)
@@ -63,25 +70,40 @@ static void free_request(struct pending_request *request)
     free(request);
 }
 
-/* Runs the request's steps in order until one fails, then replies with the last result. If a step has to
- * wait, returns the time at which to resume. */
+/* Replies with the outcome of the last step that ran, unblocks the client and frees the request. */
+static void finish_request(struct pending_request *request, int rc)
+{
+    reply_with_step_outcome(&request->client->out, rc, &request->outcome);
+    client_unblock(request->client);
+    free_request(request);
+}
+
+/* Runs the request's current step. Returns the time at which to call this again, or TASK_DONE once a step has
+ * failed or all have succeeded. */
 static int64_t run_request(struct task *task)
 {
     struct pending_request *request = container_of(task, struct pending_request, task);
     struct mockd *cluster = request->control->cluster;
-    int rc = request->step != NULL ? step_run_with_clients(cluster, request->step, &request->outcome) : 0;
+    int rc;
 
+    if (request->step == NULL) {
+        cluster->loop->has_yielded = true;
+        finish_request(request, 0);
+        return TASK_DONE;
+    }
+
+    rc = step_run_with_clients(cluster, request->step, &request->outcome);
     if (rc == MOCKD_AGAIN)
         return request->outcome.again_at_us;
+
     cluster->loop->has_yielded = true; /* process pending work after each step, as scn does */
-    if (rc == 0 && request->step != NULL) {
-        request->step = request->step->next;
-        return mockd_now_us(cluster);
+    if (rc != 0) {
+        finish_request(request, rc);
+        return TASK_DONE;
     }
-    reply_with_step_outcome(&request->client->out, rc, &request->outcome);
-    client_unblock(request->client);
-    free_request(request);
-    return TASK_DONE;
+
+    request->step = request->step->next;
+    return mockd_now_us(cluster);
 }
 
 static void abandon_request(struct client *client)
@@ -89,47 +111,55 @@ static void abandon_request(struct client *client)
     free_request(container_of(client->wait, struct pending_request, wait));
 }
 
+/* Blocks the client and starts a task that runs the list of steps. Takes ownership of `steps`. */
 static void start_steps(struct control *control, struct client *client, struct mockd_step *steps)
 {
     struct pending_request *request = xcalloc(1, sizeof(*request));
 
-    *request = (struct pending_request){.task.run = run_request,
-                                        .control = control,
-                                        .client = client,
-                                        .wait.cancel = abandon_request,
-                                        .steps = steps,
-                                        .step = steps};
+    request->task.run = run_request;
+    request->control = control;
+    request->client = client;
+    request->wait.cancel = abandon_request;
+    request->steps = steps;
+    request->step = steps;
     list_init(&request->task.in_loop);
     list_append(&control->pending, &request->in_list);
-    client_block(client, &request->wait, 0);
+
+    client_block(client, &request->wait, 0 /* no timeout */);
     loop_start_task(control->cluster->loop, &request->task);
 }
 
 /* Parses a sequence of steps separated by `then`. Returns the head of the list, or NULL if any is invalid. */
-static struct mockd_step *parse_steps(struct args args)
+static struct mockd_step *parse_steps(const struct args *args)
 {
-    struct mockd_step *first = NULL, **next = &first;
-    struct args rest;
-    bool has_more;
+    struct mockd_step *first = NULL;
+    struct mockd_step **tail = &first;
+    struct args rest = *args;
+    bool has_more = true;
 
-    do {
-        has_more = args_split_at(&args, "then", &rest);
-        *next = mockd_step_new(args.nodes, args.argc - args.index, args.argv + args.index, args.outcome);
-        if (*next == NULL) {
+    while (has_more) {
+        struct args words = rest;
+        struct mockd_step *step;
+
+        has_more = args_split_at(&words, "then", &rest);
+        step = mockd_step_new(args->nodes, words.argc - words.index, words.argv + words.index, args->outcome);
+        if (step == NULL) {
             mockd_step_free(first);
             return NULL;
         }
-        next = &(*next)->next;
-        args = rest;
-    } while (has_more);
+
+        *tail = step;
+        tail = &step->next;
+    }
     return first;
 }
 
 /* ---- Control commands. Each handler returns false on invalid arguments (see args.h). ---- */
 
+/* Implements `save FILE`, which saves the recording and replies with the file's full path. */
 static bool cmd_save(struct control *control, struct client *client, struct args *args)
 {
-    struct buffer result = {0};
+    struct buffer path_or_error = {0};
     const char *path;
     bool is_saved;
 
@@ -138,10 +168,14 @@ static bool cmd_save(struct control *control, struct client *client, struct args
     path = args_next(args);
     if (!args_expect_end(args))
         return false;
-    is_saved = control->host->save(control->host->ctx, path, &result) || args_fail(args, "%s", result.data);
+
+    is_saved = control->host->save(control->host->ctx, path, &path_or_error);
     if (is_saved)
-        reply_text(&client->out, result.data);
-    buffer_fini(&result);
+        reply_text(&client->out, path_or_error.data);
+    else
+        args_fail(args, "%s", path_or_error.data);
+
+    buffer_fini(&path_or_error);
     return is_saved;
 }
 
@@ -155,75 +189,109 @@ static bool cmd_keep_requests(struct control *control, struct client *client, st
     return true;
 }
 
-/* Parses `[OPTIONS] [then STEP ...]` for the `new` command. Omitted options default to their command-line
- * values. If all are omitted, reuses the current options. Sets *steps only if `then` is present. */
-static bool parse_new_cluster_args(const struct control *control, struct args *args,
-                                   struct mockd_options *options, char **config, struct mockd_step **steps)
-{
-    struct args rest;
-    bool has_steps = args_split_at(args, "then", &rest), has_options = args_peek(args) != NULL;
+/* The arguments of the `new` command. */
+struct new_cluster {
+    bool fresh_ports;
+    struct mockd_options options;
+    char *config;             /* storage for options.config if the command sets it, or NULL */
+    struct mockd_step *steps; /* the steps after `then`, or NULL */
+};
 
-    *options = has_options ? control->defaults : control->options;
-    if (has_options && mockd_options_parse(options, config, args->argc - args->index,
-                                           args->argv + args->index, args->outcome) != 0)
-        return false;
+/* Parses `[fresh-ports] [OPTIONS] [then STEP ...]` into `request`, which must be zeroed. The caller must free
+ * its `config` and `steps`, even on failure. */
+static bool parse_new_cluster(const struct control *control, struct args *args, struct new_cluster *request)
+{
+    struct args step_args;
+    bool has_steps;
+
+    request->fresh_ports = args_consume_keyword(args, "fresh-ports");
+    has_steps = args_split_at(args, "then", &step_args);
+
+    /* Without any options, reuse the current ones. Otherwise, omitted options have their default values. */
+    if (args_peek(args) == NULL) {
+        request->options = control->options;
+    } else {
+        request->options = control->defaults;
+        if (mockd_options_parse(&request->options, &request->config, args->argc - args->index,
+                                args->argv + args->index, args->outcome) != 0)
+            return false;
+    }
+
     if (!has_steps)
         return true;
-    rest.nodes = options->nodes;
-    *steps = parse_steps(rest);
-    return *steps != NULL;
+
+    step_args.nodes = request->options.nodes; /* the steps run on the new cluster */
+    request->steps = parse_steps(&step_args);
+    return request->steps != NULL;
+}
+
+/* Fails and frees all requests in the list, whose steps were running on a cluster that no longer exists. */
+static void fail_requests(struct list_node *requests)
+{
+    LIST_FOR_EACH_SAFE (struct pending_request, request, requests, in_list) {
+        reply_error(&request->client->out, "FAILED the cluster was replaced");
+        client_unblock(request->client);
+        free_request(request);
+    }
 }
 
 /* Replaces the cluster and fails all pending requests. Any steps run before clients can reach the cluster. */
 static bool cmd_new(struct control *control, struct client *client, struct args *args)
 {
-    char *config = NULL, error[CONTROL_ERROR_SIZE];
-    struct mockd_step *steps = NULL;
-    struct mockd_options options;
-    struct list_node dropped;
-    bool fresh_ports = args_consume_keyword(args, "fresh-ports");
+    const struct control_host *host = control->host;
+    struct new_cluster request = {0};
+    char error[CONTROL_ERROR_SIZE];
+    struct list_node old_requests;
 
-    if (!parse_new_cluster_args(control, args, &options, &config, &steps) ||
-        (!control->host->replace_cluster(control->host->ctx, &options, fresh_ports, error) &&
-         !args_fail(args, "%s", error))) {
-        mockd_step_free(steps);
-        free(config);
-        return false;
+    if (!parse_new_cluster(control, args, &request))
+        goto fail;
+    if (!host->replace_cluster(host->ctx, &request.options, request.fresh_ports, error)) {
+        args_fail(args, "%s", error);
+        goto fail;
     }
-    if (options.config != control->config) {
+
+    /* Keep the old configuration text if the new options still point to it. */
+    if (request.options.config != control->config) {
         free(control->config);
-        control->config = config;
+        control->config = request.config;
     }
-    control->options = options;
-    list_move_all(&dropped, &control->pending);
-    if (steps != NULL)
-        start_steps(control, client, steps);
+    control->options = request.options;
+
+    /* Set the old requests aside first, because start_steps adds this one to the same list. */
+    list_move_all(&old_requests, &control->pending);
+    if (request.steps != NULL)
+        start_steps(control, client, request.steps);
     else
         reply_status(&client->out, "OK");
-    LIST_FOR_EACH_SAFE (struct pending_request, request, &dropped, in_list) {
-        reply_error(&request->client->out, "FAILED the cluster was replaced");
-        client_unblock(request->client);
-        free_request(request);
-    }
+    fail_requests(&old_requests);
     return true;
+
+fail:
+    mockd_step_free(request.steps);
+    free(request.config);
+    return false;
 }
 
 /* Implements `advance`, which moves a virtual clock forward by running a `wait` step. */
 static bool cmd_advance(struct control *control, struct client *client, struct args *args)
 {
-    const char *const words[] = {"wait", args_peek(args)};
+    const char *duration = args_peek(args);
+    const char *const wait_words[] = {"wait", duration};
     struct mockd_step *step;
 
     if (control->options.clock == MOCKD_CLOCK_WALL)
         return args_fail(args, "cannot advance the wall clock; use --clock manual or --clock auto");
-    if (words[1] == NULL)
+
+    if (duration == NULL)
         return args_fail_expected(args, "a duration");
     args_next(args);
     if (!args_expect_end(args))
         return false;
-    step = mockd_step_new(args->nodes, ARRAY_LEN(words), words, args->outcome);
+
+    step = mockd_step_new(args->nodes, ARRAY_LEN(wait_words), wait_words, args->outcome);
     if (step == NULL)
         return false;
+
     step->is_unlogged = true; /* `scn sweep` advances the clock often enough to flood the log */
     start_steps(control, client, step);
     return true;
@@ -269,23 +337,30 @@ static bool cmd_help(struct control *control, struct client *client, struct args
 /* ---- Request dispatch ---- */
 
 /* Runs a control command or a sequence of steps. Returns false on invalid arguments (see args.h). */
-static bool dispatch_command(struct control *control, struct client *client, struct args args)
+static bool dispatch_command(struct control *control, struct client *client, struct args *args)
 {
     struct mockd_step *steps;
 
-    for (const struct control_command *command = commands; command < commands + ARRAY_LEN(commands);
-         command++) {
-        if (!args_consume_keyword(&args, command->name))
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
+        const struct control_command *command = &commands[i];
+
+        if (!args_consume_keyword(args, command->name))
             continue;
-        if (strcmp(command->name, command->usage) == 0 && !args_expect_end(&args))
+
+        /* A command whose usage is just its name takes no arguments. */
+        if (strcmp(command->usage, command->name) == 0 && !args_expect_end(args))
             return false;
-        return command->query != NULL ? command->query(control->cluster, &client->out, &args)
-                                      : command->run(control, client, &args);
+
+        if (command->query != NULL)
+            return command->query(control->cluster, &client->out, args);
+        return command->run(control, client, args);
     }
+
     steps = parse_steps(args);
-    if (steps != NULL)
-        start_steps(control, client, steps);
-    return steps != NULL;
+    if (steps == NULL)
+        return false;
+    start_steps(control, client, steps);
+    return true;
 }
 
 /* Converts a request to C strings and dispatches it. A single argument is parsed as a whole scenario line. */
@@ -293,82 +368,99 @@ static void dispatch_request(struct control *control, struct client *client, con
                              size_t argc)
 {
     struct arena arena = {0};
-    const char **words = arena_new(&arena, argc, sizeof(*words));
     struct step_outcome outcome = {0};
-    struct args args = {
-        .nodes = mockd_node_count(control->cluster), .argc = (int)argc, .argv = words, .outcome = &outcome};
+    struct args args = {.nodes = mockd_node_count(control->cluster), .outcome = &outcome};
+    const char **words;
 
     for (size_t i = 0; i < argc; i++) {
         if (bytes_contain_nul(argv[i])) {
             reply_error(&client->out, "ERR %s", WORDS_NUL_ERROR);
-            arena_fini(&arena);
             return;
         }
-        words[i] = arena_copy(&arena, argv[i]).data;
     }
-    if (argc == 1)
+
+    words = arena_new(&arena, argc, sizeof(*words));
+    for (size_t i = 0; i < argc; i++)
+        words[i] = arena_copy(&arena, argv[i]).data;
+
+    if (argc == 1) {
         args.argc = args_split(words[0], &arena, &args.argv, &outcome);
-    if (args.argc < 0 || !dispatch_command(control, client, args))
+    } else {
+        args.argc = (int)argc;
+        args.argv = words;
+    }
+
+    /* args_split and the commands both leave their error message in `outcome`. */
+    if (args.argc < 0 || !dispatch_command(control, client, &args))
         reply_error(&client->out, "ERR %s", outcome.message);
     arena_fini(&arena);
 }
 
-enum { PROTOCOL_MIN = 2, PROTOCOL_MAX = 3 };
+enum { RESP2 = 2, RESP3 = 3 };
 
 /* Replies to HELLO with a map in RESP3 or an array in RESP2. All other replies are the same in both. */
 static void reply_to_hello(struct buffer *out, const struct bytes *argv, size_t argc)
 {
-    static const char *const fields[] = {"server",     "mockd", "version", MOCKD_VERSION, "mode",
-                                         "standalone", "role",  "master",  "proto"};
-    int64_t protocol = PROTOCOL_MIN;
+    enum { FIELD_COUNT = 5 };
+    int64_t protocol = RESP2;
 
-    if (argc > 1 &&
-        (!bytes_to_integer(argv[1], &protocol) || protocol < PROTOCOL_MIN || protocol > PROTOCOL_MAX)) {
-        reply_error(out, "NOPROTO unsupported protocol version");
-        return;
+    if (argc > 1) {
+        bool is_number = bytes_to_integer(argv[1], &protocol);
+
+        if (!is_number || protocol < RESP2 || protocol > RESP3) {
+            reply_error(out, "NOPROTO unsupported protocol version");
+            return;
+        }
     }
-    buffer_add_text(out, protocol == PROTOCOL_MAX ? "%5\r\n" : "*10\r\n");
-    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
-        reply_text(out, fields[i]);
-    reply_integer(out, protocol);
+
+    if (protocol == RESP3)
+        buffer_printf(out, "%%%d\r\n", FIELD_COUNT);
+    else
+        reply_array(out, 2 * FIELD_COUNT);
+
+    reply_add_text_field(out, "server", "mockd");
+    reply_add_text_field(out, "version", MOCKD_VERSION);
+    reply_add_text_field(out, "mode", "standalone");
+    reply_add_text_field(out, "role", "master");
+    reply_add_integer_field(out, "proto", protocol);
+}
+
+/* Returns true if the request is the command `name` with `argument` as its first argument, ignoring case. */
+static bool request_starts_with(const struct bytes *argv, size_t argc, const char *name, const char *argument)
+{
+    return argc > 1 && bytes_equal_text_nocase(argv[0], name) && bytes_equal_text_nocase(argv[1], argument);
 }
 
 /* Handles the commands that Redis client libraries send automatically for connection setup, health checks and
  * shutdown. Returns false for any other command. */
 static bool handle_redis_command(struct client *client, const struct bytes *argv, size_t argc)
 {
-    static const struct {
-        const char *name;
-        const char *subcommand; /* required first argument, or NULL to accept any arguments */
-        const char *reply;
-    } redis_commands[] = {
-        {"ping", NULL, "+PONG\r\n"}, {"client", "setname", "+OK\r\n"}, {"client", "setinfo", "+OK\r\n"},
-        {"select", "0", "+OK\r\n"},  {"command", NULL, "*0\r\n"},      {"quit", NULL, "+OK\r\n"},
-    };
+    struct buffer *out = &client->out;
+    struct bytes name = argv[0];
 
-    if (bytes_equal_text_nocase(argv[0], "hello")) {
-        reply_to_hello(&client->out, argv, argc);
-        return true;
+    if (bytes_equal_text_nocase(name, "hello")) {
+        reply_to_hello(out, argv, argc);
+    } else if (bytes_equal_text_nocase(name, "info")) {
+        /* Some client libraries poll INFO until `loading` is 0. */
+        reply_text(out, "# Server\r\nmockd_version:" MOCKD_VERSION "\r\nloading:0\r\n");
+    } else if (bytes_equal_text_nocase(name, "ping")) {
+        if (argc > 1)
+            reply_bulk(out, argv[1]);
+        else
+            reply_status(out, "PONG");
+    } else if (bytes_equal_text_nocase(name, "command")) {
+        reply_array(out, 0);
+    } else if (bytes_equal_text_nocase(name, "quit")) {
+        reply_status(out, "OK");
+        client->is_closing = true;
+    } else if (request_starts_with(argv, argc, "client", "setname") ||
+               request_starts_with(argv, argc, "client", "setinfo") ||
+               request_starts_with(argv, argc, "select", "0")) {
+        reply_status(out, "OK");
+    } else {
+        return false;
     }
-    if (bytes_equal_text_nocase(argv[0], "info")) { /* some client libraries poll INFO until `loading` is 0 */
-        reply_text(&client->out, "# Server\r\nmockd_version:" MOCKD_VERSION "\r\nloading:0\r\n");
-        return true;
-    }
-    if (bytes_equal_text_nocase(argv[0], "ping") && argc > 1) {
-        reply_bulk(&client->out, argv[1]);
-        return true;
-    }
-    for (size_t i = 0; i < ARRAY_LEN(redis_commands); i++) {
-        const char *subcommand = redis_commands[i].subcommand;
-
-        if (!bytes_equal_text_nocase(argv[0], redis_commands[i].name) ||
-            (subcommand != NULL && (argc < 2 || !bytes_equal_text_nocase(argv[1], subcommand))))
-            continue;
-        buffer_add_text(&client->out, redis_commands[i].reply);
-        client->is_closing = bytes_equal_text_nocase(argv[0], "quit");
-        return true;
-    }
-    return false;
+    return true;
 }
 
 static void handle_request(void *ctx, struct client *client, const struct bytes *argv, size_t argc)
@@ -384,8 +476,11 @@ struct control *control_new(struct mockd *cluster, const struct mockd_options *d
 {
     struct control *control = xcalloc(1, sizeof(*control));
 
-    *control = (struct control){.cluster = cluster, .host = host, .handler = {handle_request, control}};
-    control->defaults = control->options = *defaults;
+    control->cluster = cluster;
+    control->host = host;
+    control->handler = (struct request_handler){handle_request, control};
+    control->defaults = *defaults;
+    control->options = *defaults;
     list_init(&control->pending);
     return control;
 }
@@ -404,7 +499,7 @@ void control_free(struct control *control)
 {
     if (control == NULL)
         return;
-    loop_close_sessions(control->cluster->loop, NULL, false);
+    loop_close_sessions(control->cluster->loop, NULL /* control sessions */, false /* is_crash */);
     free(control->config);
     free(control);
 }

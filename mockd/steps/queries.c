@@ -7,57 +7,91 @@
 #include "mockd/why/why.h"
 #include "mockd/why/why_clients.h"
 
+static const char *describe_node_state(const struct node *node)
+{
+    if (node == NULL)
+        return "down";
+    if (node->is_frozen)
+        return "frozen";
+    if (node->is_refusing)
+        return "refusing";
+    return "up";
+}
+
+/* Appends an array of field names and values that describes node `index`, which may be down. */
+static void reply_add_node(struct buffer *out, const struct mockd *cluster, int index)
+{
+    const struct node *node = cluster->processes[index].node;
+    const struct address *announced = &cluster->announced[index];
+    size_t start = out->size;
+
+    reply_add_text_field(out, "name", mockd_node_name(cluster, index));
+    reply_add_text_field(out, "id", mockd_node_id(cluster, index));
+
+    /* The port is 0 unless an `announce` step has overridden the node's address. */
+    if (announced->port != 0) {
+        reply_add_text_field(out, "host", announced->host);
+        reply_add_integer_field(out, "port", announced->port);
+    } else {
+        reply_add_text_field(out, "host", mockd_node_host(cluster, index));
+        reply_add_integer_field(out, "port", mockd_node_port(cluster, index));
+    }
+
+    reply_add_text_field(out, "state", describe_node_state(node));
+    reply_add_integer_field(out, "clients", node != NULL ? (int64_t)node->connected_count : 0);
+    reply_add_integer_field(out, "jobs", node != NULL ? (int64_t)node->jobs.count : 0);
+    reply_add_integer_field(out, "queues", node != NULL ? (int64_t)node->queues.count : 0);
+    reply_wrap_in_array(out, start);
+}
+
 bool query_nodes(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     reply_array(out, (size_t)mockd_node_count(cluster));
-    for (int i = 0; i < mockd_node_count(cluster); i++) {
-        const struct node *node = cluster->processes[i].node;
-        const struct address *announced = &cluster->announced[i];
-
-        reply_array(out, 16);
-        reply_add_text_field(out, "name", mockd_node_name(cluster, i));
-        reply_add_text_field(out, "id", mockd_node_id(cluster, i));
-        reply_add_text_field(out, "host",
-                             announced->port != 0 ? announced->host : mockd_node_host(cluster, i));
-        reply_add_integer_field(out, "port",
-                                (announced->port != 0 ? announced->port : mockd_node_port(cluster, i)));
-        reply_add_text_field(out, "state",
-                             node == NULL        ? "down"
-                             : node->is_frozen   ? "frozen"
-                             : node->is_refusing ? "refusing"
-                                                 : "up");
-        reply_add_integer_field(out, "clients", node != NULL ? (int64_t)node->connected_count : 0);
-        reply_add_integer_field(out, "jobs", node != NULL ? (int64_t)node->jobs.count : 0);
-        reply_add_integer_field(out, "queues", node != NULL ? (int64_t)node->queues.count : 0);
-    }
+    for (int i = 0; i < mockd_node_count(cluster); i++)
+        reply_add_node(out, cluster, i);
     return true;
 }
 
 /* Replies with the active faults in order of precedence, which is newest first. */
 bool query_faults(struct mockd *cluster, struct buffer *out, struct args *args)
 {
-    size_t at = out->size;
+    size_t list_start = out->size;
 
     LIST_FOR_EACH (struct activity, entry, &cluster->activities.entries, in_list) {
+        size_t start = out->size;
+
         if (entry->done)
             continue;
-        reply_array(out, 6);
         reply_add_text_field(out, "name", entry->name != NULL ? entry->name : "");
         reply_add_text_field(out, "step", entry->text);
         reply_add_integer_field(out, "hits", (int64_t)entry->hits);
+        reply_wrap_in_array(out, start);
     }
-    reply_wrap_in_array(out, at);
+
+    reply_wrap_in_array(out, list_start);
     return true;
 }
 
+/* Parses the arguments of a query that takes at most one number. Leaves *number unchanged if it is absent. */
+static bool parse_optional_number(struct args *args, uint64_t *number)
+{
+    if (args_peek(args) != NULL && !args_parse_number(args, number))
+        return false;
+    return args_expect_end(args);
+}
+
+/* Replies with the last COUNT lines of the event log. */
 bool query_log(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     uint64_t count = CLUSTER_EVENTS_MAX;
     struct buffer lines = {0};
 
-    if ((args_peek(args) != NULL && !args_parse_number(args, &count)) || !args_expect_end(args))
+    if (!parse_optional_number(args, &count))
         return false;
-    log_print(&cluster->log, count < CLUSTER_EVENTS_MAX ? (size_t)count : CLUSTER_EVENTS_MAX, '\n', &lines);
+    if (count > CLUSTER_EVENTS_MAX)
+        count = CLUSTER_EVENTS_MAX;
+
+    log_print(&cluster->log, (size_t)count, '\n', &lines);
     reply_lines(out, buffer_bytes(&lines));
     buffer_fini(&lines);
     return true;
@@ -68,22 +102,28 @@ bool query_log(struct mockd *cluster, struct buffer *out, struct args *args)
 bool query_why(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     bool as_events = args_consume_keyword(args, "events");
-    struct bytes id = bytes_of(!as_events && args_peek(args) != NULL ? args_next(args) : "");
+    struct bytes id = bytes_of(""); /* an empty ID selects all jobs */
     struct buffer diagnoses = {0};
-    bool ok;
 
+    if (!as_events && args_peek(args) != NULL)
+        id = bytes_of(args_next(args));
     if (!args_expect_end(args))
         return false;
-    if (as_events)
+
+    if (as_events) {
         why_explain_failures_and_jobs(&cluster->log, &diagnoses);
-    else if (id.size == 0)
-        why_explain_client_problems(cluster, &diagnoses);
-    ok = as_events || why_explain(&cluster->log, id, &diagnoses) ||
-         args_fail_expected(args_unget(args), "a job ID");
-    if (ok)
-        reply_lines(out, buffer_bytes(&diagnoses));
+    } else {
+        if (id.size == 0)
+            why_explain_client_problems(cluster, &diagnoses);
+        if (!why_explain(&cluster->log, id, &diagnoses)) {
+            buffer_fini(&diagnoses);
+            return args_fail_expected(args_unget(args), "a job ID");
+        }
+    }
+
+    reply_lines(out, buffer_bytes(&diagnoses));
     buffer_fini(&diagnoses);
-    return ok;
+    return true;
 }
 
 /* Replies with the transcript in scenario syntax, optionally limited to the first and last COUNT lines. */
@@ -91,11 +131,16 @@ bool query_transcript(struct mockd *cluster, struct buffer *out, struct args *ar
 {
     uint64_t count = UINT64_MAX;
     struct buffer text = {0};
+    size_t request_count;
 
-    if ((args_peek(args) != NULL && !args_parse_number(args, &count)) || !args_expect_end(args))
+    if (!parse_optional_number(args, &count))
         return false;
-    if (recording_write_scenario(cluster, &text) == 0)
+
+    /* A transcript without any requests is reported as empty. */
+    request_count = recording_write_scenario(cluster, &text);
+    if (request_count == 0)
         text.size = 0;
+
     reply_lines_truncated(out, buffer_bytes(&text), count,
                           "# ... lines omitted; use `save FILE` for the full transcript");
     buffer_fini(&text);
@@ -105,7 +150,9 @@ bool query_transcript(struct mockd *cluster, struct buffer *out, struct args *ar
 static void reply_add_request(struct buffer *out, const struct mockd *cluster,
                               const struct request_summary *request)
 {
-    reply_array(out, 10);
+    enum { FIELD_COUNT = 5 };
+
+    reply_array(out, 2 * FIELD_COUNT);
     reply_add_integer_field(out, "conn", (int64_t)request->connection);
     reply_add_integer_field(out, "opened-after", (int64_t)request->opened_after);
     reply_add_text_field(out, "node", mockd_node_name(cluster, request->node));
@@ -117,21 +164,22 @@ static void reply_add_request(struct buffer *out, const struct mockd *cluster,
 bool query_requests(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     struct recording *recording = cluster->recording;
-    size_t at = out->size;
+    size_t start = out->size;
     uint64_t skip = 0;
-    uint64_t position = recording->summary_count;
+    uint64_t position;
 
-    if (args_peek(args) != NULL && !args_parse_number(args, &skip))
-        return false;
-    if (!args_expect_end(args))
+    if (!parse_optional_number(args, &skip))
         return false;
     if (recording->dropped_requests > recording->summary_count) {
         reply_nil_array(out);
         return true;
     }
 
+    /* The oldest requests have been evicted, so only their summaries remain. */
     for (uint64_t i = skip; i < recording->summary_count; i++)
         reply_add_request(out, cluster, &recording->summaries[i]);
+
+    position = recording->summary_count;
     LIST_FOR_EACH (struct recorded_event, event, &recording->events, in_list) {
         if (event->kind != RECORDED_REQUEST)
             continue;
@@ -142,7 +190,8 @@ bool query_requests(struct mockd *cluster, struct buffer *out, struct args *args
         }
         position++;
     }
-    reply_wrap_in_array(out, at);
+
+    reply_wrap_in_array(out, start);
     return true;
 }
 
@@ -163,21 +212,29 @@ static void append_diagnosis_lines(struct bytes lines, struct buffer *out)
 }
 
 /* Appends the most recent events, omitting the NEEDJOBS messages that repeat while a client is blocked. */
-static void add_events(const struct log *log, struct buffer *out)
+static void append_recent_events(const struct log *log, struct buffer *out)
 {
-    struct bytes last[REPORTED_EVENTS], rest, line;
+    static const char omitted[] = " NEEDJOBS ";
+    struct bytes recent[REPORTED_EVENTS]; /* ring buffer, indexed by line number modulo its length */
     struct buffer lines = {0};
+    struct bytes rest;
     size_t count = 0;
+    size_t first;
 
     log_print(log, SIZE_MAX, '\n', &lines);
     rest = buffer_bytes(&lines);
     while (rest.size > 0) {
-        line = bytes_next_token(&rest, '\n');
-        if (memmem(line.data, line.size, " NEEDJOBS ", 10) == NULL)
-            last[count++ % REPORTED_EVENTS] = line;
+        struct bytes line = bytes_next_token(&rest, '\n');
+
+        if (memmem(line.data, line.size, omitted, strlen(omitted)) != NULL)
+            continue;
+        recent[count % REPORTED_EVENTS] = line;
+        count++;
     }
-    for (size_t i = count > REPORTED_EVENTS ? count - REPORTED_EVENTS : 0; i < count; i++)
-        buffer_printf(out, "%.*s\n", BYTES_ARG(last[i % REPORTED_EVENTS]));
+
+    first = count > REPORTED_EVENTS ? count - REPORTED_EVENTS : 0;
+    for (size_t i = first; i < count; i++)
+        buffer_printf(out, "%.*s\n", BYTES_ARG(recent[i % REPORTED_EVENTS]));
     buffer_fini(&lines);
 }
 
@@ -186,11 +243,13 @@ void write_diagnostic_report(struct mockd *cluster, struct buffer *out)
     struct buffer diagnoses = {0};
 
     why_explain_client_problems(cluster, &diagnoses);
-    why_explain(&cluster->log, bytes_of(""), &diagnoses);
+    why_explain(&cluster->log, bytes_of("") /* all jobs */, &diagnoses);
     append_diagnosis_lines(buffer_bytes(&diagnoses), out);
     buffer_fini(&diagnoses);
+
     if (cluster->recording != NULL)
         recording_write_scenario(cluster, out);
     buffer_add_char(out, '\n');
-    add_events(&cluster->log, out);
+
+    append_recent_events(&cluster->log, out);
 }
