@@ -14,7 +14,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define TIMEOUT_US 60000000 /* scn's default reply timeout */
+#define TIMEOUT_US   60000000 /* scn's default reply timeout */
+#define REPLY_INDENT "  "     /* starts the lines that contain replies, and no others */
 
 /* ---- IDs ---- */
 
@@ -54,12 +55,16 @@ struct writer {
 /* Returns true if a job or node ID starts at offset `at` (at least 1). `line` must be NUL-terminated. */
 static bool id_starts_at_offset(struct bytes line, size_t at)
 {
-    static const char digits[] = "0123456789abcdef";
+    static const char hex_digits[] = "0123456789abcdef";
     struct job_id id;
+    bool follows_hex_digit;
 
     if (line.size - at >= ID_SIZE && job_id_parse((struct bytes){line.data + at, ID_SIZE}, &id))
         return true;
-    return strchr(digits, line.data[at - 1]) == NULL && strspn(line.data + at, digits) >= ID_SIZE;
+
+    /* A node ID has no prefix, so look for the start of a long enough run of hexadecimal digits. */
+    follows_hex_digit = strchr(hex_digits, line.data[at - 1]) != NULL;
+    return !follows_hex_digit && strspn(line.data + at, hex_digits) >= ID_SIZE;
 }
 
 /* Registers the ID at the start of `text` and returns the new entry. The caller must set its name. */
@@ -72,55 +77,104 @@ static struct known_id *add_id(struct writer *writer, const char *text)
     return id;
 }
 
-/* Returns true if the ID at offset `at` forms an entire argument, string or status reply. */
-static bool is_standalone_id(struct bytes line, size_t at)
-{
-    char before = line.data[at - 1], after = at + ID_SIZE < line.size ? line.data[at + ID_SIZE] : ' ';
+/* How an ID appears in a line of the scenario. */
+enum id_form {
+    ID_EMBEDDED, /* part of a longer value */
+    ID_BARE,     /* an entire unquoted argument */
+    ID_STATUS,   /* an entire status reply, after a plus sign */
+    ID_QUOTED,   /* an entire quoted string */
+};
 
-    if (before == '"')
-        return after == '"' && line.data[at - 2] != '\\';
-    return (before == ' ' || before == '+') && strchr(" ,]", after) != NULL;
+/* Classifies the ID at offset `at` (at least 2) by the characters that surround it. */
+static enum id_form get_id_form(struct bytes line, size_t at)
+{
+    size_t end = at + ID_SIZE;
+    char before = line.data[at - 1];
+    char after = end < line.size ? line.data[end] : ' ';
+    bool ends_value = strchr(" ,]", after) != NULL;
+    bool is_quote_escaped = line.data[at - 2] == '\\';
+
+    if (before == '"' && after == '"' && !is_quote_escaped)
+        return ID_QUOTED;
+    if (before == '+' && ends_value)
+        return ID_STATUS;
+    if (before == ' ' && ends_value)
+        return ID_BARE;
+    return ID_EMBEDDED;
 }
 
 /* Appends the variable for the ID at offset `at`. Returns the number of bytes replaced, or 0 if the ID has no
  * variable. A job ID is assigned a variable when it first appears as an entire value in a reply. */
 static size_t add_variable(struct writer *writer, struct bytes line, size_t at)
 {
-    bool is_standalone = is_standalone_id(line, at), is_quoted = is_standalone && line.data[at - 1] == '"';
+    enum id_form form = get_id_form(line, at);
     struct known_id *id = map_get(&writer->ids, (struct bytes){line.data + at, ID_SIZE});
 
-    if (id == NULL && is_standalone && line.data[0] == ' ' && line.data[at] == 'D') {
+    if (id == NULL) {
+        bool is_job_id = line.data[at] == 'D'; /* node IDs are in lowercase */
+
+        if (!is_job_id || form == ID_EMBEDDED || !bytes_has_prefix(line, REPLY_INDENT))
+            return 0;
+
         id = add_id(writer, line.data + at);
-        snprintf(id->name, sizeof(id->name), "job%zu", ++writer->job_ids);
+        writer->job_ids++;
+        snprintf(id->name, sizeof(id->name), "job%zu", writer->job_ids);
     }
-    if (id == NULL)
-        return 0;
-    writer->out.size -= is_standalone && line.data[at - 1] != ' '; /* remove the opening quote or plus sign */
-    buffer_printf(&writer->out, is_standalone ? "$%s" : "${%s}", id->name);
-    return is_quoted ? ID_SIZE + 1 : ID_SIZE;
+
+    if (form == ID_EMBEDDED) {
+        buffer_printf(&writer->out, "${%s}", id->name);
+        return ID_SIZE;
+    }
+
+    /* The variable also replaces the plus sign or the quotes, the first of which is already in the output. */
+    if (form == ID_STATUS || form == ID_QUOTED)
+        writer->out.size--;
+    buffer_printf(&writer->out, "$%s", id->name);
+    return form == ID_QUOTED ? ID_SIZE + 1 : ID_SIZE;
+}
+
+/* Returns the line without its error message if that has an ID, because error patterns cannot contain
+ * variables. What remains is the error code. Returns any other line unchanged. */
+static struct bytes strip_error_message_with_id(struct bytes line)
+{
+    size_t indent = strlen(REPLY_INDENT);
+
+    if (!bytes_has_prefix(line, REPLY_INDENT "-"))
+        return line;
+
+    for (size_t at = indent; at < line.size; at++) {
+        if (id_starts_at_offset(line, at)) {
+            struct bytes error = bytes_skip_prefix(line, indent);
+            struct bytes code = bytes_next_token(&error, ' ');
+
+            return (struct bytes){line.data, indent + code.size};
+        }
+    }
+    return line;
 }
 
 /* Appends the current line and a newline to the scenario, replacing known IDs with variables. */
 static void flush_line(struct writer *writer)
 {
-    struct bytes line = buffer_bytes(&writer->line);
-    bool is_reply = line.data[0] == ' ';
+    struct bytes line = strip_error_message_with_id(buffer_bytes(&writer->line));
+    size_t at = 0;
 
-    /* Error patterns cannot contain variables, so keep only the error code if the message has an ID. */
-    for (size_t at = 2; is_reply && line.data[2] == '-' && at < line.size; at++)
-        if (id_starts_at_offset(line, at)) {
-            struct bytes code = {line.data + 2, line.size - 2};
+    while (at < line.size) {
+        size_t replaced = 0;
 
-            line.size = 2 + bytes_next_token(&code, ' ').size;
-        }
-    for (size_t at = 0, size; at < line.size; at += size) {
-        size = at > 1 && id_starts_at_offset(line, at) ? add_variable(writer, line, at) : 0;
-        if (size == 0) {
-            size = 1;
+        /* No line has an ID before the column at which replies start. */
+        if (at >= strlen(REPLY_INDENT) && id_starts_at_offset(line, at))
+            replaced = add_variable(writer, line, at);
+
+        if (replaced > 0) {
+            at += replaced;
+        } else {
             buffer_add_char(&writer->out, line.data[at]);
+            at++;
         }
     }
-    buffer_add_text(&writer->out, "\n");
+
+    buffer_add_char(&writer->out, '\n');
     writer->line.size = 0;
 }
 
@@ -132,29 +186,43 @@ static void add_line(struct writer *writer, const char *before, const char *text
 
 /* ---- Requests and replies ---- */
 
+/* Returns true if the request is the command `name`. Unless `subcommand` is NULL, it must match as well. */
+static bool is_command(const struct recorded_event *request, const char *name, const char *subcommand)
+{
+    if (!bytes_equal_text_nocase(request->words[0], name))
+        return false;
+    if (subcommand == NULL)
+        return true;
+    return request->word_count > 1 && bytes_equal_text_nocase(request->words[1], subcommand);
+}
+
 /* Returns true if the reply depends on the time, the hash order or the machine. The scenario accepts any
  * non-error reply to such a request. */
 static bool has_nondeterministic_reply(const struct recorded_event *request)
 {
-    static const char *const commands[][2] = {
+    static const struct {
+        const char *name;
+        const char *subcommand;
+    } commands[] = {
         {"client", "list"}, {"cluster", "info"}, {"cluster", "nodes"}, {"command", NULL}, {"debug", NULL},
         {"hello", NULL},    {"info", NULL},      {"jscan", NULL},      {"qscan", NULL},   {"time", NULL},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(commands); i++)
-        if (bytes_equal_text_nocase(request->words[0], commands[i][0]) &&
-            (commands[i][1] == NULL ||
-             (request->word_count > 1 && bytes_equal_text_nocase(request->words[1], commands[i][1]))))
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
+        if (is_command(request, commands[i].name, commands[i].subcommand))
             return true;
+    }
     return false;
 }
 
 /* Advances the scenario's clock to `at_us`. The longest such wait determines the reply_timeout option. */
 static void wait_until(struct writer *writer, int64_t at_us)
 {
-    if (at_us - writer->now_us > writer->longest_wait_us)
-        writer->longest_wait_us = at_us - writer->now_us;
-    if (at_us > writer->now_us)
+    int64_t wait_us = at_us - writer->now_us;
+
+    if (wait_us > writer->longest_wait_us)
+        writer->longest_wait_us = wait_us;
+    if (wait_us > 0)
         writer->now_us = at_us;
 }
 
@@ -162,54 +230,82 @@ static void add_close_step(struct writer *writer, struct recorded_conn *conn)
 {
     if (conn->is_open)
         add_line(writer, conn->label, " close");
-    conn->is_open = conn->is_waiting = false;
+    conn->is_open = false;
+    conn->is_waiting = false;
 }
 
+/* Moves conn->oldest to the connection's next request in the scenario, or to NULL if it was the latest. */
 static void advance_oldest_request(struct recorded_conn *conn)
 {
-    struct recorded_event *next = conn->oldest;
+    struct recorded_event *event = conn->oldest;
 
-    if (next == conn->request)
-        next = NULL;
-    while (next != NULL) {
-        next = container_of(next->in_list.next, struct recorded_event, in_list);
-        if (next->conn == conn && next->words != NULL && !next->is_omitted)
-            break;
+    if (event == NULL || event == conn->request) {
+        conn->oldest = NULL;
+        return;
     }
-    conn->oldest = next;
+
+    /* Only requests have words. The search stops at conn->request at the latest. */
+    do {
+        event = container_of(event->in_list.next, struct recorded_event, in_list);
+    } while (event->conn != conn || event->words == NULL || event->is_omitted);
+    conn->oldest = event;
+}
+
+/* Writes the pattern that the replay expects for `reply`. See add_result for `follows_request`. */
+static void add_reply(struct writer *writer, const struct recorded_event *reply, bool follows_request)
+{
+    /* Fields whose values are secret or vary between runs. */
+    static const char *const volatile_fields[] = {
+        "ctime", "age", "idle", "next-requeue-within", "next-awake-within", "port", "requirepass", NULL};
+    const struct recorded_conn *conn = reply->conn;
+    bool is_error = reply->data[0] == '-';
+    bool may_vary = conn->oldest != NULL && has_nondeterministic_reply(conn->oldest);
+
+    if (follows_request && has_nondeterministic_reply(conn->request))
+        may_vary = true;
+
+    if (may_vary && !is_error) {
+        /* A request without a pattern accepts any reply but an error. A `<` line needs the wildcard. */
+        if (!follows_request)
+            add_line(writer, REPLY_INDENT, "_");
+        return;
+    }
+
+    buffer_add_text(&writer->line, REPLY_INDENT);
+    reply_print((struct bytes){reply->data, reply->size}, volatile_fields, &writer->line);
+    flush_line(writer);
 }
 
 /* Writes a reply or a disconnect. `follows_request` is true if the previous line is the matching request. */
 static void add_result(struct writer *writer, const struct recorded_event *result, bool follows_request)
 {
-    /* Fields whose values are secret or vary between runs. */
-    static const char *const volatile_fields[] = {
-        "ctime", "age", "idle", "next-requeue-within", "next-awake-within", "port", "requirepass", NULL};
     struct recorded_conn *conn = result->conn;
-    bool is_any =
-        result->data[0] != '-' && ((conn->oldest != NULL && has_nondeterministic_reply(conn->oldest)) ||
-                                   (follows_request && has_nondeterministic_reply(conn->request)));
 
-    if (result->kind == RECORDED_END && !conn->is_waiting) {
+    if (result->kind == RECORDED_END) {
         conn->is_open = false;
-        return;
+
+        /* Only a client that is waiting for a reply notices the disconnect. */
+        if (!conn->is_waiting)
+            return;
     }
+
     wait_until(writer, result->at_us);
     if (!follows_request)
         add_line(writer, conn->label, "<");
-    if (result->kind == RECORDED_END) {
-        conn->is_open = false;
-        add_line(writer, "  ", result->data);
-    } else if (is_any) {
-        if (!follows_request)
-            add_line(writer, "  ", "_");
-    } else {
-        buffer_add_text(&writer->line, "  ");
-        reply_print((struct bytes){result->data, result->size}, volatile_fields, &writer->line);
-        flush_line(writer);
-    }
+
+    if (result->kind == RECORDED_END)
+        add_line(writer, REPLY_INDENT, result->data);
+    else
+        add_reply(writer, result, follows_request);
+
     advance_oldest_request(conn);
     conn->is_waiting = false;
+}
+
+/* Returns true for a reply or a disconnect, as opposed to a client's action or a step. */
+static bool is_result(const struct recorded_event *event)
+{
+    return event->kind == RECORDED_REPLY || event->kind == RECORDED_END;
 }
 
 /* Returns the request's reply or disconnect, or NULL if another client action or step occurred first. */
@@ -222,7 +318,7 @@ static struct recorded_event *find_result(const struct writer *writer, const str
 
         if (event->is_omitted)
             continue;
-        if (event->kind < RECORDED_REPLY)
+        if (!is_result(event))
             return NULL;
         if (event->conn == request->conn)
             return event;
@@ -230,38 +326,51 @@ static struct recorded_event *find_result(const struct writer *writer, const str
     return NULL;
 }
 
-static void add_request(struct writer *writer, struct recorded_event *request)
+/* Writes a line such as "A.1> QLEN mail", with placeholders instead of passwords. */
+static void add_request_line(struct writer *writer, const struct recorded_event *request)
 {
-    struct recorded_event *result;
-
-    if (request->failure != NULL)
-        add_line(writer, HIT_BY, request->failure);
     buffer_printf(&writer->line, "%s>", request->conn->label);
     for (size_t i = 0; i < request->word_count; i++) {
         struct bytes word = request->words[i];
 
-        buffer_add_text(&writer->line, " ");
+        buffer_add_char(&writer->line, ' ');
         if (word.size > 0 && is_password(request->words, i))
             password_print_placeholder(&writer->passwords, word, &writer->line);
         else
             word_print(word, &writer->line);
     }
     flush_line(writer);
+}
+
+/* Writes a request, followed by its result, or by `later` if something else happened before the result. */
+static void add_request(struct writer *writer, struct recorded_event *request)
+{
+    struct recorded_conn *conn = request->conn;
+    struct recorded_event *result;
+
+    if (request->failure != NULL)
+        add_line(writer, HIT_BY, request->failure);
+    add_request_line(writer, request);
     writer->requests++;
+
     if (request->kind == RECORDED_REFUSED) {
-        add_line(writer, "  ", "refused");
+        add_line(writer, REPLY_INDENT, "refused");
         return;
     }
-    request->conn->is_open = request->conn->is_waiting = true;
-    request->conn->request = request;
-    if (request->conn->oldest == NULL)
-        request->conn->oldest = request;
+
+    conn->is_open = true;
+    conn->is_waiting = true;
+    conn->request = request;
+    if (conn->oldest == NULL)
+        conn->oldest = request;
+
     result = find_result(writer, request);
     if (result == NULL) {
-        add_line(writer, "  ", "later");
+        add_line(writer, REPLY_INDENT, "later");
         return;
     }
-    add_result(writer, result, true);
+
+    add_result(writer, result, true /* follows_request */);
     result->is_omitted = true; /* prevent add_events from writing the result again */
 }
 
@@ -271,11 +380,18 @@ static void add_request(struct writer *writer, struct recorded_event *request)
  * includes those without arguments, which would otherwise count requests that the others had consumed. */
 static bool expects_password(const char *const *words, int count)
 {
-    return count > 2 && strcasecmp(words[0], "expect") == 0 &&
-           (strcasecmp(words[2], "auth") == 0 || strcasecmp(words[2], "config") == 0 ||
-            strcasecmp(words[2], "hello") == 0);
+    const char *command;
+
+    /* The step has the form `expect NODE COMMAND ...`. */
+    if (count < 3 || strcasecmp(words[0], "expect") != 0)
+        return false;
+
+    command = words[2];
+    return strcasecmp(command, "auth") == 0 || strcasecmp(command, "config") == 0 ||
+           strcasecmp(command, "hello") == 0;
 }
 
+/* Writes a step. It becomes a comment if it failed or may reveal a password. */
 static void add_step(struct writer *writer, const struct recorded_event *step)
 {
     struct step_outcome outcome;
@@ -284,11 +400,18 @@ static void add_step(struct writer *writer, const struct recorded_event *step)
 
     if (step->failure != NULL)
         add_line(writer, "# This step failed: ", step->failure);
-    if (expects_password(words, count))
-        buffer_printf(&writer->out, "# expect %s %s (arguments omitted: may contain passwords)\n", words[1],
-                      words[2]);
-    else
-        buffer_printf(&writer->out, "%s%s\n", step->failure != NULL ? "# " : "", step->data);
+
+    if (expects_password(words, count)) {
+        const char *node = words[1];
+        const char *command = words[2];
+
+        buffer_printf(&writer->out, "# expect %s %s (arguments omitted: may contain passwords)\n", node,
+                      command);
+    } else if (step->failure != NULL) {
+        buffer_printf(&writer->out, "# %s\n", step->data);
+    } else {
+        buffer_printf(&writer->out, "%s\n", step->data);
+    }
 }
 
 /* Returns true if the replay needs this event. A reply is needed only if its request is in the scenario. A
@@ -304,41 +427,54 @@ static bool is_needed_for_replay(const struct recorded_event *event)
     return conn->is_open && (conn->is_waiting || conn->name != NULL);
 }
 
+/* Writes a step or a client's action, preceded by a `wait` if time has passed since the previous line. */
+static void add_action(struct writer *writer, struct recorded_event *event)
+{
+    if (event->at_us > writer->now_us) {
+        buffer_add_text(&writer->line, "wait ");
+        duration_print(event->at_us - writer->now_us, &writer->line);
+        flush_line(writer);
+        writer->now_us = event->at_us;
+    }
+
+    if (event->kind == RECORDED_STEP) {
+        add_step(writer, event);
+    } else if (event->kind == RECORDED_CLOSE) {
+        add_close_step(writer, event->conn);
+    } else if (event->kind == RECORDED_OPEN || event->kind == RECORDED_INPUT) {
+        /* `>>` sends raw bytes. With an empty string, it only opens the connection. */
+        event->conn->is_open = true;
+        buffer_printf(&writer->line, "%s>> ", event->conn->label);
+        string_print((struct bytes){event->data, event->size}, &writer->line);
+        flush_line(writer);
+    } else {
+        add_request(writer, event);
+    }
+}
+
+/* Writes the body of the scenario, which ends by closing the connections that still await a reply. */
 static void add_events(struct writer *writer)
 {
     LIST_FOR_EACH (struct recorded_event, event, &writer->recording->events, in_list) {
         if (event->is_omitted || !is_needed_for_replay(event))
             continue;
-        if (event->kind >= RECORDED_REPLY) {
-            add_result(writer, event, false);
-            continue;
-        }
-        if (event->at_us > writer->now_us) {
-            buffer_add_text(&writer->line, "wait ");
-            duration_print(event->at_us - writer->now_us, &writer->line);
-            flush_line(writer);
-            writer->now_us = event->at_us;
-        }
-        if (event->kind == RECORDED_STEP) {
-            add_step(writer, event);
-        } else if (event->kind == RECORDED_CLOSE) {
-            add_close_step(writer, event->conn);
-        } else if (event->kind == RECORDED_OPEN || event->kind == RECORDED_INPUT) {
-            event->conn->is_open = true;
-            buffer_printf(&writer->line, "%s>> ", event->conn->label);
-            string_print((struct bytes){event->data, event->size}, &writer->line);
-            flush_line(writer);
-        } else {
-            add_request(writer, event);
-        }
+
+        if (is_result(event))
+            add_result(writer, event, false /* follows_request */);
+        else
+            add_action(writer, event);
     }
-    /* Close the connections that are still waiting for a reply, and reset the per-connection state. */
+
     LIST_FOR_EACH (struct recorded_conn, conn, &writer->recording->conns, in_list) {
         if (conn->is_waiting)
             add_close_step(writer, conn);
-        conn->request = conn->oldest = NULL;
+
+        /* Reset the scratch fields, because the recording may be saved again. */
+        conn->request = NULL;
+        conn->oldest = NULL;
         conn->replies_to_omit = 0;
-        conn->is_open = conn->is_monitor = false;
+        conn->is_open = false;
+        conn->is_monitor = false;
     }
 }
 
@@ -347,29 +483,36 @@ static void add_events(struct writer *writer)
 /* Returns true for setup commands that client libraries send automatically and whose errors they ignore. */
 static bool is_library_setup_command(const struct recorded_event *request)
 {
-    const struct bytes *words = request->words;
-
-    return request->word_count > 1 && bytes_equal_text_nocase(words[0], "client") &&
-           (bytes_equal_text_nocase(words[1], "setinfo") ||
-            bytes_equal_text_nocase(words[1], "maint_notifications"));
+    return is_command(request, "client", "setinfo") || is_command(request, "client", "maint_notifications");
 }
 
+/* Sets is_omitted on the events that do not belong in the scenario, and clears it on all others. */
 static void filter_events(const struct recording *recording)
 {
     LIST_FOR_EACH (struct recorded_event, event, &recording->events, in_list) {
-        event->is_omitted =
-            event->is_running || (event->kind == RECORDED_OPEN && !event->conn->needs_explicit_open);
-        if (event->conn != NULL) {
-            event->conn->is_monitor |=
-                event->kind == RECORDED_REQUEST && bytes_equal_text_nocase(event->words[0], "monitor");
-            event->is_omitted |= event->conn->is_monitor;
-        }
+        struct recorded_conn *conn = event->conn;
+
+        event->is_omitted = event->is_running;
+        if (conn == NULL)
+            continue;
+
+        /* A replay normally connects when it sends the first request. */
+        if (event->kind == RECORDED_OPEN && !conn->needs_explicit_open)
+            event->is_omitted = true;
+
+        /* Omit MONITOR and everything that follows it on the same connection. */
+        if (event->kind == RECORDED_REQUEST && is_command(event, "monitor", NULL))
+            conn->is_monitor = true;
+        if (conn->is_monitor)
+            event->is_omitted = true;
+
+        /* Omit setup commands together with their replies. */
         if (event->kind == RECORDED_REQUEST && is_library_setup_command(event)) {
             event->is_omitted = true;
-            event->conn->replies_to_omit++;
-        } else if (event->kind == RECORDED_REPLY && event->conn->replies_to_omit > 0) {
+            conn->replies_to_omit++;
+        } else if (event->kind == RECORDED_REPLY && conn->replies_to_omit > 0) {
             event->is_omitted = true;
-            event->conn->replies_to_omit--;
+            conn->replies_to_omit--;
         }
     }
 }
@@ -384,106 +527,148 @@ static struct bytes get_conn_label_key(const void *entry)
 /* Labels the connection NODE.NAME. Returns false if a concurrent connection already has that label. */
 static bool assign_label(struct writer *writer, struct recorded_conn *conn, const char *name)
 {
-    struct recorded_conn *other;
+    struct recorded_conn *previous;
 
     snprintf(conn->label, sizeof(conn->label), "%s.%s", mockd_node_name(writer->cluster, conn->node), name);
-    other = map_get(&writer->labels, bytes_of(conn->label));
-    if (other != NULL && other->ended_at > conn->opened_at)
-        return false;
-    if (other != NULL)
-        map_remove(&writer->labels, other);
+
+    previous = map_get(&writer->labels, bytes_of(conn->label));
+    if (previous != NULL) {
+        if (previous->ended_at > conn->opened_at)
+            return false;
+        map_remove(&writer->labels, previous);
+    }
+
     map_add(&writer->labels, conn);
     return true;
 }
 
+/* Labels each connection with its client name if that is valid and available, or else with its number. */
 static void assign_connection_labels(struct writer *writer)
 {
-    char number[24];
-
     LIST_FOR_EACH (struct recorded_conn, conn, &writer->recording->conns, in_list) {
+        bool has_valid_name = conn->name != NULL && args_is_name(conn->name);
+        char number[24];
+
+        if (has_valid_name && assign_label(writer, conn, conn->name))
+            continue;
+
         snprintf(number, sizeof(number), "%" PRIu64, conn->number);
-        if (conn->name == NULL || !args_is_name(conn->name) || !assign_label(writer, conn, conn->name))
-            assign_label(writer, conn, number);
+        assign_label(writer, conn, number);
     }
 }
 
 /* ---- Scenario output ---- */
 
+/* Appends the time from the start of the recording to `at_us`, rounded up to whole milliseconds. */
 static void append_elapsed_time(const struct recording *recording, int64_t at_us, struct buffer *out)
 {
-    duration_print((at_us - recording->start_us + 999) / 1000 * 1000, out);
+    int64_t elapsed_ms = (at_us - recording->start_us + 999) / 1000;
+
+    duration_print(elapsed_ms * 1000, out);
 }
 
 /* Appends the step that creates the cluster, such as "cluster 3 seed=7 link_delay=5ms". */
 static void add_cluster_step(struct writer *writer, struct buffer *out)
 {
     const struct mockd_options *options = &writer->recording->options;
-    struct bytes lines = bytes_of(options->config != NULL ? options->config : "");
+    struct bytes config = bytes_of(options->config != NULL ? options->config : "");
 
-    buffer_printf(out, "cluster %d seed=%" PRIu64 "%s%s link_delay=", options->nodes, options->seed,
-                  options->no_jitter ? " jitter=no" : "", options->no_join ? " joined=no" : "");
+    buffer_printf(out, "cluster %d seed=%" PRIu64, options->nodes, options->seed);
+    if (options->no_jitter)
+        buffer_add_text(out, " jitter=no");
+    if (options->no_join)
+        buffer_add_text(out, " joined=no");
+    buffer_add_text(out, " link_delay=");
     duration_print(options->link_delay_us, out);
-    while (lines.size > 0) {
-        struct bytes value = bytes_next_token(&lines, '\n');
-        struct bytes name = bytes_next_token(&value, ' ');
+
+    /* Each line of the configuration has the form "NAME VALUE". */
+    while (config.size > 0) {
+        struct bytes line = bytes_next_token(&config, '\n');
+        struct bytes name = bytes_next_token(&line, ' ');
+        struct bytes value = line;
 
         buffer_printf(out, " config.%.*s=", BYTES_ARG(name));
-        if (bytes_equal_text_nocase(name, "requirepass") && value.size > 0)
+        if (value.size == 0)
+            continue;
+
+        if (bytes_equal_text_nocase(name, "requirepass"))
             password_print_placeholder(&writer->passwords, value, out);
-        else if (value.size > 0)
+        else
             word_print(value, out);
     }
 }
 
-static void add_header(const struct writer *writer, struct bytes cluster, struct buffer *out)
+/* Appends the title and the `cluster` step, to which it adds the options that the replay needs. */
+static void add_header(const struct writer *writer, struct bytes cluster_step, struct buffer *out)
 {
     const struct recording *recording = writer->recording;
 
     buffer_printf(out, SAVE_TITLE "%zu request%s in ", writer->requests, writer->requests == 1 ? "" : "s");
     append_elapsed_time(recording, writer->now_us, out);
-    buffer_add_text(out, "\n");
+    buffer_add_char(out, '\n');
+
     if (recording->dropped_requests > 0) {
         buffer_printf(out, "# Missing: the first %" PRIu64 " requests in ", recording->dropped_requests);
         append_elapsed_time(recording, recording->dropped_until_us, out);
         buffer_add_text(out, ". Replay fails if it depends on their jobs.\n");
     }
-    buffer_add_bytes(out, cluster);
+
+    buffer_add_bytes(out, cluster_step);
     if (mockd_unfinished(writer->cluster, NULL) != NULL)
         buffer_add_text(out, " allow_unfinished=yes");
     if (writer->longest_wait_us > TIMEOUT_US) {
         buffer_add_text(out, " reply_timeout=");
         duration_print(writer->longest_wait_us, out);
     }
-    buffer_add_text(out, "\n");
+    buffer_add_char(out, '\n');
+}
+
+/* Prepares to write the cluster's recording. The node IDs are known from the start, as $A.id and so on. */
+static void writer_init(struct writer *writer, struct mockd *cluster)
+{
+    const struct recording *recording = cluster->recording;
+
+    *writer = (struct writer){.cluster = cluster, .recording = recording, .now_us = recording->start_us};
+    map_init(&writer->ids, get_known_id_key, offsetof(struct known_id, by_text));
+    map_init(&writer->labels, get_conn_label_key, offsetof(struct recorded_conn, by_label));
+
+    for (int i = 0; i < mockd_node_count(cluster); i++) {
+        struct known_id *id = add_id(writer, recording->node_ids[i].text);
+
+        snprintf(id->name, sizeof(id->name), "%s.id", mockd_node_name(cluster, i));
+    }
+}
+
+static void writer_fini(struct writer *writer)
+{
+    map_fini(&writer->ids);
+    arena_fini(&writer->arena);
+    map_fini(&writer->labels);
+    vars_fini(&writer->passwords);
+    buffer_fini(&writer->line);
+    buffer_fini(&writer->out);
 }
 
 size_t recording_write_scenario(struct mockd *cluster, struct buffer *out)
 {
-    struct writer writer = {
-        .cluster = cluster, .recording = cluster->recording, .now_us = cluster->recording->start_us};
+    struct writer writer;
     struct buffer cluster_step = {0};
 
-    map_init(&writer.ids, get_known_id_key, offsetof(struct known_id, by_text));
-    map_init(&writer.labels, get_conn_label_key, offsetof(struct recorded_conn, by_label));
-    for (int i = 0; i < mockd_node_count(cluster); i++) {
-        struct known_id *id = add_id(&writer, cluster->recording->node_ids[i].text);
-
-        snprintf(id->name, sizeof(id->name), "%s.id", mockd_node_name(cluster, i));
-    }
+    writer_init(&writer, cluster);
     recording_parse_requests(cluster->recording);
     assign_connection_labels(&writer);
     filter_events(writer.recording);
+
+    /* The cluster step comes first, because passwords are named in order of appearance. */
     add_cluster_step(&writer, &cluster_step);
     add_events(&writer);
+
+    /* The header summarizes the events, so it can be written only now. */
     add_header(&writer, buffer_bytes(&cluster_step), out);
     buffer_add(out, writer.out.data, writer.out.size);
-    map_fini(&writer.ids);
-    arena_fini(&writer.arena);
-    map_fini(&writer.labels);
-    vars_fini(&writer.passwords);
+
     buffer_fini(&cluster_step);
-    buffer_fini(&writer.line);
-    buffer_fini(&writer.out);
+    writer_fini(&writer);
     return writer.requests;
 }
 
