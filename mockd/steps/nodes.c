@@ -4,8 +4,6 @@
 #include "mockd/steps/deferred_steps.h"
 #include "mockd/steps/step.h"
 
-#include <ctype.h>
-
 #define DAY_US      INT64_C(86400000000)
 #define SKEW_MAX_US (3650 * DAY_US)
 
@@ -103,69 +101,47 @@ struct nodes_step {
     int nodes[]; /* node indexes, without duplicates */
 };
 
-/* Parses one node and appends it to the step's list. */
-static bool parse_listed_node(struct args *args, struct nodes_step *data)
-{
-    enum { FIRST_NODE_ARG = 1 }; /* argument 0 is the step's name */
-
-    if (!args_parse_node(args, &data->nodes[data->count]))
-        return false;
-    data->count++;
-    return args_check_unique(args, FIRST_NODE_ARG);
-}
-
+/* Parses `NODE ...`, a list of one or more different nodes. */
 bool step_parse_nodes(struct args *args, struct mockd_step *step)
 {
     size_t nodes_size = (size_t)args->argc * sizeof(int);
     struct nodes_step *data = step_alloc_data(step, sizeof(*data) + nodes_size);
-    bool accepts_duration;
+    bool accepts_duration = (step->kind->flags & ACCEPTS_FOR) != 0;
+    int first_node_arg = args->index;
 
     data->action = find_node_action(step->kind->name);
-    accepts_duration = data->action->undo != NULL;
 
-    if (!parse_listed_node(args, data))
-        return false;
+    for (;;) {
+        if (!args_parse_node(args, &data->nodes[data->count]) || !args_check_unique(args, first_node_arg))
+            return false;
+        data->count++;
 
-    while (args_peek(args) != NULL) {
-        bool looks_like_duration = isdigit((unsigned char)args_peek(args)[0]);
-
+        if (args_peek(args) == NULL)
+            return true;
         if (accepts_duration && args_next_equals(args, "for"))
-            break; /* the caller parses `for D` */
-        if (accepts_duration && looks_like_duration)
+            return true; /* the caller parses `for D` */
+        if (accepts_duration && is_digit(args_peek(args)[0]))
             return args_fail_expected(args,
                                       "another node, or `for` before the duration, as in crash A for 1s");
-        if (!parse_listed_node(args, data))
-            return false;
     }
-    return true;
 }
 
-/* Checks that every listed node is in the state that the action requires. Returns 0 or MOCKD_FAILED. */
-static int check_node_states(struct mockd *cluster, const struct nodes_step *data,
-                             struct step_outcome *outcome)
-{
-    for (int i = 0; i < data->count; i++) {
-        const char *name = mockd_node_name(cluster, data->nodes[i]);
-        bool is_up = mockd_node_is_up(cluster, data->nodes[i]);
-
-        if (is_up && data->action->needs_down_node)
-            return step_fail(outcome, MOCKD_FAILED, "%s is up", name);
-        if (!is_up && !data->action->needs_down_node)
-            return step_fail(outcome, MOCKD_FAILED, "%s is down", name);
-    }
-    return 0;
-}
-
+/* Applies the action to every listed node, and schedules its undo if the step has `for D`. */
 int step_run_nodes(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct nodes_step *data = step->data;
     const struct node_action *action = data->action;
-    int rc;
 
     /* Check all nodes first, so that a node in the wrong state leaves the others untouched. */
-    rc = check_node_states(cluster, data, outcome);
-    if (rc != 0)
-        return rc;
+    for (int i = 0; i < data->count; i++) {
+        const char *name = mockd_node_name(cluster, data->nodes[i]);
+        bool is_up = mockd_node_is_up(cluster, data->nodes[i]);
+
+        if (is_up && action->needs_down_node)
+            return step_fail(outcome, MOCKD_FAILED, "%s is up", name);
+        if (!is_up && !action->needs_down_node)
+            return step_fail(outcome, MOCKD_FAILED, "%s is down", name);
+    }
 
     for (int i = 0; i < data->count; i++) {
         struct process *process = &cluster->processes[data->nodes[i]];
@@ -189,6 +165,7 @@ struct skew_step {
     int64_t skew_us;
 };
 
+/* Parses `NODE +D` or `NODE -D`. */
 bool step_parse_skew(struct args *args, struct mockd_step *step)
 {
     struct skew_step *data = step_alloc_data(step, sizeof(*data));
