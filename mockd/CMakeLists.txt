@@ -64,6 +64,7 @@ set(core_sources
     cluster/cluster.c
     cluster/ledger.c
     cluster/missing_replicas.c
+    cluster/node_action.c
     cluster/process.c
     cluster/recording.c
     why/duplicate_ack.c

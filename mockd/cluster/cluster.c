@@ -5,6 +5,7 @@
 
 #include "mockd/cluster/auto_clock.h"
 #include "mockd/cluster/ledger.h"
+#include "mockd/cluster/node_action.h"
 #include "mockd/cluster/recording.h"
 #include "mockd/conn/client_fault.h"
 #include "mockd/conn/loop.h"
@@ -95,11 +96,7 @@ struct node *cluster_next_running_node(const struct mockd *cluster, const struct
 bool cluster_is_fault_free_since(const struct mockd *cluster, int64_t since_us)
 {
     for (int i = 0; i < cluster->process_count; i++) {
-        const struct node *node = cluster->processes[i].node;
-
-        if (node == NULL || node->is_frozen || node->skew_us != 0)
-            return false;
-        if (cluster->processes[i].last_fault_at_us >= since_us)
+        if (node_was_disrupted_since(&cluster->processes[i], since_us))
             return false;
     }
     return link_faults_are_inactive_since(cluster->link_faults, since_us);

@@ -77,7 +77,8 @@ struct cluster_options {
  * with the reason in process->error. Free the cluster with mockd_free. */
 struct mockd *cluster_new(const struct cluster_options *options);
 
-/* Returns true if no node or link fault has been in effect at or after `since_us`. */
+/* Returns true if no link fault, and no node fault that excuses a redelivery, has been in effect at or after
+ * `since_us`. */
 bool cluster_is_fault_free_since(const struct mockd *cluster, int64_t since_us);
 
 /* Frees the cluster. Called by mockd_free after the event log has been finalized. */

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The `chaos` step, which injects random faults by running other steps. Each fault kind has its own rate. */
+#include "mockd/cluster/node_action.h"
 #include "mockd/steps/step.h"
 
 #include <stdio.h>
@@ -10,11 +11,10 @@ enum {
     KIND_COUNT = 5,
 };
 
-/* A kind of fault. For a node fault, `name` and `undo` are the steps that inject and clear it. For a link
- * fault, `format` generates the step, using `number` to give the fault a unique name. */
+/* A kind of fault. For a link fault, `format` generates the step, using `number` to give the fault a unique
+ * name. For a node fault, `format` is NULL and `name` selects a row of node_actions. */
 struct chaos_kind {
     const char *name;
-    const char *undo;
     void (*format)(const struct mockd *cluster, struct rng *rng, unsigned number, struct buffer *step);
 };
 
@@ -100,9 +100,11 @@ static void format_link_step(const struct mockd *cluster, struct rng *rng, unsig
 }
 
 static const struct chaos_kind kinds[KIND_COUNT] = {
-    {"crash", "restart", NULL},       {"stop", "restart", NULL},
-    {"freeze", "thaw", NULL},         {"partition", NULL, format_partition_step},
-    {"link", NULL, format_link_step},
+    {"crash", NULL},
+    {"stop", NULL},
+    {"freeze", NULL},
+    {"partition", format_partition_step},
+    {"link", format_link_step},
 };
 
 /* ---- Parsing ---- */
@@ -214,36 +216,56 @@ static bool run_line(struct mockd *cluster, const char *line)
     return rc == 0;
 }
 
-/* Returns true if the node is frozen. A second timed freeze would thaw the node early, so it is skipped. */
-static bool is_frozen(const struct mockd *cluster, int node)
+/* Applies `action` to a random node and sets fault->undo. Returns false if no fault was injected. */
+static bool inject_node_fault(struct mockd *cluster, struct chaos *chaos, const struct node_action *action,
+                              struct chaos_fault *fault)
 {
-    struct mockd_node info;
+    int node = pick_random_node(cluster, &chaos->rng);
+    const char *node_name = mockd_node_name(cluster, node);
+    char line[32];
 
-    return mockd_inspect_node(cluster, node, &info) == 0 && info.is_frozen;
+    /* Repeating a fault on a running node would succeed, and the extra undo would clear it early. On a node
+     * that is down, the step fails by itself. */
+    if (mockd_node_is_up(cluster, node) && action->is_in_effect(&cluster->processes[node]))
+        return false;
+
+    snprintf(line, sizeof(line), "%s %s", action->name, node_name);
+    snprintf(fault->undo, sizeof(fault->undo), "%s %s", action->undo, node_name);
+    return run_line(cluster, line);
 }
 
+/* Injects a random link fault of the given kind and sets fault->undo. Returns false if its step fails. */
+static bool inject_link_fault(struct mockd *cluster, struct chaos *chaos, const struct chaos_kind *kind,
+                              struct chaos_fault *fault)
+{
+    struct buffer line = {0};
+    bool is_injected;
+
+    kind->format(cluster, &chaos->rng, chaos->count, &line);
+    snprintf(fault->undo, sizeof(fault->undo), "cancel chaos-%u", chaos->count);
+
+    is_injected = run_line(cluster, line.data);
+    buffer_fini(&line);
+    return is_injected;
+}
+
+/* Tries to inject a fault of the given kind, and remembers to clear it after a random duration. */
 static void inject_fault(struct mockd *cluster, struct mockd_step *step, const struct chaos_kind *kind)
 {
     struct chaos *chaos = step->data;
     struct chaos_fault *fault = arena_new(&step->arena, 1, sizeof(*fault));
-    struct buffer line = {0};
-    bool is_new = true;
+    bool is_injected;
 
     fault->end_at_us = mockd_now_us(cluster) + random_duration_us(chaos, chaos->mean_fault_ms);
     chaos->count++;
-    if (kind->format != NULL) {
-        kind->format(cluster, &chaos->rng, chaos->count, &line);
-        snprintf(fault->undo, sizeof(fault->undo), "cancel chaos-%u", chaos->count);
-    } else {
-        int node = pick_random_node(cluster, &chaos->rng);
 
-        buffer_printf(&line, "%s %s", kind->name, mockd_node_name(cluster, node));
-        snprintf(fault->undo, sizeof(fault->undo), "%s %s", kind->undo, mockd_node_name(cluster, node));
-        is_new = strcmp(kind->name, "freeze") != 0 || !is_frozen(cluster, node);
-    }
-    if (is_new && run_line(cluster, line.data))
+    if (kind->format != NULL)
+        is_injected = inject_link_fault(cluster, chaos, kind, fault);
+    else
+        is_injected = inject_node_fault(cluster, chaos, node_action_find(kind->name), fault);
+
+    if (is_injected)
         list_append(&chaos->faults, &fault->in_list);
-    buffer_fini(&line);
 }
 
 /* Clears the faults that have expired, and injects those that are due. */

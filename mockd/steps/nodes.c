@@ -1,99 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* Steps that act on nodes, such as `crash A`. */
-#include "mockd/node/nodes_conf.h"
+#include "mockd/cluster/node_action.h"
 #include "mockd/steps/deferred_steps.h"
 #include "mockd/steps/step.h"
 
 #define DAY_US      INT64_C(86400000000)
 #define SKEW_MAX_US (3650 * DAY_US)
-
-static void crash_node(struct process *process)
-{
-    process_stop(process, true /* is_crash */);
-}
-
-static void stop_node(struct process *process)
-{
-    process_stop(process, false /* is_crash */);
-}
-
-static void restart_node(struct process *process)
-{
-    process_start(process); /* a failure is left in process->error */
-}
-
-static void freeze_node(struct process *process)
-{
-    process_set_frozen(process, true);
-}
-
-static void thaw_node(struct process *process)
-{
-    process_set_frozen(process, false);
-}
-
-static void accept_connections(struct process *process)
-{
-    process_set_refusing_clients(process, false);
-}
-
-/* Makes the node refuse new connections, or leave them unanswered if `is_ignoring` is set. */
-static void stop_accepting(struct process *process, bool is_ignoring)
-{
-    /* End an earlier `refuse` or `ignore` first, so that the new mode takes effect. */
-    if (process->node->is_refusing)
-        accept_connections(process);
-
-    process->node->is_ignoring = is_ignoring;
-    process_set_refusing_clients(process, true);
-}
-
-static void refuse_connections(struct process *process)
-{
-    stop_accepting(process, false /* is_ignoring */);
-}
-
-static void ignore_connections(struct process *process)
-{
-    stop_accepting(process, true /* is_ignoring */);
-}
-
-static void mark_node_leaving(struct process *process)
-{
-    process->node->self->is_leaving = true;
-    nodes_conf_save(process->node);
-}
-
-struct node_action {
-    const char *name;
-    void (*apply)(struct process *process);
-    const char *undo;     /* step that reverses the action when `for D` expires, or NULL */
-    bool needs_down_node; /* true if the node must be down, false if it must be up */
-};
-
-/* When adding a node fault, also update heal_all_faults (settle.c), is_fault_free_since (cluster.c) and the
- * diagnosis of unread requests (why/history_requests.c), or `why` will report the wrong cause. */
-static const struct node_action node_actions[] = {
-    {"crash", crash_node, .undo = "restart"},
-    {"stop", stop_node, .undo = "restart"},
-    {"restart", restart_node, .needs_down_node = true},
-    {"freeze", freeze_node, .undo = "thaw"},
-    {"thaw", thaw_node, .undo = NULL},
-    {"refuse", refuse_connections, .undo = "accept"},
-    {"ignore", ignore_connections, .undo = "accept"},
-    {"accept", accept_connections, .undo = NULL},
-    {"leave", mark_node_leaving, .undo = NULL},
-};
-
-/* Returns the action with the given name, which must exist. */
-static const struct node_action *find_node_action(const char *name)
-{
-    const struct node_action *action = node_actions;
-
-    while (strcmp(action->name, name) != 0)
-        action++;
-    return action;
-}
 
 struct nodes_step {
     const struct node_action *action;
@@ -109,7 +21,7 @@ bool step_parse_nodes(struct args *args, struct mockd_step *step)
     bool accepts_duration = (step->kind->flags & ACCEPTS_FOR) != 0;
     int first_node_arg = args->index;
 
-    data->action = find_node_action(step->kind->name);
+    data->action = node_action_find(step->kind->name);
 
     for (;;) {
         if (!args_parse_node(args, &data->nodes[data->count]) || !args_check_unique(args, first_node_arg))

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The `settle` step, which clears all node and link faults and then waits until the cluster is quiescent. */
+#include "mockd/cluster/node_action.h"
 #include "mockd/node/message.h"
 #include "mockd/node/node.h"
 #include "mockd/steps/background.h"
@@ -197,22 +198,25 @@ run_line(struct mockd *cluster, struct step_outcome *outcome, const char *format
     return rc == 0;
 }
 
+/* Clears all link and node faults. Returns false if a node cannot start, with the reason in `outcome`. */
 static bool heal_all_faults(struct mockd *cluster, struct step_outcome *outcome)
 {
-    if (!link_faults_are_inactive_since(cluster->link_faults, INT64_MAX))
-        run_line(cluster, outcome, "heal");
-    for (int i = 0; i < mockd_node_count(cluster); i++) {
-        const struct process *process = &cluster->processes[i];
-        const char *name = mockd_node_name(cluster, i);
+    bool has_link_faults = !link_faults_are_inactive_since(cluster->link_faults, INT64_MAX);
 
-        if (process->node == NULL && !run_line(cluster, outcome, "restart %s", name))
-            return false;
-        if (process->node->is_frozen)
-            run_line(cluster, outcome, "thaw %s", name);
-        if (process->node->is_refusing)
-            run_line(cluster, outcome, "accept %s", name);
-        if (process->node->skew_us != 0)
-            run_line(cluster, outcome, "skew %s +0s", name);
+    if (has_link_faults)
+        run_line(cluster, outcome, "heal");
+
+    for (int node = 0; node < mockd_node_count(cluster); node++) {
+        for (size_t i = 0; i < node_action_count; i++) {
+            const struct node_action *fault = &node_actions[i];
+            const char *argument = fault->undo_argument != NULL ? fault->undo_argument : "";
+
+            if (fault->is_in_effect == NULL || !fault->is_in_effect(&cluster->processes[node]))
+                continue;
+            if (!run_line(cluster, outcome, "%s %s %s", fault->undo, mockd_node_name(cluster, node),
+                          argument))
+                return false;
+        }
     }
     return true;
 }

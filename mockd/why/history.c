@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/why/history.h"
 
+#include "mockd/cluster/node_action.h"
 #include "mockd/node/job_id.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 /* ---- Writing the diagnosis ---- */
@@ -72,12 +74,26 @@ const char *history_cite_cause(const struct job_history *history, const struct e
 const struct event *history_find_outage(const struct job_history *history, const char *node,
                                         const struct event *before)
 {
-    const struct event *change =
-        event_find_last(history->events, before, FILTER(EVENT_NODE, "down up frozen thawed", .node = node));
+    const struct event *event = before;
 
-    if (change == NULL || !is_one_of(change->word, "down frozen"))
-        return NULL;
-    return change;
+    /* Go back through the node's changes of state to the latest that began or ended an outage. */
+    for (;;) {
+        event = event_find_last(history->events, event, FILTER(EVENT_NODE, .node = node));
+        if (event == NULL || node_outage_is_ended_by(event))
+            return NULL;
+        if (node_outage_begun_by(event) != NULL)
+            return event;
+    }
+}
+
+const struct event *history_find_next_outage(const char *node, const struct event *begin,
+                                             const struct event *end)
+{
+    for (const struct event *event = begin; event < end; event++) {
+        if (node_outage_begun_by(event) != NULL && strcmp(event->node, node) == 0)
+            return event;
+    }
+    return NULL;
 }
 
 const struct event *history_find_next_down_event(const struct job_history *history, const struct event *event)
@@ -87,9 +103,10 @@ const struct event *history_find_next_down_event(const struct job_history *histo
 
 const char *history_describe_outage(const struct event *outage)
 {
-    if (strcmp(outage->word, "frozen") == 0)
-        return "was frozen";
-    return outage->is_crash ? "crashed" : "shut down";
+    const struct node_outage *kind = node_outage_begun_by(outage);
+
+    assert(kind != NULL);
+    return kind->description;
 }
 
 int64_t history_clock_shift_us(const char *node, const struct event *begin, const struct event *end)

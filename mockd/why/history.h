@@ -62,15 +62,20 @@ const char *history_cite_cause(const struct job_history *history, const struct e
 
 /* ---- Nodes ---- */
 
-/* Returns the "down" or "frozen" event in effect for `node` at the event `before`, or NULL if it was up. */
+/* Returns the event, such as "down" or "frozen", that began the outage of `node` in effect at the event
+ * `before`. Returns NULL if the node was running. See struct node_outage. */
 const struct event *history_find_outage(const struct job_history *history, const char *node,
                                         const struct event *before);
+
+/* Returns the first event in [begin, end) that began an outage of `node`, or NULL. */
+const struct event *history_find_next_outage(const char *node, const struct event *begin,
+                                             const struct event *end);
 
 /* Returns the first "down" event of the event's node at or after `event`, or NULL. */
 const struct event *history_find_next_down_event(const struct job_history *history,
                                                  const struct event *event);
 
-/* Returns "crashed", "shut down" or "was frozen" to describe a "down" or "frozen" event. */
+/* Describes the event that began an outage, for example as "crashed" or "was frozen". */
 const char *history_describe_outage(const struct event *outage);
 
 /* Returns the net change to the node's clock in [begin, end). The result is negative if it was set back. */

@@ -121,7 +121,7 @@ static const struct event *find_message_blocker(const struct job_history *histor
     /* Nothing happened to the message itself, so only an outage of the receiver can have stopped it. */
     if (first_stop == NULL) {
         if (outage == NULL) /* one may have begun while the message was in flight */
-            outage = event_find_first(sent, before, FILTER(EVENT_NODE, "down frozen", .node = sent->node));
+            outage = history_find_next_outage(sent->node, sent, before);
         return outage != NULL ? outage : sent;
     }
 

@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/cluster/node_action.h"
+
+#include "mockd/node/node.h"
+#include "mockd/node/nodes_conf.h"
+#include "mockd/sim/log.h"
+
+#include <assert.h>
+
+/* ---- Actions ---- */
+
+static void crash_node(struct process *process)
+{
+    process_stop(process, true /* is_crash */);
+}
+
+static void stop_node(struct process *process)
+{
+    process_stop(process, false /* is_crash */);
+}
+
+static void restart_node(struct process *process)
+{
+    process_start(process); /* a failure is left in process->error */
+}
+
+static void freeze_node(struct process *process)
+{
+    process_set_frozen(process, true);
+}
+
+static void thaw_node(struct process *process)
+{
+    process_set_frozen(process, false);
+}
+
+static void accept_connections(struct process *process)
+{
+    process_set_refusing_clients(process, false);
+}
+
+/* Makes the node refuse new connections, or leave them unanswered if `should_ignore` is set. */
+static void stop_accepting(struct process *process, bool should_ignore)
+{
+    /* End an earlier `refuse` or `ignore` first, so that the new mode takes effect. */
+    if (process->node->is_refusing)
+        accept_connections(process);
+
+    process->node->is_ignoring = should_ignore;
+    process_set_refusing_clients(process, true);
+}
+
+static void refuse_connections(struct process *process)
+{
+    stop_accepting(process, false /* should_ignore */);
+}
+
+static void ignore_connections(struct process *process)
+{
+    stop_accepting(process, true /* should_ignore */);
+}
+
+static void mark_node_leaving(struct process *process)
+{
+    process->node->self->is_leaving = true;
+    nodes_conf_save(process->node);
+}
+
+/* ---- Faults in effect ---- */
+
+static bool is_down(const struct process *process)
+{
+    return process->node == NULL;
+}
+
+static bool is_frozen(const struct process *process)
+{
+    return process->node != NULL && process->node->is_frozen;
+}
+
+static bool is_refusing(const struct process *process)
+{
+    return process->node != NULL && process->node->is_refusing && !process->node->is_ignoring;
+}
+
+static bool is_ignoring(const struct process *process)
+{
+    return process->node != NULL && process->node->is_refusing && process->node->is_ignoring;
+}
+
+static bool is_skewed(const struct process *process)
+{
+    return process->node != NULL && process->node->skew_us != 0;
+}
+
+/* ---- The table ---- */
+
+const struct node_action node_actions[] = {
+    /* clang-format off */
+    /* The faults that take a node down come first, because the others can be cleared only while it is up. */
+    {"crash", crash_node, .is_in_effect = is_down, .undo = "restart", .excuses_redelivery = true,
+     .outage = &(const struct node_outage){"down", "up", .is_crash = true, .description = "crashed"}},
+    {"stop", stop_node, .is_in_effect = is_down, .undo = "restart", .excuses_redelivery = true,
+     .outage = &(const struct node_outage){"down", "up", .description = "shut down"}},
+    {"freeze", freeze_node, .is_in_effect = is_frozen, .undo = "thaw", .excuses_redelivery = true,
+     .outage = &(const struct node_outage){"frozen", "thawed", .description = "was frozen"}},
+    {"refuse", refuse_connections, .is_in_effect = is_refusing, .undo = "accept"},
+    {"ignore", ignore_connections, .is_in_effect = is_ignoring, .undo = "accept"},
+    {"skew", NULL, .is_in_effect = is_skewed, .undo = "skew", .undo_argument = "+0s",
+     .excuses_redelivery = true},
+
+    {"restart", restart_node, .needs_down_node = true},
+    {"thaw", thaw_node, .needs_down_node = false},
+    {"accept", accept_connections, .needs_down_node = false},
+    {"leave", mark_node_leaving, .needs_down_node = false},
+    /* clang-format on */
+};
+
+const size_t node_action_count = ARRAY_LEN(node_actions);
+
+const struct node_action *node_action_find(const char *name)
+{
+    size_t i = 0;
+
+    while (strcmp(node_actions[i].name, name) != 0) {
+        i++;
+        assert(i < node_action_count);
+    }
+    return &node_actions[i];
+}
+
+bool node_was_disrupted_since(const struct process *process, int64_t since_us)
+{
+    for (size_t i = 0; i < node_action_count; i++) {
+        if (node_actions[i].excuses_redelivery && node_actions[i].is_in_effect(process))
+            return true;
+    }
+    return process->last_fault_at_us >= since_us;
+}
+
+const struct node_outage *node_outage_begun_by(const struct event *event)
+{
+    if (event->kind != EVENT_NODE)
+        return NULL;
+
+    for (size_t i = 0; i < node_action_count; i++) {
+        const struct node_outage *outage = node_actions[i].outage;
+
+        if (outage == NULL)
+            continue;
+        if (strcmp(event->word, outage->begin_word) == 0 && event->is_crash == outage->is_crash)
+            return outage;
+    }
+    return NULL;
+}
+
+bool node_outage_is_ended_by(const struct event *event)
+{
+    if (event->kind != EVENT_NODE)
+        return false;
+
+    for (size_t i = 0; i < node_action_count; i++) {
+        const struct node_outage *outage = node_actions[i].outage;
+
+        if (outage != NULL && strcmp(event->word, outage->end_word) == 0)
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_CLUSTER_NODE_ACTION_H
+#define MOCKD_CLUSTER_NODE_ACTION_H
+
+/* The actions that steps perform on a node, such as `crash` and `restart`. The row of an action that injects
+ * a fault also describes that fault to `settle`, `chaos`, the ledger and the diagnoses. */
+
+#include "mockd/cluster/process.h"
+
+struct event;
+
+/* How the event log shows a period in which a node reads neither requests nor messages. */
+struct node_outage {
+    const char *begin_word;  /* word of the EVENT_NODE that begins it */
+    const char *end_word;    /* word of the EVENT_NODE that ends it */
+    bool is_crash;           /* value of is_crash in the event that begins it */
+    const char *description; /* follows the node's name in a diagnosis, as in "A crashed" */
+};
+
+struct node_action {
+    const char *name;                       /* name of the step */
+    void (*apply)(struct process *process); /* NULL if the step has an argument and its own handler */
+    bool needs_down_node;                   /* true if the node must be down, false if it must be up */
+
+    /* The remaining fields are set only for a fault. */
+    bool (*is_in_effect)(const struct process *process);
+    const char *undo;          /* name of the step that clears the fault */
+    const char *undo_argument; /* argument that follows the node in that step, or NULL */
+
+    /* True if the fault can keep an acknowledgment from spreading in time, so that a redelivery is not
+     * Disque's failure. Clearing such a fault must set process->last_fault_at_us. */
+    bool excuses_redelivery;
+
+    const struct node_outage *outage; /* NULL if the node keeps running */
+};
+
+/* All actions. `settle` clears faults in this order. */
+extern const struct node_action node_actions[];
+extern const size_t node_action_count;
+
+/* Returns the action with the given name, which must exist. */
+const struct node_action *node_action_find(const char *name);
+
+/* Returns true if a fault that excuses a redelivery has been in effect at or after `since_us`. */
+bool node_was_disrupted_since(const struct process *process, int64_t since_us);
+
+/* Returns the outage that `event` begins, or NULL if it begins none. */
+const struct node_outage *node_outage_begun_by(const struct event *event);
+
+bool node_outage_is_ended_by(const struct event *event);
+
+#endif
