@@ -138,12 +138,12 @@ static bool parse_fault_duration(struct args *args, uint64_t *mean_ms)
 {
     int64_t mean_us;
 
-    if (!args_parse_positive_duration(args, &mean_us))
+    if (!args_parse_duration(args, &mean_us))
         return false;
 
     *mean_ms = (uint64_t)mean_us / 1000;
-    if (*mean_ms > MEAN_MAX_MS)
-        return args_fail_expected(args_unget(args), "a duration of at most 1h");
+    if (*mean_ms == 0 || *mean_ms > MEAN_MAX_MS)
+        return args_fail_expected(args_unget(args), "a duration from 1ms to 1h");
     return true;
 }
 

@@ -150,6 +150,7 @@ TEST(error_identifies_offending_token)
         {"chaos for 3s crash=0/1s", 3, "crash=0/1s"},
         {"chaos for 3s crash=1/2h", 3, "crash=1/2h"},
         {"chaos for 3s crash=1/1s duration=0ms", 4, "duration=0ms"},
+        {"chaos for 3s crash=1/1s duration=999us", 4, "duration=999us"},
         {"chaos for 3s crash=1/1s duration=3650d", 4, "duration=3650d"},
         {"crash B A a", 3, "twice"},
         {"chaos for 3s flood=1/1s", 3, "flood=1/1s"},
