@@ -15,26 +15,33 @@ enum { BYTES_MAX = 1 << 20 };
 
 /* ---- Fault conditions ---- */
 
+/* Parses the scope of a fault into rule->node (-1 for any node) and rule->client (empty for any client). */
 static bool parse_scope(struct args *args, struct client_fault_rule *rule)
 {
-    static const char what[] = "NODE, NODE.CONN, a client name or `any`";
-    const char *scope = args_peek(args), *name;
-    size_t size;
+    static const char expected[] = "NODE, NODE.CONN, a client name or `any`";
+    struct bytes client = args_peek_bytes(args);
 
     rule->node = -1;
-    if (scope == NULL)
-        return args_fail_expected(args, what);
     if (args_consume_keyword(args, "any"))
         return true;
-    size = isupper((unsigned char)scope[0]) ? strcspn(scope, ".") : 0;
-    name = scope + size + (scope[size] == '.');
-    if (size > 0 && !args_convert_node(args, (struct bytes){scope, size}, &rule->node))
-        return false;
-    if (scope[size] != '\0' && (size > 0 ? !args_is_conn_name(name) : !args_is_name(name)))
-        return args_fail_expected(args, what);
-    if (strlen(name) >= sizeof(rule->client))
+
+    /* Node names are in uppercase, and client names are in lowercase. */
+    if (isupper((unsigned char)client.data[0])) {
+        struct bytes node;
+        bool has_conn = bytes_split(&client, '.', &node);
+
+        if (!args_convert_node(args, node, &rule->node))
+            return false;
+        if (has_conn && !args_is_conn_name(client.data))
+            return args_fail_expected(args, expected);
+    } else if (!args_is_name(client.data)) {
+        return args_fail_expected(args, expected);
+    }
+
+    if (client.size >= sizeof(rule->client))
         return args_fail(args, "client name is longer than %zu characters", sizeof(rule->client) - 1);
-    memcpy(rule->client, name, strlen(name) + 1);
+    snprintf(rule->client, sizeof(rule->client), "%.*s", BYTES_ARG(client));
+
     args_next(args);
     return true;
 }

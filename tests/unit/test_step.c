@@ -84,6 +84,8 @@ TEST(error_identifies_offending_token)
         {"fault A.w.x : close", 1, "A.w.x"},
         {"fault 9 : close", 1, "9"},
         {"fault A. : close", 1, "A."},
+        {"fault .worker : close", 1, ".worker"},
+        {"fault \"\" : close", 1, "NODE"},
         {"fault 123456789-123456789-123456789-123456789-123456789-123456789-1234 : close", 1, "NODE"},
         {"fault a23456789-123456789-123456789-123456789-123456789-123456789-1234 : close", 1,
          "63 characters"},
