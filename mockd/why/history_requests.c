@@ -76,7 +76,10 @@ static void print_why_request_was_not_read(const struct job_history *history, co
                        outage != NULL ? "was down" : "refused the connection");
         return;
     }
-    history_report(history, outage, "%s was frozen and did not read the request in time", unread->node);
+
+    /* A node in DEBUG SLEEP has no outage in the log. */
+    history_report(history, outage, "%s %s and did not read the request in time", unread->node,
+                   outage != NULL ? history_describe_outage(outage) : "was frozen");
 }
 
 void history_print_unexecuted_request(const struct job_history *history, const struct event *request)
