@@ -209,19 +209,20 @@ static void process_clients(struct run *run)
 static int wait_for_client_io(struct run *run, int64_t deadline_us)
 {
     const struct disq_env *env = &run->target->env;
-    size_t client_count = run->scenario->client_count;
-    struct disq_ready *ready = xcalloc(client_count, sizeof(*ready));
+    struct disq_ready *ready = xcalloc(run->scenario->client_count, sizeof(*ready));
     size_t ready_count = 0;
     int64_t wake_at_us = deadline_us;
     int rc;
 
-    for (size_t i = 0; i < client_count; i++) {
+    for (size_t i = 0; i < run->scenario->client_count; i++) {
         const struct run_client *client = &run->clients[i];
+        /* A finished worker is no longer stepped, so its stale deadline would end every wait at once. */
+        bool is_finished = client->work != NULL && client->work->rc != DISQ_AGAIN;
 
-        if (client->call != NULL) {
+        if (client->call != NULL && !is_finished) {
             /* A disq client can have several handles. Keep one slot for each remaining client too. */
             size_t handle_count = disq_poll_handles(client->handle, NULL, 0);
-            size_t capacity = ready_count + handle_count + (client_count - i);
+            size_t capacity = ready_count + handle_count + (run->scenario->client_count - i);
 
             ready = xrealloc(ready, capacity * sizeof(*ready));
             meter_set_line(client->line);
