@@ -18,8 +18,7 @@
 
 struct mockd;
 
-/* Starts the automatic clock (`mockd --clock auto`) for a cluster whose loop is run by host_run_loop.
- */
+/* Starts the automatic clock for a cluster whose loop is run by a host. */
 struct auto_clock *auto_clock_new(struct mockd *cluster);
 
 /* Frees the clock. Must be called before the loop and cluster are freed. Does nothing if passed NULL. */

@@ -194,7 +194,7 @@ static struct recorded_conn *find_or_create_conn(struct recording *recording, st
         session->observed = conn;
     }
 
-    /* A replay could not connect now, so it has to connect at the recorded time. */
+    /* The node is refusing new clients, so a replay must connect at the recorded time instead of now. */
     if (session->client.node->is_refusing)
         conn->needs_explicit_open = true;
     update_conn_name(conn, session);

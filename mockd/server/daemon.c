@@ -231,15 +231,16 @@ static bool report_ready(struct daemon *daemon)
     const struct settings *settings = daemon->settings;
     struct mockd *cluster = daemon->service.cluster;
     int fd = settings->ready_fd;
-    struct buffer line = {0};
     bool written = true;
 
     if (daemon->server == NULL || fd >= 0) {
+        struct buffer line = {0};
+
         service_describe(&daemon->service, &line);
         written = host_file_write(fd >= 0 ? fd : STDOUT_FILENO, buffer_bytes(&line)) == 0;
         buffer_fini(&line);
     }
-    if (fd > STDERR_FILENO)
+    if (fd > STDERR_FILENO) /* the reader may be waiting for EOF */
         close(fd);
     if (!written && settings->exit_with_parent)
         return false;

@@ -152,7 +152,7 @@ int disque_server_parse_args(struct disque_server *server, struct settings *sett
     *server = (struct disque_server){0};
     config_init(&server->config);
 
-    /* Only the first argument can ask for the version or the help, or name a config file. */
+    /* Disque recognizes -v, -h, their long forms and a config file name only as the first argument. */
     if (first != NULL) {
         if (strcmp(first, "-v") == 0 || strcmp(first, "--version") == 0) {
             puts("Disque server v=1.0-rc1 sha=00000000:0 malloc=libc bits=64 build=0000000000000000");

@@ -146,16 +146,21 @@ static void truncate_file(struct disk_backend *backend, size_t size)
         set_backend_fd(backend, -1);
 }
 
-/* Locks the file, reopening it if it was deleted or replaced. Returns false if it is locked elsewhere. */
+/* Locks the file, reopening it if it was deleted or replaced. Returns false if it is locked elsewhere, and
+ * ignores all other errors. */
 static bool lock_file(struct disk_backend *backend)
 {
-    int fd, rc;
+    int rc;
 
-    if (backend->fd >= 0 && host_path_refers_to_fd(backend->path, backend->fd))
-        return flock(backend->fd, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK;
-    rc = open_and_lock_file(backend->path, 0, &fd);
-    if (rc == 0)
-        set_backend_fd(backend, fd);
+    if (backend->fd >= 0 && host_path_refers_to_fd(backend->path, backend->fd)) {
+        rc = flock(backend->fd, LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
+    } else {
+        int fd;
+
+        rc = open_and_lock_file(backend->path, 0, &fd);
+        if (rc == 0)
+            set_backend_fd(backend, fd);
+    }
     return rc != EWOULDBLOCK;
 }
 

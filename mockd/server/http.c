@@ -206,11 +206,9 @@ struct http_server *http_server_new(struct loop *loop, const char *hosts, int po
     evhttp_set_gencb(server->http, on_request, server);
 
     /* The listener was needed only to bind the sockets. libevent now takes ownership of them. */
-    for (;;) {
+    while (listener->socket_count > 0) {
         struct evconnlistener *socket = listener_detach_socket(listener);
 
-        if (socket == NULL)
-            break;
         evhttp_bind_listener(server->http, socket);
         evconnlistener_set_error_cb(socket, on_accept_error);
         evconnlistener_enable(socket);

@@ -67,8 +67,9 @@ static bool get_socket_host(int fd, int (*get)(int fd, struct sockaddr *address,
     struct sockaddr_storage address;
     socklen_t size = sizeof(address);
 
-    return get(fd, (struct sockaddr *)&address, &size) == 0 &&
-           getnameinfo((struct sockaddr *)&address, size, host, HOST_SIZE, NULL, 0, NI_NUMERICHOST) == 0;
+    if (get(fd, (struct sockaddr *)&address, &size) != 0)
+        return false;
+    return getnameinfo((struct sockaddr *)&address, size, host, HOST_SIZE, NULL, 0, NI_NUMERICHOST) == 0;
 }
 
 static void on_event(struct bufferevent *stream, short what, void *ctx)
@@ -230,12 +231,15 @@ static void connect_link(void *ctx, struct connection *connection)
 {
     struct remote_links *links = ctx;
     struct bus *bus = connection->bus;
-    int fd = listener_connect(links->source, bus->nodes[connection->to].host,
-                              bus->nodes[connection->to].port + BUS_PORT_OFFSET);
+    const char *host = bus->nodes[connection->to].host;
+    int bus_port = bus->nodes[connection->to].port + BUS_PORT_OFFSET;
+    int fd = listener_connect(links->source, host, bus_port);
     struct remote_link *link = link_new(links, bus, fd);
 
     link->connection = connection;
     connection->link = link;
+
+    /* Without an address, libevent waits for the connect that is already in progress. */
     if (fd >= 0 && bufferevent_socket_connect(link->stream, NULL, 0) == 0)
         bufferevent_enable(link->stream, EV_READ | EV_WRITE);
     else

@@ -174,7 +174,7 @@ static void init_cluster(struct service *service, const struct mockd_options *op
         cluster_options.pid = (int)getpid();
     }
 
-    /* A different seed was chosen with `new`, and must give reproducible IDs. */
+    /* Salt only the initial seed. If `new` chooses a different one, its IDs must be reproducible. */
     if (options->seed == settings->cluster.seed)
         cluster_options.salt = service->salt;
 
@@ -218,8 +218,7 @@ static bool open_log(struct service *service)
     return true;
 }
 
-/* Loads the node files, binds the ports and starts the nodes. Prints an error and returns false on failure.
- */
+/* Loads the files, binds the ports and starts the nodes. Prints an error and returns false on failure. */
 static bool start_cluster(struct service *service)
 {
     const struct settings *settings = service->settings;
@@ -388,7 +387,7 @@ static bool replace_cluster(void *ctx, const struct mockd_options *options, bool
         service->ports = ports;
         memset(service->cluster->announced, 0, CLUSTER_NODES_MAX * sizeof(struct address));
     }
-    web_publish(service, NULL); /* make the browsers reconnect */
+    web_close_event_streams(service);
 
     init_cluster(service, options);
     node_ports_open(service->ports, service->cluster);

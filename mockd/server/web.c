@@ -51,17 +51,19 @@ static void send_events(void *ctx, struct http_response *response, struct bytes 
     buffer_fini(&lines);
 }
 
-/* When the cluster is replaced, all event streams are closed so that the browsers reconnect. */
 void web_publish(struct service *service, const char *event)
 {
     LIST_FOR_EACH_SAFE (struct viewer, viewer, &service->viewers, in_list) {
-        if (event != NULL) {
-            http_response_write(viewer->response, bytes_of(event));
-            http_response_write(viewer->response, bytes_of("\n"));
-        } else {
-            http_response_end(viewer->response);
-            viewer_free(viewer);
-        }
+        http_response_write(viewer->response, bytes_of(event));
+        http_response_write(viewer->response, bytes_of("\n"));
+    }
+}
+
+void web_close_event_streams(struct service *service)
+{
+    LIST_FOR_EACH_SAFE (struct viewer, viewer, &service->viewers, in_list) {
+        http_response_end(viewer->response);
+        viewer_free(viewer);
     }
 }
 

@@ -9,8 +9,11 @@
 /* Starts the web UI on the configured port. On failure, writes a message to `error` and returns false. */
 bool web_start(struct service *service, char error[NODE_PORTS_ERROR_SIZE]);
 
-/* Sends an event to all connected browsers. A NULL `event` means that the cluster is being replaced. */
+/* Sends an event log line to every browser that is following the events. */
 void web_publish(struct service *service, const char *event);
+
+/* Ends every event stream. Call this when the cluster is replaced, so that the browsers reconnect. */
+void web_close_event_streams(struct service *service);
 
 /* The web UI's HTML, which page.cmake generates from mockd/html and the web.* files in this directory. */
 extern const unsigned char page_html[];
