@@ -26,7 +26,7 @@ struct activity {
     bool done;
     uint64_t hits;             /* number of messages or requests affected, or of jobs handled */
     uint64_t required_hits;    /* see activity_require_hits */
-    char shortfall[64];        /* storage for `unfinished` while there are too few hits */
+    char shortfall[80];        /* storage for `unfinished` while there are too few hits */
     void *owner;               /* the fault or background client */
     void (*stop)(void *owner); /* stops the owner, which then calls activity_end */
     struct list_node in_list;
