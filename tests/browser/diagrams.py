@@ -33,7 +33,7 @@ def render_svg(browser, scn, name):
 
 def sweep(scn, report):
     """Runs a sweep on the example client from docs/sweep.md, which adds a duplicate job when a reply is lost."""
-    subprocess.run([scn, "sweep", "--quick", "--html", report, "--", "python3", "tests/system/shop.py", "{nodes}", "resend"],
+    subprocess.run([scn, "sweep", "--quick", "--html", report, "--", "python3", "docs/sweep/shop.py", "{nodes}", "resend"],
                    stdout=subprocess.DEVNULL, check=False)
 
 

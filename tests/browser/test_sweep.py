@@ -24,7 +24,7 @@ class SweepTest(BrowserTest):
         cls.directory = tempfile.TemporaryDirectory(prefix="page-")
         cls.report = os.path.join(cls.directory.name, "report.html")
         result = subprocess.run([SCN, "sweep", "--quick", "--only", "ADDJOB,GETJOB,closed,reply-lost", "--html", cls.report, "--",
-                                 sys.executable, "tests/system/shop.py", "{nodes}", "resend"], stdout=subprocess.DEVNULL)
+                                 sys.executable, "docs/sweep/shop.py", "{nodes}", "resend"], stdout=subprocess.DEVNULL)
         assert result.returncode == 1, result
         with open(cls.report, encoding="utf-8") as file:
             cls.page, _, data = file.read().rpartition(DATA)

@@ -39,7 +39,7 @@ def make_project():
     shutil.copy(SOURCE / "scenarios/bench/read-jobs.scn", PROJECT / "scenarios")
     shutil.copytree(FILES, PROJECT / "files")
     (PROJECT / "tests").mkdir()
-    for test in "fixtures/pytest/test_examples.py", "tests/system/shop.py":
+    for test in "fixtures/pytest/test_examples.py", "docs/sweep/shop.py":
         shutil.copy(SOURCE / test, PROJECT / "tests")
     git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.org"]
     files = subprocess.run([*git, "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=SOURCE, check=True,

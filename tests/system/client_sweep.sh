@@ -6,7 +6,7 @@ scn=$1
 worker=$3/worker
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-cp tests/system/shop.py tests/system/job_bugs.py "$dir" # $shop undergoes word splitting, and the source path may contain spaces
+cp docs/sweep/shop.py tests/system/job_bugs.py "$dir" # $shop undergoes word splitting, and the source path may contain spaces
 shop="$2 $dir/shop.py {nodes}"
 job_bugs="$2 $dir/job_bugs.py {port}"
 
@@ -158,7 +158,7 @@ expect 0 "^jobs were not compared" --cluster "3 track_jobs=no" --compare-jobs no
 expect 0 " 0 failed$" --quick --only GETJOB,closed -- sh -c "cat <&9 && exec $shop" 9</dev/null
 
 # The example worker for the C client passes the sweep.
-expect 0 " 0 failed$" --quick --only connect,GETJOB -- tests/system/worker.sh "$worker"
+expect 0 " 0 failed$" --quick --only connect,GETJOB -- docs/sweep/worker.sh "$worker"
 
 # A worker does not need a SIGTERM handler to pass.
 cat >"$dir/worker" <<'END'
@@ -175,11 +175,11 @@ while printf 'GETJOB FROM %s\r\n' "$2" >&3; do
 done
 END
 chmod +x "$dir/worker"
-expect 0 " 0 failed" --quick --only GETJOB,partition -- tests/system/worker.sh "$dir/worker"
+expect 0 " 0 failed" --quick --only GETJOB,partition -- docs/sweep/worker.sh "$dir/worker"
 
 # The shell worker has no read timeout, so it blocks forever when its connection hangs.
 expect 1 "^hang  *1 hung  *1 same hang$" --quick --only GETJOB,ACKJOB,hang --timeout 1500ms -- \
-    tests/system/worker.sh "$dir/worker"
+    docs/sweep/worker.sh "$dir/worker"
 
 # The report includes a transcript excerpt for one failure. Rerunning that fault with --save writes the full transcript.
 expect 1 "^        # Hit by fault any on ADDJOB : execute-then reset$" --only ADDJOB,reply-lost -- $shop resend
@@ -190,7 +190,7 @@ assert_contains "my shop.scn" "^# Hit by fault any on ADDJOB after 2 "
 
 # A test that creates its cluster through a fixture gets the sweep's cluster, including the injected fault.
 expect 1 "^✗ added twice in 3 runs" --only ADDJOB,reply-lost -- \
-    bash -c ". fixtures/shell/mockd.sh; disque new 3; $2 tests/system/shop.py \$DISQUE_NODES resend"
+    bash -c ". fixtures/shell/mockd.sh; disque new 3; $2 docs/sweep/shop.py \$DISQUE_NODES resend"
 
 # SCN_FAULT tells the test which fault is being injected.
 expect 0 " 0 failed" --only ACKJOB,reply-lost -- \

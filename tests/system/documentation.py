@@ -47,15 +47,15 @@ RUN_ELSEWHERE = {
     "make test": "already part of make test-all",
     "python3 docs/workers/worker.py": "runs until SIGTERM; covered by tests/system/workers.sh",
 }
-SHORT_SWEEP = "--quick --only GETJOB,closed -- python3 tests/system/shop.py {nodes}"
+SHORT_SWEEP = "--quick --only GETJOB,closed -- python3 docs/sweep/shop.py {nodes}"
 # Substitutions that fill in placeholders and shorten slow commands.
 SUBSTITUTIONS = {
     "sudo cmake": "cmake",
     "-- COMMAND": SHORT_SWEEP,
     "-- pytest tests/test_shop.py -k orders": SHORT_SWEEP,
     "-- pytest tests/test_shop.py": SHORT_SWEEP,
-    "-- tests/system/add_and_work.sh python3 docs/workers/worker.py": SHORT_SWEEP,
-    "-- tests/system/worker.sh ./worker": '--quick --only GETJOB -- tests/system/worker.sh "$BIN/../examples/worker"',
+    "-- bash docs/sweep/add_and_work.sh python3 docs/workers/worker.py": SHORT_SWEEP,
+    "-- bash docs/sweep/worker.sh ./worker": '--quick --only GETJOB -- docs/sweep/worker.sh "$BIN/../examples/worker"',
     "FILE.scn": "scenarios/requeue/job-survives-node-crash.scn",
     "/etc/disque.conf": "disque.conf",
     "--budget 10m": "--budget 1s",

@@ -41,4 +41,4 @@ ruby)
     ;;
 esac
 # Use --only to skip the setup commands that client libraries send when they connect.
-"$scn" sweep --quick --only connect,PING,ADDJOB,GETJOB,ACKJOB -- tests/system/add_and_work.sh "${worker[@]}"
+"$scn" sweep --quick --only connect,PING,ADDJOB,GETJOB,ACKJOB -- docs/sweep/add_and_work.sh "${worker[@]}"
