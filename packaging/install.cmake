@@ -85,10 +85,13 @@ function(install_package package)
     install(EXPORT ${package}Targets NAMESPACE ${package}:: DESTINATION ${dir})
 endfunction()
 
-# Installs NAME.pc. The prefix is relative to the .pc file so that the installation is relocatable.
+# Installs NAME.pc. The prefix is relative to the .pc file so that the installation is relocatable. The paths are computed from
+# the full directories, because packagers may set CMAKE_INSTALL_LIBDIR and CMAKE_INSTALL_INCLUDEDIR to absolute paths.
 function(install_pkgconfig name)
-    file(RELATIVE_PATH relative_prefix /${CMAKE_INSTALL_LIBDIR}/pkgconfig /)
+    file(RELATIVE_PATH relative_prefix ${CMAKE_INSTALL_FULL_LIBDIR}/pkgconfig ${CMAKE_INSTALL_PREFIX}/)
     string(REGEX REPLACE "/$" "" relative_prefix "${relative_prefix}")
+    file(RELATIVE_PATH relative_libdir ${CMAKE_INSTALL_PREFIX}/ ${CMAKE_INSTALL_FULL_LIBDIR})
+    file(RELATIVE_PATH relative_includedir ${CMAKE_INSTALL_PREFIX}/ ${CMAKE_INSTALL_FULL_INCLUDEDIR})
     configure_file(${packaging}/${name}.pc.in ${staging_dir}/${name}.pc @ONLY)
     install(FILES ${staging_dir}/${name}.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 endfunction()

@@ -63,6 +63,15 @@ if(NOT output MATCHES "SONAME +libdisq\\.so\\.[0-9]+\\.[0-9]+\n")
     message(SEND_ERROR "libdisq.so has no SONAME with the minor version:\n${output}")
 endif()
 
+# Packagers often give the library directory as an absolute path.
+set(packager ${BINARY}/tests/packager)
+run("cannot configure with an absolute libdir" ${CMAKE_COMMAND} -G Ninja -S ${SOURCE} -B ${packager}
+    -DCMAKE_C_COMPILER=${CC} -DMOCKD_TESTS=OFF -DCMAKE_INSTALL_PREFIX=/usr -DCMAKE_INSTALL_LIBDIR=/usr/lib64)
+file(STRINGS ${packager}/installed/disq.pc variables LIMIT_COUNT 3)
+if(NOT variables STREQUAL [[prefix=${pcfiledir}/../..;libdir=${prefix}/lib64;includedir=${prefix}/include]])
+    message(SEND_ERROR "disq.pc in /usr/lib64/pkgconfig has the wrong directories: ${variables}")
+endif()
+
 if(NOT CXX)
     message(STATUS "skipping the external project because there is no C++ compiler")
     return()
