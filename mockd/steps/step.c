@@ -65,8 +65,9 @@ static const struct step_kind kinds[] = {
      WAITS_BY_DEFAULT | NEEDS_CLIENTS | IN_REAL_TIME},
     {"expect", "expect NODE|any COMMAND [ARG ...] [xN] [within D]", step_parse_expect, step_run_expect,
      CAN_WAIT | NEEDS_CLIENTS},
-    {"check", "check converged [within D]; check why JOB KIND DIAGNOSIS; check guarantees [FINDING=N[..M] ...]\n"
-     "    or check finished [NAME] [within D]; FINDING is one of " GUARANTEE_FINDINGS,
+    {"check", "check converged [within D]; check finished [NAME] [within D];\n"
+     "    check why JOB KIND DIAGNOSIS; check guarantees [FINDING=N[..M] ...],\n"
+     "    where FINDING is one of " GUARANTEE_FINDINGS,
      step_parse_check, step_run_check, CAN_WAIT},
     {"hits", "hits NAME [N[..M] [within D]]", step_parse_hits, step_run_hits, CAN_WAIT | NEEDS_CLIENTS},
     /* clang-format on */
