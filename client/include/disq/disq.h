@@ -528,9 +528,9 @@ struct disq_show_result {
     int64_t nacks;
     int64_t additional_deliveries;
     const struct disq_reply *nodes_delivered; /* IDs of the nodes that may hold a replica */
-    const struct disq_reply
-        *nodes_confirmed;    /* IDs of the nodes that confirmed replication while the state is "wait-repl", or
-                                the acknowledgment while it is "acked"; otherwise empty */
+    /* IDs of the nodes that confirmed replication while the state is "wait-repl", or the acknowledgment while
+     * it is "acked". Empty in any other state. */
+    const struct disq_reply *nodes_confirmed;
     int64_t next_requeue_ms; /* time until the job is requeued, or -1 for never */
     int64_t next_awake_ms;   /* time until the job's timer next fires */
     struct disq_bytes body;  /* .data is NULL whenever queue.data is NULL */
@@ -887,7 +887,7 @@ int disq_worker_done(struct disq_worker *worker, const struct disq_job *job, enu
  * retry counts toward max_deliveries. Because Disque delivers the oldest job first, a job retried with no
  * delay usually comes straight back, ahead of newer jobs.
  *
- * A delayed job occupies an max_in_flight slot. If delayed jobs fill every slot, the worker releases one of
+ * A delayed job occupies a max_in_flight slot. If delayed jobs fill every slot, the worker releases one of
  * them, and Disque redelivers it after its retry time. To avoid this, set max_in_flight higher than the
  * expected number of delayed jobs. With no_heartbeat, no job is released, and the delay must not exceed the
  * retry time. Like any other job, a delayed job is lost if all nodes that hold it crash. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef DISQ_ADAPTERS_LIBEVENT_H
-#define DISQ_ADAPTERS_LIBEVENT_H
+#ifndef DISQ_LIBEVENT_H
+#define DISQ_LIBEVENT_H
 
 /* Runs a disq client or worker in a libevent loop. The adapter is header-only so that libdisq itself does not
  * depend on libevent.

@@ -89,8 +89,8 @@ struct mockd_options {
     enum mockd_clock clock;
 
     /* With MOCKD_CLOCK_AUTO, how long (in real time) all clients must be idle before the clock skips past the
-     * RETRY time of a job that may still be in progress. A negative value disables the wait. Default: 5000000
-     */
+     * RETRY time of a job that may still be in progress. A negative value disables the wait.
+     * Default: 5000000 */
     int64_t idle_timeout_us;
 
     /* Callback for each line of the event log (see below), or NULL to disable logging. `line` has no trailing

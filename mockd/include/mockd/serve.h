@@ -52,8 +52,8 @@ struct mockd_serve_options {
      * given by `within` or 10 seconds, whichever is shorter. */
     struct mockd_options cluster;
 
-    double
-        speed; /* ratio of cluster time to real time, 0.001 to 1000; requires MOCKD_CLOCK_WALL. Default: 1 */
+    /* Ratio of cluster time to real time, from 0.001 to 1000. Requires MOCKD_CLOCK_WALL. Default: 1 */
+    double speed;
 
     /* Event loop to run the cluster in, or NULL to start a server thread. The base must outlive the server.
      * With MOCKD_CLOCK_AUTO, the clock skips ahead as soon as the loop is idle. */
