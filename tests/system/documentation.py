@@ -128,6 +128,8 @@ def parse_block(lines):
             command, _, output = part.partition("\n")
             yield replace(command), output
     elif re.match("#|cluster", lines[0]):
+        if len(lines) == 1:  # an example of cluster options needs a step, because scn fails a scenario that has none
+            lines = [*lines, "wait 1ms"]
         yield "cat >crash.scn <<'END'\n%s\nEND\nscn run crash.scn" % "\n".join(lines), None
     elif is_command(lines[0]):
         for line in map(replace, lines):
