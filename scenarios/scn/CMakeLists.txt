@@ -35,6 +35,8 @@ add_library(scn_runner STATIC
     $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:runner/subprocess.c>
     runner/target_mock.c
     $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:runner/target_real.c>
+    $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:runner/target_spawn.c>
+    $<$<NOT:$<BOOL:${EMSCRIPTEN}>>:runner/target_tcp.c>
     runner/text.c
 )
 target_link_libraries(scn_runner PUBLIC disq PRIVATE project_options lab)

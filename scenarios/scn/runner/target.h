@@ -25,7 +25,7 @@ struct target {
     struct mockd *mock;             /* the simulated cluster, or NULL */
     /* Returns true if a termination signal is pending. NULL if the target does not defer signals. */
     bool (*is_interrupted)(const struct target *target);
-    void *impl; /* struct mockd_lab for a simulated cluster, otherwise struct real_cluster */
+    void *impl; /* private state; a struct mockd_lab for a simulated cluster */
     void (*free)(struct target *target);
 };
 
