@@ -50,8 +50,8 @@ static bool run_scenario_once(struct measurement *result, const struct scenario 
     struct target *target;
     bool passed;
 
-    if (cluster.seed == 0) /* the default of `scn run` */
-        cluster.seed = 1;
+    if (cluster.seed == 0)
+        cluster.seed = 1; /* the default of `scn run` */
     report_start(&report, scenario, cluster.seed);
     if (scenario->error.size > 0) {
         report_add(&report, scenario, NULL, RESULT_FAILED, scenario->error.data);

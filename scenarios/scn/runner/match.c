@@ -359,22 +359,21 @@ static void explain_array(const struct position *position, struct vars *vars, st
     buffer_printf(out, ", got %zu", position->value->count);
 }
 
-static bool is_collection(const struct pattern *pattern)
-{
-    return pattern->kind == PATTERN_ARRAY || pattern->kind == PATTERN_SET || pattern->kind == PATTERN_MAP;
-}
-
 void pattern_explain(const struct pattern *pattern, const struct value *value, struct vars *vars,
                      struct buffer *out)
 {
     struct position position = {.pattern = pattern, .value = value};
     size_t mark = vars_checkpoint(vars);
+    enum pattern_kind kind;
+    bool expects_collection;
 
     /* Descend to the innermost mismatch. */
     while (enter_mismatched_child(&position, vars))
         continue;
 
-    if (position.value->kind == VALUE_ARRAY && is_collection(position.pattern))
+    kind = position.pattern->kind;
+    expects_collection = kind == PATTERN_ARRAY || kind == PATTERN_SET || kind == PATTERN_MAP;
+    if (expects_collection && position.value->kind == VALUE_ARRAY)
         explain_array(&position, vars, out);
     else
         explain_value(&position, vars, out);

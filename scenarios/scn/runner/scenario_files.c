@@ -27,8 +27,6 @@ static int is_visible_dirent(const struct dirent *entry)
     return entry->d_name[0] != '.';
 }
 
-/* Adds a file, or recursively adds the .scn files in a directory. Symbolic links to directories are followed
- * only at the top level. */
 static void add_file(struct files *files, const char *path)
 {
     files->paths = xrealloc(files->paths, (files->count + 1) * sizeof(*files->paths));

@@ -39,8 +39,7 @@ static struct bytes next_word(struct bytes *text)
     return letters;
 }
 
-/* Returns true if the command `name` changes server state. `rest` is the text after the name. If `rest` is
- * empty, `name` is matched as a prefix, because a later write may complete it. */
+/* Returns true if `word` is in the NULL-terminated `list`, ignoring case. */
 static bool is_one_of(struct bytes word, const char *const *list)
 {
     for (size_t i = 0; list[i] != NULL; i++) {
