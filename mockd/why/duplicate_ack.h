@@ -10,8 +10,8 @@
 void explain_unpropagated_ack(const struct job_history *history, const struct event *ack,
                               const struct event *delivery);
 
-/* Explains why node `from` did not know by `end` that node `to` had a replica, and so never notified it. */
-void explain_unknown_holder(const struct job_history *history, const char *from, const char *to,
+/* Explains why node `sender` did not know by `end` that `holder` had a replica, and so never notified it. */
+void explain_unknown_holder(const struct job_history *history, const char *sender, const char *holder,
                             const struct event *end);
 
 #endif

@@ -40,7 +40,7 @@ static const struct event *find_unexecuted_ack(const struct job_history *history
     return last;
 }
 
-/* Returns the first acknowledgment after the requeue was due, except those that answer another delivery. */
+/* Returns the acknowledgment of `delivery` that came too late to prevent `requeue`, or NULL if none did. */
 static const struct event *find_late_ack(const struct job_history *history, const struct event *delivery,
                                          const struct event *requeue)
 {
@@ -48,16 +48,17 @@ static const struct event *find_late_ack(const struct job_history *history, cons
     const struct event *begin = retry_fired_on_thaw(history, requeue) ? delivery : requeue;
 
     for (const struct event *event = begin; event < history->end; event++) {
-        const struct event_filter delivered =
+        const struct event_filter delivery_to_client =
             FILTER(EVENT_JOB, "active", .by = "GETJOB", .from = event->from);
         const struct event *since;
 
         if (!history_event_is_ack(history, event))
             continue;
 
-        /* For the worker that got `delivery`, only a second delivery counts as another one. */
+        /* The client may be acknowledging a delivery of its own. For the worker that got `delivery`, that
+         * can only be one after the requeue. */
         since = is_same_client(event, delivery) ? requeue : history->events;
-        if (event_find_first(since, event, delivered) == NULL)
+        if (event_find_first(since, event, delivery_to_client) == NULL)
             return event;
     }
     return NULL;
@@ -97,14 +98,18 @@ static bool is_ack_too_late(const struct job_history *history, const struct rede
 {
     const struct event *delivery = redelivery->prev;
     const struct event *requeue = redelivery->first_requeue;
-    const struct event *source = history_find_original_enqueue(history, redelivery->cur);
-    const struct event_filter notification = FILTER(EVENT_SENT, "SETACK DELJOB", .node = source->node);
-    int64_t deadline_us = requeue->at_us - MESSAGE_US; /* for another node to forward the acknowledgment */
+    const struct event *cur_enqueue = history_find_original_enqueue(history, redelivery->cur);
+    const struct event_filter notification = FILTER(EVENT_SENT, "SETACK DELJOB", .node = cur_enqueue->node);
+    int64_t expiry_us = requeue->at_us;
+    int64_t deadline_us;
     bool is_in_time;
 
     /* The timer of a frozen node expired some time before the node could act on it. */
     if (retry_fired_on_thaw(history, requeue))
-        deadline_us = retry_nominal_time_us(history, requeue) + JITTER_US - MESSAGE_US;
+        expiry_us = retry_nominal_time_us(history, requeue) + JITTER_US;
+
+    /* Any node but the requeuing one needs time to forward the acknowledgment. */
+    deadline_us = expiry_us - MESSAGE_US;
     is_in_time = is_same_node(ack, requeue) ? ack < requeue : ack->at_us < deadline_us;
 
     /* This node would not have notified the requeuing node, however early the acknowledgment. */
@@ -121,7 +126,7 @@ static bool is_ack_too_late(const struct job_history *history, const struct rede
         return false;
 
     /* An earlier acknowledgment would have worked, unless a fault would have blocked its notification. */
-    if (!history_request_was_executed(history, ack) || is_same_node(delivery, source))
+    if (!history_request_was_executed(history, ack) || is_same_node(delivery, cur_enqueue))
         return true;
     return !history_would_disrupt_message(history, notification, ack, requeue, redelivery->cur);
 }
@@ -161,10 +166,12 @@ static const struct event *find_failed_ack(const struct job_history *history,
         return find_timely_arrival(history, redelivery->ack, requeue);
     }
 
+    /* The request was sent in time, so executing it could have prevented the requeue. */
     if (unexecuted < requeue)
         return unexecuted;
 
-    /* Blame a late read, unless the fault that intercepted the request was active anyway. */
+    /* It may have arrived in time but been read late. That matters unless the fault that intercepted it was
+     * already active when it arrived. */
     arrival = find_timely_arrival(history, unexecuted, requeue);
     if (arrival != NULL && !was_intercepted_by_earlier_fault(history, unexecuted, arrival))
         return arrival;
@@ -179,8 +186,8 @@ static const struct event *find_failed_ack(const struct job_history *history,
 static bool is_notification_blocked(const struct job_history *history, const struct redelivery *redelivery)
 {
     const struct event *ack = redelivery->failed_ack;
-    const struct event *source = history_find_original_enqueue(history, redelivery->cur);
-    const struct event_filter any_message = FILTER(EVENT_SENT, .from = ack->node, .node = source->node);
+    const struct event *cur_enqueue = history_find_original_enqueue(history, redelivery->cur);
+    const struct event_filter any_message = FILTER(EVENT_SENT, .from = ack->node, .node = cur_enqueue->node);
 
     return history_would_disrupt_message(history, any_message, history->events, ack, redelivery->cur);
 }
@@ -209,36 +216,46 @@ static bool should_blame_failed_ack(const struct job_history *history, const str
 
 /* ---- Late deliveries ---- */
 
-/* Returns true if `ack` would have prevented the redelivery had `delivery`, and so `ack`, come `delay_us`
- * earlier. `queued` is the enqueue that started the retry period. */
-static bool would_earlier_ack_succeed(const struct job_history *history, const struct event *queued,
+/* Returns the last event up to `latest` that happened by `at_us`, or the first event if none did. */
+static const struct event *find_event_at_time(const struct job_history *history, int64_t at_us,
+                                              const struct event *latest)
+{
+    const struct event *event = latest;
+
+    while (event > history->events && event->at_us > at_us)
+        event--;
+    return event;
+}
+
+/* The job waited `delay_us` longer than necessary between `enqueue` and `delivery`. Returns true if the
+ * worker would have avoided the redelivery without that wait, that is, by sending `ack` that much earlier. */
+static bool would_earlier_ack_succeed(const struct job_history *history, const struct event *enqueue,
                                       const struct event *delivery, const struct event *ack, int64_t delay_us)
 {
     const struct event_filter notification = FILTER(EVENT_SENT, "SETACK DELJOB", .from = ack->node);
-    int64_t clock_shift_us = history_clock_shift_us(queued->node, queued, delivery);
-    int64_t sent_us = ack->at_us - delay_us;
-    const struct event *then = ack;
+    int64_t clock_shift_us = history_clock_shift_us(enqueue->node, enqueue, delivery);
+    int64_t earlier_ack_us = ack->at_us - delay_us;
+    const struct event *send_point;
     const struct event *next_delivery;
 
-    /* Setting the clock back extended the retry period by the same amount. */
+    /* It must beat the retry timer. Setting the clock back gave the worker that much more time. */
     if (clock_shift_us < 0)
-        sent_us += clock_shift_us;
-    if (sent_us > queued->at_us + history_get_retry_us(history))
+        earlier_ack_us += clock_shift_us;
+    if (earlier_ack_us > enqueue->at_us + history_get_retry_us(history))
         return false;
 
-    /* The faults that matter are those in effect after the last event at or before `sent_us`. */
-    while (then > history->events && then->at_us > sent_us)
-        then--;
-
-    /* The request itself would have been intercepted if its fault had already begun. */
+    /* It must be executed, so the fault that intercepted the real one must not have begun yet. The bound is
+     * exclusive, and `send_point` itself may be the start of that fault. */
+    send_point = find_event_at_time(history, earlier_ack_us, ack);
     if (!history_request_was_executed(history, ack) &&
-        was_intercepted_by_earlier_fault(history, ack, then + 1))
+        was_intercepted_by_earlier_fault(history, ack, send_point + 1))
         return false;
 
+    /* Its notification must reach the other nodes before the job is delivered again. */
     next_delivery = event_find_first(delivery + 1, history->end, FILTER(EVENT_JOB, "active", .by = "GETJOB"));
     if (next_delivery == NULL)
         next_delivery = history->end;
-    return !history_would_disrupt_message(history, notification, ack, then, next_delivery);
+    return !history_would_disrupt_message(history, notification, ack, send_point, next_delivery);
 }
 
 /* Returns what held up a delivery that left the worker too little time to send `ack`: a GETJOB that a fault
@@ -249,14 +266,14 @@ static const struct event *find_delivery_obstacle(const struct job_history *hist
     const struct event *earlier_delivery =
         event_find_last(history->events, delivery, FILTER(EVENT_JOB, "active", .by = "GETJOB"));
     const struct event *since = earlier_delivery != NULL ? earlier_delivery : history->events;
-    const struct event *queued = event_find_first(since, delivery, FILTER(EVENT_JOB, "queued"));
+    const struct event *enqueue = event_find_first(since, delivery, FILTER(EVENT_JOB, "queued"));
     const struct event *getjob =
         event_find_last(history->events, delivery, FILTER(EVENT_REQUEST, "GETJOB", .from = delivery->from));
     const struct event *requested;
     const struct event *deliverable;
     int64_t delay_us;
 
-    if (ack == NULL || getjob == NULL || queued == NULL)
+    if (ack == NULL || getjob == NULL || enqueue == NULL)
         return NULL;
 
     /* If the node read the GETJOB late, the worker has been waiting since it arrived. */
@@ -265,11 +282,12 @@ static const struct event *find_delivery_obstacle(const struct job_history *hist
         requested = getjob;
 
     /* The job could have been delivered as soon as it was both queued and requested. */
-    deliverable = requested > queued ? requested : queued;
+    deliverable = requested > enqueue ? requested : enqueue;
     delay_us = delivery->at_us - deliverable->at_us;
+
     if (delay_us <= history_get_tolerance_us(history))
         return NULL;
-    if (!would_earlier_ack_succeed(history, queued, delivery, ack, delay_us))
+    if (!would_earlier_ack_succeed(history, enqueue, delivery, ack, delay_us))
         return NULL;
 
     /* The delay was decisive, so find its cause: a fault on the request, a late read, or an outage. */
@@ -277,7 +295,7 @@ static const struct event *find_delivery_obstacle(const struct job_history *hist
         return getjob;
     if (history_has_getjob_fault(history, requested, NULL, delivery))
         return requested;
-    return event_find_first(queued, delivery, FILTER(EVENT_NODE, "down", .node = queued->node));
+    return event_find_first(enqueue, delivery, FILTER(EVENT_NODE, "down", .node = enqueue->node));
 }
 
 /* ---- Other causes ---- */
@@ -299,6 +317,7 @@ static const struct event *find_failed_working(const struct job_history *history
     if (!history_request_was_executed(history, working))
         return working;
 
+    /* It was executed, but only its broadcast restarts the retry timers on other nodes. */
     broadcast = FILTER(EVENT_SENT, "WORKING", .from = working->node, .node = requeue->node);
     if (history_find_missing_message(history, broadcast, working, requeue) != NULL)
         return working;
@@ -350,30 +369,33 @@ static bool should_blame_clock_change(const struct job_history *history, const s
     return retry_fired_early(history, requeue) && redelivery->cur->at_us <= unskewed_us;
 }
 
-/* Returns a QUEUED message that a fault kept from the requeuing node, if it would have restarted the retry
- * timer for long enough that `late_ack` was in time. Returns NULL otherwise. */
+/* A node that queues a job again broadcasts QUEUED, which restarts the other holders' retry timers. Returns
+ * that message if `late_ack` was late only because the requeuing node missed it, or NULL otherwise. */
 static const struct event *find_missed_queued_message(const struct job_history *history,
                                                       const struct redelivery *redelivery,
                                                       const struct event *late_ack)
 {
     const struct event *requeue = redelivery->first_requeue;
-    const struct event *queued = history_find_original_enqueue(history, redelivery->prev);
+    const struct event *enqueue = history_find_original_enqueue(history, redelivery->prev);
     const struct event_filter broadcast =
-        FILTER(EVENT_SENT, "QUEUED", .from = queued->node, .node = requeue->node);
-    const struct event *sent = event_find_last(history->events, queued, broadcast);
+        FILTER(EVENT_SENT, "QUEUED", .from = enqueue->node, .node = requeue->node);
+    int64_t restarted_expiry_us = enqueue->at_us + history_get_retry_us(history);
+    const struct event *message;
 
-    if (late_ack == NULL || sent == NULL)
+    /* Restarting the timer would not have helped a worker that was slower still. */
+    if (late_ack == NULL || late_ack->at_us > restarted_expiry_us)
         return NULL;
-    if (late_ack->at_us > queued->at_us + history_get_retry_us(history))
+
+    /* The broadcast is logged just before the enqueue that it announces. */
+    message = event_find_last(history->events, enqueue, broadcast);
+    if (message == NULL || !history_has_disrupted_message(history, broadcast, message, requeue))
         return NULL;
-    if (!history_has_disrupted_message(history, broadcast, sent, requeue))
-        return NULL;
-    return sent;
+    return message;
 }
 
 /* ---- Choosing the cause ---- */
 
-/* Fills in the rest of `redelivery`, given the deliveries and the requeue. */
+/* Finds the worker's requests and the timer expiries for `redelivery`, given its deliveries and requeue. */
 static void collect_retry_events(const struct job_history *history, struct redelivery *redelivery)
 {
     const struct event *prev = redelivery->prev;
@@ -393,7 +415,8 @@ static void collect_retry_events(const struct job_history *history, struct redel
     redelivery->failed_ack = find_failed_ack(history, redelivery); /* depends on the fields above */
 }
 
-/* Diagnoses a redelivery that `failed_ack` did not prevent. */
+/* Blames a redelivery on the acknowledgment that was not executed in time, unless executing it would not have
+ * been enough. */
 static struct duplicate_diagnosis diagnose_failed_ack(const struct job_history *history,
                                                       const struct redelivery *redelivery)
 {
@@ -405,10 +428,11 @@ static struct duplicate_diagnosis diagnose_failed_ack(const struct job_history *
         .led_to_requeue = !redelivery->was_queued_twice && ack < redelivery->requeue,
     };
 
-    /* In both of these cases, executing the request would not have been enough. */
     if (is_local_ackjob && is_source_replica_untracked(history, redelivery->prev, redelivery->requeue)) {
+        /* The worker's node would not have notified the requeuing node. */
         diagnosis.cause = CAUSE_UNTRACKED_REPLICA;
     } else if (is_notification_blocked(history, redelivery)) {
+        /* Only an earlier acknowledgment could have got through, so look for what delayed the delivery. */
         const struct event *obstacle = find_delivery_obstacle(history, redelivery->prev, ack);
 
         if (obstacle != NULL) {
@@ -531,6 +555,8 @@ struct duplicate_diagnosis duplicate_diagnose(const struct job_history *history,
 
     if (prev_enqueue == NULL)
         return unknown;
+
+    /* The job's first node queues it when the last GOTJOB confirms replication. Another node was faster. */
     if (is_one_of(requeue->by, "GOTJOB"))
         return (struct duplicate_diagnosis){.cause = CAUSE_SLOW_REPLICATION, .culprit = first_enqueue};
     if (is_requeued_by_client(requeue))

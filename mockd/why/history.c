@@ -245,20 +245,20 @@ struct origin history_trace_delivery(const struct job_history *history, const st
                                      const struct event *since)
 {
     struct origin origin = {
-        .queued = find_last_enqueue(history, delivery->node, delivery),
-        .dequeued = delivery,
+        .enqueue = find_last_enqueue(history, delivery->node, delivery),
+        .dequeue = delivery,
     };
 
-    while (origin.queued != NULL && origin.queued >= since) {
-        const struct event_filter transfer = FILTER(EVENT_SENT, .message = origin.queued->message);
+    while (origin.enqueue != NULL && origin.enqueue >= since) {
+        const struct event_filter transfer = FILTER(EVENT_SENT, .message = origin.enqueue->message);
 
-        if (strcmp(origin.queued->by, "YOURJOBS") != 0)
+        if (strcmp(origin.enqueue->by, "YOURJOBS") != 0)
             break;
 
-        origin.dequeued = event_find_first(history->events, origin.queued, transfer);
-        if (origin.dequeued == NULL)
+        origin.dequeue = event_find_first(history->events, origin.enqueue, transfer);
+        if (origin.dequeue == NULL)
             return (struct origin){0}; /* the transfer predates the log */
-        origin.queued = find_last_enqueue(history, origin.dequeued->from, origin.dequeued);
+        origin.enqueue = find_last_enqueue(history, origin.dequeue->from, origin.dequeue);
     }
     return origin;
 }
@@ -266,5 +266,5 @@ struct origin history_trace_delivery(const struct job_history *history, const st
 const struct event *history_find_original_enqueue(const struct job_history *history,
                                                   const struct event *delivery)
 {
-    return history_trace_delivery(history, delivery, history->events).queued;
+    return history_trace_delivery(history, delivery, history->events).enqueue;
 }

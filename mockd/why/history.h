@@ -128,8 +128,8 @@ const struct event *history_find_replica_loss(const struct job_history *history,
 
 /* The enqueue that led to a delivery. If YOURJOBS transferred the job, the origin is the exporting node. */
 struct origin {
-    const struct event *queued;   /* enqueue on the origin node, or NULL if it is not in the log */
-    const struct event *dequeued; /* event in which the origin node delivered or exported the job */
+    const struct event *enqueue; /* enqueue on the origin node, or NULL if it is not in the log */
+    const struct event *dequeue; /* event in which the origin node delivered or exported the job */
 };
 
 /* Traces a delivery back through the YOURJOBS transfers that arrived at or after `since`. */

@@ -39,7 +39,8 @@ struct stalled_messages {
     const struct event *until; /* the first arrival, or the end of the search */
 };
 
-/* Finds the NEEDJOBS or YOURJOBS messages that held up a GETJOB. Returns false if there are none. */
+/* A GETJOB fetches a job from another `node` in two stages: NEEDJOBS asks for it, and YOURJOBS carries it.
+ * Stores the first stage that a fault held up in `stalled`, or returns false if there is none. */
 static bool find_stalled_transfer(const struct job_history *history, const struct event *request,
                                   const char *node, const struct event *end, struct stalled_messages *stalled)
 {

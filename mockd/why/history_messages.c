@@ -5,8 +5,8 @@
 
 /* ---- Finding the fault that stopped a message ---- */
 
-/* Returns the next event after `from` in which the same message was lost or held, or NULL. While a fault is
- * holding the message, all causes except other faults are ignored, including a closed connection. */
+/* Follows a message from `from`, its sending or an earlier stop, to the next event that lost or held it.
+ * Returns NULL if there is none before the event `before`. */
 static const struct event *find_next_drop_or_hold(const struct event *from, const struct event *before)
 {
     bool is_moving = from->kind == EVENT_SENT;
@@ -20,6 +20,7 @@ static const struct event *find_next_drop_or_hold(const struct event *from, cons
         } else if (event->kind == EVENT_LOST || event->kind == EVENT_HELD) {
             bool is_other_fault = event_is_caused_by_fault(event) && strcmp(event->by, from->by) != 0;
 
+            /* While the message is held, only another fault counts, not a closed connection. */
             if (is_moving || is_other_fault)
                 return event;
         }
@@ -45,21 +46,22 @@ static bool get_link_delay(const struct job_history *history, const struct event
     return duration_parse(bytes_next_token(&rest, ' '), delay_us);
 }
 
-/* Returns when a message sent at `sent` would have been read if `stop` had been the only fault. Returns 0 if
- * the fault would not have affected the message, or INT64_MAX if it would never have been read. */
+/* `stop` is an outage, or the event in which a fault lost or held some message. Returns when a message sent
+ * at `sent` would have been read with only that fault in effect: 0 if unaffected, or INT64_MAX if never. */
 static int64_t estimate_arrival_us(const struct job_history *history, const struct event *stop,
                                    const struct event *sent)
 {
     const int64_t unaffected = 0;
     const int64_t never = INT64_MAX;
-    const struct event *begin = stop->kind == EVENT_NODE ? stop : history_find_fault_start(history, stop);
-    const struct event *end;
+    const struct event *fault_start =
+        stop->kind == EVENT_NODE ? stop : history_find_fault_start(history, stop);
+    const struct event *fault_end;
     int64_t resumed_us;
     int64_t delay_us;
 
     /* With no fault in the log to say when the cause ends, assume that it affects every message except
      * those sent before the receiver went down. */
-    if (begin == NULL) {
+    if (fault_start == NULL) {
         const struct event *down =
             event_find_first(sent, stop, FILTER(EVENT_NODE, "down", .node = stop->node));
 
@@ -67,22 +69,24 @@ static int64_t estimate_arrival_us(const struct job_history *history, const stru
     }
 
     /* The outage or fault affects only the messages that are sent while it lasts. */
-    if (begin->kind == EVENT_NODE)
-        end = event_find_first(begin, history->end, FILTER(EVENT_NODE, "thawed down", .node = begin->node));
+    if (fault_start->kind == EVENT_NODE)
+        fault_end = event_find_first(fault_start, history->end,
+                                     FILTER(EVENT_NODE, "thawed down", .node = fault_start->node));
     else
-        end = event_find_first(begin, history->end, FILTER(EVENT_FAULT, "ends", .from = begin->from));
-    if (sent < begin || (end != NULL && sent >= end))
+        fault_end = event_find_first(fault_start, history->end,
+                                     FILTER(EVENT_FAULT, "ends", .from = fault_start->from));
+    if (sent < fault_start || (fault_end != NULL && sent >= fault_end))
         return unaffected;
 
     /* A delayed or held message is released when the fault ends, unless its delay expires first. */
-    resumed_us = end != NULL ? end->at_us + MESSAGE_US : never;
+    resumed_us = fault_end != NULL ? fault_end->at_us + MESSAGE_US : never;
     if (get_link_delay(history, stop, &delay_us) && sent->at_us + delay_us < resumed_us)
         return sent->at_us + delay_us;
     return stop->kind == EVENT_LOST ? never : resumed_us;
 }
 
-/* Returns true if the receiver's `outage` was a freeze that kept it from reading the message `sent` when it
- * mattered, which is by the event `before`. `outage` may be NULL. */
+/* Returns true if the receiver's `outage` was a freeze that kept it from reading the message `sent` in time
+ * to prevent the event `before`. `outage` may be NULL. */
 static bool did_freeze_block_message(const struct job_history *history, const struct event *outage,
                                      const struct event *sent, const struct event *before)
 {
@@ -91,6 +95,7 @@ static bool did_freeze_block_message(const struct job_history *history, const st
 
     if (outage == NULL || strcmp(outage->word, "frozen") != 0)
         return false;
+
     if (estimate_arrival_us(history, outage, sent) < before->at_us)
         return false;
     if (strcmp(before->word, "queued") != 0)
@@ -102,9 +107,13 @@ static bool did_freeze_block_message(const struct job_history *history, const st
     return delivery != NULL && delivery->at_us - before->at_us < IMMEDIATE_DELIVERY_US;
 }
 
-/* Returns the event that stopped a message: EVENT_LOST, EVENT_HELD, or the EVENT_NODE of the receiver's
- * outage. If there are several, returns the first that would have stopped it on its own. Returns `sent` if
- * the message was merely in flight, or NULL if it had arrived. */
+static bool has_arrived(const struct event *sent, const struct event *before)
+{
+    return event_find_first(sent, before, FILTER(EVENT_ARRIVED, .message = sent->message)) != NULL;
+}
+
+/* Returns what kept the message `sent` from arriving by the event `before`: an EVENT_LOST, an EVENT_HELD or
+ * the receiver's outage. Returns NULL if nothing did, because it had arrived or was merely in flight. */
 static const struct event *find_message_blocker(const struct job_history *history, const struct event *sent,
                                                 const struct event *before)
 {
@@ -112,18 +121,15 @@ static const struct event *find_message_blocker(const struct job_history *histor
     const struct event *outage;
     bool is_frozen;
 
-    if (event_find_first(sent, before, FILTER(EVENT_ARRIVED, .message = sent->message)) != NULL)
+    if (has_arrived(sent, before))
         return NULL;
 
     first_stop = find_next_drop_or_hold(sent, before);
     outage = history_find_outage(history, sent->node, sent);
 
-    /* Nothing happened to the message itself, so only an outage of the receiver can have stopped it. */
-    if (first_stop == NULL) {
-        if (outage == NULL) /* one may have begun while the message was in flight */
-            outage = history_find_next_outage(sent->node, sent, before);
-        return outage != NULL ? outage : sent;
-    }
+    /* Nothing happened to the message itself, but the receiver may have had an outage, then or later. */
+    if (first_stop == NULL)
+        return outage != NULL ? outage : history_find_next_outage(sent->node, sent, before);
 
     /* Blame a freeze if it started before the other fault. */
     is_frozen = did_freeze_block_message(history, outage, sent, before);
@@ -134,22 +140,14 @@ static const struct event *find_message_blocker(const struct job_history *histor
             return outage;
     }
 
+    /* Otherwise, blame the first drop or hold that would have been enough on its own. */
     for (const struct event *stop = first_stop; stop != NULL; stop = find_next_drop_or_hold(stop, before)) {
         if (estimate_arrival_us(history, stop, sent) >= before->at_us)
             return stop;
     }
 
-    /* No drop or hold would have been enough on its own. */
+    /* No drop or hold was decisive. */
     return is_frozen ? outage : first_stop;
-}
-
-/* Like find_message_blocker, but also returns NULL if the message was merely in flight. */
-static const struct event *find_disruption(const struct job_history *history, const struct event *sent,
-                                           const struct event *before)
-{
-    const struct event *blocker = find_message_blocker(history, sent, before);
-
-    return blocker != sent ? blocker : NULL;
 }
 
 const struct event *history_find_missing_message(const struct job_history *history,
@@ -159,15 +157,10 @@ const struct event *history_find_missing_message(const struct job_history *histo
     const struct event *first_in_flight = NULL;
 
     for (const struct event *sent = begin; sent < end; sent++) {
-        const struct event *blocker;
-
-        if (!event_matches(sent, &filter))
+        if (!event_matches(sent, &filter) || has_arrived(sent, end))
             continue;
 
-        blocker = find_message_blocker(history, sent, end);
-        if (blocker == NULL)
-            continue; /* the message arrived */
-        if (blocker != sent)
+        if (find_message_blocker(history, sent, end) != NULL)
             return sent;
         if (first_in_flight == NULL)
             first_in_flight = sent;
@@ -180,11 +173,11 @@ bool history_has_disrupted_message(const struct job_history *history, struct eve
 {
     const struct event *missing = history_find_missing_message(history, filter, begin, end);
 
-    return missing != NULL && find_disruption(history, missing, end) != NULL;
+    return missing != NULL && find_message_blocker(history, missing, end) != NULL;
 }
 
 bool history_would_disrupt_message(const struct job_history *history, struct event_filter filter,
-                                   const struct event *begin, const struct event *then,
+                                   const struct event *begin, const struct event *send_point,
                                    const struct event *end)
 {
     const struct event *sent = history_find_missing_message(history, filter, begin, end);
@@ -193,9 +186,10 @@ bool history_would_disrupt_message(const struct job_history *history, struct eve
     if (sent == NULL)
         return false;
 
-    /* Try every fault that this message ran into, even after `end`, on a message sent at `then`. */
+    /* The real message reveals the faults on this path, including those that it ran into after `end`. Try
+     * each of them on an imaginary message sent at `send_point`. */
     stop = find_message_blocker(history, sent, end);
-    if (stop == sent)
+    if (stop == NULL)
         stop = find_next_drop_or_hold(sent, history->end);
 
     while (stop != NULL) {
@@ -205,33 +199,33 @@ bool history_would_disrupt_message(const struct job_history *history, struct eve
         /* A fault such as `drop ... x1` ends by stopping this message, and so would not stop another. */
         bool is_used_up = fault_end != NULL && fault_end->at_us <= stop->at_us;
 
-        if (!is_used_up && estimate_arrival_us(history, stop, then) >= end->at_us)
+        if (!is_used_up && estimate_arrival_us(history, stop, send_point) >= end->at_us)
             return true;
         stop = find_next_drop_or_hold(stop, history->end);
     }
     return false;
 }
 
-/* Returns true if `outcome`, which stopped the message `sent`, was the only fault that would have done so.
- * The other candidates are the faults that stopped matching messages in [begin, end). */
+/* Returns true if the message `sent` would have arrived by `end` but for `stop`. It would not have if another
+ * fault was in its way too, as shown by the other matching messages in [begin, end). */
 static bool is_sole_cause(const struct job_history *history, const struct event *sent,
-                          const struct event *outcome, struct event_filter filter, const struct event *begin,
+                          const struct event *stop, struct event_filter filter, const struct event *begin,
                           const struct event *end)
 {
     for (const struct event *other = begin; other < end; other++) {
-        const struct event *rival;
+        const struct event *other_stop;
         bool is_on_path;
 
         if (!event_matches(other, &filter))
             continue;
 
-        rival = find_disruption(history, other, end);
-        if (rival == NULL || strcmp(rival->by, outcome->by) == 0)
+        other_stop = find_message_blocker(history, other, end);
+        if (other_stop == NULL || strcmp(other_stop->by, stop->by) == 0)
             continue;
 
         /* An outage affects every sender, but a link fault affects only one. */
-        is_on_path = rival->kind == EVENT_NODE || strcmp(other->from, sent->from) == 0;
-        if (is_on_path && estimate_arrival_us(history, rival, sent) >= end->at_us)
+        is_on_path = other_stop->kind == EVENT_NODE || strcmp(other->from, sent->from) == 0;
+        if (is_on_path && estimate_arrival_us(history, other_stop, sent) >= end->at_us)
             return false;
     }
     return true;
@@ -249,6 +243,7 @@ static void print_stop_cause(const struct job_history *history, const struct eve
         event_find_last(history->events, stop, FILTER(EVENT_NODE, "up", .node = receiver));
     bool is_disconnected = is_one_of(stop->by, "down closed");
 
+    /* Unless `stop` is itself an outage, stop->by is a fault or the reason that the bus logged. */
     if (stop->kind == EVENT_NODE) {
         history_report(history, stop, "%s was frozen", receiver);
     } else if (strcmp(stop->by, "unknown") == 0) {
@@ -283,14 +278,15 @@ static const char *describe_message_fate(const struct event *stop)
     return strcmp(stop->word, "held") == 0 ? "blocked" : "delayed";
 }
 
-/* Describes a message that did not arrive, followed by the causes in parentheses. */
+/* Describes a message that had not arrived by `end`, followed by the causes in parentheses. Adds those causes
+ * to `named`. */
 static void print_missing_message(const struct job_history *history, const struct event *sent,
                                   const struct event *end, struct buffer *named)
 {
     const struct event *stop = find_message_blocker(history, sent, end);
 
     history_report(history, sent, "%s from %s to %s was ", sent->word, sent->from, sent->node);
-    if (stop == sent) {
+    if (stop == NULL) {
         history_printf(history, "still in flight");
         return;
     }
@@ -322,44 +318,55 @@ static bool is_cause_repeated(const struct job_history *history, const struct ev
     return strstr(buffer_bytes(named).data, history_describe_cause(history, stop)) != NULL;
 }
 
+/* Returns the last matching message in [begin, end) that a fault or outage stopped, or NULL. */
+static const struct event *find_last_stopped_message(const struct job_history *history,
+                                                     struct event_filter filter, const struct event *begin,
+                                                     const struct event *end)
+{
+    const struct event *sent = event_find_last(begin, end, filter);
+
+    while (sent != NULL && find_message_blocker(history, sent, end) == NULL)
+        sent = event_find_last(begin, sent, filter);
+    return sent;
+}
+
 void history_print_missing_messages(const struct job_history *history, const char *prefix,
                                     struct event_filter filter, const struct event *begin,
                                     const struct event *end)
 {
-    const struct event *last_missing = history_find_missing_message(history, filter, begin, end);
+    const struct event *first_missing = history_find_missing_message(history, filter, begin, end);
     const struct event *last_printed = NULL;
-    struct buffer named = {0};
+    struct buffer named = {0}; /* the causes printed so far */
 
-    if (last_missing == NULL)
+    if (first_missing == NULL)
         return;
     history_printf(history, "%s", prefix);
 
-    /* Describe one message for each distinct cause. */
-    for (const struct event *sent = begin; sent < end; sent++) {
+    /* Describe one message for each distinct cause without which the message would have arrived. */
+    for (const struct event *sent = first_missing; sent < end; sent++) {
         const struct event *stop;
 
         if (!event_matches(sent, &filter))
             continue;
-        stop = find_disruption(history, sent, end);
-        if (stop == NULL)
-            continue;
-        last_missing = sent;
 
-        /* Skip a cause that was already named, or without which the message would still be missing. */
-        if (is_cause_repeated(history, stop, last_printed, &named))
-            continue;
-        if (!is_sole_cause(history, sent, stop, filter, begin, end))
+        stop = find_message_blocker(history, sent, end);
+        if (stop == NULL || is_cause_repeated(history, stop, last_printed, &named))
             continue;
 
-        if (last_printed != NULL)
-            history_printf(history, ", and ");
-        print_missing_message(history, sent, end, &named);
-        last_printed = stop;
+        if (is_sole_cause(history, sent, stop, filter, begin, end)) {
+            if (last_printed != NULL)
+                history_printf(history, ", and ");
+            print_missing_message(history, sent, end, &named);
+            last_printed = stop;
+        }
     }
 
-    /* No single cause was decisive, or the messages were merely in flight. */
-    if (last_printed == NULL)
-        print_missing_message(history, last_missing, end, &named);
+    /* If no single cause was decisive, describe the last failed attempt, or else the message in flight. */
+    if (last_printed == NULL) {
+        const struct event *stopped = find_last_stopped_message(history, filter, begin, end);
+
+        print_missing_message(history, stopped != NULL ? stopped : first_missing, end, &named);
+    }
 
     buffer_fini(&named);
 }

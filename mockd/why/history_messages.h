@@ -17,9 +17,10 @@ const struct event *history_find_missing_message(const struct job_history *histo
 bool history_has_disrupted_message(const struct job_history *history, struct event_filter filter,
                                    const struct event *begin, const struct event *end);
 
-/* Returns true if a fault that stopped a matching message would also block one sent at `then` until `end`. */
+/* Returns true if a fault that stopped a matching message in [begin, end) would also have kept one sent at
+ * the event `send_point` from arriving by `end`. */
 bool history_would_disrupt_message(const struct job_history *history, struct event_filter filter,
-                                   const struct event *begin, const struct event *then,
+                                   const struct event *begin, const struct event *send_point,
                                    const struct event *end);
 
 /* Writes `prefix`, then describes the matching messages that did not arrive and the faults responsible.

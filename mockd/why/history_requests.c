@@ -84,7 +84,7 @@ static void print_why_request_was_not_read(const struct job_history *history, co
 
 void history_print_unexecuted_request(const struct job_history *history, const struct event *request)
 {
-    const struct event *fault = history_find_result(history, request, EVENT_HIT);
+    const struct event *hit = history_find_result(history, request, EVENT_HIT);
     const struct event *unread = history_find_unread_event(history, request);
     const struct event *fault_start;
 
@@ -94,7 +94,8 @@ void history_print_unexecuted_request(const struct job_history *history, const s
         return;
     }
 
-    if (fault == NULL) {
+    /* The node read the request and no fault intercepted it, so the reply must have been an error. */
+    if (hit == NULL) {
         const struct event *reply = history_find_result(history, request, EVENT_REPLY);
 
         history_report(history, reply, "%s rejected the request (%s)", request->node, reply->text);
@@ -102,18 +103,18 @@ void history_print_unexecuted_request(const struct job_history *history, const s
     }
 
     /* A request that arrived before the fault began ran into it only because it was read late. */
-    fault_start = history_find_fault_start(history, fault);
+    fault_start = history_find_fault_start(history, hit);
     if (unread != NULL && fault_start != NULL && unread < fault_start) {
         print_why_request_was_not_read(history, unread);
         history_printf(history, ", and then did not execute it");
     } else {
         history_printf(history, "%s did not execute the request", request->node);
     }
-    history_printf(history, " (%s)", history_cite_cause(history, fault));
+    history_printf(history, " (%s)", history_cite_cause(history, hit));
 }
 
-/* Returns the EVENT_UNREAD of `request` if reading it late is to blame for the matching messages that were
- * missing at `end`. Returns NULL otherwise. */
+/* The messages that `request` triggers, selected by `filter`, may have been missing at `end` only because the
+ * node read the request late. If so, returns the EVENT_UNREAD that marks its arrival, or else NULL. */
 static const struct event *find_decisive_late_read(const struct job_history *history,
                                                    struct event_filter filter, const struct event *request,
                                                    const struct event *end)
@@ -152,11 +153,11 @@ void history_print_missed_notification(const struct job_history *history, const 
 
 /* ---- Replies ---- */
 
-/* Returns the EVENT_HIT of the request that caused the state change `job`, or NULL if there is none. */
-static const struct event *find_reply_fault(const struct job_history *history, const struct event *job)
+/* Returns the EVENT_HIT of the request that caused the job's state `change`, or NULL if there is none. */
+static const struct event *find_reply_fault(const struct job_history *history, const struct event *change)
 {
     const struct event *request =
-        event_find_last(history->events, job, FILTER(EVENT_REQUEST, job->by, .from = job->from));
+        event_find_last(history->events, change, FILTER(EVENT_REQUEST, change->by, .from = change->from));
 
     return request != NULL ? history_find_result(history, request, EVENT_HIT) : NULL;
 }
@@ -166,69 +167,70 @@ static bool is_delaying_fault(const struct event *fault)
     return fault != NULL && is_one_of(fault->word, "delay late dribble");
 }
 
-/* Moves `end` past the events at the time of `job`, because a reply is logged last among them. */
-static const struct event *extend_to_reply(const struct job_history *history, const struct event *job,
+/* Moves `end` past the events at the time of `change`, because a reply is logged last among them. */
+static const struct event *extend_to_reply(const struct job_history *history, const struct event *change,
                                            const struct event *end)
 {
-    while (end < history->end && end->at_us == job->at_us)
+    while (end < history->end && end->at_us == change->at_us)
         end++;
     return end;
 }
 
-bool history_is_reply_lost(const struct job_history *history, const struct event *job,
+bool history_is_reply_lost(const struct job_history *history, const struct event *change,
                            const struct event *end)
 {
-    const struct event *fault = find_reply_fault(history, job);
-    const struct event *deadline = extend_to_reply(history, job, end);
+    const struct event *fault = find_reply_fault(history, change);
+    const struct event *deadline = extend_to_reply(history, change, end);
 
     /* A delayed reply reaches the client only when the fault releases it. */
     if (is_delaying_fault(fault))
-        return event_find_first(job, deadline, FILTER(EVENT_CONTINUED, .from = job->from)) == NULL;
+        return event_find_first(change, deadline, FILTER(EVENT_CONTINUED, .from = change->from)) == NULL;
 
     /* Every other fault destroys the reply, except one that merely runs a step. */
     if (fault != NULL && !is_one_of(fault->word, "step"))
         return true;
 
-    return event_find_first(job, deadline, FILTER(EVENT_REPLY, .from = job->from)) == NULL;
+    return event_find_first(change, deadline, FILTER(EVENT_REPLY, .from = change->from)) == NULL;
 }
 
-void history_print_lost_reply(const struct job_history *history, const struct event *job,
+void history_print_lost_reply(const struct job_history *history, const struct event *change,
                               const struct event *end)
 {
-    const struct event *fault = find_reply_fault(history, job);
-    const struct event *outage = history_find_outage(history, job->node, extend_to_reply(history, job, end));
+    const struct event *fault = find_reply_fault(history, change);
+    const struct event *outage =
+        history_find_outage(history, change->node, extend_to_reply(history, change, end));
 
-    if (is_one_of(job->by, "ADDJOB"))
-        history_report(history, job, "%s's reply with %s", job->node, job->job);
+    if (is_one_of(change->by, "ADDJOB"))
+        history_report(history, change, "%s's reply with %s", change->node, change->job);
     else
-        history_report(history, job, "%s's reply to GETJOB", job->node);
+        history_report(history, change, "%s's reply to GETJOB", change->node);
 
     if (is_delaying_fault(fault)) {
         history_set_advice(history, "reply-late");
-        history_printf(history, " did not reach %s in time", job->from);
+        history_printf(history, " did not reach %s in time", change->from);
     } else {
         history_set_advice(history, "reply-lost");
-        history_printf(history, " did not reach %s", job->from);
+        history_printf(history, " did not reach %s", change->from);
     }
 
     /* With no fault or outage to blame, the reply can only have been lost with its connection. */
     if (fault != NULL)
         history_printf(history, " (%s)", history_cite_cause(history, fault));
     else if (outage != NULL)
-        history_report(history, outage, " (%s %s)", job->node, history_describe_outage(outage));
+        history_report(history, outage, " (%s %s)", change->node, history_describe_outage(outage));
     else
         history_printf(history, " (the connection was closed)");
 }
 
 /* ---- PAUSE ---- */
 
-const struct event *history_find_pause(const struct job_history *history, const struct event *then,
+const struct event *history_find_pause(const struct job_history *history, const struct event *before,
                                        const char *node, const char *direction)
 {
     const struct bytes queue = history_find_creation_event(history)->queue;
     const struct event *in_effect = NULL;
 
-    for (const struct event *request = history->events; request < then; request++) {
+    for (const struct event *request = history->events; request < before; request++) {
         if (request->kind != EVENT_REQUEST || !is_one_of(request->word, "PAUSE"))
             continue;
         if (!command_uses_queue(request->argv, request->argc, queue))

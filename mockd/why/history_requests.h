@@ -33,20 +33,20 @@ void history_print_missed_notification(const struct job_history *history, const 
 
 /* ---- Replies ---- */
 
-/* Returns true if the reply to GETJOB or ADDJOB had not reached the client by `end`. `job` is the state
- * change caused by that command. */
-bool history_is_reply_lost(const struct job_history *history, const struct event *job,
+/* Returns true if the reply to GETJOB or ADDJOB had not reached the client by `end`. `change` is that
+ * command's EVENT_JOB. */
+bool history_is_reply_lost(const struct job_history *history, const struct event *change,
                            const struct event *end);
 
 /* Explains why such a reply was lost. history_is_reply_lost must be true for the same arguments. */
-void history_print_lost_reply(const struct job_history *history, const struct event *job,
+void history_print_lost_reply(const struct job_history *history, const struct event *change,
                               const struct event *end);
 
 /* ---- PAUSE ---- */
 
-/* Returns the PAUSE request in effect for the job's queue on `node` at `then`, for `direction` ("in" or
- * "out"), or NULL. */
-const struct event *history_find_pause(const struct job_history *history, const struct event *then,
+/* Returns the PAUSE request in effect for the job's queue on `node` at the event `before`, for `direction`
+ * ("in" or "out"), or NULL. */
+const struct event *history_find_pause(const struct job_history *history, const struct event *before,
                                        const char *node, const char *direction);
 
 /* Writes, for example, "the queue is paused (PAUSE mail out by A.admin)". `verb` is "is" or "was". */

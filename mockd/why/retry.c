@@ -49,6 +49,7 @@ int64_t retry_time_without_skew_us(const struct job_history *history, const stru
     int64_t jump_us = history_clock_shift_us(requeue->node, timer_start, requeue);
     int64_t unskewed_us = requeue->at_us + jump_us;
 
+    /* The clock was not set forward, or the timer was due by then in any case. */
     if (jump_us <= 0 || requeue->at_us >= latest_us)
         return requeue->at_us;
 

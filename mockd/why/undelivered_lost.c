@@ -24,11 +24,11 @@ static enum loss_cause diagnose_expiry(const struct job_history *history, const 
 
     /* Blame a forward clock jump if the next GETJOB, or else the end of the log, came within the TTL. */
     if (history_clock_shift_us(expiry->node, added, expiry) > 0) {
-        const struct event *next = expiry;
+        const struct event *next_getjob = expiry;
 
-        while (next < history->end && !history_is_getjob_for_queue(history, next))
-            next++;
-        if (next->at_us < added->at_us + added->ttl_s * SECOND_US)
+        while (next_getjob < history->end && !history_is_getjob_for_queue(history, next_getjob))
+            next_getjob++;
+        if (next_getjob->at_us < added->at_us + added->ttl_s * SECOND_US)
             return LOSS_EXPIRED_EARLY;
     }
 
@@ -49,11 +49,11 @@ struct loss loss_diagnose(const struct job_history *history)
     const struct event *begin = history->events;
     const struct event *end = history->end;
     const struct event *addjob = event_find_first(begin, end, FILTER(EVENT_REQUEST, "ADDJOB"));
-    const struct event *lost = history_find_lost_replica(history, begin, REPLICA_STATES);
-    const struct event *gone = event_find_last(begin, end, FILTER(EVENT_JOB, "gone"));
+    const struct event *lost_replica = history_find_lost_replica(history, begin, REPLICA_STATES);
+    const struct event *last_deletion = event_find_last(begin, end, FILTER(EVENT_JOB, "gone"));
     const struct event *expiry = event_find_first(begin, end, FILTER(EVENT_JOB, .by = "TTL"));
 
-    if (lost == NULL && gone == NULL)
+    if (lost_replica == NULL && last_deletion == NULL)
         return (struct loss){LOSS_NONE, NULL};
 
     /* Without a reply to ADDJOB, the producer was never promised that the job had been stored. */
@@ -63,14 +63,15 @@ struct loss loss_diagnose(const struct job_history *history)
     if (expiry != NULL)
         return (struct loss){diagnose_expiry(history, expiry), expiry};
 
-    if (lost != NULL) {
-        if (history_find_lost_replica(history, lost + 1, REPLICA_STATES) != NULL)
-            return (struct loss){LOSS_ALL_REPLICAS_DOWN, lost};
-        return (struct loss){LOSS_ONLY_REPLICA_DOWN, lost};
+    if (lost_replica != NULL) {
+        if (history_find_lost_replica(history, lost_replica + 1, REPLICA_STATES) != NULL)
+            return (struct loss){LOSS_ALL_REPLICAS_DOWN, lost_replica};
+        return (struct loss){LOSS_ONLY_REPLICA_DOWN, lost_replica};
     }
 
-    if (strcmp(gone->by, "maxmemory") == 0)
-        return (struct loss){LOSS_EVICTED, gone};
+    /* The last replica was deleted, either to free memory or while the job was being handed over. */
+    if (strcmp(last_deletion->by, "maxmemory") == 0)
+        return (struct loss){LOSS_EVICTED, last_deletion};
     if (history_find_missing_message(history, FILTER(EVENT_SENT, HANDOFFS), begin, end) != NULL)
         return (struct loss){LOSS_IN_TRANSIT, NULL};
     return (struct loss){LOSS_NONE, NULL};
@@ -95,32 +96,41 @@ static void print_all_replicas_down(const struct job_history *history, const str
     }
 }
 
-/* Reports that the node with the only `replica` went down, and adds any fault that had kept the job from
- * being replicated or delivered before then. */
+/* Adds a clause if a clock change kept the node from requeuing `replica` before it went `down`. */
+static void print_postponed_requeue(const struct job_history *history, const struct event *replica,
+                                    const struct event *down)
+{
+    const struct event *getjob = event_find_last(history->events, down, FILTER(EVENT_REQUEST, "GETJOB"));
+    const struct event *enqueue =
+        event_find_last(history->events, replica, FILTER(EVENT_JOB, "queued", .node = replica->node));
+    const struct event *timer_start = enqueue != NULL ? enqueue : replica;
+
+    /* The timer matters only if the job has one, and another client was there to receive the job. */
+    if (history_is_at_most_once(history) || getjob == NULL || is_same_client(getjob, replica))
+        return;
+
+    history_print_backward_skew(history, timer_start, history_get_retry_seconds(history), down);
+}
+
+/* Reports that the job's only replica went down with its node, and adds any fault that had kept the job from
+ * being replicated or delivered before then. `replica` is its last state change. */
 static void print_only_replica_down(const struct job_history *history, const struct event *replica)
 {
     const struct event_filter replication = FILTER(EVENT_SENT, "REPLJOB", .from = replica->node);
     const struct event *down = history_find_next_down_event(history, replica);
-    const struct event *getjob = event_find_last(history->events, down, FILTER(EVENT_REQUEST, "GETJOB"));
+
+    /* The job was available to clients if it was in the queue, or had left it to answer a NEEDJOBS. */
     bool was_available = strcmp(replica->word, "queued") == 0 || strcmp(replica->by, "NEEDJOBS") == 0;
-    bool has_other_client_asked = getjob != NULL && !is_same_client(getjob, replica);
 
     history_cite(history, replica);
     history_report(history, down, "the only replica was on %s, which %s", replica->node,
                    history_describe_outage(down));
     history_print_missing_messages(history, "; ", replication, history->events, history->end);
-    history_set_advice(history, "replicas-lost"); /* overrides the advice for the messages */
 
-    if (was_available) {
+    if (was_available)
         history_print_earlier_getjobs(history, replica, down, down);
-    } else if (has_other_client_asked && !history_is_at_most_once(history)) {
-        /* That client could have received the job if the retry timer had expired on time. */
-        const struct event *queued =
-            event_find_last(history->events, replica, FILTER(EVENT_JOB, "queued", .node = replica->node));
-        const struct event *timer_start = queued != NULL ? queued : replica;
-
-        history_print_backward_skew(history, timer_start, history_get_retry_seconds(history), down);
-    }
+    else
+        print_postponed_requeue(history, replica, down);
 }
 
 void loss_print(const struct job_history *history, const struct loss *loss)
@@ -153,6 +163,7 @@ void loss_print(const struct job_history *history, const struct loss *loss)
         break;
     case LOSS_ONLY_REPLICA_DOWN:
         print_only_replica_down(history, replica);
+        history_set_advice(history, "replicas-lost"); /* overrides the advice for the details */
         break;
     case LOSS_EVICTED:
         history_report(history, replica, "%s ran out of memory and evicted the job", replica->node);

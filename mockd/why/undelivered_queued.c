@@ -16,16 +16,17 @@ static bool is_null_reply(const struct event *reply)
 
 /* ---- GETJOB on another node ---- */
 
-/* Returns the event from which the NEEDJOBS messages, selected by `needjobs`, matter to `getjob`. */
+/* `getjob` went to a node other than that of `enqueue`, and so depended on the NEEDJOBS messages selected by
+ * `needjobs`. Returns the event from which to search for those that could have fetched the job. */
 static const struct event *find_start_of_transfer(const struct job_history *history,
-                                                  const struct event *getjob, const struct event *queued,
+                                                  const struct event *getjob, const struct event *enqueue,
                                                   struct event_filter needjobs)
 {
-    const struct event *resent = event_find_first(queued, history->end, needjobs);
+    const struct event *resent = event_find_first(enqueue, history->end, needjobs);
     const struct event *earlier = event_find_last(history->events, getjob, needjobs);
 
     /* If GETJOB arrived before the job was queued, only a NEEDJOBS sent after the enqueue matters. */
-    if (getjob < queued && resent != NULL)
+    if (getjob < enqueue && resent != NULL)
         return resent;
 
     /* With no NEEDJOBS of its own, the request depended on one that was sent for an earlier GETJOB. */
@@ -37,12 +38,12 @@ static const struct event *find_start_of_transfer(const struct job_history *hist
 /* Adds a clause for each other replica holder that had gone down before `getjob`. Such a node might have
  * requeued the job where the client's node could reach it. */
 static void print_lost_holders(const struct job_history *history, const struct event *getjob,
-                               const struct event *queued)
+                               const struct event *enqueue)
 {
     for (const struct event *event = history->events; event < getjob; event++) {
         const struct event *down;
 
-        if (is_same_node(event, queued) || !history_is_first_on_node(history, event))
+        if (is_same_node(event, enqueue) || !history_is_first_on_node(history, event))
             continue;
 
         down = history_find_replica_loss(history, event->node, getjob);
@@ -55,40 +56,41 @@ static void print_lost_holders(const struct job_history *history, const struct e
 /* Adds a clause that says why a remote GETJOB did not receive the job although no fault stopped it, if the
  * log shows a reason. `reply` is NULL if there was none. */
 static void print_unfinished_transfer(const struct job_history *history, const struct event *getjob,
-                                      const struct event *reply, const struct event *queued)
+                                      const struct event *reply, const struct event *enqueue)
 {
     const struct event_filter needjobs =
-        FILTER(EVENT_SENT, "NEEDJOBS", .from = getjob->node, .node = queued->node);
+        FILTER(EVENT_SENT, "NEEDJOBS", .from = getjob->node, .node = enqueue->node);
     const struct event *end_of_wait = reply != NULL ? reply : history->end - 1;
     int64_t waited_us = end_of_wait->at_us - getjob->at_us;
 
     if (waited_us >= NEEDJOBS_INTERVAL_MAX_US && event_find_first(getjob, history->end, needjobs) == NULL) {
         /* In this much time, the client's node would have asked every node that it knows. */
         history_set_advice(history, "not-joined");
-        history_printf(history, ", which does not know %s", queued->node);
+        history_printf(history, ", which does not know %s", enqueue->node);
     } else if (waited_us > 0 && is_null_reply(reply)) {
         history_set_advice(history, "short-timeout");
         history_printf(history, " and waited only %.*f s", SECONDS(waited_us));
-    } else if (reply == NULL && event_find_first(queued, history->end, needjobs) == NULL) {
+    } else if (reply == NULL && event_find_first(enqueue, history->end, needjobs) == NULL) {
+        /* The request is still blocked, and its node has not asked again since the job was queued. */
         history_set_advice(history, "transfer-pending");
         history_printf(history, ", which %s not resent NEEDJOBS yet",
                        history_select_tense(history, "has", "had"));
     }
 }
 
-/* Explains why `getjob` did not receive the job from the other node on which it was `queued`. */
+/* Explains why `getjob` did not receive the job, which `enqueue` had put in a queue on another node. */
 static void explain_remote_getjob(const struct job_history *history, const struct event *getjob,
-                                  const struct event *queued)
+                                  const struct event *enqueue)
 {
     const struct event *end = history->end;
     const struct event_filter needjobs =
-        FILTER(EVENT_SENT, "NEEDJOBS", .from = getjob->node, .node = queued->node);
-    const struct event *since = find_start_of_transfer(history, getjob, queued, needjobs);
+        FILTER(EVENT_SENT, "NEEDJOBS", .from = getjob->node, .node = enqueue->node);
+    const struct event *transfer_start = find_start_of_transfer(history, getjob, enqueue, needjobs);
     const struct event *reply = history_find_result(history, getjob, EVENT_REPLY);
-    const struct event *outage = history_find_outage(history, getjob->node, end);
-    const struct event *down = history_find_next_down_event(history, getjob);
-    bool was_disrupted = history_has_disrupted_message(history, needjobs, since, end);
-    bool is_still_blocked = history_would_disrupt_message(history, needjobs, since, end, end);
+    const struct event *current_outage = history_find_outage(history, getjob->node, end);
+    const struct event *later_down = history_find_next_down_event(history, getjob);
+    bool was_needjobs_stopped = history_has_disrupted_message(history, needjobs, transfer_start, end);
+    bool is_link_still_blocked = history_would_disrupt_message(history, needjobs, transfer_start, end, end);
     bool is_last = event_find_first(getjob + 1, end, FILTER(EVENT_REQUEST, "GETJOB")) == NULL;
     bool is_nohang = has_option(getjob, "NOHANG");
 
@@ -97,24 +99,24 @@ static void explain_remote_getjob(const struct job_history *history, const struc
                    getjob->node);
     if (is_nohang)
         history_set_advice(history, "nohang");
-    else if (outage != NULL || down != NULL || was_disrupted)
+    else if (current_outage != NULL || later_down != NULL || was_needjobs_stopped)
         history_set_advice(history, "getjob-failed");
 
     /* An outage of the client's node is irrelevant if a fault still separates the two nodes. */
-    if (!is_still_blocked && outage != NULL) {
-        history_report(history, outage, ", which %s %s", history_select_tense(history, "is", "was"),
-                       outage->word);
-    } else if (!is_still_blocked && down != NULL && reply == NULL) {
-        history_report(history, down, ", which %s", history_describe_outage(down));
-    } else if (was_disrupted) {
+    if (!is_link_still_blocked && current_outage != NULL) {
+        history_report(history, current_outage, ", which %s %s", history_select_tense(history, "is", "was"),
+                       current_outage->word);
+    } else if (!is_link_still_blocked && later_down != NULL && reply == NULL) {
+        history_report(history, later_down, ", which %s", history_describe_outage(later_down));
+    } else if (was_needjobs_stopped) {
         /* Reading the request late cannot have held up a NEEDJOBS that was resent after the enqueue. */
-        if (since > getjob)
-            history_print_missing_messages(history, ", and ", needjobs, since, end);
+        if (transfer_start > getjob)
+            history_print_missing_messages(history, ", and ", needjobs, transfer_start, end);
         else
-            history_print_missed_notification(history, ", and ", needjobs, since, end);
-        print_lost_holders(history, getjob, queued);
+            history_print_missed_notification(history, ", and ", needjobs, transfer_start, end);
+        print_lost_holders(history, getjob, enqueue);
     } else {
-        print_unfinished_transfer(history, getjob, reply, queued);
+        print_unfinished_transfer(history, getjob, reply, enqueue);
     }
 }
 
@@ -139,8 +141,9 @@ struct diagnosis {
 };
 
 /* Returns the GETJOB that had the best chance of receiving the job, or NULL if none named its queue. This is
- * the last one, unless an earlier one says more about the enqueue `queued`. */
-static const struct event *find_relevant_getjob(const struct job_history *history, const struct event *queued)
+ * the last one, unless an earlier one says more about `enqueue`. */
+static const struct event *find_relevant_getjob(const struct job_history *history,
+                                                const struct event *enqueue)
 {
     const struct event *end = history->end;
     const struct event *best = NULL;
@@ -154,14 +157,14 @@ static const struct event *find_relevant_getjob(const struct job_history *histor
         }
 
         /* Prefer a GETJOB that was still blocked when the job was queued. */
-        if (history_is_getjob_complete(history, getjob, queued) &&
-            !history_is_getjob_complete(history, best, queued))
+        if (history_is_getjob_complete(history, getjob, enqueue) &&
+            !history_is_getjob_complete(history, best, enqueue))
             continue;
 
         /* Ignore an unread GETJOB if the fault that stopped the earlier one would have stopped it too. */
         if (getjob->kind == EVENT_UNREAD && is_same_node(getjob, best)) {
             const struct event_filter needjobs =
-                FILTER(EVENT_SENT, "NEEDJOBS", .from = getjob->node, .node = queued->node);
+                FILTER(EVENT_SENT, "NEEDJOBS", .from = getjob->node, .node = enqueue->node);
 
             if (history_would_disrupt_message(history, needjobs, best, end, end))
                 continue;
@@ -172,14 +175,14 @@ static const struct event *find_relevant_getjob(const struct job_history *histor
     return best;
 }
 
-/* Diagnoses a job that no GETJOB has asked for since it was `queued`. */
+/* Diagnoses a job that no GETJOB has asked for since `enqueue`. */
 static struct diagnosis diagnose_unrequested_job(const struct job_history *history,
-                                                 const struct event *queued)
+                                                 const struct event *enqueue)
 {
-    const struct event *completed = find_relevant_getjob(history, queued);
+    const struct event *completed = find_relevant_getjob(history, enqueue);
     const struct event *last_for_any_queue = NULL;
 
-    for (const struct event *event = queued; event < history->end; event++) {
+    for (const struct event *event = enqueue; event < history->end; event++) {
         if (event_is_getjob(event))
             last_for_any_queue = event;
     }
@@ -187,8 +190,8 @@ static struct diagnosis diagnose_unrequested_job(const struct job_history *histo
         return (struct diagnosis){CAUSE_WRONG_QUEUE, last_for_any_queue};
 
     /* A GETJOB that found the queue empty may have started the transfer without waiting for it. */
-    if (completed != NULL && is_same_node(completed, queued)) {
-        bool was_imported = strcmp(queued->by, "YOURJOBS") == 0;
+    if (completed != NULL && is_same_node(completed, enqueue)) {
+        bool was_imported = strcmp(enqueue->by, "YOURJOBS") == 0;
 
         if (was_imported && is_null_reply(history_find_result(history, completed, EVENT_REPLY)))
             return (struct diagnosis){CAUSE_IMPORTED_TOO_LATE, completed};
@@ -197,12 +200,12 @@ static struct diagnosis diagnose_unrequested_job(const struct job_history *histo
     return (struct diagnosis){CAUSE_NO_GETJOB, NULL};
 }
 
-/* Returns why the job is still `queued`. `getjob` is the request that should have received it, or NULL.
- * Several causes may apply, so they are tried in order of precedence. */
-static struct diagnosis diagnose(const struct job_history *history, const struct event *queued,
+/* Returns why the job has stayed queued since `enqueue`. `getjob` is the request that should have received
+ * it, or NULL. Several causes may apply, so they are tried in order of precedence. */
+static struct diagnosis diagnose(const struct job_history *history, const struct event *enqueue,
                                  const struct event *getjob)
 {
-    const struct event *outage = history_find_outage(history, queued->node, history->end);
+    const struct event *outage = history_find_outage(history, enqueue->node, history->end);
     const struct event *pause;
 
     /* The replica has survived, so this can only be a freeze. */
@@ -212,22 +215,23 @@ static struct diagnosis diagnose(const struct job_history *history, const struct
     if (getjob != NULL) {
         const struct event *down = history_find_next_down_event(history, getjob);
 
-        if (down != NULL && down < queued)
+        if (down != NULL && down < enqueue)
             return (struct diagnosis){CAUSE_GETJOB_NODE_DOWN, down};
         if (!history_request_was_executed(history, getjob))
             return (struct diagnosis){CAUSE_GETJOB_NOT_EXECUTED, getjob};
     }
 
-    pause = history_find_pause(history, history->end, queued->node, "out");
+    pause = history_find_pause(history, history->end, enqueue->node, "out");
     if (pause != NULL)
         return (struct diagnosis){CAUSE_PAUSED, pause};
 
     if (getjob == NULL)
-        return diagnose_unrequested_job(history, queued);
-    if (!is_same_node(getjob, queued))
+        return diagnose_unrequested_job(history, enqueue);
+    if (!is_same_node(getjob, enqueue))
         return (struct diagnosis){CAUSE_REMOTE_GETJOB, getjob};
 
-    pause = history_find_pause(history, getjob, queued->node, "out");
+    /* The request went to the right node, but may have run into a pause that has since been lifted. */
+    pause = history_find_pause(history, getjob, enqueue->node, "out");
     if (pause != NULL)
         return (struct diagnosis){CAUSE_PAUSED_AT_GETJOB, pause};
 
@@ -250,7 +254,7 @@ static void print_wrong_queue(const struct job_history *history, const struct ev
 
 /* Completes the sentence "the job is queued on A, " with the result of diagnose. */
 static void print_cause(const struct job_history *history, const struct diagnosis *diagnosis,
-                        const struct event *queued, const struct event *getjob)
+                        const struct event *enqueue, const struct event *getjob)
 {
     const struct event *culprit = diagnosis->culprit;
 
@@ -274,7 +278,7 @@ static void print_cause(const struct job_history *history, const struct diagnosi
         history_print_pause(history, history_select_tense(history, "is", "was"), culprit);
         break;
     case CAUSE_REMOTE_GETJOB:
-        explain_remote_getjob(history, getjob, queued);
+        explain_remote_getjob(history, getjob, enqueue);
         break;
     case CAUSE_PAUSED_AT_GETJOB:
         history_printf(history, "but when %s sent GETJOB, ", getjob->from);
@@ -299,25 +303,25 @@ static void print_cause(const struct job_history *history, const struct diagnosi
     }
 }
 
-void explain_queued_job(const struct job_history *history, const struct event *queued)
+void explain_queued_job(const struct job_history *history, const struct event *enqueue)
 {
-    const struct event *getjob = find_relevant_getjob(history, queued);
+    const struct event *getjob = find_relevant_getjob(history, enqueue);
     struct diagnosis diagnosis;
     bool is_paused;
 
     /* A GETJOB that returned before the job was queued could not have received it. */
-    if (getjob != NULL && history_is_getjob_complete(history, getjob, queued))
+    if (getjob != NULL && history_is_getjob_complete(history, getjob, enqueue))
         getjob = NULL;
-    diagnosis = diagnose(history, queued, getjob);
+    diagnosis = diagnose(history, enqueue, getjob);
 
     history_set_advice(history, "still-queued"); /* most causes override this */
-    history_report(history, queued, "the job %s queued on %s, ", history_select_tense(history, "is", "was"),
-                   queued->node);
+    history_report(history, enqueue, "the job %s queued on %s, ", history_select_tense(history, "is", "was"),
+                   enqueue->node);
     history_cite(history, getjob);
-    print_cause(history, &diagnosis, queued, getjob);
+    print_cause(history, &diagnosis, enqueue, getjob);
 
     /* A pause is explanation enough, whatever happened to earlier requests. */
     is_paused = diagnosis.cause == CAUSE_PAUSED || diagnosis.cause == CAUSE_PAUSED_AT_GETJOB;
     if (getjob != NULL && !is_paused)
-        history_print_earlier_getjobs(history, queued, getjob, history->end);
+        history_print_earlier_getjobs(history, enqueue, getjob, history->end);
 }

@@ -4,7 +4,7 @@
 
 #include "mockd/why/history.h"
 
-/* Explains why no client has received a job that is still in a queue. `queued` is the enqueue. */
-void explain_queued_job(const struct job_history *history, const struct event *queued);
+/* Explains why no client has received a job that has been in a queue since `enqueue`. */
+void explain_queued_job(const struct job_history *history, const struct event *enqueue);
 
 #endif

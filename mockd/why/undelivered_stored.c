@@ -36,20 +36,20 @@ void explain_unqueued_job(const struct job_history *history, const struct event 
 {
     /* Either of these messages would have made its receiver queue the job. */
     const struct event_filter handoff = FILTER(EVENT_SENT, "ENQUEUE YOURJOBS");
-    const struct event *queued = event_find_last(history->events, history->end, FILTER(EVENT_JOB, "queued"));
-    const struct event *since = queued != NULL ? queued : history->events;
-    const struct event *missing = history_find_missing_message(history, handoff, since, history->end);
+    const struct event *enqueue = event_find_last(history->events, history->end, FILTER(EVENT_JOB, "queued"));
+    const struct event *since = enqueue != NULL ? enqueue : history->events;
+    const struct event *missing_handoff = history_find_missing_message(history, handoff, since, history->end);
 
-    const struct event *dequeued =
+    const struct event *dequeue =
         event_find_last(history->events, history->end, FILTER(EVENT_JOB, "active", .by = "DEQUEUE WORKING"));
-    bool was_dequeued_by_client = dequeued != NULL && dequeued->from[0] != '\0';
+    bool was_dequeued_by_client = dequeue != NULL && dequeue->from[0] != '\0';
 
-    if (missing == NULL) {
+    if (missing_handoff == NULL) {
         history_set_advice(history, was_dequeued_by_client ? "dequeued" : "timer-pending");
     } else {
         history_print_missing_messages(history, "", handoff, since, history->end);
-        history_set_advice(history,
-                           is_one_of(missing->word, "ENQUEUE") ? "enqueue-missing" : "transfer-missing");
+        history_set_advice(history, is_one_of(missing_handoff->word, "ENQUEUE") ? "enqueue-missing"
+                                                                                : "transfer-missing");
 
         /* A message that is merely in flight is about to queue the job, so there is no more to explain. */
         if (!history_has_disrupted_message(history, handoff, since, history->end))
@@ -59,8 +59,8 @@ void explain_unqueued_job(const struct job_history *history, const struct event 
 
     history_cite(history, replica);
     if (was_dequeued_by_client)
-        history_report(history, dequeued, "%s removed the job from the queue with %s, and ", dequeued->from,
-                       dequeued->by);
+        history_report(history, dequeue, "%s removed the job from the queue with %s, and ", dequeue->from,
+                       dequeue->by);
     print_obstacle(history, replica);
 }
 
@@ -76,6 +76,7 @@ static bool is_waiting_for_delay(const struct job_history *history, const struct
     if (strcmp(replica->by, "appendonly") == 0 && history_is_at_most_once(history))
         return false;
 
+    /* If a fault stopped the ENQUEUE that hands the job to another node, the fault is to blame instead. */
     return !history_has_disrupted_message(history, FILTER(EVENT_SENT, "ENQUEUE"), history->events,
                                           history->end);
 }
@@ -86,6 +87,7 @@ static void print_pending_delay(const struct job_history *history, const struct 
     const struct event *added = history_find_creation_event(history);
     bool is_overdue = history->end->at_us - added->at_us > added->delay_s * SECOND_US;
 
+    /* The delay should be over by now, but reloading the job from the append-only file restarted it. */
     if (is_overdue && strcmp(replica->by, "appendonly") == 0) {
         history_set_advice(history, "delay-restarted");
         history_report(history, replica, "DELAY %" PRIu32 " s and ", added->delay_s);
@@ -103,7 +105,7 @@ static void print_pending_delay(const struct job_history *history, const struct 
 void explain_stored_job(const struct job_history *history)
 {
     const struct event *replica = history_find_surviving_replica(history, history->events, REPLICA_STATES);
-    const struct event *queued = history_find_surviving_replica(history, history->events, "queued");
+    const struct event *enqueue = history_find_surviving_replica(history, history->events, "queued");
     const struct event *lost_from_queue = history_find_lost_replica(history, history->events, "queued");
 
     if (is_waiting_for_delay(history, replica)) {
@@ -111,8 +113,8 @@ void explain_stored_job(const struct job_history *history)
         return;
     }
 
-    if (queued != NULL) {
-        explain_queued_job(history, queued);
+    if (enqueue != NULL) {
+        explain_queued_job(history, enqueue);
         return;
     }
 

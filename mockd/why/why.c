@@ -247,6 +247,8 @@ static bool explain_requested_job(const struct job_events *events, struct bytes 
             explain_job(events, job, &summary, WHY_OMIT_CITATIONS, out);
             return true;
         }
+
+        /* The job needs no diagnosis, but that is certain only if all of its events are in the log. */
         if (summary.has_start)
             return true;
     }

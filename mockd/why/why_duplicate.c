@@ -58,11 +58,11 @@ static void print_failed_working(const struct job_history *history, const struct
 static void print_missed_queued_message(const struct job_history *history, const struct event *delivery,
                                         const struct event *sent, const struct event *requeue)
 {
-    const struct event *queued = history_find_original_enqueue(history, delivery);
+    const struct event *enqueue = history_find_original_enqueue(history, delivery);
     const struct event_filter broadcast =
         FILTER(EVENT_SENT, "QUEUED", .from = sent->from, .node = sent->node);
 
-    history_report(history, queued, "%s had queued the job, but ", queued->node);
+    history_report(history, enqueue, "%s had queued the job, but ", enqueue->node);
     history_print_missing_messages(history, "", broadcast, sent, requeue);
 }
 
@@ -82,29 +82,31 @@ static void print_blocked_transfer(const struct job_history *history, const stru
                                    const struct event *obstacle)
 {
     const struct event *ack = redelivery->ack;
-    const struct event *prev_origin = history_find_original_enqueue(history, redelivery->prev);
-    const struct event *cur_origin = history_find_original_enqueue(history, redelivery->cur);
+    const struct event *prev_enqueue = history_find_original_enqueue(history, redelivery->prev);
+    const struct event *cur_enqueue = history_find_original_enqueue(history, redelivery->cur);
 
     print_delivery_obstacle(history, obstacle, redelivery->prev);
     history_set_advice(history, "transfer-blocked");
 
-    /* Add why the acknowledgment did not remove the job from the other queue. */
-    if (ack != NULL && strcmp(prev_origin->by, "RETRY") != 0) {
+    /* If the requeued job was still in the other queue, add why the acknowledgment did not remove it. */
+    if (ack != NULL && strcmp(prev_enqueue->by, "RETRY") != 0) {
         const struct event_filter any_message =
-            FILTER(EVENT_SENT, .from = ack->node, .node = cur_origin->node);
+            FILTER(EVENT_SENT, .from = ack->node, .node = cur_enqueue->node);
 
         history_print_missing_messages(history, ", and ", any_message, ack, redelivery->cur);
     }
 }
 
-/* Says why `requeue` did not cancel the earlier enqueue `queued`, or the reverse, by the event `end`. */
-static void print_overlap_cause(const struct job_history *history, const struct event *queued,
+/* A node that requeues a job announces it with WILLQUEUE and QUEUED, so that only one node keeps it queued.
+ * Says why the earlier `enqueue` and `requeue` were nevertheless both in effect at the event `end`. */
+static void print_overlap_cause(const struct job_history *history, const struct event *enqueue,
                                 const struct event *requeue, const struct event *end)
 {
-    const char *holder = queued->node;
+    const char *holder = enqueue->node;
     const char *requeuer = requeue->node;
-    const struct event_filter sent = FILTER(EVENT_SENT, "QUEUED WILLQUEUE", .from = requeuer, .node = holder);
-    const struct event_filter arrived =
+    const struct event_filter announcement_sent =
+        FILTER(EVENT_SENT, "QUEUED WILLQUEUE", .from = requeuer, .node = holder);
+    const struct event_filter announcement_arrived =
         FILTER(EVENT_ARRIVED, "QUEUED WILLQUEUE", .from = requeuer, .node = holder);
 
     if (retry_fired_early(history, requeue)) {
@@ -115,9 +117,10 @@ static void print_overlap_cause(const struct job_history *history, const struct 
             event_find_last(history->events, requeue, FILTER(EVENT_NODE, "frozen", .node = requeuer));
 
         history_report(history, freeze, "because %s was frozen", requeuer);
-    } else if (history_find_missing_message(history, sent, queued, end) != NULL) {
-        history_print_missing_messages(history, "because ", sent, queued, end);
-    } else if (event_find_first(queued, end, arrived) == NULL) {
+    } else if (history_find_missing_message(history, announcement_sent, enqueue, end) != NULL) {
+        history_print_missing_messages(history, "because ", announcement_sent, enqueue, end);
+    } else if (event_find_first(enqueue, end, announcement_arrived) == NULL) {
+        /* No announcement went missing or arrived, so none was sent to the holder. */
         history_printf(history, "because ");
         explain_unknown_holder(history, requeuer, holder, end);
     } else {
@@ -134,25 +137,25 @@ static void print_double_enqueue(const struct job_history *history, const struct
     /* Find the enqueue behind the delivery that `requeue` did not lead to. */
     bool led_to_prev = history_find_original_enqueue(history, redelivery->prev) == requeue;
     const struct event *other_delivery = led_to_prev ? redelivery->cur : redelivery->prev;
-    const struct event *queued = history_trace_delivery(history, other_delivery, requeue).queued;
-    const char *holder = queued->node;
+    const struct event *enqueue = history_trace_delivery(history, other_delivery, requeue).enqueue;
+    const char *holder = enqueue->node;
 
     /* If one node queued the job both times, it had exported the job in between. */
-    if (is_same_node(queued, requeue)) {
+    if (is_same_node(enqueue, requeue)) {
         const struct event_filter transfer = FILTER(EVENT_SENT, "YOURJOBS", .from = requeue->node);
-        bool is_in_transit = history_find_missing_message(history, transfer, queued, requeue) != NULL;
+        bool is_in_transit = history_find_missing_message(history, transfer, enqueue, requeue) != NULL;
 
         if (is_in_transit && !retry_fired_on_thaw(history, requeue)) {
-            history_print_missing_messages(history, "", transfer, queued, requeue);
+            history_print_missing_messages(history, "", transfer, enqueue, requeue);
             history_printf(history, " when %s requeued the job", requeue->node);
             return;
         }
         holder = other_delivery->node;
     }
 
-    history_report(history, queued, "%s queued the job while it was still queued on %s, ", requeue->node,
+    history_report(history, enqueue, "%s queued the job while it was still queued on %s, ", requeue->node,
                    holder);
-    print_overlap_cause(history, queued, requeue, redelivery->prev);
+    print_overlap_cause(history, enqueue, requeue, redelivery->prev);
 }
 
 /* Writes the cause of a redelivery and selects the advice for it. */

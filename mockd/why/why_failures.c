@@ -131,14 +131,15 @@ static bool requests_equal(const struct event *request, const struct event *othe
 }
 
 /* Returns the event that ended the client's wait for the reply to `addjob`, such as its next request or a
- * disconnection. Returns NULL if it got the reply or is still waiting. `job` is the job's creation. */
+ * disconnection. Returns NULL if it got the reply or is still waiting. `creation` is the new job's event. */
 static const struct event *find_abandonment(const struct job_history *history, const struct event *addjob,
-                                            const struct event *job)
+                                            const struct event *creation)
 {
-    bool has_hit_fault = event_find_first(addjob, job, FILTER(EVENT_HIT, .from = job->from)) != NULL;
+    bool has_hit_fault =
+        event_find_first(addjob, creation, FILTER(EVENT_HIT, .from = creation->from)) != NULL;
 
-    for (const struct event *event = job + 1; event < history->end; event++) {
-        if (!is_same_client(event, job))
+    for (const struct event *event = creation + 1; event < history->end; event++) {
+        if (!is_same_client(event, creation))
             continue;
         if (event->kind == EVENT_REQUEST || event->kind == EVENT_CLIENT)
             return event;
@@ -151,12 +152,12 @@ static const struct event *find_abandonment(const struct job_history *history, c
 }
 
 /* Returns the creation of a second job by a copy of `addjob` that was sent at or after `since`, or NULL.
- * `job` is the creation of the first job. */
+ * `creation` is the event that created the first job. */
 static const struct event *find_second_job(const struct job_history *history, const struct event *addjob,
-                                           const struct event *job, const struct event *since)
+                                           const struct event *creation, const struct event *since)
 {
     for (const struct event *event = since; event < history->end; event++) {
-        bool is_first_job = event->kind == EVENT_JOB && strcmp(event->job, job->job) == 0;
+        bool is_first_job = event->kind == EVENT_JOB && strcmp(event->job, creation->job) == 0;
 
         /* The node discarded the first job, so a resent ADDJOB is no duplicate. */
         if (is_first_job && is_one_of(event->by, "closed timeout"))
@@ -169,42 +170,43 @@ static const struct event *find_second_job(const struct job_history *history, co
     return NULL;
 }
 
-/* Writes a note if the event `job` is the creation of a job whose ADDJOB was sent again because the reply was
- * lost or late. Adds the reply to *lost_replies, whether or not the ADDJOB was resent. */
-static void note_resent_job(const struct job_history *history, const struct event *job, int *lost_replies,
-                            struct buffer *out)
+/* A producer whose ADDJOB reply is lost or late may send the request again, and so add the job twice. Writes
+ * a note if `creation` created the first of two such jobs. Counts each lost reply in *lost_replies. */
+static void note_resent_job(const struct job_history *history, const struct event *creation,
+                            int *lost_replies, struct buffer *out)
 {
     const struct event *addjob;
     const struct event *abandoned;
     const struct event *second;
 
-    if (job->kind != EVENT_JOB || job->queue.data == NULL || !is_one_of(job->by, "ADDJOB"))
+    if (creation->kind != EVENT_JOB || creation->queue.data == NULL || !is_one_of(creation->by, "ADDJOB"))
         return;
 
-    addjob = event_find_last(history->events, job, FILTER(EVENT_REQUEST, "ADDJOB", .from = job->from));
+    addjob =
+        event_find_last(history->events, creation, FILTER(EVENT_REQUEST, "ADDJOB", .from = creation->from));
     if (addjob == NULL)
         return;
 
-    abandoned = find_abandonment(history, addjob, job);
-    if (abandoned == NULL || !history_is_reply_lost(history, job, abandoned))
+    abandoned = find_abandonment(history, addjob, creation);
+    if (abandoned == NULL || !history_is_reply_lost(history, creation, abandoned))
         return;
 
     (*lost_replies)++;
     if (*lost_replies > LOST_REPLIES_MAX) {
-        history_cite(history, job);
+        history_cite(history, creation);
         buffer_printf(
             out, "note %s: more ADDJOB replies were lost, but only the first %d were checked for a resend\n",
-            job->from, LOST_REPLIES_MAX);
+            creation->from, LOST_REPLIES_MAX);
         return;
     }
 
-    second = find_second_job(history, addjob, job, abandoned);
+    second = find_second_job(history, addjob, creation, abandoned);
     if (second == NULL)
         return;
 
-    history_print_lost_reply(history, job, abandoned);
+    history_print_lost_reply(history, creation, abandoned);
     history_cite(history, second);
-    buffer_printf(out, "note %s: %s, so %s added the job again: %s\n", job->from, history->out->data,
+    buffer_printf(out, "note %s: %s, so %s added the job again: %s\n", creation->from, history->out->data,
                   second->from, second->job);
 }
 

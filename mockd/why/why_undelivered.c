@@ -83,6 +83,7 @@ static struct diagnosis diagnose(const struct job_history *history, bool include
         return diagnosis;
 
     if (delivery != NULL && !diagnosis.is_reply_lost) {
+        /* A client has the job. In all the other cases, none has received it. */
         if (is_awaiting_redelivery(history, delivery, include_held))
             diagnosis.fate = FATE_UNACKNOWLEDGED;
     } else if (diagnosis.is_reply_lost && history_is_at_most_once(history)) {
@@ -105,7 +106,7 @@ static struct diagnosis diagnose(const struct job_history *history, bool include
 static void print_unacknowledged_job(const struct job_history *history, const struct event *delivery)
 {
     const struct event *failed_ack = find_last_ack(history, delivery);
-    const struct event *queued = history_find_surviving_replica(history, delivery, "queued");
+    const struct event *enqueue = history_find_surviving_replica(history, delivery, "queued");
 
     if (failed_ack != NULL) {
         history_report(history, delivery, "%s received the job and ", delivery->from);
@@ -118,8 +119,8 @@ static void print_unacknowledged_job(const struct job_history *history, const st
     }
     history_printf(history, "; ");
 
-    if (queued != NULL)
-        explain_queued_job(history, queued);
+    if (enqueue != NULL)
+        explain_queued_job(history, enqueue);
     else
         explain_unqueued_job(history,
                              history_find_surviving_replica(history, history->events, REPLICA_STATES));
