@@ -86,6 +86,7 @@ static int64_t run_request(struct task *task)
     struct mockd *cluster = request->control->cluster;
     int rc;
 
+    /* Every step has succeeded. */
     if (request->step == NULL) {
         cluster->loop->has_yielded = true;
         finish_request(request, 0);
@@ -207,7 +208,7 @@ static bool parse_new_cluster(const struct control *control, struct args *args, 
     request->fresh_ports = args_consume_keyword(args, "fresh-ports");
     has_steps = args_split_at(args, "then", &step_args);
 
-    /* Without any options, reuse the current ones. Otherwise, omitted options have their default values. */
+    /* Without any options, reuse the current ones. Otherwise, omitted ones come from the command line. */
     if (args_peek(args) == NULL) {
         request->options = control->options;
     } else {

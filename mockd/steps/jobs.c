@@ -336,8 +336,9 @@ int step_run_drain(struct mockd *cluster, struct mockd_step *step, struct step_o
 
     if (cluster->ledger == NULL)
         return step_fail(outcome, MOCKD_INVALID, "drain requires a cluster with track_jobs=yes");
-    cluster->drained_at_real_us =
-        0; /* set again by publish_drained_queues if the step has to wait for jobs */
+
+    /* publish_drained_queues sets this again if the step has to wait for jobs. */
+    cluster->drained_at_real_us = 0;
 
     /* The queues are not drained while a `produce` step still has jobs to add. */
     producer = background_find_producer(cluster, drain->queues, drain->count);

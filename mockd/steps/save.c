@@ -261,6 +261,7 @@ static void add_reply(struct writer *writer, const struct recorded_event *reply,
     bool is_error = reply->data[0] == '-';
     bool may_vary = conn->oldest != NULL && has_nondeterministic_reply(conn->oldest);
 
+    /* If requests are pipelined, the reply may be written below a later request than the one it answers. */
     if (follows_request && has_nondeterministic_reply(conn->request))
         may_vary = true;
 
@@ -623,41 +624,25 @@ static void add_header(const struct writer *writer, struct bytes cluster_step, s
     buffer_add_char(out, '\n');
 }
 
-/* Prepares to write the cluster's recording. The node IDs are known from the start, as $A.id and so on. */
-static void writer_init(struct writer *writer, struct mockd *cluster)
+size_t recording_write_scenario(struct mockd *cluster, struct buffer *out)
 {
-    const struct recording *recording = cluster->recording;
+    struct recording *recording = cluster->recording;
+    struct writer writer = {.cluster = cluster, .recording = recording, .now_us = recording->start_us};
+    struct buffer cluster_step = {0};
 
-    *writer = (struct writer){.cluster = cluster, .recording = recording, .now_us = recording->start_us};
-    map_init(&writer->ids, get_known_id_key, offsetof(struct known_id, by_text));
-    map_init(&writer->labels, get_conn_label_key, offsetof(struct recorded_conn, by_label));
+    map_init(&writer.ids, get_known_id_key, offsetof(struct known_id, by_text));
+    map_init(&writer.labels, get_conn_label_key, offsetof(struct recorded_conn, by_label));
 
+    /* The node IDs are known from the start, as $A.id and so on. */
     for (int i = 0; i < mockd_node_count(cluster); i++) {
-        struct known_id *id = add_id(writer, recording->node_ids[i].text);
+        struct known_id *id = add_id(&writer, recording->node_ids[i].text);
 
         snprintf(id->name, sizeof(id->name), "%s.id", mockd_node_name(cluster, i));
     }
-}
 
-static void writer_fini(struct writer *writer)
-{
-    map_fini(&writer->ids);
-    arena_fini(&writer->arena);
-    map_fini(&writer->labels);
-    vars_fini(&writer->passwords);
-    buffer_fini(&writer->line);
-    buffer_fini(&writer->out);
-}
-
-size_t recording_write_scenario(struct mockd *cluster, struct buffer *out)
-{
-    struct writer writer;
-    struct buffer cluster_step = {0};
-
-    writer_init(&writer, cluster);
-    recording_parse_requests(cluster->recording);
+    recording_parse_requests(recording);
     assign_connection_labels(&writer);
-    filter_events(writer.recording);
+    filter_events(recording);
 
     /* The cluster step comes first, because passwords are named in order of appearance. */
     add_cluster_step(&writer, &cluster_step);
@@ -668,7 +653,12 @@ size_t recording_write_scenario(struct mockd *cluster, struct buffer *out)
     buffer_add(out, writer.out.data, writer.out.size);
 
     buffer_fini(&cluster_step);
-    writer_fini(&writer);
+    map_fini(&writer.ids);
+    arena_fini(&writer.arena);
+    map_fini(&writer.labels);
+    vars_fini(&writer.passwords);
+    buffer_fini(&writer.line);
+    buffer_fini(&writer.out);
     return writer.requests;
 }
 
