@@ -72,8 +72,11 @@ static void print_why_request_was_not_read(const struct job_history *history, co
 
     history_cite(history, unread);
     if (unread->is_refused) {
-        history_report(history, outage, "%s %s", unread->node,
-                       outage != NULL ? "was down" : "refused the connection");
+        /* A frozen node still accepts connections, so a freeze does not explain the refusal. */
+        if (outage != NULL && is_one_of(outage->word, "down"))
+            history_report(history, outage, "%s was down", unread->node);
+        else
+            history_printf(history, "%s refused the connection", unread->node);
         return;
     }
 
