@@ -278,8 +278,8 @@ static const char *describe_message_fate(const struct event *stop)
     return strcmp(stop->word, "held") == 0 ? "blocked" : "delayed";
 }
 
-/* Describes a message that had not arrived by `end`, followed by the causes in parentheses. Adds those causes
- * to `named`. */
+/* Describes a message that had not arrived by `end`, followed by the causes in parentheses. Adds the causes
+ * to `named` as print_stop_cause does. */
 static void print_missing_message(const struct job_history *history, const struct event *sent,
                                   const struct event *end, struct buffer *named)
 {
@@ -336,7 +336,7 @@ void history_print_missing_messages(const struct job_history *history, const cha
 {
     const struct event *first_missing = history_find_missing_message(history, filter, begin, end);
     const struct event *last_printed = NULL;
-    struct buffer named = {0}; /* the causes printed so far */
+    struct buffer named = {0}; /* the faults and crashes printed so far */
 
     if (first_missing == NULL)
         return;

@@ -69,7 +69,7 @@ struct loss loss_diagnose(const struct job_history *history)
         return (struct loss){LOSS_ONLY_REPLICA_DOWN, lost_replica};
     }
 
-    /* The last replica was deleted, either to free memory or while the job was being handed over. */
+    /* The last replica was deleted. That is a loss only if it was evicted or a handoff went missing. */
     if (strcmp(last_deletion->by, "maxmemory") == 0)
         return (struct loss){LOSS_EVICTED, last_deletion};
     if (history_find_missing_message(history, FILTER(EVENT_SENT, HANDOFFS), begin, end) != NULL)
