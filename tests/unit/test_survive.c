@@ -133,6 +133,36 @@ TEST(generated_transcript_replays_successfully)
     free(script);
 }
 
+/* Runs the scenario with no faults and without one of its steps, as happens while a reproducer is shrunk. */
+static enum job_outcome outcome_without_step(const struct fixture *f, size_t step)
+{
+    struct test_scenario shrunk = f->subject;
+    bool *kept = xcalloc(shrunk.end, sizeof(*kept));
+    enum job_outcome outcome;
+
+    for (size_t i = 0; i < shrunk.end; i++)
+        kept[i] = i != step;
+    shrunk.kept = kept;
+    outcome = attempt_run(&shrunk, NULL, 0, NULL, NULL);
+    free(kept);
+    return outcome;
+}
+
+/* A third client acknowledges the job on behalf of both workers, so it must do so if either one receives the
+ * job. If it did not, the job would be delivered again. */
+TEST(shrinking_does_not_change_baseline)
+{
+    struct fixture *f = *state;
+
+    load_scenario(f, "A> ADDJOB q b 0 REPLICATE 1 RETRY 1\n  $job\n"
+                     "A.v> GETJOB FROM q\n  _\n"
+                     "A.w> GETJOB FROM q\n  _\n"
+                     "A.reaper> ACKJOB $job\n  1\n");
+    assert_int_equal(outcome_without_step(f, 3), JOB_OUTCOME_ONCE);
+    assert_int_equal(outcome_without_step(f, 2), JOB_OUTCOME_ONCE);
+    assert_int_equal(outcome_with_fault(f, 3, "fault A on GETJOB : reset"), JOB_OUTCOME_ONCE);
+}
+
 #define ADD(body, rest) "A> ADDJOB q " body " 0 REPLICATE 1 " rest "\n  $" body "\n"
 #define WORK            "client w nodes=A\n" ADD("a", "RETRY 0") "w: work q takes=2s\n  blocked\n"
 #define GET(body)       "GETJOB FROM q\n  [[_, $" body ", _]]\n"

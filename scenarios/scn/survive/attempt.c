@@ -44,6 +44,7 @@ struct attempt {
     const struct test_scenario *subject;
     const struct injection *injections;
     size_t fault_count;
+    bool is_baseline;                /* this is the run that fills in subject->baseline */
     struct injection_points *points; /* output: injection points, or NULL if not recording */
     char **script;                   /* output: transcript in scenario syntax, or NULL if not requested */
     bool has_value;                  /* the current step received a reply or a result */
@@ -265,9 +266,9 @@ static void record_acked_jobs(struct attempt *attempt, const struct step *comman
         job = track_job(attempt, run_expand_word(&attempt->run, id));
         job->is_acked = true;
 
-        /* A fault-free run records on whose behalf the job is acknowledged, so that later runs can skip the
+        /* The baseline run records on whose behalf the job is acknowledged, so that later runs can skip the
          * acknowledgment if none of those clients receives the job. See filter_arguments. */
-        if (attempt->fault_count == 0) {
+        if (attempt->is_baseline) {
             bool is_own_job = (job->recipients & sender) != 0;
 
             baseline->recipients[step_index] = is_own_job ? sender : job->recipients;
@@ -681,7 +682,7 @@ static enum job_outcome worst_outcome(const struct attempt *attempt)
     return worst;
 }
 
-/* Stores the jobs of the first fault-free run in the baseline. A job whose ID was not returned is left out,
+/* Stores the jobs of the baseline run. A job whose ID was not returned is left out,
  * because the scenario's own fault may have made a client add it again. */
 static void record_baseline_jobs(const struct attempt *attempt)
 {
@@ -917,15 +918,16 @@ enum job_outcome attempt_run(const struct test_scenario *subject, const struct i
                               .fault_count = count,
                               .points = points,
                               .script = script};
-    bool is_first_baseline_run = count == 0 && subject->baseline->job_count == 0;
     struct target *target = create_cluster(&attempt);
     enum job_outcome outcome;
 
+    /* Later fault-free runs must leave the baseline alone, because they may omit some of the steps. */
+    attempt.is_baseline = count == 0 && subject->baseline->job_count == 0;
     attempt.sent = xcalloc(scenario->client_count, sizeof(*attempt.sent));
     run_init(&attempt.run, scenario, target);
 
     run_and_drain_scenario(&attempt);
-    if (is_first_baseline_run)
+    if (attempt.is_baseline)
         record_baseline_jobs(&attempt);
     outcome = worst_outcome(&attempt);
 

@@ -25,7 +25,8 @@ enum job_outcome {
 
 /* Runs the scenario with `count` faults and returns the worst job outcome. Appends the run's injection points
  * to `points`. Frees *script and replaces it with a transcript that the caller must free (see
- * mockd_transcript). `points` and `script` may be NULL. If `count` is 0, also fills in subject->baseline. */
+ * mockd_transcript). `points` and `script` may be NULL. The first run without faults also fills in
+ * subject->baseline, which later runs only read. */
 enum job_outcome attempt_run(const struct test_scenario *subject, const struct injection *injections,
                              size_t count, struct injection_points *points, char **script);
 
