@@ -59,6 +59,7 @@ endif()
 add_library(scn_survive STATIC
     survive/attempt.c
     survive/injection.c
+    survive/job_tracker.c
     survive/results.c
     survive/survive.c
     survive/test_scenario.c

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/survive/attempt.h"
 
-#include "mockd/cluster/ledger.h"
 #include "scenarios/scn/runner/calls.h"
 #include "scenarios/scn/runner/conn_steps.h"
 #include "scenarios/scn/runner/match.h"
@@ -20,17 +19,6 @@ enum {
 };
 
 static const struct bytes rest_queue = {"rest_queue", 10}; /* queue variable of the drain steps */
-
-/* What the clients have done with a job. The ledger supplies the list of jobs but cannot supply this, because
- * a client can be killed after it receives or even acknowledges a job. */
-struct seen_job {
-    char id[DISQ_ID_LEN + 1];
-    bool is_acked; /* a client received the reply to ACKJOB or FASTACK */
-    bool is_done;  /* a client finished processing the job; see record_processed_jobs */
-    bool is_after_ack;
-    unsigned deliveries;
-    uint32_t recipients; /* bit mask of the clients that received the job */
-};
 
 /* The commands that a client has sent, which tell how to interpret its replies. */
 struct sent_commands {
@@ -51,11 +39,8 @@ struct attempt {
     struct injection_point now;      /* index and start time of the current step */
     int depth;                       /* nesting depth of `repeat` blocks */
     uint32_t started;                /* bit mask of the clients that have run a step */
-    uint32_t dead;                   /* bit mask of the killed clients */
-    struct seen_job *jobs;           /* jobs in the order in which clients first saw them */
-    size_t job_count;
-    uint64_t deliveries;        /* total number of job deliveries */
-    struct sent_commands *sent; /* indexed by client */
+    struct sent_commands *sent;      /* indexed by client */
+    struct job_tracker tracker;
 };
 
 /* ---- Clients ---- */
@@ -176,52 +161,26 @@ static bool has_all_variables(const struct run *run, const struct word *word)
     return true;
 }
 
-/* ---- Jobs ---- */
-
-static struct seen_job *find_seen_job(const struct attempt *attempt, struct bytes id)
-{
-    for (size_t i = 0; i < attempt->job_count; i++)
-        if (bytes_equal_text(id, attempt->jobs[i].id))
-            return &attempt->jobs[i];
-    return NULL;
-}
-
-/* Returns the record of a job, creating it if necessary. The pointer is valid until the next call. */
-static struct seen_job *track_job(struct attempt *attempt, struct bytes id)
-{
-    struct seen_job *job = find_seen_job(attempt, id);
-
-    if (job != NULL)
-        return job;
-
-    attempt->jobs = xrealloc(attempt->jobs, (attempt->job_count + 1) * sizeof(*attempt->jobs));
-    job = &attempt->jobs[attempt->job_count++];
-    *job = (struct seen_job){0};
-    memcpy(job->id, id.data, id.size < DISQ_ID_LEN ? id.size : DISQ_ID_LEN);
-    return job;
-}
+/* ---- Commands that affect jobs ---- */
 
 /* Records the deliveries in a GETJOB reply. Elements that do not start with [queue, ID, body] are ignored. */
 static void record_delivered_jobs(struct attempt *attempt, const struct step *command,
                                   const struct value *value)
 {
+    uint32_t recipient = client_index_to_mask(step_client_index(command));
+
     for (size_t i = 0; i < value->count; i++) {
         const struct value *fields = &value->items[i];
-        struct seen_job *job;
+        struct bytes id;
 
         if (fields->count < 3 || fields->items[1].text.size != DISQ_ID_LEN)
             continue;
-        job = track_job(attempt, fields->items[1].text);
-
-        job->deliveries++;
-        attempt->deliveries++;
-        job->recipients |= client_index_to_mask(step_client_index(command));
-        if (job->is_acked)
-            job->is_after_ack = true;
+        id = fields->items[1].text;
+        job_tracker_record_delivery(&attempt->tracker, id, recipient);
 
         /* The drain steps stand for a worker that processes every job it receives. */
         if (is_drain_step(attempt, command))
-            job->is_done = true;
+            job_tracker_record_done(&attempt->tracker, id);
     }
 }
 
@@ -230,7 +189,7 @@ static void record_work_call(struct attempt *attempt, const struct step *command
 {
     record_delivered_jobs(attempt, command, value);
     if (value->count > 0)
-        track_job(attempt, value->items[0].items[1].text)->is_done = true;
+        job_tracker_record_done(&attempt->tracker, value->items[0].items[1].text);
 }
 
 /* Records a `work` call that was interrupted because its client was killed or the call timed out. */
@@ -258,20 +217,21 @@ static void record_acked_jobs(struct attempt *attempt, const struct step *comman
         return;
 
     for (size_t i = 1; i < command->words.count; i++) {
-        const struct word *id = &command->words.list[i];
-        struct seen_job *job;
+        const struct word *word = &command->words.list[i];
+        struct bytes id;
 
-        if (!has_all_variables(&attempt->run, id))
+        if (!has_all_variables(&attempt->run, word))
             continue;
-        job = track_job(attempt, run_expand_word(&attempt->run, id));
-        job->is_acked = true;
+        id = run_expand_word(&attempt->run, word);
+        job_tracker_record_ack(&attempt->tracker, id);
 
         /* The baseline run records on whose behalf the job is acknowledged, so that later runs can skip the
          * acknowledgment if none of those clients receives the job. See filter_arguments. */
         if (attempt->is_baseline) {
-            bool is_own_job = (job->recipients & sender) != 0;
+            uint32_t recipients = job_tracker_get_recipients(&attempt->tracker, id);
+            bool is_own_job = (recipients & sender) != 0;
 
-            baseline->recipients[step_index] = is_own_job ? sender : job->recipients;
+            baseline->recipients[step_index] = is_own_job ? sender : recipients;
         }
     }
 }
@@ -296,9 +256,6 @@ static bool is_ack_or_delete(const struct step *step)
     return is_command(step, "ACKJOB") || is_command(step, "FASTACK") || is_command(step, "DELJOB");
 }
 
-/* Copies the usable arguments of `step` to `usable`, which must have room for all of them. Omits unset
- * variables and the IDs of jobs that the client received in the baseline run but not in this one. Returns
- * false if the step cannot be sent without the omitted arguments. */
 static bool accepts_id_list(const struct step *step)
 {
     if (is_ack_or_delete(step))
@@ -322,9 +279,9 @@ static bool filter_arguments(struct attempt *attempt, const struct step *step, s
 
         /* A worker cannot acknowledge a job that it did not receive in this run. */
         if (is_acked_id) {
-            const struct seen_job *job = track_job(attempt, run_expand_word(&attempt->run, word));
+            struct bytes id = run_expand_word(&attempt->run, word);
 
-            if ((job->recipients & baseline_recipients) == 0)
+            if ((job_tracker_get_recipients(&attempt->tracker, id) & baseline_recipients) == 0)
                 continue;
         }
         usable->list[usable->count++] = *word;
@@ -335,16 +292,6 @@ static bool filter_arguments(struct attempt *attempt, const struct step *step, s
 
     /* A list of IDs can be shortened, as long as one ID still follows the command name. */
     return accepts_id_list(step) && usable->count > 1;
-}
-
-/* Returns true if at least one client that received the job is still alive. */
-static bool is_job_held(const struct attempt *attempt, const struct seen_job *job)
-{
-    if (job->deliveries == 0)
-        return false;
-
-    /* A recipient that has no bit in the mask cannot be killed. */
-    return job->recipients == 0 || (job->recipients & ~attempt->dead) != 0;
 }
 
 /* Marks the jobs named by a `done` step as processed, provided that a client that received them is still
@@ -361,10 +308,10 @@ static void record_processed_jobs(struct attempt *attempt, const struct step *st
         return;
 
     for (size_t i = first_id; i < step->words.count; i++) {
-        struct seen_job *job = track_job(attempt, run_expand_word(&attempt->run, &step->words.list[i]));
+        struct bytes id = run_expand_word(&attempt->run, &step->words.list[i]);
 
-        if (is_job_held(attempt, job))
-            job->is_done = true;
+        if (job_tracker_is_held(&attempt->tracker, id))
+            job_tracker_record_done(&attempt->tracker, id);
     }
 }
 
@@ -426,7 +373,7 @@ static void send_step(struct attempt *attempt, const struct step *step)
 
     /* If the connection was lost or the reply timed out, unset the step's variables and abandon the call. */
     if (run->has_failed && !attempt->has_value) {
-        bool has_made_call = run_now_us(run) > start_us;
+        bool has_made_call = run_now_us(run) > start_us; /* a step that fails at once has made no call */
 
         if (step->expect.kind == EXPECT_VALUE)
             bind_vars(&run->vars, &step->expect.pattern, NULL);
@@ -477,7 +424,7 @@ static void kill_client(struct attempt *attempt, const struct injection *injecti
 {
     struct run_client *client = &attempt->run.clients[injection->client];
 
-    attempt->dead |= client_index_to_mask(injection->client);
+    attempt->tracker.dead |= client_index_to_mask(injection->client);
     if (client->call != NULL)
         record_aborted_work_call(attempt, injection->client);
     client_close(client);
@@ -535,7 +482,7 @@ static void start_step(struct attempt *attempt, int index)
         .step = index,
         .at_us = elapsed_us(&attempt->run),
         .is_command = step->kind->subject != STEP_BARE || is_repeat,
-        .clients = attempt->started & ~attempt->dead,
+        .clients = attempt->started & ~attempt->tracker.dead,
     };
     if (attempt->points != NULL)
         injection_points_add(attempt->points, &attempt->now);
@@ -590,117 +537,10 @@ static bool run_step(struct run *run, const struct step *step)
         collect_early_replies(attempt);
     }
 
-    is_client_dead = (attempt->dead & client_index_to_mask(step_client_index(step))) != 0;
+    is_client_dead = (attempt->tracker.dead & client_index_to_mask(step_client_index(step))) != 0;
     if (!is_client_dead)
         try_send_step(attempt, step);
     return !run->has_failed;
-}
-
-/* ---- Outcomes ---- */
-
-static const struct ledger *get_ledger(const struct attempt *attempt)
-{
-    return mockd_ledger(attempt->run.target->mock);
-}
-
-/* Returns the job's record if a client of the scenario received it, and NULL otherwise. */
-static const struct seen_job *find_delivered_job(const struct attempt *attempt, const struct ledger_job *job)
-{
-    const struct seen_job *seen = find_seen_job(attempt, job_id_bytes(&job->id));
-
-    return seen != NULL && seen->deliveries > 0 ? seen : NULL;
-}
-
-static bool has_content(const struct ledger_job *job, struct bytes queue, struct bytes body)
-{
-    return bytes_equal(ledger_job_body(job), body) && bytes_equal(buffer_bytes(&job->queue->name), queue);
-}
-
-/* Returns true if clients received the job's body under more IDs than the scenario adds on purpose, which
- * means that an ADDJOB was resent. */
-static bool was_added_twice(const struct attempt *attempt, const struct ledger_job *job)
-{
-    const struct baseline *baseline = attempt->subject->baseline;
-    struct bytes queue = buffer_bytes(&job->queue->name);
-    struct bytes body = ledger_job_body(job);
-    size_t delivered = 0;
-    size_t intended = 0;
-
-    for (size_t i = 0; i < baseline->job_count; i++)
-        if (has_content(job, baseline->jobs[i].queue, baseline->jobs[i].body))
-            intended++;
-
-    LIST_FOR_EACH (const struct ledger_job, other, &get_ledger(attempt)->jobs, in_list)
-        if (other->has_reached_client && has_content(other, queue, body))
-            delivered++;
-
-    /* A body that the baseline never added, such as one that contains a job ID, may be added once. */
-    return delivered > 1 && delivered > intended;
-}
-
-static bool is_job_lost(const struct attempt *attempt, const struct ledger_job *job)
-{
-    const struct seen_job *seen = find_delivered_job(attempt, job);
-
-    /* A producer that received no ID cannot assume that its job was added. */
-    if (!job->was_id_returned)
-        return false;
-    if (seen == NULL)
-        return true;
-    if (seen->is_done)
-        return false;
-
-    /* Without `done` steps, a job counts as done if a live client holds it. */
-    return attempt->subject->has_done || !is_job_held(attempt, seen);
-}
-
-static enum job_outcome get_job_outcome(const struct attempt *attempt, const struct ledger_job *job)
-{
-    const struct seen_job *seen = find_delivered_job(attempt, job);
-
-    if (is_job_lost(attempt, job))
-        return JOB_OUTCOME_LOST;
-    if (seen == NULL)
-        return JOB_OUTCOME_NOT_ADDED;
-    if (seen->is_after_ack)
-        return JOB_OUTCOME_AFTER_ACK;
-    if (seen->deliveries > 1 || was_added_twice(attempt, job))
-        return JOB_OUTCOME_DUPLICATE;
-    return job->was_id_returned ? JOB_OUTCOME_ONCE : JOB_OUTCOME_NOT_ADDED;
-}
-
-static enum job_outcome worst_outcome(const struct attempt *attempt)
-{
-    enum job_outcome worst = JOB_OUTCOME_NOT_ADDED;
-
-    LIST_FOR_EACH (const struct ledger_job, job, &get_ledger(attempt)->jobs, in_list) {
-        enum job_outcome outcome = get_job_outcome(attempt, job);
-
-        if (outcome > worst)
-            worst = outcome;
-    }
-    return worst;
-}
-
-/* Stores the jobs of the baseline run. A job whose ID was not returned is left out,
- * because the scenario's own fault may have made a client add it again. */
-static void record_baseline_jobs(const struct attempt *attempt)
-{
-    struct baseline *baseline = attempt->subject->baseline;
-    struct arena *arena = &baseline->arena;
-
-    LIST_FOR_EACH (const struct ledger_job, job, &get_ledger(attempt)->jobs, in_list) {
-        int64_t retry_us = job->retry_s * INT64_C(1000000);
-
-        if (!job->was_id_returned)
-            continue;
-        baseline->jobs = arena_grow(arena, baseline->jobs, baseline->job_count, sizeof(*baseline->jobs));
-        baseline->jobs[baseline->job_count++] =
-            (struct baseline_job){.queue = arena_copy(arena, buffer_bytes(&job->queue->name)),
-                                  .body = arena_copy(arena, ledger_job_body(job))};
-        if (retry_us > baseline->retry_us)
-            baseline->retry_us = retry_us;
-    }
 }
 
 /* ---- Draining and recovery ---- */
@@ -749,7 +589,7 @@ static void drain_jobs(struct attempt *attempt)
     int tries = 0; /* iterations since the last delivery, including the one that made it */
 
     while (tries < DRAIN_TRIES_MAX && !run->has_failed) {
-        uint64_t previous_deliveries = attempt->deliveries;
+        uint64_t previous_deliveries = attempt->tracker.deliveries;
         int64_t next_requeue_us;
         int node = find_queued_job(attempt, &next_requeue_us);
 
@@ -765,7 +605,7 @@ static void drain_jobs(struct attempt *attempt)
             return;
         }
 
-        if (attempt->deliveries > previous_deliveries)
+        if (attempt->tracker.deliveries > previous_deliveries)
             tries = 0;
         tries++;
     }
@@ -796,15 +636,13 @@ static void repair_cluster(struct attempt *attempt)
 /* If a job is lost, sends a GETJOB to its queue, so that the transcript ends with the empty reply. */
 static void show_lost_job(struct attempt *attempt)
 {
+    const struct ledger_job *job = job_tracker_find_lost(&attempt->tracker);
     size_t getjob = get_drain_step_index(attempt, 0);
 
-    LIST_FOR_EACH (const struct ledger_job, job, &get_ledger(attempt)->jobs, in_list) {
-        if (!is_job_lost(attempt, job))
-            continue;
-        set_var(&attempt->run.vars, rest_queue, buffer_bytes(&job->queue->name));
-        run_steps(&attempt->run, getjob, getjob + 1);
+    if (job == NULL)
         return;
-    }
+    set_var(&attempt->run.vars, rest_queue, buffer_bytes(&job->queue->name));
+    run_steps(&attempt->run, getjob, getjob + 1);
 }
 
 /* Records the injection points for the cluster's current event. */
@@ -876,13 +714,14 @@ static void run_and_drain_scenario(struct attempt *attempt)
     if (attempt->fault_count == 0)
         return;
 
-    outcome_before_repair = worst_outcome(attempt);
+    outcome_before_repair = job_tracker_worst_outcome(&attempt->tracker);
     repair_cluster(attempt);
     drain_jobs(attempt);
     show_lost_job(attempt);
 
     /* The transcript includes the repair only if it changed the outcome or failed to recover a lost job. */
-    if (worst_outcome(attempt) != outcome_before_repair || outcome_before_repair == JOB_OUTCOME_LOST)
+    if (job_tracker_worst_outcome(&attempt->tracker) != outcome_before_repair ||
+        outcome_before_repair == JOB_OUTCOME_LOST)
         save_transcript(attempt);
 }
 
@@ -902,9 +741,6 @@ static struct target *create_cluster(struct attempt *attempt)
     /* The options are valid, because the scenario has already passed with them. */
     target = target_mock_new(&options, false, &error);
     assert(target != NULL);
-
-    /* Every job is judged at the end of the run, so the ledger must not forget any. */
-    mockd_ledger(target->mock)->closed_jobs_max = SIZE_MAX;
     return target;
 }
 
@@ -924,12 +760,13 @@ enum job_outcome attempt_run(const struct test_scenario *subject, const struct i
     /* Later fault-free runs must leave the baseline alone, because they may omit some of the steps. */
     attempt.is_baseline = count == 0 && subject->baseline->job_count == 0;
     attempt.sent = xcalloc(scenario->client_count, sizeof(*attempt.sent));
+    job_tracker_init(&attempt.tracker, subject, mockd_ledger(target->mock));
     run_init(&attempt.run, scenario, target);
 
     run_and_drain_scenario(&attempt);
     if (attempt.is_baseline)
-        record_baseline_jobs(&attempt);
-    outcome = worst_outcome(&attempt);
+        job_tracker_save_baseline(&attempt.tracker, subject->baseline);
+    outcome = job_tracker_worst_outcome(&attempt.tracker);
 
     run_fini(&attempt.run);
     attempt.run.scenario = NULL; /* makes on_event ignore the shutdown */
@@ -937,6 +774,6 @@ enum job_outcome attempt_run(const struct test_scenario *subject, const struct i
     for (size_t i = 0; i < scenario->client_count; i++)
         free(attempt.sent[i].unanswered);
     free(attempt.sent);
-    free(attempt.jobs);
+    job_tracker_fini(&attempt.tracker);
     return outcome;
 }
