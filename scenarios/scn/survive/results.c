@@ -222,7 +222,7 @@ struct shrinker {
     char *text; /* shortest transcript found so far */
 };
 
-/* Returns true if removing any one of the faults changes the outcome. */
+/* Returns true if the outcome changes no matter which one of the faults is removed. */
 static bool needs_every_fault(const struct shrinker *shrinker)
 {
     for (size_t omitted = 0; omitted < shrinker->count; omitted++) {
@@ -316,20 +316,24 @@ static void write_minimized_scenario(const struct search *search, int row, enum 
     free(kept);
 }
 
-/* Writes the reproducer for an outcome and a row to `path`. Returns an error message, or NULL on success. */
-static const char *write_reproducer(const struct search *search, int outcome, int row, const char *path)
+/* Writes a reproducer to the output directory, prints its path and adds the path to `written`. */
+static void write_case(const struct search *search, struct files *written, int outcome, int row)
 {
     struct output_kind kind = {NULL, "file exists and was not written by scn survive"};
+    struct buffer path = {0};
     struct buffer header_pattern = {0};
     struct buffer faults = {0};
     struct output output;
     const char *error;
 
+    buffer_printf(&path, "%s/", search->options.output_dir);
+    add_case_name(&path, search, outcome, row);
+
     /* An existing file is replaced only if it has the heading that is written below. */
     buffer_printf(&header_pattern, "^# %s: ", outcomes[outcome].title);
     kind.header_pattern = header_pattern.data;
 
-    error = output_open(&output, path, &kind);
+    error = output_open(&output, path.data, &kind);
     if (error == NULL) {
         describe_row(&faults, row);
         fprintf(output.file, "# %s: %s.\n", outcomes[outcome].title, faults.data);
@@ -337,21 +341,6 @@ static const char *write_reproducer(const struct search *search, int outcome, in
         error = output_close(&output);
     }
 
-    buffer_fini(&header_pattern);
-    buffer_fini(&faults);
-    return error;
-}
-
-/* Writes a reproducer to the output directory, prints its path and adds the path to `written`. */
-static void write_case(const struct search *search, struct files *written, int outcome, int row)
-{
-    struct buffer path = {0};
-    const char *error;
-
-    buffer_printf(&path, "%s/", search->options.output_dir);
-    add_case_name(&path, search, outcome, row);
-
-    error = write_reproducer(search, outcome, row, path.data);
     if (error != NULL) {
         fprintf(stderr, "scn: cannot write %s: %s\n", path.data, error);
     } else {
@@ -360,7 +349,10 @@ static void write_case(const struct search *search, struct files *written, int o
         puts(path.data);
         files_add(written, path.data);
     }
+
     buffer_fini(&path);
+    buffer_fini(&header_pattern);
+    buffer_fini(&faults);
 }
 
 /* Returns true if `outcome` is a failure, is worse than the baseline, and needs every fault in the row. */

@@ -122,6 +122,8 @@ struct bytes cause_find_error_message(struct bytes output, const struct baseline
 
     if (error.size > 0)
         return error;
+
+    /* Fall back to a line that differs from the baseline only in a number. */
     return find_message(output, baseline, is_changed_line);
 }
 
@@ -135,7 +137,6 @@ static bool is_broken_connection(struct bytes error)
                          "[Bb]roken pipe");
 }
 
-/* Builds the key that groups equivalent failures, so that the report shows each client bug once. */
 void cause_set_signature(struct trial *trial, struct bytes error)
 {
     struct buffer *signature = &trial->signature;

@@ -264,7 +264,6 @@ static void add_option(struct buffer *out, const char *name, const char *value)
     buffer_add_char(out, ' ');
 }
 
-/* Appends a shell command that reruns the test with only this trial's fault. */
 void results_add_command(struct buffer *out, const struct sweep *sweep, const struct trial *trial)
 {
     buffer_add_text(out, "scn sweep ");

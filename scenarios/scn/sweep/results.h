@@ -24,6 +24,7 @@ void results_add_failure_message(struct buffer *out, const struct trial *trial);
 /* Appends the trial's URL fragment in the HTML report, e.g. "#reply-lost-at-ADDJOB-2". */
 void results_add_anchor(struct buffer *out, const struct trial *trial);
 
+/* Appends a shell command that reruns the test with only this trial's fault. */
 void results_add_command(struct buffer *out, const struct sweep *sweep, const struct trial *trial);
 
 /* Appends a line for each thing that the sweep did not check, such as a part of the test that was skipped. */

@@ -183,7 +183,6 @@ static void add_job(struct buffer *out, const struct value *jobs, struct bytes i
         buffer_add_bytes(out, id);
 }
 
-/* Appends the diagnosis at index `at`, followed by the other jobs that have the same diagnosis. */
 static const char *describe_job_fate(struct bytes kind)
 {
     if (bytes_equal_text(kind, "duplicate"))
