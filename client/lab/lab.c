@@ -53,7 +53,7 @@ static void on_event(void *ctx, const char *line)
     const char *diagnosis = state->budget_exhausted ? strstr(line, " why ") : NULL;
 
     if (diagnosis != NULL && strncmp(diagnosis, events_label, strlen(events_label)) != 0)
-        fprintf(stderr, "lab:%s\n", diagnosis);
+        fprintf(stderr, "mockd-lab:%s\n", diagnosis);
     if (state->on_event != NULL)
         state->on_event(state->event_ctx, line);
 }
@@ -64,7 +64,8 @@ static void report_wait_budget_exhausted(struct lab_state *state)
     if (state->budget_exhausted)
         return;
     fprintf(stderr,
-            "lab: wait budget exhausted after %" PRId64 " s of virtual time; see wait_budget_us in lab.h\n",
+            "mockd-lab: wait budget exhausted after %" PRId64
+            " s of virtual time; see wait_budget_us in lab.h\n",
             state->waited_us / 1000000);
     state->budget_exhausted = true;
     mockd_end_log(state->lab.cluster);

@@ -274,7 +274,7 @@ static void blocked_client_times_out_with_diagnosis(void **state)
     assert_int_equal(count, 1);
     assert_non_null(strstr(text, "100 s"));
     assert_non_null(strstr(text, "wait_budget_us"));
-    diagnosis = strstr(text, "lab: why lost D-");
+    diagnosis = strstr(text, "mockd-lab: why lost D-");
     assert_non_null(diagnosis);
     assert_string_equal(strchr(diagnosis, '\n'), "\n");
 }
