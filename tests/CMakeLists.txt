@@ -182,6 +182,10 @@ target_link_libraries(async PRIVATE project_options clock mockd PkgConfig::EVENT
 add_test(NAME system/async COMMAND async)
 label_test(system/async system)
 set_tests_properties(system/async PROPERTIES PASS_REGULAR_EXPRESSION "^hello\n")
+add_executable(test_mail ${PROJECT_SOURCE_DIR}/tests/system/outside/test_mail.c) # the C test in README.md
+target_link_libraries(test_mail PRIVATE project_options clock mockd disq PkgConfig::EVENT PkgConfig::CMOCKA)
+add_test(NAME system/test_mail COMMAND test_mail)
+label_test(system/test_mail system)
 add_test(NAME system/example_test_shop COMMAND example-test_shop)
 label_test(system/example_test_shop system)
 

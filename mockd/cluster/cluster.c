@@ -240,6 +240,7 @@ void cluster_init(struct mockd *cluster, const struct cluster_options *params)
     snprintf(cluster->host, sizeof(cluster->host), "%s", params->host != NULL ? params->host : HOST);
     list_init(&cluster->deferred_steps);
     list_init(&cluster->background_clients);
+    list_init(&cluster->unconfirmed_producers);
 
     cluster->clock = create_cluster_clock(&params->time, params->disks, options->nodes);
     init_log(cluster, params);
@@ -308,7 +309,11 @@ void cluster_fini(struct mockd *cluster)
     bus_free(cluster->bus);
     free(cluster->processes); /* undelivered messages report to the process that sent them */
 
-    free(cluster->failed_producer);
+    LIST_FOR_EACH_SAFE (struct unconfirmed_producer, producer, &cluster->unconfirmed_producers, in_list) {
+        buffer_fini(&producer->text);
+        buffer_fini(&producer->queue);
+        free(producer);
+    }
     buffer_fini(&cluster->drained_queues);
     clock_free(cluster->clock);
     log_fini(&cluster->log);

@@ -38,8 +38,8 @@ struct mockd {
     struct activity_list activities; /* faults and background clients */
     struct link_faults *link_faults;
     struct client_faults *client_faults;
-    struct list_node background_clients; /* clients started by steps/background.c, oldest first */
-    char *failed_producer; /* text of the first `produce` step that ended without adding a job, or NULL */
+    struct list_node background_clients;    /* clients started by steps/background.c, oldest first */
+    struct list_node unconfirmed_producers; /* oldest first */
     int64_t drained_at_real_us;   /* real time at which a `drain` last had to wait, or 0 if none is waiting */
     struct buffer drained_queues; /* its queues, as an array of struct ledger_queue *; empty for all queues */
     struct auto_clock *auto_clock;   /* NULL unless the cluster is served with MOCKD_CLOCK_AUTO */
@@ -93,6 +93,13 @@ enum { CLUSTER_EVENTS_MAX = 10000 }; /* maximum number of events shown by the co
 
 /* Returns the connection part of a name ("worker" for "A.worker"), or "" if there is none. */
 const char *cluster_conn_name(const char *name);
+
+/* A `produce` step that ended without having received a job ID. */
+struct unconfirmed_producer {
+    struct buffer text; /* the step */
+    struct buffer queue;
+    struct list_node in_list;
+};
 
 /* A step scheduled to run later. Contains only the fields that the cluster needs to report or cancel it. */
 struct deferred_step {

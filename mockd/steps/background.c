@@ -2,6 +2,7 @@
 #include "mockd/steps/background.h"
 
 #include "mockd/base/reply.h"
+#include "mockd/cluster/ledger.h"
 #include "mockd/command/command.h"
 #include "mockd/conn/memory_conn.h"
 #include "mockd/steps/step.h"
@@ -49,7 +50,7 @@ struct background_client {
     struct list_node in_list;
 };
 
-static bool is_producer_without_jobs(const struct background_client *client)
+static bool is_unconfirmed_producer(const struct background_client *client)
 {
     return !client->config.is_consumer && client->entry->hits == 0;
 }
@@ -59,11 +60,15 @@ static void stop_client(void *owner)
 {
     struct background_client *client = owner;
     struct mockd *cluster = client->cluster;
-    const char *text = client->entry->text;
 
-    /* Remember the first producer that added nothing, so that a later check can report it. */
-    if (is_producer_without_jobs(client) && cluster->failed_producer == NULL)
-        cluster->failed_producer = xmemdup(text, strlen(text) + 1);
+    /* A later check fails if this producer turns out to have added nothing. */
+    if (is_unconfirmed_producer(client)) {
+        struct unconfirmed_producer *producer = xcalloc(1, sizeof(*producer));
+
+        buffer_add_text(&producer->text, client->entry->text);
+        buffer_add_text(&producer->queue, client->config.queue);
+        list_append(&cluster->unconfirmed_producers, &producer->in_list);
+    }
 
     client->entry->unfinished = NULL;
     activity_end(client->entry);
@@ -339,19 +344,37 @@ struct bytes background_get_queue(const struct background_client *client)
     return bytes_of(client->config.queue);
 }
 
+/* Returns true if the ledger shows that an ADDJOB added a job to the queue although its ID was never
+ * returned, as happens when the node crashes after sending the replicas. */
+static bool has_unconfirmed_job(const struct mockd *cluster, struct bytes queue_name)
+{
+    const struct ledger_queue *queue;
+
+    if (cluster->ledger == NULL)
+        return false;
+    queue = ledger_find_queue(cluster->ledger, queue_name);
+    if (queue == NULL)
+        return false;
+
+    return queue->totals.created > queue->totals.id_returned + queue->totals.in_state[LEDGER_NOT_ADDED];
+}
+
 int background_check_finished_producers(const struct mockd *cluster, struct step_outcome *outcome)
 {
-    if (cluster->failed_producer == NULL)
-        return 0;
+    LIST_FOR_EACH (const struct unconfirmed_producer, producer, &cluster->unconfirmed_producers, in_list) {
+        if (has_unconfirmed_job(cluster, buffer_bytes(&producer->queue)))
+            continue;
 
-    step_set_actual(outcome, "no ADDJOB that returned a job ID");
-    return step_fail(outcome, MOCKD_FAILED, "a job to be added by `%s`", cluster->failed_producer);
+        step_set_actual(outcome, "no ADDJOB that returned a job ID");
+        return step_fail(outcome, MOCKD_FAILED, "a job to be added by `%s`", producer->text.data);
+    }
+    return 0;
 }
 
 int background_check_all_producers(const struct mockd *cluster, struct step_outcome *outcome)
 {
     LIST_FOR_EACH (const struct background_client, client, &cluster->background_clients, in_list) {
-        if (is_producer_without_jobs(client)) {
+        if (is_unconfirmed_producer(client) && !has_unconfirmed_job(cluster, background_get_queue(client))) {
             step_set_actual(outcome, "none so far");
             return step_fail(outcome, MOCKD_FAILED, "a job to be added by `%s`", client->entry->text);
         }

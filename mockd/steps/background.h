@@ -26,11 +26,11 @@ const struct background_client *background_next_consumer(const struct mockd *clu
 
 struct bytes background_get_queue(const struct background_client *client);
 
-/* Fails a step if a producer has ended without receiving a job ID, because the scenario then did not test
+/* Fails a step if a producer has ended without adding a job, because the scenario then did not test
  * what it meant to. Returns 0, or MOCKD_FAILED with the reason in `outcome`. */
 int background_check_finished_producers(const struct mockd *cluster, struct step_outcome *outcome);
 
-/* Like background_check_finished_producers, but also fails if a running producer has yet to receive an ID. */
+/* Like background_check_finished_producers, but also fails if a running producer has yet to add a job. */
 int background_check_all_producers(const struct mockd *cluster, struct step_outcome *outcome);
 
 void background_stop_endless_clients(struct mockd *cluster);
