@@ -13,7 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define QUERY_TIMEOUT_US 30000000 /* timeout for a reply from the control port */
+/* Timeout for a reply from the control port, which may list millions of requests on a busy machine. */
+#define QUERY_TIMEOUT_US 120000000
 
 /* ---- Server process ---- */
 
