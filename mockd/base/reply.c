@@ -210,6 +210,17 @@ void reply_add_integer_field(struct buffer *out, const char *name, int64_t value
 
 /* ---- Reply parsing for background clients and transcripts ---- */
 
+/* Returns the first CRLF in `bytes`, or NULL. memmem would do, but AddressSanitizer checks its whole input on
+ * every call, which makes parsing a large reply quadratic. */
+static const char *find_crlf(struct bytes bytes)
+{
+    for (size_t i = 0; i + 1 < bytes.size; i++) {
+        if (bytes.data[i] == '\r' && bytes.data[i + 1] == '\n')
+            return bytes.data + i;
+    }
+    return NULL;
+}
+
 int token_parse(struct bytes *bytes, struct token *token)
 {
     const char *line_end;
@@ -221,7 +232,7 @@ int token_parse(struct bytes *bytes, struct token *token)
         return -1;
 
     /* Every token starts with a line that consists of the type byte and some text. */
-    line_end = memmem(bytes->data, bytes->size, "\r\n", CRLF_SIZE);
+    line_end = find_crlf(*bytes);
     if (line_end == NULL)
         return 0;
     token->type = bytes->data[0];
