@@ -83,12 +83,13 @@ target_compile_options(bench-peers PRIVATE ${release_flags} ${gcc_lto_flags})
 target_link_options(bench-peers PRIVATE ${gcc_lto_flags} LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc
                     LINKER:--wrap=write,--wrap=send,--wrap=read,--wrap=recv,--wrap=poll)
 
-# Checks that the "Your own client" recipe in docs/benchmarking.md gives reproducible instruction counts.
-add_executable(bench-shop ${PROJECT_SOURCE_DIR}/client/examples/test_shop.c)
-target_link_libraries(bench-shop PRIVATE base_options clock bench-disq bench-mockd ${hiredis} PkgConfig::EVENT)
+# Checks that the "Your own client" recipe in docs/benchmarking.md gives reproducible instruction counts. The programs use the
+# objects of the clock library, because linking its target would bring in the instrumented libmockd.
+add_executable(bench-shop ${PROJECT_SOURCE_DIR}/client/examples/test_shop.c $<TARGET_OBJECTS:clock>)
+target_link_libraries(bench-shop PRIVATE base_options bench-disq bench-mockd ${hiredis} PkgConfig::EVENT)
 target_compile_options(bench-shop PRIVATE ${release_flags})
-add_executable(bench-async ${PROJECT_SOURCE_DIR}/tests/system/outside/async.c)
-target_link_libraries(bench-async PRIVATE base_options clock bench-mockd PkgConfig::HIREDIS PkgConfig::EVENT)
+add_executable(bench-async ${PROJECT_SOURCE_DIR}/tests/system/outside/async.c $<TARGET_OBJECTS:clock>)
+target_link_libraries(bench-async PRIVATE base_options bench-mockd PkgConfig::HIREDIS PkgConfig::EVENT)
 add_test(NAME bench/own_client COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/own_client.sh ${PROJECT_SOURCE_DIR}/docs/benchmarking.md
                                        ${CMAKE_C_COMPILER} $<TARGET_FILE:bench-shop> $<TARGET_FILE:bench-async>)
 label_test(bench/own_client bench)
