@@ -21,7 +21,7 @@ The disq client can count jobs by *origin* node over a sliding time window and m
 compares four counters:
 
 - **disq** keeps per-origin counts in 32 time slots.
-- **no expiry** never removes jobs from its counts. It is unusable but provides a lower bound.
+- **no expiry** never removes jobs from its counts. It is unusable but provides an approximate lower bound.
 - **append list** appends each job's timestamp to a per-origin list.
 - **sorted list** inserts into the same lists using binary search.
 
