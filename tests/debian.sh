@@ -1,14 +1,14 @@
 #!/bin/sh
 # Runs make targets with both gcc and clang in a chroot of another Debian release.
 # Usage: debian.sh [RELEASE [TARGET ...]]
-# The test-npm target builds the npm package and the playground, and the static target builds the musl binaries.
+# The static target builds the musl binaries.
 # The chroot is stored in build/debian/RELEASE/root. The first run downloads it from the host's apt mirror; later runs work offline.
 set -eu
 cd "$(dirname "$0")/.."
 . tests/support/debian_root.sh
 release=${1:-trixie}
 [ $# -eq 0 ] || shift
-targets=${*:-demo test coverage test-npm static}
+targets=${*:-demo test coverage static}
 release_dir=$PWD/build/debian/$release
 root=$release_dir/root
 
@@ -39,7 +39,7 @@ cp /etc/hosts /etc/resolv.conf "$root/etc"
 for target in $targets; do
     for compiler in gcc clang; do
         case "$compiler $target" in
-        "clang coverage" | "clang test-npm" | "clang static") continue ;; # these targets choose their own compiler
+        "clang coverage" | "clang static") continue ;; # these targets choose their own compiler
         esac
         echo "debian.sh: $release, $compiler: make $target"
         run "$compiler" "$target" || fail "$release, $compiler: make $target failed"

@@ -2,7 +2,7 @@
 #ifndef MOCKD_SERVER_HOST_TIME_H
 #define MOCKD_SERVER_HOST_TIME_H
 
-/* Access to the system clock, shared by the libevent and JavaScript hosts. */
+/* Access to the system clock. */
 
 #include "mockd/sim/clock.h"
 

@@ -18,7 +18,7 @@ struct http_request {
 void http_dispatch_request(const struct http_site *site, const struct http_request *request,
                            struct http_server *server, void *ctx);
 
-/* Starts a response with the given status code and content type. Implemented by http.c and js_host.c. */
+/* Starts a response with the given status code and content type. Implemented by http.c. */
 struct http_response *http_response_new(struct http_server *server, void *ctx, int code, const char *type);
 
 struct http_header {
