@@ -20,6 +20,5 @@ check() {
 
 check "$1" mockd/mockd.1
 check "$2" scenarios/scn/runner/scn.1
-check "$2" scenarios/scn/runner/scn.1 survive
 check "$2" scenarios/scn/runner/scn.1 sweep
 check "$2" scenarios/scn/runner/scn.1 bench

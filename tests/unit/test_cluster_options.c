@@ -40,7 +40,7 @@ TEST_NO_FIXTURE(creates_cluster_from_option_string)
     assert_int_equal(mockd_node_count(cluster), 2);
     assert_string_equal(mockd_node_id(cluster, 0), mockd_node_id(same, 0));
     assert_int_equal(membership_size(cluster->processes[0].node), 1);
-    assert_non_null(mockd_ledger(cluster));
+    assert_non_null(cluster->ledger);
     mockd_free(same);
     mockd_free(cluster);
 }

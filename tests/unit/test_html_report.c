@@ -86,7 +86,7 @@ static void run_and_report(struct fixture *f, const char *content)
 
 static const char *finish_report(struct fixture *f)
 {
-    html_report_end(f->report.file, NULL);
+    html_report_end(f->report.file);
     assert_null(output_close(&f->report));
     assert_int_equal(cli_read_file(f->path, &f->content), 0);
     assert_true(f->content.size > page_size);
@@ -156,14 +156,6 @@ TEST(report_includes_details_for_each_outcome, struct fixture *f)
     assert_has(f, "\"line\": 3, \"noticed\": 6, ");
     assert_has(f, ", \"difference\": \"at [1]: ");
     assert_has(f, "{\"result\": \"passed\"");
-}
-
-TEST(report_footer_includes_results_table, struct fixture *f)
-{
-    html_report_end(f->report.file, "{\"rows\": []}");
-    assert_null(output_close(&f->report));
-    assert_int_equal(cli_read_file(f->path, &f->content), 0);
-    assert_has(f, "{\"end\": true, \"table\": {\"rows\": []}}</script>\n");
 }
 
 TEST(quotes_and_control_characters_are_escaped, struct fixture *f)
