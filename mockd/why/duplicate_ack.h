@@ -10,8 +10,4 @@
 void explain_unpropagated_ack(const struct job_history *history, const struct event *ack,
                               const struct event *delivery);
 
-/* Explains why node `sender` did not know by `end` that `holder` had a replica, and so never notified it. */
-void explain_unknown_holder(const struct job_history *history, const char *sender, const char *holder,
-                            const struct event *end);
-
 #endif

@@ -7,7 +7,7 @@
 /* Decides why a job was delivered twice, without writing anything. why_duplicate.c words the result. */
 
 /* The events around two consecutive deliveries. The fields after `requeue` are set only if a retry
- * timer is involved, which excludes the first three causes below. */
+ * timer is involved. */
 struct redelivery {
     const struct event *prev;    /* the earlier delivery */
     const struct event *cur;     /* the later delivery */
@@ -22,33 +22,25 @@ struct redelivery {
     const struct event *first_requeue;
 
     /* The worker's requests. Each is NULL if there was none. */
-    const struct event *working;    /* the last WORKING that a node read before `requeue` */
-    const struct event *ack;        /* the first acknowledgment that a node executed */
-    const struct event *failed_ack; /* an acknowledgment that a node did not execute, or read too late */
+    const struct event *working; /* the last WORKING that a node read before `requeue` */
+    const struct event *ack;     /* the first acknowledgment of `prev`, whether or not it was executed */
 };
 
 enum duplicate_cause {
     CAUSE_UNKNOWN,            /* the log lacks the events that would explain the redelivery */
-    CAUSE_SLOW_REPLICATION,   /* a replica holder queued the job before ADDJOB had completed */
+    CAUSE_UNEXPLAINED,        /* no rule applies, or the blame is shared */
     CAUSE_CLIENT_REQUEST,     /* a client sent NACK or ENQUEUE */
     CAUSE_TRANSFER_BLOCKED,   /* a fault held up the first delivery until the job was queued again */
     CAUSE_ACK_NOT_PROPAGATED, /* the acknowledgment did not reach the requeuing node */
-    CAUSE_UNTRACKED_REPLICA,  /* the worker's node did not know about the requeuing node's replica */
     CAUSE_ACK_NOT_EXECUTED,
-    CAUSE_LATE_DELIVERY, /* a fault held up the first delivery, leaving the worker too little time */
-    CAUSE_REPLY_LOST,    /* the worker never received the first delivery */
-    CAUSE_QUEUED_TWICE,
-    CAUSE_NO_ACK, /* the job was queued twice, but there was time to acknowledge it between the deliveries */
-    CAUSE_WORKING_FAILED,
-    CAUSE_OUTAGE,        /* the worker's node went down or froze */
-    CAUSE_CLOCK_CHANGE,  /* the culprit is the late acknowledgment, or NULL */
-    CAUSE_QUEUED_MISSED, /* the requeuing node missed the QUEUED that would have restarted its timer */
-    CAUSE_SLOW_WORKER,   /* the culprit is the late acknowledgment, or NULL */
+    CAUSE_REPLY_LOST,  /* the worker never received the first delivery */
+    CAUSE_OUTAGE,      /* the worker's node went down or froze */
+    CAUSE_SLOW_WORKER, /* the culprit is the late acknowledgment, or NULL */
 };
 
 struct duplicate_diagnosis {
     enum duplicate_cause cause;
-    const struct event *culprit; /* the request, message, enqueue or outage to blame, if any */
+    const struct event *culprit; /* the request or outage to blame, if any */
     bool led_to_requeue;         /* false if the job was requeued before the cause took effect */
 };
 

@@ -13,17 +13,12 @@ bool history_is_getjob_for_queue(const struct job_history *history, const struct
 bool history_is_getjob_complete(const struct job_history *history, const struct event *getjob,
                                 const struct event *before);
 
-/* Returns true if a fault kept a GETJOB from receiving a job from `node` (any node if NULL) before `end`. */
+/* Returns true if a fault kept a GETJOB from receiving a job from another node before `end`. */
 bool history_has_getjob_fault(const struct job_history *history, const struct event *request,
-                              const char *node, const struct event *end);
+                              const struct event *end);
 
 /* Writes "CLIENT sent GETJOB, but " and describes that fault, which must exist. */
 void history_print_failed_getjob(const struct job_history *history, const struct event *request,
-                                 const char *node, const struct event *end);
-
-/* Adds a clause for each GETJOB before `last` that a fault kept from receiving `replica` by `end`, unless the
- * diagnosis already names that fault. */
-void history_print_earlier_getjobs(const struct job_history *history, const struct event *replica,
-                                   const struct event *last, const struct event *end);
+                                 const struct event *end);
 
 #endif

@@ -8,19 +8,17 @@
 
 enum loss_cause {
     LOSS_NONE,                /* the producer never got the job's ID, or no cause was found */
-    LOSS_EXPIRED_EARLY,       /* a clock change made the TTL expire early */
     LOSS_EXPIRED_UNREQUESTED, /* the TTL expired while no client was asking for a job */
     LOSS_EXPIRED_UNDELIVERED, /* the TTL expired although a client had asked for a job */
     LOSS_ALL_REPLICAS_DOWN,
     LOSS_ONLY_REPLICA_DOWN,
-    LOSS_EVICTED,
-    LOSS_IN_TRANSIT, /* a message that was to hand over the job did not arrive */
+    LOSS_UNEXPLAINED, /* the job was evicted, or lost on its way to another node */
 };
 
 struct loss {
     enum loss_cause cause;
 
-    /* The expiry, the eviction, or the last state change of the first lost replica; otherwise NULL. */
+    /* The expiry, or the last state change of the first lost replica; otherwise NULL. */
     const struct event *replica;
 };
 
