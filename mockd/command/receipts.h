@@ -28,6 +28,10 @@ void receipts_add(struct receipts *receipts, const struct job *job, enum node_ev
 /* Marks the reply that is being written as complete. It ends after `unsent_bytes` more bytes of output. */
 void receipts_seal(struct receipts *receipts, size_t unsent_bytes);
 
+/* Records that the client will not be working on the jobs in the reply that is being written, because a fault
+ * withholds that reply. */
+void receipts_release_jobs(const struct receipts *receipts, const struct node *node);
+
 /* Reports that the reply that is being written will never be sent in full. */
 void receipts_discard_unsealed(struct receipts *receipts, const struct node *node);
 

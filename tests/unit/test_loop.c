@@ -319,7 +319,7 @@ static int64_t request_rerun(struct task *task)
     struct wait_task *wait = container_of(task, struct wait_task, task);
 
     if (++wait->runs < 3)
-        loop_run_tasks_soon(wait->f->loop);
+        loop_run_tasks_at(wait->f->loop, wait->f->loop->real_us + 1000);
     return TASK_WAITING;
 }
 
