@@ -7,7 +7,7 @@
 /* Explains why an acknowledgment did not reach every node that held the job. */
 
 /* Explains why `delivery` happened even though a node had already executed `ack`. */
-void explain_unpropagated_ack(const struct job_history *history, const struct event *ack,
-                              const struct event *delivery);
+void explain_unpropagated_ack(const struct job_history *history, const struct log_event *ack,
+                              const struct log_event *delivery);
 
 #endif

@@ -7,25 +7,26 @@
 /* ---- Acknowledgments ---- */
 
 /* Returns the first acknowledgment of the earlier delivery, or NULL if there is none. */
-static const struct event *find_ack(const struct job_history *history, const struct redelivery *redelivery)
+static const struct log_event *find_ack(const struct job_history *history,
+                                        const struct redelivery *redelivery)
 {
-    for (const struct event *event = redelivery->prev; event < history->end; event++) {
-        const struct event_filter delivery_to_client =
+    for (const struct log_event *event = redelivery->prev; event < history->end; event++) {
+        const struct log_filter delivery_to_client =
             FILTER(EVENT_JOB, "active", .by = "GETJOB", .from = event->from);
 
         /* A client that has received the job since is acknowledging a delivery of its own. */
         if (history_event_is_ack(history, event) &&
-            event_find_first(redelivery->prev + 1, event, delivery_to_client) == NULL)
+            log_find_first(redelivery->prev + 1, event, delivery_to_client) == NULL)
             return event;
     }
     return NULL;
 }
 
 /* Returns the first acknowledgment in [begin, end) that a node executed, or NULL. */
-static const struct event *find_executed_ack(const struct job_history *history, const struct event *begin,
-                                             const struct event *end)
+static const struct log_event *find_executed_ack(const struct job_history *history,
+                                                 const struct log_event *begin, const struct log_event *end)
 {
-    for (const struct event *event = begin; event < end; event++) {
+    for (const struct log_event *event = begin; event < end; event++) {
         if (history_event_is_ack(history, event) && history_request_was_executed(history, event))
             return event;
     }
@@ -35,9 +36,10 @@ static const struct event *find_executed_ack(const struct job_history *history, 
 /* Returns true if the worker sent its acknowledgment in time to prevent the redelivery. */
 static bool is_ack_timely(const struct job_history *history, const struct redelivery *redelivery)
 {
-    const struct event *ack = redelivery->ack;
-    const struct event *start = redelivery->working != NULL ? redelivery->working : redelivery->prev;
-    const struct event *deadline = redelivery->was_queued_twice ? redelivery->cur : redelivery->first_requeue;
+    const struct log_event *ack = redelivery->ack;
+    const struct log_event *start = redelivery->working != NULL ? redelivery->working : redelivery->prev;
+    const struct log_event *deadline =
+        redelivery->was_queued_twice ? redelivery->cur : redelivery->first_requeue;
 
     /* A node that is frozen or down requeues the job late, so preceding the requeue is not enough. */
     return ack != NULL && ack < deadline && ack->at_us - start->at_us < history_get_retry_us(history);
@@ -46,13 +48,13 @@ static bool is_ack_timely(const struct job_history *history, const struct redeli
 /* ---- Faults ---- */
 
 /* Returns the GETJOB behind the earlier delivery if a fault kept it waiting for the queued job, or NULL. */
-static const struct event *find_blocked_getjob(const struct job_history *history,
-                                               const struct redelivery *redelivery)
+static const struct log_event *find_blocked_getjob(const struct job_history *history,
+                                                   const struct redelivery *redelivery)
 {
-    const struct event *prev = redelivery->prev;
-    const struct event *enqueue = event_find_first(history->events, prev, FILTER(EVENT_JOB, "queued"));
-    const struct event *getjob =
-        event_find_last(history->events, prev, FILTER(EVENT_REQUEST, "GETJOB", .from = prev->from));
+    const struct log_event *prev = redelivery->prev;
+    const struct log_event *enqueue = log_find_first(history->events, prev, FILTER(EVENT_JOB, "queued"));
+    const struct log_event *getjob =
+        log_find_last(history->events, prev, FILTER(EVENT_REQUEST, "GETJOB", .from = prev->from));
 
     /* The fault is to blame only if the worker was already waiting well before the requeue. */
     if (getjob == NULL || redelivery->requeue->at_us - getjob->at_us <= history_get_tolerance_us(history))
@@ -63,10 +65,10 @@ static const struct event *find_blocked_getjob(const struct job_history *history
 }
 
 /* Returns true if a fault touched the job, or any node had an outage, in [begin, end). */
-static bool was_disturbed(const struct job_history *history, const struct event *begin,
-                          const struct event *end)
+static bool was_disturbed(const struct job_history *history, const struct log_event *begin,
+                          const struct log_event *end)
 {
-    for (const struct event *event = begin; event < end; event++) {
+    for (const struct log_event *event = begin; event < end; event++) {
         if (event->kind == EVENT_NODE || event->kind == EVENT_UNREAD || event->kind == EVENT_HIT)
             return true;
         if (event->kind == EVENT_LOST || event->kind == EVENT_HELD)
@@ -76,24 +78,24 @@ static bool was_disturbed(const struct job_history *history, const struct event 
 }
 
 /* Returns the outage of the worker's node if that is what kept the worker from acknowledging, or NULL. */
-static const struct event *find_decisive_outage(const struct job_history *history,
-                                                const struct redelivery *redelivery)
+static const struct log_event *find_decisive_outage(const struct job_history *history,
+                                                    const struct redelivery *redelivery)
 {
-    const struct event *prev = redelivery->prev;
-    const struct event *requeue = redelivery->first_requeue;
+    const struct log_event *prev = redelivery->prev;
+    const struct log_event *requeue = redelivery->first_requeue;
 
     /* A crash closes the worker's connection, but a freeze matters only while it lasts. */
-    const struct event *down =
-        event_find_first(prev, requeue, FILTER(EVENT_NODE, "down", .node = prev->node));
-    const struct event *outage = down != NULL ? down : history_find_outage(history, prev->node, requeue);
+    const struct log_event *down =
+        log_find_first(prev, requeue, FILTER(EVENT_NODE, "down", .node = prev->node));
+    const struct log_event *outage = down != NULL ? down : history_find_outage(history, prev->node, requeue);
 
     /* A worker that did acknowledge the job in the end was not stopped by an outage. */
     if (outage == NULL || redelivery->ack != NULL)
         return NULL;
 
     /* A link fault might have blocked the acknowledgment anyway. */
-    for (const struct event *event = prev; event < requeue; event++) {
-        if (event->message != 0 && event_is_caused_by_fault(event))
+    for (const struct log_event *event = prev; event < requeue; event++) {
+        if (event->message != 0 && log_event_is_caused_by_fault(event))
             return NULL;
     }
 
@@ -108,7 +110,7 @@ static bool is_replica_untracked(const struct job_history *history, const struct
 {
     if (is_same_node(redelivery->prev, redelivery->requeue))
         return false;
-    return event_find_first(history->events, redelivery->requeue, FILTER(EVENT_SENT, "REPLJOB")) == NULL;
+    return log_find_first(history->events, redelivery->requeue, FILTER(EVENT_SENT, "REPLJOB")) == NULL;
 }
 
 /* ---- Choosing the cause ---- */
@@ -118,14 +120,14 @@ static const struct duplicate_diagnosis unexplained = {.cause = CAUSE_UNEXPLAINE
 /* Finds the worker's requests and the timer expiries for `redelivery`, given its deliveries and requeue. */
 static void collect_retry_events(const struct job_history *history, struct redelivery *redelivery)
 {
-    const struct event *prev = redelivery->prev;
-    const struct event *requeue = redelivery->requeue;
-    const struct event_filter retry = FILTER(EVENT_JOB, "queued", .by = "RETRY", .node = requeue->node);
-    const struct event *working = event_find_last(prev, requeue, FILTER(EVENT_REQUEST, "WORKING"));
+    const struct log_event *prev = redelivery->prev;
+    const struct log_event *requeue = redelivery->requeue;
+    const struct log_filter retry = FILTER(EVENT_JOB, "queued", .by = "RETRY", .node = requeue->node);
+    const struct log_event *working = log_find_last(prev, requeue, FILTER(EVENT_REQUEST, "WORKING"));
 
     /* WORKING takes the job out of the queue, so any requeue before it is irrelevant. */
-    const struct event *since = working != NULL ? working : prev;
-    const struct event *earlier_requeue = event_find_first(since, requeue, retry);
+    const struct log_event *since = working != NULL ? working : prev;
+    const struct log_event *earlier_requeue = log_find_first(since, requeue, retry);
 
     redelivery->was_queued_twice = requeue < prev;
     redelivery->reply_deadline = redelivery->was_queued_twice ? redelivery->cur : requeue;
@@ -138,11 +140,11 @@ static void collect_retry_events(const struct job_history *history, struct redel
 static struct duplicate_diagnosis diagnose_timely_ack(const struct job_history *history,
                                                       const struct redelivery *redelivery)
 {
-    const struct event *deadline = redelivery->was_queued_twice ? redelivery->cur : redelivery->requeue;
-    const struct event *executed = find_executed_ack(history, redelivery->prev, deadline);
+    const struct log_event *deadline = redelivery->was_queued_twice ? redelivery->cur : redelivery->requeue;
+    const struct log_event *executed = find_executed_ack(history, redelivery->prev, deadline);
 
     if (redelivery->was_queued_twice) {
-        const struct event *getjob = find_blocked_getjob(history, redelivery);
+        const struct log_event *getjob = find_blocked_getjob(history, redelivery);
 
         if (getjob != NULL)
             return (struct duplicate_diagnosis){CAUSE_TRANSFER_BLOCKED, getjob, true};
@@ -156,7 +158,7 @@ static struct duplicate_diagnosis diagnose_timely_ack(const struct job_history *
 
     /* The request was read late and then ran into a fault as well. */
     if (redelivery->ack->kind == EVENT_UNREAD &&
-        event_find_first(redelivery->ack, deadline, FILTER(EVENT_HIT, .from = redelivery->ack->from)) != NULL)
+        log_find_first(redelivery->ack, deadline, FILTER(EVENT_HIT, .from = redelivery->ack->from)) != NULL)
         return unexplained;
 
     return (struct duplicate_diagnosis){CAUSE_ACK_NOT_EXECUTED, redelivery->ack,
@@ -167,8 +169,8 @@ static struct duplicate_diagnosis diagnose_timely_ack(const struct job_history *
 static struct duplicate_diagnosis diagnose_retry(const struct job_history *history,
                                                  const struct redelivery *redelivery)
 {
-    const struct event *prev = redelivery->prev;
-    const struct event *outage;
+    const struct log_event *prev = redelivery->prev;
+    const struct log_event *outage;
 
     if (is_ack_timely(history, redelivery))
         return diagnose_timely_ack(history, redelivery);
@@ -190,21 +192,21 @@ static struct duplicate_diagnosis diagnose_retry(const struct job_history *histo
 }
 
 /* Returns true if a client's command caused the enqueue, as opposed to a timer or another node. */
-static bool is_requeued_by_client(const struct event *enqueue)
+static bool is_requeued_by_client(const struct log_event *enqueue)
 {
     return enqueue->from[0] != '\0' && is_one_of(enqueue->by, "NACK ENQUEUE");
 }
 
-struct duplicate_diagnosis duplicate_diagnose(const struct job_history *history, const struct event *prev,
-                                              const struct event *cur, struct redelivery *redelivery)
+struct duplicate_diagnosis duplicate_diagnose(const struct job_history *history, const struct log_event *prev,
+                                              const struct log_event *cur, struct redelivery *redelivery)
 {
     const struct duplicate_diagnosis unknown = {.cause = CAUSE_UNKNOWN};
-    const struct event *prev_enqueue = history_find_original_enqueue(history, prev);
-    const struct event *cur_enqueue = history_find_original_enqueue(history, cur);
+    const struct log_event *prev_enqueue = history_find_original_enqueue(history, prev);
+    const struct log_event *cur_enqueue = history_find_original_enqueue(history, cur);
 
     /* If two nodes had the job queued, the one that queued it last may have delivered it first. */
     bool is_reversed = prev_enqueue != NULL && cur_enqueue != NULL && cur_enqueue < prev_enqueue;
-    const struct event *requeue = is_reversed ? prev_enqueue : cur_enqueue;
+    const struct log_event *requeue = is_reversed ? prev_enqueue : cur_enqueue;
 
     *redelivery = (struct redelivery){.prev = prev, .cur = cur, .requeue = requeue};
 

@@ -9,21 +9,21 @@
 /* The events around two consecutive deliveries. The fields after `requeue` are set only if a retry
  * timer is involved. */
 struct redelivery {
-    const struct event *prev;    /* the earlier delivery */
-    const struct event *cur;     /* the later delivery */
-    const struct event *requeue; /* the later of their enqueues; may be NULL for CAUSE_UNKNOWN */
-    bool was_queued_twice;       /* true if `requeue` precedes `prev`, so that both were queued at once */
+    const struct log_event *prev;    /* the earlier delivery */
+    const struct log_event *cur;     /* the later delivery */
+    const struct log_event *requeue; /* the later of their enqueues; may be NULL for CAUSE_UNKNOWN */
+    bool was_queued_twice;           /* true if `requeue` precedes `prev`, so that both were queued at once */
 
     /* The event by which the worker needed the reply to its GETJOB. */
-    const struct event *reply_deadline;
+    const struct log_event *reply_deadline;
 
     /* The first time that the retry timer expired. This precedes `requeue` if the job then left the queue
      * without being delivered. */
-    const struct event *first_requeue;
+    const struct log_event *first_requeue;
 
     /* The worker's requests. Each is NULL if there was none. */
-    const struct event *working; /* the last WORKING that a node read before `requeue` */
-    const struct event *ack;     /* the first acknowledgment of `prev`, whether or not it was executed */
+    const struct log_event *working; /* the last WORKING that a node read before `requeue` */
+    const struct log_event *ack;     /* the first acknowledgment of `prev`, whether or not it was executed */
 };
 
 enum duplicate_cause {
@@ -40,12 +40,12 @@ enum duplicate_cause {
 
 struct duplicate_diagnosis {
     enum duplicate_cause cause;
-    const struct event *culprit; /* the request or outage to blame, if any */
-    bool led_to_requeue;         /* false if the job was requeued before the cause took effect */
+    const struct log_event *culprit; /* the request or outage to blame, if any */
+    bool led_to_requeue;             /* false if the job was requeued before the cause took effect */
 };
 
 /* Returns why the job was delivered at `cur` after its delivery at `prev`, and fills in `redelivery`. */
-struct duplicate_diagnosis duplicate_diagnose(const struct job_history *history, const struct event *prev,
-                                              const struct event *cur, struct redelivery *redelivery);
+struct duplicate_diagnosis duplicate_diagnose(const struct job_history *history, const struct log_event *prev,
+                                              const struct log_event *cur, struct redelivery *redelivery);
 
 #endif

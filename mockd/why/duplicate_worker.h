@@ -7,6 +7,6 @@
 /* Explains CAUSE_SLOW_WORKER by comparing the time that the worker took with the time that it had. `late_ack`
  * is NULL if the worker never acknowledged the job. */
 void explain_slow_worker(const struct job_history *history, const struct redelivery *redelivery,
-                         const struct event *late_ack);
+                         const struct log_event *late_ack);
 
 #endif

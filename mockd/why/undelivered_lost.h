@@ -19,7 +19,7 @@ struct loss {
     enum loss_cause cause;
 
     /* The expiry, or the last state change of the first lost replica; otherwise NULL. */
-    const struct event *replica;
+    const struct log_event *replica;
 };
 
 /* Returns why the job was lost. Call only if no replica has survived. */

@@ -10,6 +10,6 @@
 void explain_stored_job(const struct job_history *history);
 
 /* Explains why a surviving `replica` is not queued: a timer is pending or a message went missing. */
-void explain_unqueued_job(const struct job_history *history, const struct event *replica);
+void explain_unqueued_job(const struct job_history *history, const struct log_event *replica);
 
 #endif

@@ -8,6 +8,7 @@
  * the job was acknowledged or is still being processed. The diagnosis explains why that did not happen. */
 
 /* Explains a redelivery. `prev` and `cur` are the EVENT_JOB events of two consecutive deliveries. */
-void explain_duplicate(const struct job_history *history, const struct event *prev, const struct event *cur);
+void explain_duplicate(const struct job_history *history, const struct log_event *prev,
+                       const struct log_event *cur);
 
 #endif

@@ -128,7 +128,7 @@ TEST(job_event_shows_innermost_cause, struct fixture *f)
 TEST(print_returns_most_recent_events, struct fixture *f)
 {
     struct buffer out = {0};
-    const struct event *events;
+    const struct log_event *events;
     size_t count;
 
     log_event(&f->log, EVENT_NODE, .node = "A", .word = "up");
@@ -192,7 +192,7 @@ TEST(old_events_are_discarded, struct fixture *f)
 {
     enum { LINES = 60000, SIZE = 900 };
     char text[SIZE] = {0};
-    const struct event *events;
+    const struct log_event *events;
     size_t count;
 
     memset(text, 'x', SIZE - 1);

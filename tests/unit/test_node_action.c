@@ -11,10 +11,10 @@ static void ignore_event(void *ctx, const char *line)
 }
 
 /* Returns the most recent change of a node's state. */
-static const struct event *get_last_node_event(const struct mockd *cluster)
+static const struct log_event *get_last_node_event(const struct mockd *cluster)
 {
     size_t count;
-    const struct event *events = log_events(&cluster->log, &count);
+    const struct log_event *events = log_events(&cluster->log, &count);
 
     while (count > 0 && events[count - 1].kind != EVENT_NODE)
         count--;
