@@ -108,7 +108,7 @@ TEST(reports_seed_only_for_reproducible_runs, struct daemon_fixture *f)
     for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
         daemon_spawn(f, cases[i].args);
         read_until(f->out, "}\n", ready, sizeof(ready));
-        assert_non_null(strstr(ready, cases[i].seed));
+        assert_contains(ready, cases[i].seed);
         assert_clean_shutdown(f, SIGTERM);
     }
 }
@@ -157,7 +157,7 @@ TEST(all_ports_listen_on_ipv6, struct daemon_fixture *f)
     assert_roundtrip(client, "PING", "+PONG\r\n");
     send_text(client, "CLIENT LIST\r\n");
     read_until(client, "cmd=client\n", list, sizeof(list));
-    assert_non_null(strstr(list, "addr=[::1]:"));
+    assert_contains(list, "addr=[::1]:");
 
     assert_roundtrip(connect_v6_port(f, f->control), "stop B", "+OK\r\n");
     assert_eof(client);
@@ -189,7 +189,7 @@ TEST(listens_only_on_bound_addresses, struct daemon_fixture *f)
     read_until(f->out, "\n", ready, sizeof(ready));
     parse_ports(f, ready);
 
-    assert_non_null(strstr(ready, "\"host\": \"::1\""));
+    assert_contains(ready, "\"host\": \"::1\"");
     assert_refused(f->ports[0]);
     assert_roundtrip(connect_v6_port(f, f->ports[0]), "PING", "+PONG\r\n");
     assert_clean_shutdown(f, SIGTERM);
@@ -324,7 +324,7 @@ TEST(daemonize_reports_startup_error, struct daemon_fixture *f)
     daemon_spawn(f, (const char *const[]){"--port", "0", "--daemonize", "--log", path, NULL});
 
     assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 1);
-    assert_non_null(strstr(err, path));
+    assert_contains(err, path);
 }
 
 /* Forks an intermediate process that starts the daemon. Returns the PID of the intermediate process. */

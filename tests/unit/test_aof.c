@@ -242,7 +242,7 @@ TEST(deleted_jobs_keep_aof_size_bounded, struct fixture *f)
 TEST(invalid_config_file_prevents_startup, struct fixture *f)
 {
     restart_with_config(f, "timeout 5\nfrob 1\n");
-    assert_non_null(strstr(f->cluster->processes[0].error, "configuration file"));
+    assert_contains(f->cluster->processes[0].error, "configuration file");
 }
 
 /* Node B writes to its AOF when it receives an asynchronous replica, and again when the replica expires. */

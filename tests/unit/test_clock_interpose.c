@@ -296,7 +296,7 @@ static void wait_in_callback(evutil_socket_t fd, short what, void *ctx)
     struct mockd_outcome outcome;
 
     assert_int_equal(mockd_server_step(f->server, "wait 10s", &outcome), MOCKD_INVALID);
-    assert_non_null(strstr(outcome.message, "blocking step"));
+    assert_contains(outcome.message, "blocking step");
     assert_int_equal(mockd_server_run(f->server, SECOND, NULL, NULL), MOCKD_INVALID);
     step(f, "crash B");
     f->replies++;
@@ -337,8 +337,8 @@ TEST_NO_FIXTURE(same_seed_produces_same_event_log)
     run_with_faults(&second, 1);
     run_with_faults(&other, 2);
 
-    assert_non_null(strstr(first.log, "$B.port"));
-    assert_non_null(strstr(first.log, "A down"));
+    assert_contains(first.log, "$B.port");
+    assert_contains(first.log, "A down");
     assert_string_equal(first.log, second.log);
     assert_string_not_equal(first.log, other.log);
     assert_int_not_equal(first.random, other.random);
@@ -502,9 +502,9 @@ TEST(report_diagnoses_redelivery, struct fixture *f)
     step(f, "wait 10s");
     report = mockd_server_report(f->server);
 
-    assert_non_null(strstr(report, "A crashed before A.1"));
-    assert_non_null(strstr(report, "A.1> ADDJOB mail hello"));
-    assert_non_null(strstr(report, " acked by SETACK "));
+    assert_contains(report, "A crashed before A.1");
+    assert_contains(report, "A.1> ADDJOB mail hello");
+    assert_contains(report, " acked by SETACK ");
     free(report);
 }
 
@@ -522,8 +522,8 @@ TEST(report_works_with_default_options)
     assert_int_equal(mockd_server_step(server, "crash A", NULL), 0);
     assert_int_equal(mockd_server_step(server, "wait 2s", NULL), 0);
     report = mockd_server_report(server);
-    assert_non_null(strstr(report, "\ncrash A\n"));
-    assert_non_null(strstr(report, "1700000000.000000 A down\n"));
+    assert_contains(report, "\ncrash A\n");
+    assert_contains(report, "1700000000.000000 A down\n");
     free(report);
     mockd_server_free(server);
     event_base_free(base);

@@ -74,7 +74,7 @@ TEST_NO_FIXTURE(error_reports_index_of_invalid_argument)
 
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         assert_null(cluster_from_line(lines[i].line, &outcome));
-        assert_non_null(strstr(outcome.message, lines[i].error));
+        assert_contains(outcome.message, lines[i].error);
         assert_int_equal(outcome.word, lines[i].word);
     }
 }

@@ -62,7 +62,7 @@ TEST(info_reports_process_id, struct fixture *f)
 {
     f->cluster = cluster_new(&(struct cluster_options){.pid = 4711});
     f->conn = mockd_connect(f->cluster, "A");
-    assert_non_null(strstr(run_command(f, "INFO server"), "\nprocess_id:4711\r\n"));
+    assert_contains(run_command(f, "INFO server"), "\nprocess_id:4711\r\n");
 }
 
 /* Replaces all jobs with a single job that brings the node's memory usage to exactly `bytes`. */
@@ -111,7 +111,7 @@ TEST(info_memory_uses_largest_unit, struct fixture *f)
                  "used_memory_peak:%lld\r\nused_memory_peak_human:%s\r\n",
                  (long long)rows[i].bytes, rows[i].human, (long long)rows[i].bytes, (long long)rows[i].bytes,
                  rows[i].human);
-        assert_non_null(strstr(run_command(f, "INFO memory"), expected));
+        assert_contains(run_command(f, "INFO memory"), expected);
     }
 }
 

@@ -101,7 +101,7 @@ static void open_and_send(struct fixture *f)
 static void assert_disconnected(struct fixture *f, enum conn_state state, const char *keyword)
 {
     assert_int_equal(f->conn.state, state);
-    assert_non_null(strstr(conn_state_text(&f->conn), keyword));
+    assert_contains(conn_state_text(&f->conn), keyword);
     assert_true(conn_is_done(&f->conn));
     assert_true(conn_is_readable(&f->conn));
     assert_int_equal(f->open, 0);
@@ -214,7 +214,7 @@ TEST(reset_and_refused_connections_have_distinct_states, struct fixture *f)
     open_and_send(f);
     assert_disconnected(f, CONN_REFUSED, "refused");
     conn_close(&f->conn);
-    assert_non_null(strstr(conn_state_text(&f->conn), "not open"));
+    assert_contains(conn_state_text(&f->conn), "not open");
 }
 
 TEST(reset_discards_unsent_data, struct fixture *f)

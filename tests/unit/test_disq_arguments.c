@@ -182,7 +182,7 @@ TEST(error_text_identifies_invalid_argument, struct client_fixture *f)
 
 #define REJECTS(call, text)                                                                                  \
     assert_true((call) < 0);                                                                                 \
-    assert_non_null(strstr(disq_error_text(client), text))
+    assert_contains(disq_error_text(client), text)
 #define ADDJOB(...) disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){__VA_ARGS__}, NULL)
 #define GETJOB(...) disq_getjob(client, "q", &(struct disq_getjob_options){__VA_ARGS__}, NULL)
 #define ACKJOB(...) disq_ackjob(client, (const char *const[]){ID, __VA_ARGS__}, 2, NULL)

@@ -442,7 +442,7 @@ TEST(error_replies_map_to_error_codes, struct client_fixture *f)
         assert_int_equal(addjob(client), cases[i].rc);
         assert_memory_equal(disq_error_text(client), cases[i].reply + 1, strlen(cases[i].reply) - 3);
     }
-    assert_null(strstr(f->events, "disconnected"));
+    assert_not_contains(f->events, "disconnected");
 }
 
 TEST(long_error_text_is_truncated, struct client_fixture *f)

@@ -80,7 +80,7 @@ static void run_and_report(struct fixture *f, const char *content)
     report_end(&report, 0);
     fclose(report.out);
     fclose(report.log);
-    assert_null(strstr(text, "to see what the cluster did")); /* the HTML report replaces this hint */
+    assert_not_contains(text, "to see what the cluster did"); /* the HTML report replaces this hint */
     free(text);
 }
 
@@ -118,8 +118,8 @@ TEST(markup_is_escaped_in_all_fields, struct fixture *f)
     /* The only tags are those of two script elements, one for the result and one for the end marker. */
     assert_int_equal(count_occurrences(f, "<"), 4);
     assert_int_equal(count_occurrences(f, "</script>\n"), 2);
-    assert_non_null(strstr(content, "\"path\": \"\\u003c/script>\\u003cb>.scn\""));
-    assert_non_null(strstr(content, "\"why\": \"\\u003c!--\\u003cscript>\""));
+    assert_contains(content, "\"path\": \"\\u003c/script>\\u003cb>.scn\"");
+    assert_contains(content, "\"why\": \"\\u003c!--\\u003cscript>\"");
 }
 
 static void assert_has(const struct fixture *f, const char *member)
@@ -162,8 +162,8 @@ TEST(quotes_and_control_characters_are_escaped, struct fixture *f)
 {
     add_failure(f, "a.scn", "# T\ncluster 1\n", "a \"b\" \\ \n\t\r\x01 \xff \xe2\x80\xa8");
 
-    assert_non_null(strstr(
-        finish_report(f), "\"why\": \"a \\\"b\\\" \\\\ \\u000a\\u0009\\\\x0d\\\\x01 \\\\xff \xe2\x80\xa8\""));
+    assert_contains(finish_report(f),
+                    "\"why\": \"a \\\"b\\\" \\\\ \\u000a\\u0009\\\\x0d\\\\x01 \\\\xff \xe2\x80\xa8\"");
 }
 
 TEST(unwritable_path_returns_error, struct fixture *f)

@@ -272,8 +272,8 @@ static void blocked_client_times_out_with_diagnosis(void **state)
     capture_stderr(wait_for_lost_job, lab, text, sizeof(text));
     mockd_lab_free(lab);
     assert_int_equal(count, 1);
-    assert_non_null(strstr(text, "100 s"));
-    assert_non_null(strstr(text, "wait_budget_us"));
+    assert_contains(text, "100 s");
+    assert_contains(text, "wait_budget_us");
     diagnosis = strstr(text, "mockd-lab: why lost D-");
     assert_non_null(diagnosis);
     assert_string_equal(strchr(diagnosis, '\n'), "\n");
@@ -451,7 +451,7 @@ static void endless_polling_aborts_with_message(void **state)
     char text[1000];
 
     capture_stderr(assert_polling_aborts, *state, text, sizeof(text));
-    assert_non_null(strstr(text, "wait_budget_us"));
+    assert_contains(text, "wait_budget_us");
 }
 
 static void assert_lab_free_fails(void *lab)
@@ -467,7 +467,7 @@ static void unused_fault_is_reported(void **state)
     assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB queue=mial : close", NULL), 0);
     assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB optional : close", NULL), 0);
     capture_stderr(assert_lab_free_fails, lab, text, sizeof(text));
-    assert_non_null(strstr(text, "queue=mial"));
+    assert_contains(text, "queue=mial");
 }
 
 static void run_misspelled_steps(void *ctx)
@@ -486,8 +486,8 @@ static void misspelled_step_prints_suggestion(void **state)
     char text[1000];
 
     capture_stderr(run_misspelled_steps, *state, text, sizeof(text));
-    assert_non_null(strstr(text, "mean crash?"));
-    assert_non_null(strstr(text, "mean thaw?"));
+    assert_contains(text, "mean crash?");
+    assert_contains(text, "mean thaw?");
 }
 
 #define MEMORY_TEST(name)   cmocka_unit_test_setup_teardown(name, setup, teardown)

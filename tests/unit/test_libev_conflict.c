@@ -16,7 +16,7 @@ TEST_NO_FIXTURE(libev_conflict_error_suggests_link_order)
     char error[300] = "";
 
     assert_null(mockd_serve(NULL, error, sizeof(error)));
-    assert_non_null(strstr(error, "-levent_core -lev"));
+    assert_contains(error, "-levent_core -lev");
 }
 
 RUN_TESTS

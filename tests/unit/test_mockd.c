@@ -59,7 +59,7 @@ TEST_NO_FIXTURE(mockd_new_rejects_invalid_options)
 
         assert_null(mockd_new(&bad[i]));
         assert_int_equal(mockd_options_check(&bad[i], error, sizeof(error)), MOCKD_INVALID);
-        assert_non_null(strstr(error, bad[i].base_port != 0 ? "ports" : "nodes"));
+        assert_contains(error, bad[i].base_port != 0 ? "ports" : "nodes");
     }
 }
 

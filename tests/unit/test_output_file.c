@@ -131,7 +131,7 @@ TEST(read_only_file_is_preserved, struct fixture *f)
 {
     write_file(f->path, bytes_of(OLDER));
     assert_int_equal(chmod(f->path, 0444), 0);
-    assert_non_null(strstr(write_output(f->path, &report, NEWER), "read-only"));
+    assert_contains(write_output(f->path, &report, NEWER), "read-only");
     assert_content(f->path, bytes_of(OLDER));
 }
 
@@ -149,7 +149,7 @@ TEST(write_errors_are_reported, struct fixture *f)
     assert_null(output_open(&output, "/dev/full", &output_event_log));
     setvbuf(output.file, NULL, _IONBF, 0);
     fputs(LOG, output.file);
-    assert_non_null(strstr(output_close(&output), "incomplete"));
+    assert_contains(output_close(&output), "incomplete");
 }
 
 TEST(output_appends_to_existing_file_by_default, struct fixture *f)

@@ -146,9 +146,9 @@ TEST(trial_filter_rejects_unknown_name, struct fixture *f)
     assert_true(plan_validate_filter(&f->plan, &error));
     f->plan.only = "ADDJOB,ACKJOB";
     assert_false(plan_validate_filter(&f->plan, &error));
-    assert_non_null(strstr(error.data, "'ACKJOB'"));
-    assert_non_null(strstr(error.data, " ADDJOB GETJOB"));
-    assert_null(strstr(error.data, "GETJOB "));
+    assert_contains(error.data, "'ACKJOB'");
+    assert_contains(error.data, " ADDJOB GETJOB");
+    assert_not_contains(error.data, "GETJOB ");
     buffer_fini(&error);
 }
 

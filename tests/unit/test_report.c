@@ -82,11 +82,11 @@ TEST(shows_variables_used_in_expected_reply, struct fixture *f)
 {
     run_and_report(f, "x.scn", "# T\ncluster 1\nA> PING abc\n  $y\nA> PING other\n  $z\nA> PING no\n  $y\n");
 
-    assert_non_null(strstr(output(f), "\n    $y is \"abc\"\n"));
-    assert_null(strstr(output(f), "$z is"));
+    assert_contains(output(f), "\n    $y is \"abc\"\n");
+    assert_not_contains(output(f), "$z is");
 
     run_and_report(f, "x.scn", "# T\ncluster 1\nfault A on HELLO : reply [1, 2]\nA> HELLO\n  [$new, 1]\n");
-    assert_null(strstr(output(f), "$new is")); /* not bound, because the overall match failed */
+    assert_not_contains(output(f), "$new is"); /* not bound, because the overall match failed */
 }
 
 /* Asserts that the report describes the mismatch between the reply and `expected` as `difference`. */
@@ -168,11 +168,11 @@ TEST(last_events_omit_routine_bus_messages, struct fixture *f)
     buffer_printf(&text, "# T\ncluster 2\n%s", blocking_steps);
     run_and_report(f, "x.scn", text.data);
     assert_contains(output(f), "A.w > \"GETJOB\"");
-    assert_null(strstr(f->text, "->"));
+    assert_not_contains(f->text, "->");
 
     run_and_report(f, "x.scn", "# T\ncluster 3\ncrash C\nwait 40s\nA> PING\n  +PING\n");
     assert_contains(output(f), "  A node C fail\n");
-    assert_null(strstr(f->text, " FAIL "));
+    assert_not_contains(f->text, " FAIL ");
 
     /* NEEDJOBS messages are listed if a fault affects them. */
     text.size = 0;
@@ -270,7 +270,7 @@ TEST(steps_option_prints_diagnoses_on_success, struct fixture *f)
 
     diagnosis = strstr(output(f), "z.scn  T");
     assert_non_null(diagnosis = strstr(diagnosis, DIAGNOSIS));
-    assert_null(strstr(diagnosis + strlen(DIAGNOSIS), "was delivered twice"));
+    assert_not_contains(diagnosis + strlen(DIAGNOSIS), "was delivered twice");
 #undef REDELIVERY
 #undef DIAGNOSIS
 }

@@ -230,7 +230,7 @@ TEST_NO_FIXTURE(rejects_invalid_options)
         end_capture(&capture, text, sizeof(text));
         assert_false(parsed);
         assert_memory_equal(text, "mockd: ", 7);
-        assert_non_null(strstr(text, rows[i].expected));
+        assert_contains(text, rows[i].expected);
     }
 }
 

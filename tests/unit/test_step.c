@@ -460,7 +460,7 @@ TEST_NO_FIXTURE(first_unfinished_step_is_reported)
         else
             assert_string_equal(unfinished, rows[i].unfinished);
         if (rows[i].message != NULL)
-            assert_non_null(strstr(reason, rows[i].message));
+            assert_contains(reason, rows[i].message);
         mockd_free(cluster);
     }
 }
@@ -472,7 +472,7 @@ TEST(settle_timeout_reports_pending_work)
     assert_int_equal(mockd_step(*state, "produce A queue=q count=2 every=3s", &outcome), 0);
 
     assert_int_equal(mockd_step(*state, "settle within 1s", &outcome), MOCKD_FAILED);
-    assert_non_null(strstr(outcome.message, "produce A queue=q count=2 every=3s"));
+    assert_contains(outcome.message, "produce A queue=q count=2 every=3s");
     assert_string_equal(outcome.actual, "still running");
 
     assert_int_equal(mockd_step(*state, "settle within 5s", &outcome), MOCKD_FAILED);

@@ -139,7 +139,7 @@ TEST(only_first_ten_failures_show_details, struct fixture *f)
         add_trial(f, "closed", commands[i], 1, TRIAL_FAILED, commands[i]);
     last = strstr(write_report(f), "failed in 1 run: K\n    closed at K 1\n");
     assert_non_null(last);
-    assert_null(strstr(last, "--fault"));
+    assert_not_contains(last, "--fault");
     assert_output(f, "--fault 'fault any on J : close'");
     assert_output(f, "Only the first 10 failures are shown in detail");
 }

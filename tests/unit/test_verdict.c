@@ -112,7 +112,7 @@ TEST(transcript_starts_shortly_before_fault, struct fixture *f)
                         "B.1> QLEN q\n  0\nC.1> ADDJOB q b\n  no reply\nwait 2s of cluster time\n"
                         "A.1<\n  closed\n");
     assert_true(bytes_has_prefix(bytes_of(format_transcript(f, input, NULL)), HEAD "A.1> HELLO\n"));
-    assert_non_null(strstr(f->text.data, "wait 20ms"));
+    assert_contains(f->text.data, "wait 20ms");
 }
 
 /* A reply to client A.10 must not be mistaken for a reply to A.1. */
@@ -137,9 +137,9 @@ TEST(long_transcript_keeps_resent_request, struct fixture *f)
     for (int i = 0; i < 6; i++)
         buffer_printf(&input, "A.1> QLEN q%d\n  0\n", i);
     buffer_add_text(&input, "A.1> ADDJOB q a\n  $job\nwait 1s\n");
-    assert_non_null(strstr(format_transcript(f, input.data, STEP),
-                           "A.1> QLEN q4\n  0\n... 2 more lines\nA.1> ADDJOB q a\n"
-                           "  $job\n... 1 more line\n"));
+    assert_contains(format_transcript(f, input.data, STEP),
+                    "A.1> QLEN q4\n  0\n... 2 more lines\nA.1> ADDJOB q a\n"
+                    "  $job\n... 1 more line\n");
     buffer_fini(&input);
 }
 

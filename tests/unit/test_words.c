@@ -70,7 +70,7 @@ static void assert_words(struct fixture *f, const char *line, size_t count, cons
 static void assert_error(struct fixture *f, const char *line, int column, const char *text)
 {
     assert_false(split(f, line));
-    assert_non_null(strstr(f->cursor.error, text));
+    assert_contains(f->cursor.error, text);
     assert_int_equal(f->cursor.error_at - line + 1, column);
 }
 
@@ -276,8 +276,8 @@ TEST(number_must_be_within_range, struct fixture *f)
     f->cursor.error_at = NULL;
     assert_false(cursor_parse_bounded_integer(&f->cursor, bytes_of("4"), "count", -2, 3, &number));
     assert_false(cursor_parse_bounded_integer(&f->cursor, bytes_of("5"), "other", -2, 3, &number));
-    assert_non_null(strstr(f->cursor.error, "count")); /* only the first error is kept */
-    assert_non_null(strstr(strstr(f->cursor.error, "-2 to 3"), "\"4\""));
+    assert_contains(f->cursor.error, "count"); /* only the first error is kept */
+    assert_contains(strstr(f->cursor.error, "-2 to 3"), "\"4\"");
 }
 
 TEST(client_name_starts_with_lowercase_letter)
