@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* This file replaces the hiredis command formatter, which allocates a new string for every command. */
 #include "client/base/writer.h"
-#include "client/base/reply.h"
+#include "client/base/memory.h"
 
 #include <assert.h>
 #include <stdlib.h>
