@@ -167,6 +167,7 @@ TEST(error_identifies_offending_token)
         {"settle soon", 1, "soon"},
         {"check", 1, "converged"},
         {"check nothing", 1, "nothing"},
+        {"check crash", 1, "converged, finished, guarantees, why"},
         {"check guarantees lost=many", 2, "lost=many"},
         {"check guarantees lost=5..3", 2, "lost=5..3"},
         {"check guarantees found=1", 2, "found=1"},
