@@ -117,6 +117,11 @@ struct range {
 };
 bool args_parse_range(struct args *args, struct range *range);
 
+static inline bool range_contains(const struct range *range, uint64_t number)
+{
+    return number >= range->min && number <= range->max;
+}
+
 /* Parses a percentage such as "0.5%" into parts per million (see PROBABILITY_ONE). */
 bool args_parse_probability(struct args *args, uint32_t *probability);
 
