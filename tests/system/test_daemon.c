@@ -22,7 +22,7 @@ TEST(nodes_meet_on_any_bound_address, struct daemon_fixture *f)
     static const char *const binds[] = {"127.0.0.1,127.0.0.2", "0.0.0.0"};
     char meet[64], reply[1024];
 
-    for (size_t i = 0; i < ARRAY_LEN(binds); i++) {
+    FOR_EACH_ROW (i, binds) {
         int client;
 
         START(f, "--nodes", "2", "--port", "0", "--joined", "no", "--control", "0", "--bind", binds[i]);
@@ -105,7 +105,7 @@ TEST(reports_seed_only_for_reproducible_runs, struct daemon_fixture *f)
     };
     char ready[256];
 
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+    FOR_EACH_ROW (i, cases) {
         daemon_spawn(f, cases[i].args);
         read_until(f->out, "}\n", ready, sizeof(ready));
         assert_contains(ready, cases[i].seed);

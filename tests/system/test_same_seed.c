@@ -387,5 +387,5 @@ int main(int argc, char **argv)
             test_list[test_count++] = (struct CMUnitTest){.name = programs[i].name,
                                                           .test_func = runs_are_identical,
                                                           .initial_state = (void *)&programs[i]};
-    return cmocka_run_group_tests(test_list, NULL, NULL);
+    return run_test_list(test_list, test_count);
 }

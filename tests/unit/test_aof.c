@@ -126,7 +126,7 @@ TEST(rejects_invalid_aof_without_modifying_it, struct fixture *f)
         "-ERR",
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+    FOR_EACH_ROW (i, files) {
         disk_replace_file(&f->disk, DISK_JOBS, bytes_of(files[i]));
         restart_with_config(f, "appendonly yes\n");
         assert_non_null(f->cluster->processes[0].error);
@@ -147,7 +147,7 @@ TEST(rejects_job_with_corrupt_length, struct fixture *f)
     assert_memory_equal(file.data, head, strlen(head));
     copy = xmemdup(file.data, file.size);
     file.data = copy;
-    for (size_t i = 0; i < ARRAY_LEN(offsets); i++) {
+    FOR_EACH_ROW (i, offsets) {
         for (int change = -1; change <= 1; change += 2) {
             char *at = copy + strlen(head) + offsets[i];
 

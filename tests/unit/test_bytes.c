@@ -20,7 +20,7 @@ TEST_NO_FIXTURE(parses_integers_like_strtoll)
         {"-9223372036854775808", INT64_MIN},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         int64_t value = 99;
 
         assert_true(bytes_to_integer(bytes_of(rows[i].text), &value));
@@ -34,7 +34,7 @@ TEST_NO_FIXTURE(rejects_invalid_integers)
                                         "\t1", "1\n"};
     int64_t value;
 
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+    FOR_EACH_ROW (i, texts)
         assert_false(bytes_to_integer(bytes_of(texts[i]), &value));
     assert_false(bytes_to_integer((struct bytes){"1 \0", 3}, &value));
 }
@@ -79,7 +79,7 @@ TEST_NO_FIXTURE(words_differing_by_one_typo_are_similar)
         {"a_job", "b_job", false},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         assert_int_equal(bytes_differ_by_typo(bytes_of(rows[i].a), bytes_of(rows[i].b)), rows[i].are_similar);
         assert_int_equal(bytes_differ_by_typo(bytes_of(rows[i].b), bytes_of(rows[i].a)), rows[i].are_similar);
     }
@@ -187,7 +187,7 @@ TEST_NO_FIXTURE(wraps_text_at_width_limit)
                 {"1 2\n3 4", ">1 2\n  3 4"},    {"\xc3\xa4\xc3\xb6 456", ">\xc3\xa4\xc3\xb6 456"},
                 {"12\n 34", ">12\n  34"}};
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct buffer text = {0};
 
         buffer_add_text(&text, "before\n>");
@@ -214,7 +214,7 @@ TEST_NO_FIXTURE(duration_prints_largest_exact_unit)
                 {90000000000, "25h"},
                 {3153600000000000, "36500d"}};
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct buffer text = {0};
         int64_t us = -1;
 
@@ -230,7 +230,7 @@ TEST_NO_FIXTURE(rejects_invalid_durations)
     static const char *const texts[] = {"", "5", "s", "-5s", "1.5s", "5 s", "5S", "99999999999999999999s"};
     int64_t us;
 
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+    FOR_EACH_ROW (i, texts)
         assert_false(duration_parse(bytes_of(texts[i]), &us));
 }
 
@@ -244,7 +244,7 @@ TEST_NO_FIXTURE(maximum_duration_is_36500_days)
                                              {"3153600000000000us", "3153600000000001us"}};
     int64_t us;
 
-    for (size_t i = 0; i < ARRAY_LEN(longest); i++) {
+    FOR_EACH_ROW (i, longest) {
         assert_true(duration_parse(bytes_of(longest[i][0]), &us) && us == 3153600000000000);
         assert_false(duration_parse(bytes_of(longest[i][1]), &us));
     }

@@ -207,7 +207,7 @@ TEST_NO_FIXTURE(lost_jobs_are_grouped_across_connection_errors)
     } cases[] = {{{"Error: read ECONNRESET", "Error: the connection was closed"}, true},
                  {{"no tea", "no cups"}, false}};
 
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    FOR_EACH_ROW (i, cases) {
         struct trial lost[2] = {{.result = TRIAL_LOST, .request_command = bytes_of("ADDJOB")},
                                 {.result = TRIAL_LOST, .request_command = bytes_of("ADDJOB")}};
 
@@ -269,7 +269,7 @@ TEST_NO_FIXTURE(error_search_skips_stack_traces_and_summaries)
         "    assert tea",
         ""};
 
-    for (size_t i = 0; i < ARRAY_LEN(trailers); i++) {
+    FOR_EACH_ROW (i, trailers) {
         char output[200];
 
         snprintf(output, sizeof(output), "before\nno tea\n%s\n", trailers[i]);
@@ -300,7 +300,7 @@ TEST_NO_FIXTURE(recognizes_connection_errors_in_each_language)
                                          "Broken pipe",
                                          "write: broken pipe"};
 
-    for (size_t i = 0; i < ARRAY_LEN(broken); i++)
+    FOR_EACH_ROW (i, broken)
         assert_true(same_cause(failed_trial("ADDJOB", broken[i], false),
                                failed_trial("GETJOB", "Error: connection lost", false)));
     assert_false(same_cause(failed_trial("ADDJOB", "no tea", false),
@@ -319,7 +319,7 @@ TEST_NO_FIXTURE(exceptions_are_grouped_across_commands)
                  {"NOREPL Timeout at", true},    {"LEAVING node", true},   {"AssertionError: tea", false},
                  {"assert 3 == 4 Error", false}, {"no tea", false},        {"XLEAVING no", false}};
 
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+    FOR_EACH_ROW (i, cases)
         assert_int_equal(same_cause(failed_trial("ADDJOB", cases[i].error, false),
                                     failed_trial("GETJOB", cases[i].error, false)),
                          cases[i].is_same);

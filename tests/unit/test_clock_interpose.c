@@ -193,9 +193,9 @@ TEST(all_clocks_except_cpu_clocks_agree, struct fixture *f)
     time_t second = 0;
 
     assert_int_equal(mockd_server_run(f->server, duration_us, NULL, NULL), 0);
-    for (size_t i = 0; i < sizeof(clocks) / sizeof(clocks[0]); i++)
+    FOR_EACH_ROW (i, clocks)
         assert_int_equal(now_us(clocks[i]), at_us);
-    for (size_t i = 0; i < sizeof(cpu_clocks) / sizeof(cpu_clocks[0]); i++)
+    FOR_EACH_ROW (i, cpu_clocks)
         assert_in_range(now_us(cpu_clocks[i]), 0, MOCKD_EPOCH_US / 2);
     assert_int_equal(gettimeofday(&tv, NULL), 0);
     assert_int_equal(tv.tv_sec * SECOND + tv.tv_usec, at_us);

@@ -120,7 +120,7 @@ TEST(cluster_tracks_when_last_fault_ended)
         {"refuse B", "accept B", false},   {"fault A.w : close", "heal", false},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    FOR_EACH_ROW (i, cases) {
         struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .track_jobs = true});
         int64_t now_us;
 

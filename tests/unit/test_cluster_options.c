@@ -72,7 +72,7 @@ TEST_NO_FIXTURE(error_reports_index_of_invalid_argument)
     };
     struct step_outcome outcome;
 
-    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+    FOR_EACH_ROW (i, lines) {
         assert_null(cluster_from_line(lines[i].line, &outcome));
         assert_contains(outcome.message, lines[i].error);
         assert_int_equal(outcome.word, lines[i].word);
@@ -91,7 +91,7 @@ TEST_NO_FIXTURE(zero_selects_default_for_each_option)
         {.nodes = 2, .seed = 3, .link_delay_us = 4, .idle_timeout_us = 5, .base_port = 6},
         {.nodes = 1, .seed = 1, .link_delay_us = 0, .idle_timeout_us = -1, .base_port = 7711}};
 
-    for (size_t i = 0; i < sizeof(given) / sizeof(given[0]); i++) {
+    FOR_EACH_ROW (i, given) {
         struct mockd *cluster = mockd_new(&given[i]);
 
         assert_int_equal(cluster->options.nodes, expected[i].nodes);
@@ -145,7 +145,7 @@ TEST_NO_FIXTURE(each_argument_sets_its_option)
     struct step_outcome outcome;
     char *config, options[100];
 
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct mockd_options o = {.seed = 9,
                                   .clock = MOCKD_CLOCK_AUTO,
                                   .link_delay_us = -7,

@@ -3,6 +3,7 @@
 #include "mockd/cluster/cluster.h"
 #include "mockd/node/node.h"
 #include "mockd/server/host_files.h"
+#include "tests/support/files.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>
@@ -104,7 +105,7 @@ TEST(info_memory_uses_largest_unit, struct fixture *f)
     char expected[200];
 
     start_node(f, "maxmemory 10gb\n");
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         use_memory(f, rows[i].bytes);
         snprintf(expected, sizeof(expected),
                  "# Memory\r\nused_memory:%lld\r\nused_memory_human:%s\r\nused_memory_rss:%lld\r\n"
@@ -117,15 +118,15 @@ TEST(info_memory_uses_largest_unit, struct fixture *f)
 
 TEST(config_save_errors_are_reported, struct fixture *f)
 {
-    char dir[] = "conf.XXXXXX", path[40];
+    char dir[TEMP_DIR_SIZE];
+    char path[64];
 
     start_node(f, "hz 10\n");
     assert_string_equal(run_command(f, "CLUSTER SAVECONFIG"), "+OK\r\n");
-    assert_non_null(mkdtemp(dir));
+    temp_dir_create(dir);
     snprintf(path, sizeof(path), "%s/nodes.conf", dir);
     assert_int_equal(host_file_load(&f->disk, DISK_NODES_CONF, path), 0);
-    assert_int_equal(unlink(path), 0);
-    assert_int_equal(rmdir(dir), 0);
+    temp_dir_remove(dir);
     assert_string_equal(run_command(f, "CLUSTER SAVECONFIG"),
                         "-ERR error saving the cluster node config: No such file or directory\r\n");
     assert_int_equal(host_file_load(&f->disk, DISK_CONFIG, "no/such"), 0);

@@ -18,7 +18,7 @@ TEST_NO_FIXTURE(config_line_sets_parameter)
         {"  # port x\n\ntimeout 5\ntcp-backlog 511\ntimeout 6", CONFIG_TIMEOUT, "6"},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct config config;
         struct buffer shown = {0};
 
@@ -35,7 +35,7 @@ TEST_NO_FIXTURE(parser_returns_first_invalid_line)
 {
     static const char *const lines[] = {"frob 1", "port", "port 65536", "appendonly maybe", "bind \"a"};
 
-    for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+    FOR_EACH_ROW (i, lines) {
         struct config config;
         struct buffer text = {0};
 

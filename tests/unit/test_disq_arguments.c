@@ -36,7 +36,7 @@ TEST(ack_commands_validate_every_id, struct client_fixture *f)
     };
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
-    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
+    FOR_EACH_ROW (i, invalid) {
         const char *const ids[] = {ID, invalid[i]};
 
         assert_int_equal(disq_ackjob(client, ids, 2, NULL), DISQ_BADID);
@@ -61,7 +61,7 @@ TEST(calls_fail_on_null_or_invalid_client)
     struct disq_job *job;
     const char *id = ID;
 
-    for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
+    FOR_EACH_ROW (i, clients) {
         struct disq *client = clients[i];
         struct disq_worker *worker = disq_worker_new(client, &options);
 
@@ -274,7 +274,7 @@ TEST(error_names_are_unique)
         for (int other = 0; other > error; other--)
             assert_string_not_equal(disq_error_name(error), disq_error_name(other));
     }
-    for (size_t i = 0; i < sizeof(unknown) / sizeof(unknown[0]); i++) {
+    FOR_EACH_ROW (i, unknown) {
         assert_string_equal(disq_strerror(unknown[i]), "unknown error");
         assert_string_equal(disq_error_name(unknown[i]), "unknown");
     }
@@ -288,11 +288,11 @@ TEST(only_transient_errors_are_retriable)
                                     DISQ_LOADING, DISQ_BACKLOG_FULL};
     int count = 0;
 
-    for (size_t i = 0; i < sizeof(retriable) / sizeof(retriable[0]); i++)
+    FOR_EACH_ROW (i, retriable)
         assert_true(disq_error_is_retriable(retriable[i]));
     for (int error = 0; error > -1000; error--)
         count += disq_error_is_retriable(error);
-    assert_int_equal(count, sizeof(retriable) / sizeof(retriable[0]));
+    assert_int_equal(count, ARRAY_LEN(retriable));
 }
 
 /* ---- Options ---- */
@@ -319,7 +319,7 @@ TEST(options_are_set_by_name)
     };
     struct disq_options options = {0};
 
-    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++)
+    FOR_EACH_ROW (i, valid)
         assert_int_equal(disq_options_set(&options, valid[i][0], valid[i][1]), 0);
     assert_int_equal(disq_options_set(&options, "colour", "red"), DISQ_UNKNOWN_OPTION);
     assert_int_equal(disq_options_set(&options, "nodes", NULL), DISQ_INVALID); /* getenv may return NULL */
@@ -348,7 +348,7 @@ TEST(options_accept_all_address_formats)
         "a:1",         "a.example:65535,b:2", "[::1]:7711", "[fe80::1%eth0]:7711", "10.0.0.1:7711",
         "unix:/tmp/s", "disque://a:1,b:2/",   "a",          "10.0.0.1,[::1]",      "disque://a"};
 
-    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++)
+    FOR_EACH_ROW (i, valid)
         assert_int_equal(disq_options_check(&(struct disq_options){.nodes = valid[i]}, NULL, 0), 0);
 }
 
@@ -392,7 +392,7 @@ TEST(option_validation_rejects_invalid_values)
     };
     char address[DISQ_ADDRESS_SIZE + 1];
 
-    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+    FOR_EACH_ROW (i, invalid)
         assert_int_equal(disq_options_check(&invalid[i], NULL, 0), DISQ_INVALID);
     /* Check an address of the maximum length, then one that is a byte too long. */
     for (int size = DISQ_ADDRESS_SIZE - 1; size <= DISQ_ADDRESS_SIZE; size++) {
@@ -425,7 +425,7 @@ TEST(option_validation_describes_error)
     };
     char message[200];
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         assert_int_equal(disq_options_check(&rows[i].options, message, sizeof(message)),
                          rows[i].message[0] != '\0' ? DISQ_INVALID : 0);
         assert_true(rows[i].message[0] != '\0' ? strstr(message, rows[i].message) != NULL
@@ -444,7 +444,7 @@ TEST(custom_env_accepts_any_nonempty_address, struct client_fixture *f)
         int rc;
     } rows[] = {{"A,any thing", 0}, {"A,,B", DISQ_INVALID}, {"A,", DISQ_INVALID}, {",A", DISQ_INVALID}};
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         const struct disq_options options = {.nodes = rows[i].nodes, .env = scripted_env(f->net)};
 
         assert_int_equal(disq_options_check(&options, NULL, 0), rows[i].rc);
@@ -514,7 +514,7 @@ TEST(numeric_options_are_parsed_strictly)
         "", "-", "1 ", "1sm", "99999999999999999999", "9999999999999d", "+1", "-1", "213503982335d"};
     struct disq_options options = {0};
 
-    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+    FOR_EACH_ROW (i, invalid)
         assert_int_equal(disq_options_set(&options, "call_timeout", invalid[i]), DISQ_INVALID);
     assert_int_equal(disq_options_set(&options, "connect_attempts", "1s"),
                      DISQ_INVALID); /* a count does not accept a time unit */
@@ -536,7 +536,7 @@ TEST(duration_options_accept_units)
     } rows[] = {{"500ms", 500}, {"10s", 10000}, {"5m", 300000}, {"1h", 3600000}, {"1d", 86400000}};
     struct disq_options options = {0};
 
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    FOR_EACH_ROW (i, rows) {
         assert_int_equal(disq_options_set(&options, "call_timeout", rows[i].text), 0);
         assert_int_equal(options.call_timeout_ms, rows[i].ms);
     }
@@ -588,7 +588,7 @@ TEST(numeric_options_enforce_maximum)
         {"move_dwell", "1000000000000ms", "1000000000001ms"},
     };
 
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct disq_options options = {0};
 
         if (disq_options_set(&options, rows[i].name, rows[i].largest) != 0 ||

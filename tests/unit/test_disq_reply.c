@@ -111,7 +111,7 @@ TEST(wrong_reply_type_closes_connection, struct client_fixture *f)
          DISQ_PROTOCOL},
     };
 
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    FOR_EACH_ROW (i, cases) {
         struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
         scripted_reply(f->a, cases[i].reply);
@@ -168,7 +168,7 @@ TEST(rejects_replies_that_are_not_resp2, struct client_fixture *f)
         "*2\r\n:1\r\n%0\r\n",
     };
 
-    for (size_t i = 0; i < sizeof(replies) / sizeof(replies[0]); i++) {
+    FOR_EACH_ROW (i, replies) {
         struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
         scripted_reply(f->a, replies[i]);
@@ -200,7 +200,7 @@ TEST(endless_reply_times_out, struct client_fixture *f)
         {"$1000000000\r\n", "x"},
     };
 
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    FOR_EACH_ROW (i, cases) {
         struct disq *client = fixture_connected_client(f, (struct disq_options){.call_timeout_ms = 200});
         int64_t start_ms = fixture_elapsed_ms(f);
 
@@ -254,7 +254,7 @@ TEST(endless_line_is_protocol_error, struct client_fixture *f)
 {
     static const char *const heads[] = {"+", "-ERR ", ":", "*", "$", "*1\r\n+"};
 
-    for (size_t i = 0; i < sizeof(heads) / sizeof(heads[0]); i++) {
+    FOR_EACH_ROW (i, heads) {
         struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
         scripted_reply(f->a, heads[i]);
@@ -281,7 +281,7 @@ TEST(rejects_reply_with_too_many_elements, struct client_fixture *f)
          0},
     };
 
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    FOR_EACH_ROW (i, cases) {
         struct disq *client = fixture_connected_client(f, (struct disq_options){.max_reply_elements = 19});
 
         scripted_reply(f->a, cases[i].reply);
@@ -437,7 +437,7 @@ TEST(error_replies_map_to_error_codes, struct client_fixture *f)
     };
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+    FOR_EACH_ROW (i, cases) {
         scripted_reply(f->a, cases[i].reply);
         assert_int_equal(addjob(client), cases[i].rc);
         assert_memory_equal(disq_error_text(client), cases[i].reply + 1, strlen(cases[i].reply) - 3);

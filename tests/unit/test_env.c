@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests name resolution and socket I/O in the default environment. Overrides getaddrinfo, recv and poll. */
 #include "disq/disq.h"
+#include "tests/support/files.h"
 #include "tests/support/test.h"
 
 #include <arpa/inet.h>
@@ -159,7 +160,8 @@ TEST_NO_FIXTURE(name_lookup_does_not_block_event_loop)
 /* A Unix socket connection opened through the environment, along with its server end. */
 struct pair {
     struct disq_env env;
-    char path[sizeof("unix:/tmp/test-env-XXXXXX/socket")];
+    char dir[TEMP_DIR_SIZE];
+    char path[64];
     int listener;
     int handle;
     int peer;
@@ -170,9 +172,8 @@ static int setup(void **state)
     struct pair *pair = calloc(1, sizeof(*pair));
     struct sockaddr_un address = {.sun_family = AF_UNIX};
 
-    strcpy(pair->path, "unix:/tmp/test-env-XXXXXX");
-    assert_non_null(mkdtemp(pair->path + 5));
-    strcat(pair->path, "/socket");
+    temp_dir_create(pair->dir);
+    snprintf(pair->path, sizeof(pair->path), "unix:%s/socket", pair->dir);
     strcpy(address.sun_path, pair->path + 5);
     pair->listener = socket(AF_UNIX, SOCK_STREAM, 0);
     assert_int_equal(bind(pair->listener, (struct sockaddr *)&address, sizeof(address)), 0);
@@ -192,9 +193,7 @@ static int teardown(void **state)
     pair->env.close(pair->env.ctx, pair->handle);
     close(pair->peer);
     close(pair->listener);
-    unlink(pair->path + 5);
-    *strrchr(pair->path, '/') = '\0';
-    rmdir(pair->path + 5);
+    temp_dir_remove(pair->dir);
     free(pair);
     return 0;
 }

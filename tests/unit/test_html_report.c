@@ -4,6 +4,7 @@
 #include "scenarios/scn/runner/page.h"
 #include "scenarios/scn/runner/report.h"
 #include "scenarios/scn/runner/scenario.h"
+#include "tests/support/files.h"
 #include "tests/support/test.h"
 
 #include <errno.h>
@@ -12,7 +13,7 @@
 #include <unistd.h>
 
 struct fixture {
-    char dir[64];
+    char dir[TEMP_DIR_SIZE];
     char path[96]; /* path of the report file */
     struct output report;
     struct buffer content; /* report data after the HTML template */
@@ -22,8 +23,7 @@ static int setup(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
 
-    strcpy(f->dir, "/tmp/test-html-XXXXXX");
-    assert_non_null(mkdtemp(f->dir));
+    temp_dir_create(f->dir);
     snprintf(f->path, sizeof(f->path), "%s/report.html", f->dir);
     assert_null(html_report_open(&f->report, f->path, page_html, page_size));
     *state = f;
@@ -35,8 +35,7 @@ static int teardown(void **state)
     struct fixture *f = *state;
 
     buffer_fini(&f->content);
-    unlink(f->path);
-    rmdir(f->dir);
+    temp_dir_remove(f->dir);
     free(f);
     return 0;
 }

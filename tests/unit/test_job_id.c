@@ -25,7 +25,7 @@ TEST_NO_FIXTURE(ttl_field_encodes_minutes_and_delivery_mode)
         {4294967236, "0001", "0000"}, /* wraps around to -60 s (S-04) */
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct job_id retried = new_job_id(rows[i].ttl_s, false);
         struct job_id once = new_job_id(rows[i].ttl_s, true);
 

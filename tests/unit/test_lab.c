@@ -202,7 +202,7 @@ static void client_can_outlive_lab(void **state)
     struct mockd_lab *(*const constructors[])(const struct mockd_options *options) = {
         mockd_lab_new, mockd_lab_new_socketpair};
 
-    for (size_t i = 0; i < ARRAY_LEN(constructors); i++) {
+    FOR_EACH_ROW (i, constructors) {
         struct mockd_lab *lab = constructors[i](&(struct mockd_options){.nodes = 2});
         struct disq *one = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
         struct disq *other =
@@ -530,5 +530,5 @@ int main(void)
         MEMORY_TEST(misspelled_step_prints_suggestion),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_test_list(tests, ARRAY_LEN(tests));
 }

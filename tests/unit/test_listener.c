@@ -133,7 +133,7 @@ TEST(local_clients_use_first_address, struct fixture *f)
         {"localhost ::1", "127.0.0.1", {"127.0.0.1", "::1"}, true},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct accepted accepted = {0};
         struct listener *listener;
         int count = 0;
@@ -168,7 +168,7 @@ TEST(error_names_unusable_address, struct fixture *f)
     struct listener *listener;
     char expected[256], error[256];
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         assert_null(listener_bind(f->loop, rows[i].hosts, 0, on_accept, error, sizeof(error)));
         assert_contains(error, rows[i].error);
     }
@@ -225,7 +225,7 @@ TEST(listener_matches_only_bound_addresses, struct fixture *f)
         {"0.0.0.0", "::1", false},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct listener *listener = listen_on(f, rows[i].hosts, 0);
 
         assert_int_equal(listener_is_bound_to(listener, rows[i].host), rows[i].is_bound);
@@ -247,7 +247,7 @@ TEST(connect_uses_first_address_of_same_family, struct fixture *f)
         {"::1", "127.0.0.1", "127.0.0.1", true},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct accepted accepted = {0};
         struct listener *listener, *other;
         int fd;

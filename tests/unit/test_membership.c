@@ -53,7 +53,7 @@ TEST_NO_FIXTURE(address_parse_validates_and_normalizes)
         {"", 7711, NULL},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct address address;
 
         assert_int_equal(address_parse(&address, bytes_of(rows[i].host), rows[i].port),
@@ -88,7 +88,7 @@ TEST_NO_FIXTURE(host_validation_rejects_ports_and_separators)
         {{"a2345678901234567890123456789012345678901234567", 46}, false},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+    FOR_EACH_ROW (i, rows)
         assert_int_equal(address_is_valid_host(rows[i].host), rows[i].is_valid);
 }
 
@@ -216,7 +216,7 @@ TEST_WITH(first_ping_or_meet_sets_own_address, set_up_unjoined, tear_down, struc
     };
 
     membership_join(nodes->at[B], nodes->at[A]);
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct message *message = message_new(rows[i].type);
 
         strcpy(message->local_host, rows[i].reached);

@@ -54,7 +54,7 @@ TEST_NO_FIXTURE(mockd_new_rejects_invalid_options)
         {.nodes = 3, .base_port = 65534},
     };
 
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+    FOR_EACH_ROW (i, bad) {
         char error[100];
 
         assert_null(mockd_new(&bad[i]));
@@ -71,7 +71,7 @@ TEST_NO_FIXTURE(accepts_options_at_range_limits)
         {.nodes = 3, .base_port = 65533},
     };
 
-    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
+    FOR_EACH_ROW (i, good)
         assert_int_equal(mockd_options_check(&good[i], NULL, 0), 0);
 }
 

@@ -6,10 +6,6 @@
 
 #include <stdio.h>
 
-static void ignore_event(void *ctx, const char *line)
-{
-}
-
 /* Returns the most recent change of a node's state. */
 static const struct log_event *get_last_node_event(const struct mockd *cluster)
 {

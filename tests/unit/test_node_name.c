@@ -11,7 +11,7 @@ TEST_NO_FIXTURE(nodes_are_named_like_spreadsheet_columns)
     } rows[] = {{0, "A"},   {25, "Z"},   {26, "AA"},   {51, "AZ"},
                 {52, "BA"}, {701, "ZZ"}, {702, "AAA"}, {999, "ALL"}};
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         char name[NODE_NAME_SIZE];
 
         node_name_format(rows[i].index, name);
@@ -36,7 +36,7 @@ TEST_NO_FIXTURE(node_name_must_be_alphabetic)
                 {"AAAAAAAA", INT_MAX},
                 {"AAAAAAAA1", -1}};
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+    FOR_EACH_ROW (i, rows)
         if (node_name_parse(bytes_of(rows[i].name)) != rows[i].index)
             fail_msg("%s was parsed as %d", rows[i].name, node_name_parse(bytes_of(rows[i].name)));
 }
@@ -59,7 +59,7 @@ TEST_NO_FIXTURE(detects_password_arguments)
         "GETJOB FROM auth requirepass",
     };
 
-    for (size_t row = 0; row < ARRAY_LEN(rows); row++) {
+    FOR_EACH_ROW (row, rows) {
         struct bytes args[20], rest = bytes_of(rows[row]);
         size_t count = 0;
 
@@ -77,7 +77,7 @@ TEST_NO_FIXTURE(equal_passwords_share_placeholder)
     struct vars names = {0};
     struct buffer out = {0};
 
-    for (size_t i = 0; i < ARRAY_LEN(passwords); i++) {
+    FOR_EACH_ROW (i, passwords) {
         password_print_placeholder(&names, bytes_of(passwords[i]), &out);
         buffer_add_char(&out, ' ');
     }

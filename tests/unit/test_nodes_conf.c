@@ -4,6 +4,7 @@
 #include "mockd/node/node.h"
 #include "mockd/node/nodes_conf.h"
 #include "mockd/server/host_files.h"
+#include "tests/support/files.h"
 #include "tests/support/nodes.h"
 #include "tests/support/test.h"
 
@@ -100,21 +101,20 @@ TEST(resolves_addresses_of_nodes_started_later)
 
 TEST(failed_save_is_retried, struct nodes *nodes)
 {
-    char directory[] = "conf.XXXXXX", path[32];
+    char directory[TEMP_DIR_SIZE];
+    char path[64];
 
-    assert_non_null(mkdtemp(directory));
+    temp_dir_create(directory);
     snprintf(path, sizeof(path), "%s/nodes", directory);
     assert_int_equal(host_file_load(&nodes->disks[0], DISK_NODES_CONF, path), 0);
-    unlink(path); /* remove the file that was created for locking */
-    assert_int_equal(rmdir(directory), 0);
+    temp_dir_remove(directory);
     assert_true(load(nodes, SELF ID_B " 127.0.0.1:7712 noflags 0 7 connected\n"));
     membership_invalidate(nodes->at[0]);
     nodes_advance(nodes, 300);
     assert_int_equal(mkdir(directory, 0755), 0);
     nodes_advance(nodes, 200);
     assert_int_equal(access(path, F_OK), 0);
-    unlink(path);
-    rmdir(directory);
+    temp_dir_remove(directory);
 }
 
 TEST(loaded_nodes_are_immediately_reachable, struct nodes *nodes)

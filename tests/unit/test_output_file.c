@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/bytes.h"
 #include "mockd/server/output_file.h"
+#include "tests/support/files.h"
 #include "tests/support/test.h"
 
 #include <errno.h>
@@ -18,7 +19,7 @@
 static const struct output_kind report = {"^# My report\n", "file exists and is not a report"};
 
 struct fixture {
-    char dir[32];
+    char dir[TEMP_DIR_SIZE];
     char path[64];
 };
 
@@ -26,8 +27,7 @@ static int set_up(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
 
-    strcpy(f->dir, "output.XXXXXX");
-    assert_non_null(mkdtemp(f->dir));
+    temp_dir_create(f->dir);
     snprintf(f->path, sizeof(f->path), "%s/out", f->dir);
     *state = f;
     return 0;
@@ -42,14 +42,6 @@ static int tear_down(void **state)
     assert_int_equal(rmdir(f->dir), 0);
     free(f);
     return 0;
-}
-
-static void write_file(const char *path, struct bytes content)
-{
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-
-    assert_int_equal(write(fd, content.data, content.size), content.size);
-    close(fd);
 }
 
 static void assert_content(const char *path, struct bytes expected)
@@ -98,17 +90,17 @@ TEST(overwrites_only_files_of_same_kind, struct fixture *f)
         FILE_OF(OLDER "\0"),
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(others); i++) {
-        write_file(f->path, others[i]);
+    FOR_EACH_ROW (i, others) {
+        write_file_bytes(f->path, others[i].data, others[i].size);
         assert_string_equal(write_output(f->path, &report, NEWER), report.mismatch_error);
         assert_string_equal(write_output(f->path, &output_event_log, LOG), output_event_log.mismatch_error);
         assert_content(f->path, others[i]);
     }
-    write_file(f->path, bytes_of(""));
+    write_file(f->path, "");
     assert_null(write_output(f->path, &report, OLDER));
     assert_null(write_output(f->path, &report, NEWER));
     assert_content(f->path, bytes_of(NEWER));
-    write_file(f->path, bytes_of("# a.scn\n# b.scn\n" LOG "1700000000.000000 A.1 connected\n"));
+    write_file(f->path, "# a.scn\n# b.scn\n" LOG "1700000000.000000 A.1 connected\n");
     assert_null(write_output(f->path, &output_event_log, LOG));
     assert_content(f->path, bytes_of(LOG));
 }
@@ -118,7 +110,7 @@ TEST(event_log_is_truncated_on_open, struct fixture *f)
 {
     struct output output;
 
-    write_file(f->path, bytes_of(LOG "1700000000.000000 A.1 connected\n"));
+    write_file(f->path, LOG "1700000000.000000 A.1 connected\n");
     assert_null(output_open(&output, f->path, &output_event_log));
     assert_content(f->path, bytes_of(""));
     fputs(LOG, output.file);
@@ -129,7 +121,7 @@ TEST(event_log_is_truncated_on_open, struct fixture *f)
 
 TEST(read_only_file_is_preserved, struct fixture *f)
 {
-    write_file(f->path, bytes_of(OLDER));
+    write_file(f->path, OLDER);
     assert_int_equal(chmod(f->path, 0444), 0);
     assert_contains(write_output(f->path, &report, NEWER), "read-only");
     assert_content(f->path, bytes_of(OLDER));
@@ -156,7 +148,7 @@ TEST(output_appends_to_existing_file_by_default, struct fixture *f)
 {
     struct output output;
 
-    write_file(f->path, bytes_of("mine\n"));
+    write_file(f->path, "mine\n");
     assert_null(output_open(&output, f->path, NULL));
     assert_null(write_output(f->path, NULL, "one\n"));
     fputs("two\n", output.file);
@@ -169,7 +161,7 @@ TEST(output_to_stdout_preserves_earlier_content, struct fixture *f)
 {
     int out = dup(STDOUT_FILENO), file;
 
-    write_file(f->path, bytes_of("before\n"));
+    write_file(f->path, "before\n");
     file = open(f->path, O_WRONLY | O_APPEND | O_CLOEXEC);
     fflush(stdout);
     dup2(file, STDOUT_FILENO);

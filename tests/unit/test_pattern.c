@@ -258,7 +258,7 @@ TEST(printed_string_parses_as_pattern_matching_original, struct fixture *f)
         "a${b}c",  "${job}", "\\${job}", "$job", "$", "a$", "\\$", "\"q\\\"", "\x1b[0m\a\b\r\n\t\xff",
         "\\e\\x41"};
 
-    for (size_t i = 0; i < ARRAY_LEN(strings); i++) {
+    FOR_EACH_ROW (i, strings) {
         struct value value = value_make_string(&f->arena, VALUE_BULK, bytes_of(strings[i]));
         struct buffer text = {0};
 
@@ -303,7 +303,7 @@ TEST(parse_error_reports_column)
                                                  "__",    "12x",   "1..",  "-",
                                                  "-x",    "$",     "!",    "99999999999999999999"};
 
-    for (size_t i = 0; i < ARRAY_LEN(invalid_values); i++)
+    FOR_EACH_ROW (i, invalid_values)
         assert_error(*state, invalid_values[i], 1, invalid_values[i]);
     assert_error(*state, "", 1, "expected a value");
     assert_error(*state, "5..3", 1, "range");
@@ -341,7 +341,7 @@ TEST(pattern_retains_source_text, struct fixture *f)
 
     assert_true(parses(f, "[1..3 , [ \"b\", _ ], +c d] "));
     assert_true(bytes_equal_text(f->pattern.source, "[1..3 , [ \"b\", _ ], +c d]"));
-    for (size_t i = 0; i < ARRAY_LEN(items); i++)
+    FOR_EACH_ROW (i, items)
         assert_true(bytes_equal_text(f->pattern.items[i].source, items[i]));
 }
 
@@ -386,7 +386,7 @@ TEST(literal_pattern_converts_to_reply, struct fixture *f)
     };
 
     f->cursor.names = NULL;
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct buffer reply = {0};
         bool is_reply = parses(f, rows[i].text) && pattern_to_reply(&f->pattern, &f->cursor, &reply);
 

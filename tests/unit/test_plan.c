@@ -209,7 +209,7 @@ TEST(each_fault_generates_expected_step, struct fixture *f)
          "fault any conn=2 : hang\n"},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    FOR_EACH_ROW (i, cases) {
         struct buffer steps = {0};
 
         load_requests(f, "1:ADDJOB 2:ADDJOB");

@@ -48,7 +48,7 @@ TEST(rejects_malformed_hello_replies, struct client_fixture *f)
         "19\r\n1111111111111111111\r\n",
     };
 
-    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
+    FOR_EACH_ROW (i, tables) {
         struct disq *client = fixture_client(f, (struct disq_options){.connect_attempts = 1});
 
         scripted_set_hello(f->a, tables[i]);

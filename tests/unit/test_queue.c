@@ -109,7 +109,7 @@ TEST(needjobs_exports_at_most_half_of_queue, struct fixture *f)
     struct peer *sender = peer_add(node, &id, &(struct address){.bus_index = 1, .port = 7712});
 
     push_jobs(f, 40);
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct message *message = message_new_for_queue(MSG_NEEDJOBS, bytes_of("q"), rows[i].requested);
 
         federation_handle_needjobs(node, sender, message);

@@ -107,7 +107,7 @@ TEST_NO_FIXTURE(parses_only_complete_tokens)
         {"*1x\r\n", -1, 0, 0, NULL, "*1x\r\n"},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct bytes bytes = bytes_of(rows[i].bytes);
         struct token token = {0};
 
@@ -134,7 +134,7 @@ TEST_NO_FIXTURE(reply_size_requires_complete_reply)
         assert_int_equal(reply_size((struct bytes){reply, i}), 0);
     assert_int_equal(reply_size(bytes_of(reply)), size);
     assert_int_equal(reply_size((struct bytes){"+a\r\n+b\r\n", 8}), 4);
-    for (size_t i = 0; i < ARRAY_LEN(others); i++)
+    FOR_EACH_ROW (i, others)
         assert_int_equal(reply_size(bytes_of(others[i].bytes)), others[i].size);
 }
 

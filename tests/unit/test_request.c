@@ -103,7 +103,7 @@ static const struct {
     {call_command, "MONITOR|", "*0\r\n", DISQ_CLOSED},
 };
 
-enum { CALL_COUNT = sizeof(calls) / sizeof(calls[0]) };
+enum { CALL_COUNT = ARRAY_LEN(calls) };
 
 /* Recreates the fixture with a connected client, so that each call starts from a clean state. */
 static struct client_fixture *reset_fixture(void **state)

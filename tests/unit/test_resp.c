@@ -145,13 +145,13 @@ static void assert_parsed(struct buffer parsed, struct bytes expected)
 
 TEST_NO_FIXTURE(parses_requests_like_disque)
 {
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+    FOR_EACH_ROW (i, rows)
         assert_parsed(parse_in_chunks(rows[i].input, whole_input, NULL), bytes_of(rows[i].requests));
 }
 
 TEST_NO_FIXTURE(parses_input_byte_by_byte)
 {
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+    FOR_EACH_ROW (i, rows)
         assert_parsed(parse_in_chunks(rows[i].input, single_byte, NULL), bytes_of(rows[i].requests));
 }
 
@@ -268,7 +268,7 @@ TEST_NO_FIXTURE(saved_invalid_input_reproduces_parse_error)
     static const char *const inputs[] = {"PING\r\n*x\r\nmore", "*1\r\nPING\r\n", "*2\r\n$1\r\na\r\n$-1\r\n",
                                          "PING\r\nPING \"a\\x41\"b\r\n"};
 
-    for (size_t i = 0; i < ARRAY_LEN(inputs); i++) {
+    FOR_EACH_ROW (i, inputs) {
         struct resp resp = {0}, replay = {0};
         struct buffer parsed = {0}, reparsed = {0};
         struct bytes bad;

@@ -2,6 +2,7 @@
 /* Tests which files a recording may overwrite. Replaying saved recordings is tested in test_save.c. */
 #include "mockd/serve.h"
 #include "mockd/server/save_file.h"
+#include "tests/support/files.h"
 #include "tests/support/test.h"
 
 #include <fcntl.h>
@@ -13,7 +14,7 @@
 
 struct fixture {
     struct mockd *cluster;
-    char dir[PATH_MAX]; /* temporary working directory */
+    char dir[TEMP_DIR_SIZE]; /* temporary working directory */
     char original_dir[PATH_MAX];
 };
 
@@ -22,11 +23,10 @@ static int set_up(void **state)
     struct fixture *f = xcalloc(1, sizeof(*f));
 
     assert_non_null(getcwd(f->original_dir, sizeof(f->original_dir)));
-    strcpy(f->dir, "/tmp/mockd-save-XXXXXX");
-    assert_non_null(mkdtemp(f->dir));
+    temp_dir_create(f->dir);
     assert_int_equal(chdir(f->dir), 0);
     assert_int_equal(mkdir("dir.scn", 0755), 0);
-    close(open("empty.scn", O_CREAT | O_WRONLY | O_CLOEXEC, 0644));
+    write_file("empty.scn", "");
     f->cluster = mockd_new(&(struct mockd_options){.record = true});
     *state = f;
     return 0;
@@ -34,17 +34,13 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
-    static const char *const files[] = {"empty.scn", "mine.scn", "new.scn"};
     struct fixture *f = *state;
-    int rc;
 
     mockd_free(f->cluster);
-    for (size_t i = 0; i < ARRAY_LEN(files); i++)
-        unlink(files[i]);
-    rmdir("dir.scn");
-    rc = chdir(f->original_dir) != 0 || rmdir(f->dir) != 0;
+    assert_int_equal(chdir(f->original_dir), 0);
+    temp_dir_remove(f->dir);
     free(f);
-    return rc;
+    return 0;
 }
 
 static void create_unrelated_file(const char *path)
@@ -72,7 +68,7 @@ TEST(save_does_not_overwrite_unrelated_files, const struct fixture *f)
     };
 
     create_unrelated_file("mine.scn");
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         const char *path = rows[i].path, *error = save_file_check(path);
         char message[SAVE_FILE_ERROR_SIZE];
 

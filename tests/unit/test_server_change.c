@@ -52,9 +52,9 @@ TEST_NO_FIXTURE(detects_mutating_commands)
                                            "w: getjob shutdown",
                                            "wait 1s"};
 
-    for (size_t i = 0; i < ARRAY_LEN(changes); i++)
+    FOR_EACH_ROW (i, changes)
         assert_change(changes[i], true);
-    for (size_t i = 0; i < ARRAY_LEN(harmless); i++)
+    FOR_EACH_ROW (i, harmless)
         assert_change(harmless[i], false);
 }
 

@@ -173,7 +173,7 @@ TEST_NO_FIXTURE(each_option_sets_expected_fields)
 
     settings_init(&defaults);
     assert_true(settings_parse_args(&defaults, (char *[]){NULL}));
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         char *text;
 
         settings_init(&settings);
@@ -220,7 +220,7 @@ TEST_NO_FIXTURE(rejects_invalid_options)
     };
     char text[512];
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct capture capture = start_capture();
         struct settings settings;
         bool parsed;
@@ -286,7 +286,7 @@ TEST_NO_FIXTURE(disque_server_mode_also_accepts_mockd_options)
 
     settings_init(&defaults);
     assert_int_equal(disque_server_parse_args(&server, &defaults, (char *[]){NULL}), -1);
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+    FOR_EACH_ROW (i, rows)
         assert_server_settings(&rows[i], &defaults);
     disque_server_fini(&server);
 }

@@ -184,7 +184,7 @@ TEST(error_identifies_offending_token)
         {"hold \"A->B", 0, "closing quote"},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct step_outcome outcome;
         struct mockd_step *step = mockd_step_parse(*state, rows[i].line, &outcome);
 
@@ -205,7 +205,7 @@ TEST(value_error_reports_offset)
     struct step_outcome outcome;
     char line[64];
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         snprintf(line, sizeof(line), "fault A : reply %s", rows[i].value);
         assert_null(mockd_step_parse(*state, line, &outcome));
         if (outcome.word != 4 || outcome.offset != rows[i].offset)
@@ -234,7 +234,7 @@ TEST(accepts_boundary_values)
         "fault worker optional : HEAL",
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+    FOR_EACH_ROW (i, lines) {
         assert_int_equal(mockd_step(*state, lines[i], &outcome), 0);
         assert_string_equal(outcome.message, "");
     }
@@ -259,7 +259,7 @@ TEST(reply_value_uses_scenario_syntax)
     };
     struct mockd_conn *conn = mockd_connect(*state, "A");
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         char line[100], reply[100] = "";
 
         snprintf(line, sizeof(line), "FAULT\vA ON ping : reply %s", rows[i].value);
@@ -347,7 +347,7 @@ TEST_NO_FIXTURE(check_converged_reports_reason)
     struct mockd *cluster =
         mockd_new(&(struct mockd_options){.nodes = 2, .no_join = true, .no_jitter = true});
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct mockd_conn *conn = mockd_connect(cluster, "A");
         char request[100];
 
@@ -405,7 +405,7 @@ TEST_NO_FIXTURE(check_guarantees_reports_first_violation)
         assert_int_equal(mockd_advance(cluster, 3000000), 0);
         send_requests(cluster, "GETJOB FROM q\r\n");
     }
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         const char *actual = rows[i].actual != NULL ? rows[i].actual : "";
         int rc = mockd_step(cluster, rows[i].step, &outcome);
 
@@ -448,7 +448,7 @@ TEST_NO_FIXTURE(first_unfinished_step_is_reported)
          "it was never triggered"},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});
         const char *unfinished;
         const char *reason;

@@ -195,7 +195,7 @@ TEST(cpu_usage_distinguishes_busy_from_idle)
         "sleep 40 & sh -c 'sh -c \"" BUSY_LOOP "\" & wait' & wait",
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(busy); i++)
+    FOR_EACH_ROW (i, busy)
         wait_for_cpu_usage(*state, busy[i], 50000, true);
     wait_for_cpu_usage(*state, "i=0; while [ $i -lt 300000 ]; do i=$((i + 1)); done; sleep 40 & sleep 40",
                        50000, false);

@@ -403,7 +403,7 @@ TEST(html_report_includes_fault_flags, struct fixture *f)
                                             {"partition", HAS_EFFECT HAS_REPLY}};
 
     write_html_report(f);
-    for (size_t i = 0; i < ARRAY_LEN(faults); i++)
+    FOR_EACH_ROW (i, faults)
         assert_fault_flags(f, faults[i][0], faults[i][1]);
 
     f->sweep.plan.only = "GETJOB";
@@ -483,7 +483,7 @@ TEST(rejects_malformed_entry, struct fixture *f)
                                    "hung lost",
                                    "refused closed"};
 
-    for (size_t i = 0; i < ARRAY_LEN(entries); i++) {
+    FOR_EACH_ROW (i, entries) {
         struct buffer error = {0}, file = {0};
 
         buffer_printf(&file, "# why\n\n%s\n", entries[i]);

@@ -31,7 +31,7 @@ TEST_NO_FIXTURE(printable_range_boundaries_are_exact)
 
     text_add_printable(&text, bytes_of(printable));
     assert_string_equal(text.data, printable);
-    for (size_t i = 0; i < ARRAY_LEN(unprintable); i++) {
+    FOR_EACH_ROW (i, unprintable) {
         text.size = 0;
         text_add_printable(&text, bytes_of(unprintable[i]));
         assert_int_equal(text.size, strlen("\\xff") * strlen(unprintable[i]));
@@ -77,7 +77,7 @@ TEST_NO_FIXTURE(shell_word_is_quoted_when_needed)
                                            {"+,:@%", "+,:@%"},
                                            {"\xc3\xa9", "'\xc3\xa9'"}};
 
-    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
+    FOR_EACH_ROW (i, words) {
         struct buffer text = {0};
 
         text_add_shell_word(&text, words[i][0]);

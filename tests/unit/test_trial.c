@@ -36,7 +36,7 @@ TEST_NO_FIXTURE(failures_are_grouped_by_command_and_mismatch)
         {"check guarantees imported-ack-lost=1", "check guarantees imported-ack-lost=2"},
         {"expect A PING", "expect A INFO"},
     };
-    enum { COUNT = sizeof(groups) / sizeof(groups[0]) };
+    enum { COUNT = ARRAY_LEN(groups) };
     struct scenario_result results[COUNT];
 
     for (size_t i = 0; i < COUNT; i++) {

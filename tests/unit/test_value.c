@@ -72,7 +72,7 @@ TEST(parse_rejects_malformed_input)
                                            {"*99999999999999999999999999\r\n", 29}};
     struct value value;
 
-    for (size_t i = 0; i < ARRAY_LEN(garbage); i++)
+    FOR_EACH_ROW (i, garbage)
         assert_int_equal(parse_value(*state, garbage[i].data, garbage[i].size, &value), -1);
 }
 
@@ -138,7 +138,7 @@ TEST(unrepresentable_status_prints_as_wildcard)
                                              {"-ERR a, [b]\r\n", "-ERR a, [b]"},
                                              {"*2\r\n*1\r\n+a}\r\n$2\r\na,\r\n", "[[_], \"a,\"]"}};
 
-    for (size_t i = 0; i < ARRAY_LEN(replies); i++) {
+    FOR_EACH_ROW (i, replies) {
         struct buffer text = {0};
 
         reply_print(bytes_of(replies[i][0]), NULL, &text);
@@ -160,7 +160,7 @@ TEST(masked_fields_print_as_wildcards)
         {"x", "\"x\""},
         {"", "\"\""}};
 
-    for (size_t i = 0; i < ARRAY_LEN(replies); i++) {
+    FOR_EACH_ROW (i, replies) {
         struct buffer text = {0};
 
         reply_print(bytes_of(replies[i][0]), wildcard_keys, &text);

@@ -188,7 +188,7 @@ TEST(output_lines_are_classified_against_baseline)
     baseline_output_add(&baseline, bytes_of("first only\nhandled 3 of 3\ntook 1ms\n"));
     baseline_output_add(&baseline, bytes_of("handled 3 of 3\ntook 2ms\nat last\n"));
     baseline_output_add(&baseline, bytes_of("handled 3 of 3\ntook 3ms\n"));
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+    FOR_EACH_ROW (i, cases) {
         assert_int_equal(baseline_output_contains(bytes_of(cases[i].line), &baseline), cases[i].in_baseline);
         assert_int_equal(verdict_is_unseen_line(bytes_of(cases[i].line), &baseline), cases[i].is_new);
     }

@@ -314,7 +314,7 @@ TEST(ipv6_addresses_reach_node, struct fixture *f)
     if (bind(f->fd, (struct sockaddr *)&address, size) != 0)
         skip();
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         close(f->fd);
         f->fd = socket(AF_INET6, SOCK_STREAM, 0);
         address.sin6_port = f->node.sin_port;

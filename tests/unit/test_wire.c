@@ -146,7 +146,7 @@ TEST_NO_FIXTURE(decodes_every_message_type)
         {"pause", 0, MSG_PAUSE, "A:8650 flags 0: mail 1"},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct recording recording = recording_load(rows[i].recording);
         const struct buffer *bytes = &recording.messages[rows[i].number].bytes;
         struct message *message = wire_read_message((struct bytes){bytes->data, bytes->size});
@@ -182,7 +182,7 @@ TEST_NO_FIXTURE(recorded_messages_round_trip)
 {
     size_t count = 0;
 
-    for (size_t i = 0; i < ARRAY_LEN(recordings); i++) {
+    FOR_EACH_ROW (i, recordings) {
         struct recording recording = recording_load(recordings[i]);
 
         for (size_t k = 0; k < recording.count; k++)
@@ -241,7 +241,7 @@ TEST_NO_FIXTURE(repljob_includes_holders_and_original_delay)
         {"CLUSTER LEAVING yes\r\nADDJOB ext x 1000 REPLICATE 2 DELAY 3 RETRY 60\r\n", 320, false, 86401, 3},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         struct message *message = capture_repljob(rows[i].requests);
         struct bytes jobs = buffer_bytes(&message->data);
         struct nodes *reader = nodes_new(1, 1);
@@ -298,7 +298,7 @@ TEST_NO_FIXTURE(message_size_is_zero_for_invalid_header)
         {"DbuZ\x20\x10\x00\x01", 0},   {"DbuZ\xff\xff\xff\xff", 0},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+    FOR_EACH_ROW (i, rows)
         assert_int_equal(wire_message_size(rows[i].start), rows[i].size);
 }
 
@@ -323,7 +323,7 @@ static bool is_ignored(const char *data, size_t size)
 
 TEST_NO_FIXTURE(truncated_or_padded_message_is_ignored)
 {
-    for (size_t i = 0; i < ARRAY_LEN(recordings); i++) {
+    FOR_EACH_ROW (i, recordings) {
         struct recording recording = recording_load(recordings[i]);
 
         for (size_t k = 0; k < recording.count; k++) {
@@ -383,7 +383,7 @@ TEST_NO_FIXTURE(message_with_corrupt_field_is_ignored)
         {"nodes", "addjob-ackjob", 0, 241, 4},
     };
 
-    for (size_t i = 0; i < ARRAY_LEN(fields); i++) {
+    FOR_EACH_ROW (i, fields) {
         for (enum corruption corruption = CORRUPT_DECREMENT; corruption < CORRUPTION_COUNT; corruption++) {
             struct message *message = parse_corrupted(&fields[i], corruption);
 

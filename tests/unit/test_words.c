@@ -165,7 +165,7 @@ TEST_NO_FIXTURE(print_quotes_word_when_needed)
         {"a\"b", "\"a\\\"b\""}, {"\x01", "\"\\x01\""}, {"a\x7f", "\"a\\x7f\""}, {"it's", "\"it's\""},
         {"a\\b", "\"a\\\\b\""}, {"a#b", "a#b"},        {"#b", "\"#b\""}};
 
-    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
+    FOR_EACH_ROW (i, words) {
         struct buffer text = {0};
 
         word_print(bytes_of(words[i][0]), &text);
@@ -215,7 +215,7 @@ TEST(step_values_keep_quotes, struct fixture *f)
         {"fault A : reply -ERR #1 for 5s # a", {"fault", "A", ":", "reply", "-ERR #1", "for", "5s"}},
     };
 
-    for (size_t row = 0; row < ARRAY_LEN(rows); row++) {
+    FOR_EACH_ROW (row, rows) {
         const char *line = rows[row].line;
         size_t i = 0;
 
@@ -242,7 +242,7 @@ TEST(step_error_reports_column, struct fixture *f)
                 {"crash \"A", 7},
                 {"crash $absent", 7}};
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         const char *line = rows[i].line;
 
         f->words = (struct words){0};
@@ -267,7 +267,7 @@ TEST(number_must_be_within_range, struct fixture *f)
                 {"+1", false}, {"", false}, {"1x", false},  {"0", true},   {"-", false}};
     int64_t number;
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+    FOR_EACH_ROW (i, rows) {
         f->cursor.error_at = NULL;
         assert_int_equal(
             cursor_parse_bounded_integer(&f->cursor, bytes_of(rows[i].text), "count", -2, 3, &number),
@@ -288,7 +288,7 @@ TEST(client_name_starts_with_lowercase_letter)
     } rows[] = {{"w", 1},  {"w-1_b: x", 5}, {"wX", 1}, {"W", 0},  {"1w", 0},
                 {"_w", 0}, {"-w", 0},       {"", 0},   {"a.b", 1}};
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+    FOR_EACH_ROW (i, rows)
         assert_int_equal(scan_lowercase_name(rows[i].text), rows[i].size);
 }
 
