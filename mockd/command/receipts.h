@@ -35,6 +35,12 @@ void receipts_release_jobs(const struct receipts *receipts, const struct node *n
 /* Reports that the reply that is being written will never be sent in full. */
 void receipts_discard_unsealed(struct receipts *receipts, const struct node *node);
 
+/* Returns true if a complete reply with a receipt has yet to be sent. */
+static inline bool receipts_are_pending(const struct receipts *receipts)
+{
+    return receipts->sent_count < receipts->sealed_count;
+}
+
 /* Reports that `size` more bytes of output have been sent. */
 void receipts_advance(struct receipts *receipts, const struct node *node, size_t size);
 

@@ -55,6 +55,36 @@ TEST(large_reply_is_flushed_after_half_close, struct daemon_fixture *f)
     free(text);
 }
 
+/* Both clients have sent a FIN by the time that the node replies, but only one of them is still listening. */
+TEST(job_reaches_half_closed_client_but_not_closed_one, struct daemon_fixture *f)
+{
+    char reply[256];
+    int control;
+    int half_closed;
+    int closed;
+
+    START(f, "--port", "0", "--control", "0");
+    control = connect_port(f, f->control);
+    half_closed = new_client(f, 0);
+    closed = new_client(f, 0);
+    send_text(half_closed, "ADDJOB received x 0 RETRY 0\r\nADDJOB abandoned x 0 RETRY 0\r\nPING\r\n");
+    read_until(half_closed, "+PONG\r\n", reply, sizeof(reply));
+    assert_roundtrip(closed, "PING", "+PONG\r\n");
+
+    assert_roundtrip(control, "freeze A", "+OK\r\n");
+    send_text(half_closed, "GETJOB FROM received\r\n");
+    shutdown(half_closed, SHUT_WR);
+    send_text(closed, "GETJOB FROM abandoned\r\n");
+    close(f->clients[--f->client_count]);
+    assert_roundtrip(control, "thaw A", "+OK\r\n");
+
+    read_until(half_closed, NULL, reply, sizeof(reply));
+    assert_contains(reply, "received");
+    assert_roundtrip(control, "drain received", "+OK\r\n");
+    assert_roundtrip(control, "drain abandoned lost=1", "+OK\r\n");
+    assert_clean_shutdown(f, SIGTERM);
+}
+
 TEST(client_kill_matches_peer_address, struct daemon_fixture *f)
 {
     struct sockaddr_in address;

@@ -36,11 +36,12 @@ struct fixture {
 
 static int set_up(void **state)
 {
+    struct mockd_serve_options options = {.cluster.track_jobs = true, .set_clock = mockd_set_clock};
     struct fixture *f = calloc(1, sizeof(*f));
 
     f->base = event_base_new();
-    f->server =
-        mockd_serve(&(struct mockd_serve_options){.base = f->base, .set_clock = mockd_set_clock}, NULL, 0);
+    options.base = f->base;
+    f->server = mockd_serve(&options, NULL, 0);
     assert_non_null(f->server);
     f->node.sin_family = AF_INET;
     f->node.sin_port = htons((uint16_t)mockd_server_port(f->server, 0));
@@ -329,6 +330,37 @@ TEST(ipv6_addresses_reach_node, struct fixture *f)
 }
 
 /* ---- Closing ---- */
+
+/* Sends a GETJOB for a job with RETRY 0, which the node reads only in the next step. */
+static void request_job(struct fixture *f)
+{
+    char text[TEXT_SIZE];
+
+    open_connection(f);
+    send_text(f, "ADDJOB mail x 0 RETRY 0\r\n");
+    assert_true(receive_text(f, text) > 0);
+    send_text(f, "GETJOB FROM mail\r\n");
+}
+
+TEST(job_reaches_half_closed_client, struct fixture *f)
+{
+    char text[TEXT_SIZE];
+
+    request_job(f);
+    shutdown(f->fd, SHUT_WR);
+
+    assert_true(receive_text(f, text) > 0);
+    step(f, "drain mail within 1s");
+}
+
+TEST(job_does_not_reach_closed_client, struct fixture *f)
+{
+    request_job(f);
+    close(f->fd);
+    f->fd = -1;
+
+    step(f, "drain mail lost=1 within 1s");
+}
 
 TEST(reset_fails_next_read_and_write, struct fixture *f)
 {
