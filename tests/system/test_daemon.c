@@ -4,11 +4,13 @@
 #include "tests/support/daemon.h"
 
 #include <fcntl.h>
+#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -68,6 +70,73 @@ TEST(daemon_ignores_sighup_under_nohup, struct daemon_fixture *f)
     assert_clean_shutdown(f, SIGTERM);
 }
 
+/* Returns true if process `pid` has a descriptor for the socket with the given inode. */
+static bool has_socket(pid_t pid, unsigned long inode)
+{
+    char pattern[64];
+    bool is_found = false;
+    glob_t fds;
+
+    snprintf(pattern, sizeof(pattern), "/proc/%d/fd/*", (int)pid);
+    assert_int_equal(glob(pattern, 0, NULL, &fds), 0);
+    for (size_t i = 0; i < fds.gl_pathc && !is_found; i++) {
+        struct stat file;
+
+        is_found = stat(fds.gl_pathv[i], &file) == 0 && S_ISSOCK(file.st_mode) && file.st_ino == inode;
+    }
+    globfree(&fds);
+    return is_found;
+}
+
+/* Returns the number of IPv4 TCP sockets on which process `pid` listens. */
+static int count_listening_sockets(pid_t pid)
+{
+    FILE *table = fopen("/proc/net/tcp", "r");
+    char line[256];
+    int count = 0;
+
+    assert_non_null(table);
+    while (fgets(line, sizeof(line), table) != NULL) {
+        unsigned long inode;
+
+        /* The fourth column is the state, which is 0A for a listening socket, and the tenth is the inode. */
+        if (sscanf(line, "%*s %*s %*s 0A %*s %*s %*s %*s %*s %lu", &inode) == 1 && has_socket(pid, inode))
+            count++;
+    }
+    fclose(table);
+    return count;
+}
+
+TEST(cluster_bus_ports_are_opened_only_on_request, struct daemon_fixture *f)
+{
+    START(f, "--nodes", "3", "--port", "0");
+    assert_int_equal(count_listening_sockets(f->pid), 3);
+    assert_clean_shutdown(f, SIGTERM);
+
+    START(f, "--nodes", "3", "--port", "0", "--bus", "yes");
+    assert_int_equal(count_listening_sockets(f->pid), 6);
+    assert_clean_shutdown(f, SIGTERM);
+}
+
+TEST(node_ids_are_identical_across_runs_by_default, struct daemon_fixture *f)
+{
+    char ids[2][3][40];
+
+    for (int run = 0; run < 2; run++) {
+        START(f, "--nodes", "3", "--port", "0");
+        for (int node = 0; node < 3; node++) {
+            int client = new_client(f, node);
+
+            assert_roundtrip(client, "CLUSTER MYID", "$40\r\n");
+            read_bytes(client, ids[run][node], sizeof(ids[run][node]));
+        }
+        close_clients(f);
+        assert_clean_shutdown(f, SIGTERM);
+    }
+
+    assert_memory_equal(ids[0], ids[1], sizeof(ids[0]));
+}
+
 /* The seed can be set either on the command line or by the `new` command. */
 TEST(same_seed_produces_same_node_ids, struct daemon_fixture *f)
 {
@@ -97,11 +166,12 @@ TEST(same_seed_produces_same_node_ids, struct daemon_fixture *f)
 TEST(reports_seed_only_for_reproducible_runs, struct daemon_fixture *f)
 {
     static const struct {
-        const char *args[5], *seed;
+        const char *args[7], *seed;
     } cases[] = {
         {{"--port", "0", "--seed", "7"}, "\"seed\": 7}"},
-        {{"--port", "0", "--clock", "auto"}, "\"seed\": 1}"},
-        {{"--port", "0"}, "\"seed\": null}"},
+        {{"--port", "0"}, "\"seed\": 1}"},
+        {{"--port", "0", "--bus", "yes"}, "\"seed\": null}"},
+        {{"--port", "0", "--bus", "yes", "--seed", "7"}, "\"seed\": 7}"},
     };
     char ready[256];
 

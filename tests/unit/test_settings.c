@@ -112,7 +112,7 @@ TEST_NO_FIXTURE(mockd_defaults_to_one_node_on_loopback)
     static const struct row no_args = {
         {NULL},
         "cluster.nodes=1 cluster.base_port=7711 cluster.seed=1 listening.hosts=127.0.0.1,-::1 "
-        "listening.stop_on_shutdown=1 listening.has_bus=1 control_port=-1 web_port=-1 "
+        "listening.stop_on_shutdown=1 control_port=-1 web_port=-1 "
         "control_hosts=127.0.0.1,-::1 "
         "nodes_conf_name=nodes.conf aof_name=disque.aof ready_fd=-1 "};
     const struct settings zeroed = {0};
@@ -134,14 +134,14 @@ TEST_NO_FIXTURE(each_option_sets_expected_fields)
         {{"--port", "0"}, "cluster.base_port=0 "},
         {{"--port=0", "--seed=2"}, "cluster.base_port=0 cluster.seed=2 has_explicit_seed=1 "},
         {{"-h"}, "show_help=1 "},
-        {{"--port", "55535"}, "cluster.base_port=55535 "},
-        {{"--port", "55534", "--nodes", "2"}, "cluster.nodes=2 cluster.base_port=55534 "},
-        {{"--port", "65535", "--bus", "no"}, "cluster.base_port=65535 listening.has_bus=0 "},
-        {{"--port", "65534", "--nodes", "2", "--bus", "no"},
-         "cluster.nodes=2 cluster.base_port=65534 listening.has_bus=0 "},
+        {{"--port", "65535"}, "cluster.base_port=65535 "},
+        {{"--port", "65534", "--nodes", "2"}, "cluster.nodes=2 cluster.base_port=65534 "},
+        {{"--port", "55535", "--bus", "yes"}, "cluster.base_port=55535 listening.has_bus=1 "},
+        {{"--port", "55534", "--nodes", "2", "--bus", "yes"},
+         "cluster.nodes=2 cluster.base_port=55534 listening.has_bus=1 "},
         {{"--bind", "localhost,-::1"}, "listening.hosts=localhost,-::1 "},
         {{"--announce", "cluster.example"}, "listening.announced=cluster.example "},
-        {{"--bus", "yes"}, ""},
+        {{"--bus", "no"}, ""},
         {{"--joined", "no"}, "cluster.no_join=1 "},
         {{"--joined", "yes"}, ""},
         {{"--seed", "1"}, "has_explicit_seed=1 "},
@@ -154,12 +154,10 @@ TEST_NO_FIXTURE(each_option_sets_expected_fields)
         {{"--web-hosts", "a,b"}, "web_hosts=a,b "},
         {{"--control-bind", "::1"}, "control_hosts=::1 "},
         {{"--clock", "wall"}, ""},
-        {{"--clock", "auto"}, "cluster.clock=2 listening.has_bus=0 "},
-        {{"--clock", "manual", "--web", "0"}, "cluster.clock=1 " STEPS "listening.has_bus=0 web_port=0 "},
-        {{"--clock", "auto", "--idle-timeout", "50ms"},
-         "cluster.clock=2 cluster.idle_timeout_us=50000 listening.has_bus=0 "},
-        {{"--clock", "auto", "--idle-timeout", "0s"},
-         "cluster.clock=2 cluster.idle_timeout_us=-1 listening.has_bus=0 "},
+        {{"--clock", "auto"}, "cluster.clock=2 "},
+        {{"--clock", "manual", "--web", "0"}, "cluster.clock=1 " STEPS "web_port=0 "},
+        {{"--clock", "auto", "--idle-timeout", "50ms"}, "cluster.clock=2 cluster.idle_timeout_us=50000 "},
+        {{"--clock", "auto", "--idle-timeout", "0s"}, "cluster.clock=2 cluster.idle_timeout_us=-1 "},
         {{"--speed", "0.001"}, "thousandths=1 "},
         {{"--speed", "1000"}, "thousandths=1000000 "},
         {{"--dir", "d"}, "directory=d "},
@@ -196,9 +194,9 @@ TEST_NO_FIXTURE(rejects_invalid_options)
         {{"--port", ""}, "got \"\""},
         {{"--port", " 1"}, "got \" 1\""},
         {{"--port", "65536"}, "got \"65536\""},
-        {{"--port", "55536"}, "--nodes 1 --port 55536: " HIGH_PORT},
-        {{"--port", "55535", "--nodes", "2"}, "--nodes 2 --port 55535: " HIGH_PORT},
-        {{"--port", "65535", "--nodes", "2", "--bus", "no"}, "--nodes 2 --port 65535: all node ports"},
+        {{"--port", "55536", "--bus", "yes"}, "--nodes 1 --port 55536: " HIGH_PORT},
+        {{"--port", "55535", "--nodes", "2", "--bus", "yes"}, "--nodes 2 --port 55535: " HIGH_PORT},
+        {{"--port", "65535", "--nodes", "2"}, "--nodes 2 --port 65535: all node ports"},
         {{"--announce", "a:1"}, "got \"a:1\""},
         {{"--bus", "maybe"}, "got \"maybe\""},
         {{"--bus", "Yes"}, "got \"Yes\""},
@@ -278,6 +276,7 @@ TEST_NO_FIXTURE(disque_server_mode_also_accepts_mockd_options)
          "cluster.nodes=2 cluster.base_port=7712 cluster.seed=5 has_explicit_seed=1 "},
         {{"--port", "7712", "--control", "0", "--hz", "20"},
          "cluster.base_port=7712 cluster.seed=7712 " STEPS "control_port=0 "},
+        {{"--bus", "no"}, "listening.has_bus=0 "},
         {{"--clock", "auto", "--announce", "a"},
          "cluster.clock=2 listening.announced=a listening.has_bus=0 "},
     };
