@@ -3,7 +3,7 @@ add_unit_test(test_auto_clock mockd)
 add_unit_test(test_resp mockd)
 add_unit_test(test_session mockd)
 add_unit_test(test_http mockd PkgConfig::EVENT_HTTP)
-target_sources(test_http PRIVATE ${PROJECT_SOURCE_DIR}/mockd/server/http.c ${PROJECT_SOURCE_DIR}/mockd/server/http_rules.c)
+target_sources(test_http PRIVATE ${PROJECT_SOURCE_DIR}/mockd/server/http.c)
 add_unit_test(test_clock_interpose clock mockd PkgConfig::EVENT PkgConfig::HIREDIS)
 add_unit_test(test_virtual_net clock mockd PkgConfig::EVENT)
 
