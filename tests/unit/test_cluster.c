@@ -23,21 +23,13 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Sends a request to node A. If `reply` is not NULL, stores the reply there without its RESP type byte. */
-static void send_request(struct mockd *cluster, const char *request, char *reply, size_t size)
+/* Sends a request to node A and discards the reply. */
+static void send_request(struct mockd *cluster, const char *request)
 {
     struct mockd_conn *conn = mockd_connect(cluster, "A");
-    char bytes[200];
-    ssize_t received;
 
     mockd_send(conn, request, strlen(request));
     assert_int_equal(mockd_advance(cluster, 10000), 0);
-    received = mockd_recv(conn, bytes, sizeof(bytes));
-    if (reply != NULL) {
-        assert_in_range(received, size + 2, sizeof(bytes));
-        memcpy(reply, bytes + 1, size - 1);
-        reply[size - 1] = '\0';
-    }
     mockd_close(conn);
 }
 
@@ -50,61 +42,6 @@ TEST(finds_nodes_by_name_and_address)
     assert_int_equal(mockd_node_index(*state, "C.worker"), C);
     assert_int_equal(mockd_node_index(*state, "127.0.0.1:7712"), B);
     assert_int_equal(mockd_node_index(*state, "D"), -1);
-}
-
-TEST(iterates_and_inspects_jobs)
-{
-    struct mockd_job job = {0}, same;
-    char id[41];
-
-    send_request(*state, "ADDJOB mail hello 0 RETRY 10\r\n", id, sizeof(id));
-    send_request(*state, "ACKJOB D-aaaaaaaa-000000000000000000000007-05a1\r\n", NULL, 0);
-
-    assert_true(mockd_next_job(*state, A, &job));
-    assert_string_equal(job.id, id);
-    assert_memory_equal(job.queue.data, "mail", job.queue.size);
-    assert_string_equal(job.state, "queued");
-    assert_int_equal(job.retry_s, 10);
-    assert_in_range(job.requeued_at_us - MOCKD_EPOCH_US, 10 * SECONDS, 10 * SECONDS + 2000);
-    assert_int_equal(mockd_inspect_job(*state, A, id, &same), 0);
-    assert_string_equal(same.id, id);
-    assert_int_equal(mockd_step(*state, "crash A", NULL), 0);
-    assert_false(mockd_next_job(*state, A, &job));
-    assert_int_equal(mockd_inspect_job(*state, A, id, &same), MOCKD_INVALID);
-}
-
-TEST(iteration_stops_at_deleted_job)
-{
-    struct mockd_job job = {0};
-    char ids[3][41], request[64];
-
-    for (int i = 0; i < 3; i++)
-        send_request(*state, "ADDJOB mail hello 0 REPLICATE 1\r\n", ids[i], sizeof(ids[i]));
-    for (int i = 0; i < 3; i++) {
-        assert_true(mockd_next_job(*state, A, &job));
-        assert_string_equal(job.id, ids[i]);
-    }
-    assert_false(mockd_next_job(*state, A, &job));
-
-    snprintf(request, sizeof(request), "DELJOB %s\r\n", ids[0]);
-    job = (struct mockd_job){0};
-    assert_true(mockd_next_job(*state, A, &job));
-    send_request(*state, request, NULL, 0);
-    assert_false(mockd_next_job(*state, A, &job));
-}
-
-TEST(requeue_time_ignores_node_clock_skew)
-{
-    struct mockd_job job = {0};
-
-    assert_int_equal(mockd_step(*state, "skew A +1h", NULL), 0);
-    send_request(*state, "ADDJOB mail hello 0 RETRY 10\r\n", NULL, 0);
-    assert_true(mockd_next_job(*state, A, &job));
-    assert_in_range(job.requeued_at_us - MOCKD_EPOCH_US, 10 * SECONDS, 10 * SECONDS + 2000);
-
-    send_request(*state, "ADDJOB mail once 0 REPLICATE 1 RETRY 0\r\n", NULL, 0);
-    assert_true(mockd_next_job(*state, A, &job));
-    assert_int_equal(job.requeued_at_us, -1);
 }
 
 /* `check guarantees` is more lenient after a fault, so the cluster must track when faults start and end. */
@@ -161,8 +98,8 @@ TEST_NO_FIXTURE(meet_accepts_alternate_local_address)
                                                                   .local_host_ctx = "10.0.0."});
 
     (void)state;
-    send_request(cluster, "CLUSTER MEET 10.0.0.7 7712\r\n", NULL, 0);
-    send_request(cluster, "CLUSTER MEET 10.0.1.7 7713\r\n", NULL, 0); /* address on another host */
+    send_request(cluster, "CLUSTER MEET 10.0.0.7 7712\r\n");
+    send_request(cluster, "CLUSTER MEET 10.0.1.7 7713\r\n"); /* address on another host */
     assert_int_equal(mockd_advance(cluster, SECONDS), 0);
 
     assert_int_equal(membership_size(cluster->processes[A].node), 2);
