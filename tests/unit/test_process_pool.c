@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#include "scenarios/scn/runner/process_pool.h"
+#include "scenarios/scn/runner/subprocess.h"
+#include "tests/support/process_pool.h"
 #include "tests/support/test.h"
 
 #include <signal.h>
@@ -124,11 +125,6 @@ TEST(workers_produce_no_output)
     assert_non_null(fgets(text, sizeof(text), output));
     assert_string_equal(text, "once ");
     fclose(output);
-}
-
-TEST(default_size_equals_cpu_count)
-{
-    assert_int_equal(process_pool_default_size(), sysconf(_SC_NPROCESSORS_ONLN));
 }
 
 RUN_TESTS

@@ -52,4 +52,7 @@ void subprocess_kill(const struct subprocess *program);
 /* Kills the program if it is still running, waits for it to exit and frees its resources. */
 void subprocess_fini(struct subprocess *program);
 
+/* Allocates zeroed memory that is shared with subsequently forked children. Free it with munmap. */
+void *shared_memory_new(size_t size);
+
 #endif

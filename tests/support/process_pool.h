@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-#ifndef SCN_RUNNER_PROCESS_POOL_H
-#define SCN_RUNNER_PROCESS_POOL_H
+#ifndef TESTS_SUPPORT_PROCESS_POOL_H
+#define TESTS_SUPPORT_PROCESS_POOL_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 /* A pool of worker processes that run one task for each number in a range. A worker exits if its task fails
@@ -30,11 +29,5 @@ int64_t process_pool_run(const struct process_pool *pool, uint64_t from, uint64_
 /* Arms a watchdog that kills this process after 60 seconds of real time, to catch infinite loops. Each call
  * restarts the timer. */
 void process_pool_arm_watchdog(void);
-
-/* Allocates zeroed memory that is shared with subsequently forked children. Free it with munmap. */
-void *shared_memory_new(size_t size);
-
-/* Returns the number of online CPUs, capped at JOBS_MAX. */
-uint64_t process_pool_default_size(void);
 
 #endif
