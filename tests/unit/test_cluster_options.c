@@ -2,7 +2,6 @@
 #include "mockd/base/duration.h"
 #include "mockd/cluster/cluster.h"
 #include "mockd/node/membership.h"
-#include "mockd/serve.h"
 #include "mockd/steps/args.h"
 #include "tests/support/test.h"
 

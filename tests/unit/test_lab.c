@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/lab.h"
+#include "scenarios/scn/runner/socket_lab.h"
 #include "tests/support/test.h"
 
 #include <signal.h>
@@ -17,7 +18,7 @@ static int setup(void **state)
 
 static int setup_libevent(void **state)
 {
-    *state = mockd_lab_new_socketpair(&(struct mockd_options){.nodes = 2, .seed = 7});
+    *state = socket_lab_new(&(struct mockd_options){.nodes = 2, .seed = 7});
     return *state == NULL;
 }
 
@@ -199,23 +200,17 @@ static void lab_new_rejects_invalid_options(void **state)
 /* Freeing a client closes its connections through the lab, which must be safe even after mockd_lab_free. */
 static void client_can_outlive_lab(void **state)
 {
-    struct mockd_lab *(*const constructors[])(const struct mockd_options *options) = {
-        mockd_lab_new, mockd_lab_new_socketpair};
+    struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 2});
+    struct disq *one = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+    struct disq *other = disq_new(&(struct disq_options){.nodes = "B", .env = mockd_lab_env(lab, "other")});
 
-    FOR_EACH_ROW (i, constructors) {
-        struct mockd_lab *lab = constructors[i](&(struct mockd_options){.nodes = 2});
-        struct disq *one = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-        struct disq *other =
-            disq_new(&(struct disq_options){.nodes = "B", .env = mockd_lab_env(lab, "other")});
-
-        assert_int_equal(disq_ping(one), 0);
-        assert_int_equal(disq_ping(other), 0);
-        assert_int_equal(disq_getjob_start(other, "q", NULL), 0);
-        disq_process(other);
-        mockd_lab_free(lab);
-        disq_free(one);
-        disq_free(other);
-    }
+    assert_int_equal(disq_ping(one), 0);
+    assert_int_equal(disq_ping(other), 0);
+    assert_int_equal(disq_getjob_start(other, "q", NULL), 0);
+    disq_process(other);
+    mockd_lab_free(lab);
+    disq_free(one);
+    disq_free(other);
 }
 
 /* Calls `function` and stores its stderr output in `text`. */
