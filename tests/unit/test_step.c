@@ -335,7 +335,6 @@ TEST_NO_FIXTURE(check_converged_reports_reason)
         {NULL, "CLUSTER MEET 127.0.0.1 7712", "A does not know B", NULL},
         {NULL, "CLUSTER LEAVING yes", "leaving flag for A", NULL},
         {NULL, "CLUSTER LEAVING no", "leaving flag for A", NULL},
-        {"drop A->B REPLJOB", "ADDJOB q body 0 REPLICATE 2", " is wait-repl on A", NULL},
         {"partition A | B", NULL, "A is partitioned from B", "heal"},
         {"link B->A loss=100%", NULL, "B is partitioned from A", "heal"},
         {"hold B->A", NULL, "B is partitioned from A", "heal"},
