@@ -25,6 +25,10 @@ struct control_host {
     /* Saves the recording to `path` (the `save` command) and writes the file's full path to `result`. On
      * failure, writes an error message to `result` instead and returns false. */
     bool (*save)(void *ctx, const char *path, struct buffer *result);
+
+    /* Returns the port on which the node with the given index serves the helper (the `attach` command). On
+     * failure, writes a message to `error` and returns -1. */
+    int (*open_helper_port)(void *ctx, int node, char error[CONTROL_ERROR_SIZE]);
 };
 
 /* Creates the handler. `cluster` and `host` are borrowed. `defaults` is copied, and serves both as the
