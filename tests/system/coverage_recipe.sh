@@ -1,6 +1,6 @@
 #!/bin/sh
-# Checks that the coverage job in docs/ci.md reports a source file as uncovered if no test links it, and that it counts
-# correctly when several threads run the same code.
+# Checks that the coverage job in docs/ci.md reports a source file as uncovered if no test links it, that it counts
+# correctly when several threads run the same code, and that it ignores a dependency from FetchContent.
 set -eu
 command -v lcov >/dev/null || { echo "skipped: lcov is not installed"; exit 77; }
 recipe=$(sed -nE 's/^    - ((cmake -S|cmake --build|ctest|lcov|genhtml) .*)/\1/p' docs/ci.md)
@@ -8,7 +8,12 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 cd "$dir"
 
-echo 'int sell(void) { return 0; }' >sell.c
+mkdir dependency
+echo 'int send_order(void) { return 0; }' >dependency/orders.c
+echo 'add_library(orders orders.c)' >dependency/CMakeLists.txt
+tar -cf dependency.tar dependency
+
+echo 'int send_order(void); int sell(void) { return send_order(); }' >sell.c
 echo 'int refund(void) { return 1; }' >refund.c
 cat >test.c <<'END'
 #include <pthread.h>
@@ -19,7 +24,11 @@ END
 cat >CMakeLists.txt <<'END'
 cmake_minimum_required(VERSION 3.25)
 project(shop C)
+include(FetchContent)
+FetchContent_Declare(dependency URL ${PROJECT_SOURCE_DIR}/dependency.tar)
+FetchContent_MakeAvailable(dependency)
 add_library(shop sell.c refund.c)
+target_link_libraries(shop orders)
 add_executable(test_shop test.c)
 target_link_libraries(test_shop shop pthread)
 enable_testing()
