@@ -9,7 +9,8 @@
  * A command adds a receipt for each job in its reply. When the reply is complete and any fault has been
  * applied, the session either discards its receipts or seals them, which records where the reply ends in the
  * output. Each receipt then raises exactly one event: its own when the output has been sent up to that point,
- * or REPLY_DESTROYED. */
+ * or REPLY_DESTROYED. It records the same outcome in the reply's log event, so that `why` agrees with the
+ * ledger. */
 
 #include "mockd/node/node.h"
 
@@ -25,8 +26,9 @@ struct receipts {
  */
 void receipts_add(struct receipts *receipts, const struct job *job, enum node_event sent_event);
 
-/* Marks the reply that is being written as complete. It ends after `unsent_bytes` more bytes of output. */
-void receipts_seal(struct receipts *receipts, size_t unsent_bytes);
+/* Marks the reply that is being written as complete. It ends after `unsent_bytes` more bytes of output, and
+ * must be the latest event in the node's log. */
+void receipts_seal(struct receipts *receipts, const struct node *node, size_t unsent_bytes);
 
 /* Records that the client will not be working on the jobs in the reply that is being written, because a fault
  * withholds that reply. */

@@ -27,7 +27,7 @@ static const struct log_event *find_executed_ack(const struct job_history *histo
                                                  const struct log_event *begin, const struct log_event *end)
 {
     for (const struct log_event *event = begin; event < end; event++) {
-        if (history_event_is_ack(history, event) && history_request_was_executed(history, event))
+        if (history_event_is_ack(history, event) && request_was_executed(event))
             return event;
     }
     return NULL;

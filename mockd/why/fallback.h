@@ -4,7 +4,8 @@
 
 #include "mockd/why/history.h"
 
-/* Describes a job for which no rule names a cause: the faults that were active, and the job's timeline. */
-void explain_without_cause(const struct job_history *history);
+/* Writes the diagnosis of a job that no rule explains: the faults that were active, and the job's timeline up
+ * to the event `end`. */
+void explain_without_cause(const struct job_history *history, const struct log_event *end);
 
 #endif

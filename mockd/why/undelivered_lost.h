@@ -7,12 +7,12 @@
 /* Diagnoses jobs that no node holds any longer. */
 
 enum loss_cause {
-    LOSS_NONE,                /* the producer never got the job's ID, or no cause was found */
     LOSS_EXPIRED_UNREQUESTED, /* the TTL expired while no client was asking for a job */
     LOSS_EXPIRED_UNDELIVERED, /* the TTL expired although a client had asked for a job */
+    LOSS_AT_MOST_ONCE,        /* the reply to GETJOB was lost, and the job has RETRY 0 */
     LOSS_ALL_REPLICAS_DOWN,
     LOSS_ONLY_REPLICA_DOWN,
-    LOSS_UNEXPLAINED, /* the job was evicted, or lost on its way to another node */
+    LOSS_UNEXPLAINED, /* for example, the job was evicted */
 };
 
 struct loss {
@@ -22,10 +22,10 @@ struct loss {
     const struct log_event *replica;
 };
 
-/* Returns why the job was lost. Call only if no replica has survived. */
+/* Returns why the job was lost. The ledger must count it as lost. */
 struct loss loss_diagnose(const struct job_history *history);
 
-/* Writes the result of loss_diagnose. Writes nothing for LOSS_NONE. */
+/* Writes the result of loss_diagnose. */
 void loss_print(const struct job_history *history, const struct loss *loss);
 
 #endif

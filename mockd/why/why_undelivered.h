@@ -4,10 +4,11 @@
 
 #include "mockd/why/history.h"
 
-/* Diagnoses jobs that were lost, or that are left over because no client received or acknowledged them. */
+/* Explains what happened to a job that the ledger counts as lost. */
+void explain_lost_job(const struct job_history *history);
 
-/* Writes the diagnosis and returns "lost" or "leftover". Returns NULL if the job was delivered or was never
- * added. If `include_held` is set, a job that a client is still processing also counts as "leftover". */
-const char *explain_undelivered_job(const struct job_history *history, bool include_held);
+/* Explains why an outstanding job that was delivered at most once has not been completed. Writes nothing for
+ * a job that is still being added or, unless `include_held` is set, that a worker may still be processing. */
+void explain_leftover_job(const struct job_history *history, bool include_held);
 
 #endif
