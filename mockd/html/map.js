@@ -7,12 +7,12 @@ const ROTATE_MIN_COLUMNS = 10; // minimum number of columns at which headers are
 /* Renders the result map into `table`.
  *
  *     columns    [{name, title}]
- *     rows       [{name, cells, note, isClean}], with one cell per column; isClean is true if the row has no failures
- *     notes      {name, title} of the last column, which shows each row's note
+ *     rows       [{name, cells, note, isClean}], with one cell per column; isClean is true if the row has no failures,
+ *                and the note appears in the last column
  *     onMove     called with the newly focused link when the user presses an arrow key
  *
- * A cell is undefined or {result, sign, text, title, address, number}, where `number` is its failure number. Only `result` and `sign` are required. */
-function drawMap(table, columns, rows, notes, onMove = () => {}) {
+ * A cell is undefined or {result, sign, text, title, address, number}, where `number` is its failure number. `address` and `number` are optional. */
+function drawMap(table, columns, rows, onMove) {
     const canCollapse = rows.length >= COLLAPSE_MIN_ROWS, groups = []; // each group is a single row or a sequence of passing rows
 
     for (const row of rows) {
@@ -26,7 +26,7 @@ function drawMap(table, columns, rows, notes, onMove = () => {}) {
     table.replaceChildren(
         element('thead', {}, element('tr', {}, element('th', {}), ...columns.map(({name, title}) =>
             element('th', {scope: 'col', title}, element('span', {textContent: name}))),
-            element('th', {className: 'note', title: notes.title, textContent: notes.name}))),
+            element('th', {className: 'note', title: 'Number of requests that had a fault injected', textContent: 'tested'}))),
         element('tbody', {}, ...groups.flatMap((group) => group.length > 2 ? collapseRows(group, columns.length) : group.map(drawRow))));
     table.onkeydown = (event) => handleMapKey(event, onMove);
 }
@@ -39,7 +39,7 @@ function drawRow({name, cells, note}) {
 function drawCell(cell) {
     if (cell === undefined)
         return element('td', {});
-    const {result, sign, text = '', title = '', address, number} = cell;
+    const {result, sign, text, title, address, number} = cell;
 
     return element('td', {}, element('a', {className: `cell ${resultClass(result)}`, title, ...address ? {href: address} : {}},
         element('i', {textContent: sign}), element('span', {textContent: text}), ...number ? [element('b', {textContent: number})] : []));

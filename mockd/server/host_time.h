@@ -6,14 +6,8 @@
 
 #include "mockd/sim/clock.h"
 
-struct loop;
-
 /* Returns the monotonic system time in microseconds. */
 int64_t host_monotonic_us(void);
-
-/* Runs the cluster's pending work, and busy-waits for any messages between nodes that are due within a few
- * microseconds. Returns the monotonic time of the next wakeup. */
-int64_t host_run_loop_once(struct loop *loop);
 
 /* Returns the parameters for a cluster clock that runs at `speed` times real time. */
 struct real_time host_sample_real_time(double speed);
