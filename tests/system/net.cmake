@@ -29,7 +29,7 @@ foreach(name test_daemon_control test_disque_server test_save test_busy_session)
 endforeach()
 
 # Compares the logs of repeated runs of programs that share the cluster's virtual clock.
-add_system_test(test_same_seed clock mockd disq PkgConfig::EVENT PkgConfig::HIREDIS)
+add_system_test(test_same_seed clock mockd disq PkgConfig::EVENT hiredis::hiredis)
 add_test(NAME system/test_same_seed_all COMMAND test_same_seed --slow)
 label_test(system/test_same_seed_all system)
 mark_slow(system/test_same_seed_all)

@@ -4,7 +4,7 @@ add_unit_test(test_resp mockd)
 add_unit_test(test_session mockd)
 add_unit_test(test_http mockd PkgConfig::EVENT_HTTP)
 target_sources(test_http PRIVATE ${PROJECT_SOURCE_DIR}/mockd/server/http.c)
-add_unit_test(test_clock_interpose clock mockd PkgConfig::EVENT PkgConfig::HIREDIS)
+add_unit_test(test_clock_interpose clock mockd PkgConfig::EVENT hiredis::hiredis)
 add_unit_test(test_virtual_net clock mockd PkgConfig::EVENT)
 
 # Build the settings parser without the rest of the daemon. Rename print_error because cmocka defines the same symbol.
