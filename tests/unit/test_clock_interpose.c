@@ -384,8 +384,10 @@ TEST(fragmented_request_takes_no_virtual_time, struct fixture *f)
 {
     bool is_readable = false;
     int fd = connect_to_node(f);
-    struct event *readable = event_new(f->base, fd, EV_READ, set_flag, &is_readable);
+    struct event *readable;
 
+    evutil_make_socket_nonblocking(fd);
+    readable = event_new(f->base, fd, EV_READ, set_flag, &is_readable);
     event_add(readable, NULL);
     for (int i = 0; i < 50; i++) {
         char reply[8];
@@ -477,6 +479,8 @@ TEST(rejects_unsupported_configurations, struct fixture *f)
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = f->base},
                  "another cluster");
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "another cluster");
+    expect_error((struct mockd_serve_options){.base = f->base}, "another cluster");
+    expect_error((struct mockd_serve_options){0}, "another cluster");
     assert_int_equal(elapsed_us(), 0); /* the first cluster keeps its clock */
     fixture_stop(f);
     event_base_once(base, -1, EV_TIMEOUT, NULL, NULL, &(struct timeval){.tv_sec = 9});
@@ -486,6 +490,38 @@ TEST(rejects_unsupported_configurations, struct fixture *f)
     expect_error((struct mockd_serve_options){.set_clock = noop_set_clock, .base = base}, "-lmockd-clock");
     fixture_start(f, 7);
     event_base_free(base);
+}
+
+TEST(rejects_base_that_serves_cluster_in_real_time, struct fixture *f)
+{
+    struct event_base *base = event_base_new();
+    struct mockd_server *server;
+
+    fixture_stop(f);
+    server = mockd_serve(&(struct mockd_serve_options){.base = base}, NULL, 0);
+    expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "pending timer");
+
+    assert_int_equal(mockd_server_free(server), 0);
+    event_base_free(base);
+    fixture_start(f, 7);
+}
+
+static void record_elapsed(evutil_socket_t fd, short what, void *fired_us)
+{
+    *(int64_t *)fired_us = elapsed_us();
+}
+
+TEST(clock_skips_to_common_timeout, struct fixture *f)
+{
+    const struct timeval duration = {.tv_sec = 7, .tv_usec = 1234};
+    int64_t start_us = elapsed_us();
+    int64_t fired_us = 0;
+    struct event *timer = evtimer_new(f->base, record_elapsed, &fired_us);
+
+    event_add(timer, event_base_init_common_timeout(f->base, &duration));
+    step(f, "wait 10s");
+    assert_int_equal(fired_us - start_us, 7001234);
+    event_free(timer);
 }
 
 /* ---- Failure reports ---- */

@@ -12,6 +12,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <event2/event.h>
+#include <event2/listener.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -275,9 +276,11 @@ TEST(connect_uses_first_address_of_same_family, struct fixture *f)
 
 /* ---- Running out of descriptors ---- */
 
-static int is_waiting_for_input(const struct event_base *base, const struct event *event, void *ctx)
+static int is_waiting_for_connection(const struct event_base *base, const struct event *event, void *ctx)
 {
-    return event_pending(event, EV_READ, NULL);
+    const struct listener *listener = ctx;
+
+    return event_get_fd(event) == evconnlistener_get_fd(listener->sockets[0]);
 }
 
 TEST(listener_pauses_until_descriptor_is_free, struct fixture *f)
@@ -299,7 +302,7 @@ TEST(listener_pauses_until_descriptor_is_free, struct fixture *f)
     setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, saved.rlim_max});
     for (int i = 0; i < 4; i++) {
         event_base_loop(base, EVLOOP_ONCE);
-        if (event_base_foreach_event(base, is_waiting_for_input, NULL) == 0)
+        if (event_base_foreach_event(base, is_waiting_for_connection, listener) == 0)
             pauses++;
     }
     setrlimit(RLIMIT_NOFILE, &saved);
