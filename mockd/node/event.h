@@ -35,8 +35,7 @@ enum node_event {
     GONE_DISCARDED, /* discarded when the node was flushed or exited */
 
     /* Events about a job that the node does not necessarily hold, raised with node_event. */
-    ACKED_BY_CLIENT,
-    FASTACKED_BY_CLIENT,
+    ACKED_BY_CLIENT, /* ACKJOB or FASTACK was executed, whether or not it had any effect */
     ADDJOB_REPLY_SENT,
     GETJOB_REPLY_SENT,
     REPLY_DESTROYED,   /* a fault or a closed connection prevented one of those replies from being sent */
