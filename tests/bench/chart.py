@@ -108,7 +108,7 @@ def plots(document):
     x = MARGIN
     for counter in reversed(COUNTERS):
         parts.append(box(x, PLOTS_Y - 56, 12, 12, "fill-" + counter))
-        parts.append(label(x + 18, PLOTS_Y - 45, overhead_report.SHORT[counter]))
+        parts.append(label(x + 18, PLOTS_Y - 45, overhead_report.LABELS[counter]))
         x += 110
     for left, keys in zip(PLOTS_X, (1, 100)):
         parts += plot(document, left, keys)

@@ -10,8 +10,7 @@ import tables
 Section = collections.namedtuple("Section", "title description columns rows")
 
 OFF = "counting off"
-SHORT = {"ours": "disq", "no_expiry": "no expiry", "append_list": "append list", "sorted_list": "sorted list"}
-LABELS = SHORT | {"no_expiry": "no expiry (lower bound)"}
+LABELS = {"ours": "disq", "no_expiry": "no expiry", "append_list": "append list", "sorted_list": "sorted list"}
 
 # Timings from the Python case study that this project is based on, as (faster, slower) pairs.
 STUDY_READ_S, STUDY_GETJOB_US, STUDY_ADD_US = (2.88, 3.87), (73.9, 92.1), (1.9, 30.6)
@@ -21,7 +20,7 @@ The disq client can count jobs by *origin* node over a sliding time window and m
 compares four counters:
 
 - **disq** keeps per-origin counts in 32 time slots.
-- **no expiry** never removes jobs from its counts. It is unusable but provides an approximate lower bound.
+- **no expiry** never removes jobs from its counts. It is unusable, but shows the cost of counting without a window.
 - **append list** appends each job's timestamp to a per-origin list.
 - **sorted list** inserts into the same lists using binary search.
 
@@ -69,7 +68,7 @@ def per_call(document):
                     [format_number(cost_per_call(results[counter]["read_jobs_counting"], call)) for counter in others])
     return Section("Cost per API call", "Costs are measured at full speed and include callees. "
                    "Overhead refers to disq's counter.",
-                   ["function", "calls per job", OFF, SHORT["ours"], "overhead"] + [SHORT[counter] for counter in others], rows)
+                   ["function", "calls per job", OFF, LABELS["ours"], "overhead"] + [LABELS[counter] for counter in others], rows)
 
 
 def parse_window(name):
@@ -91,12 +90,12 @@ def windows(document):
 def by_window(document, title, description, cell):
     rows = [["{:,}".format(events), "{:,}".format(keys)] + [cell(row) for row in by_counter.values()]
             for (events, keys), by_counter in windows(sort_counters(document)).items()]
-    return Section(title, description, ["jobs in window", "origins"] + [SHORT[counter] for counter in document["counters"]], rows)
+    return Section(title, description, ["jobs in window", "origins"] + [LABELS[counter] for counter in document["counters"]], rows)
 
 
 def sort_counters(document):
     """Returns a copy of the document with its counters sorted in column order."""
-    return dict(document, counters={counter: document["counters"][counter] for counter in SHORT})
+    return dict(document, counters={counter: document["counters"][counter] for counter in LABELS})
 
 
 def describe_windows(document):
