@@ -69,6 +69,9 @@ void generator_emit_fault_phase(struct generator *gen);
 /* Generates a complete scenario from `choices` and appends it to `out`. */
 void generate_scenario(struct choices *choices, struct buffer *out);
 
+/* Like generate_scenario, but uses no model, and loses many more jobs and replies for the oracle to check. */
+void generate_lossy_scenario(struct choices *choices, struct buffer *out);
+
 /* Returns true if a generated scenario failed only because it had no jobs to check, given the failed step's
  * expected value. The generator cannot predict whether its faults will reject every ADDJOB of a producer. */
 bool generator_failure_is_lack_of_jobs(const char *expected);

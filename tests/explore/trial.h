@@ -6,22 +6,25 @@
  *
  * - In the absence of faults, every reply matches docs/disque.md exactly.
  * - After faults, `settle` and `check guarantees` succeed, and every disq call completes by its deadline.
- * - A second run produces the same event log. */
+ * - The job states and diagnoses agree with what the clients observed (see oracle.h).
+ * - A second run, on the libevent transport, produces the same job states and event log. */
 
 #include "tests/explore/choices.h"
 
-/* The result of running a scenario. Both strings are empty if the scenario passed. */
+/* The result of running a scenario. All strings are empty if the scenario passed. */
 struct scenario_result {
     char name[48]; /* short identifier used in file names, such as "job-lost" */
 
     /* One-line description, such as "A job was lost." Failures with the same title are assumed to have the
      * same cause, for example the same failed assertion. */
     char title[240];
+
+    char job[48]; /* ID of the job that the oracle objected to, if any */
 };
 
 #define TRIAL_TIMEOUT_US 20000000 /* real-time limit for one run, which normally takes milliseconds */
 
-/* Runs the scenario twice in this process and checks that the event logs match. `timeout_us` is the real-time
+/* Runs the scenario in this process, once on each transport. `timeout_us` is the real-time
  * limit for each run, or 0 for no limit. */
 void trial_run(const struct buffer *scenario, int64_t timeout_us, struct scenario_result *result);
 
