@@ -25,7 +25,8 @@ enum { MAX_ADDRESSES = 2 };
 
 static sem_t resolver_gate; /* posted to let the lookup of "slow" finish */
 
-/* Resolves "many" and "slow" to more addresses than the caller has room for. Other names fail to resolve. */
+/* Resolves "many", "slow" and the loopback addresses to more addresses than the caller has room for. Other
+ * names fail to resolve. */
 int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints, struct addrinfo **found)
 {
     static struct sockaddr_in v4 = {.sin_family = AF_INET};
@@ -50,6 +51,8 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
     v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     v4.sin_port = v6.sin6_port = htons((in_port_t)atoi(port));
     *found = list;
+    if (strcmp(host, "127.0.0.1") == 0 || strcmp(host, "::1") == 0)
+        return 0;
     return strcmp(host, "many") == 0 || strcmp(host, "slow") == 0 ? 0 : EAI_NONAME;
 }
 
@@ -104,7 +107,7 @@ TEST_NO_FIXTURE(resolver_strips_brackets_from_address)
 
     assert_int_equal(resolve("[many]:7711", found), MAX_ADDRESSES);
     assert_string_equal(found[0], "127.0.0.1:7711");
-    assert_int_equal(resolve("[manyx:7711", found), DISQ_REFUSED);
+    assert_int_equal(resolve("[manyx:7711", found), DISQ_UNRESOLVED);
 }
 
 TEST_NO_FIXTURE(port_defaults_to_7711)
@@ -128,9 +131,23 @@ TEST_NO_FIXTURE(resolver_rejects_invalid_address)
 {
     char found[MAX_ADDRESSES][DISQ_ADDRESS_SIZE];
 
-    assert_int_equal(resolve("unknown:7711", found), DISQ_REFUSED);
+    assert_int_equal(resolve("unknown:7711", found), DISQ_UNRESOLVED);
     assert_int_equal(resolve("many:", found), DISQ_INVALID);
     assert_int_equal(resolve(":7711", found), DISQ_INVALID);
+}
+
+TEST_NO_FIXTURE(error_names_unresolvable_host)
+{
+    struct disq *client = disq_new(&(struct disq_options){.nodes = "unknown:7711", .connect_attempts = 1});
+
+    assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
+    assert_contains(disq_error_text(client), disq_strerror(DISQ_UNRESOLVED));
+    assert_contains(disq_error_text(client), "unknown:7711");
+
+    assert_int_equal(disq_use_event_loop(client), 0);
+    assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
+    assert_contains(disq_error_text(client), disq_strerror(DISQ_UNRESOLVED));
+    disq_free(client);
 }
 
 /* No server listens on this port, so the call fails as soon as the name is resolved. */
