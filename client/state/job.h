@@ -19,6 +19,9 @@ struct disq_delivery *disq_job_get_delivery(struct disq_job *job);
 /* Returns true if `text` has the format of a job ID. Like Disque, performs only a superficial check. */
 bool disq_is_job_id(const char *text, size_t size);
 
+/* Returns true if the job has RETRY 0, which means that Disque neither redelivers nor requeues it. */
+bool disq_job_id_is_at_most_once(const char *id);
+
 /* Returns a hash of a job ID. The upper 32 bits are better distributed than the lower 32. */
 uint64_t disq_job_id_hash(const char *id);
 

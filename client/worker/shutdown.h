@@ -5,14 +5,17 @@
 /* Bounds the time that a worker takes to stop. The usual timeouts are too long for that, and they add up when
  * a call fails over, so a stopping worker has one overall deadline:
  *
- * 1. The worker fetches no more jobs, and waits for the application to finish those that it holds.
- * 2. It then drains: it waits for its calls and retries any acknowledgments that fail. The deadline is
- *    poll_ms plus DISQ_GRACE_US after the stop request, but at least DISQ_GRACE_US after draining starts.
- * 3. When half of DISQ_GRACE_US is left, any node that owes a reply and has gone silent is considered
+ * 1. The worker fetches no more jobs, and requeues those that it has not started if Disque can deliver them
+ *    again.
+ * 2. It handles the others, and waits for the application to report every outcome.
+ * 3. It then drains: it waits for its calls and retries any acknowledgments that fail. The deadline is
+ *    poll_ms plus stop_grace_ms after the stop request, but at least stop_grace_ms after draining starts.
+ * 4. When half of stop_grace_ms is left, any node that owes a reply and has gone silent is considered
  *    unresponsive, and the acknowledgments go to another node.
- * 4. At the deadline, the worker cancels its calls and leaves the remaining jobs for Disque to redeliver.
+ * 5. At the deadline, the worker cancels its calls and leaves the remaining jobs for Disque to redeliver.
  *
- * If the last GETJOB returns jobs, the worker goes back to the first step. */
+ * If the last GETJOB returns jobs, the worker requeues them too. It goes back to the second step only for
+ * those that it must handle. */
 
 #include "client/worker/worker_calls.h"
 

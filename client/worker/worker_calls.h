@@ -11,12 +11,9 @@
 /* Collects and processes the results of all completed calls. */
 void disq_worker_finish_calls(struct disq_worker *worker);
 
-/* Starts all calls that are due. The _heartbeats variant only sends WORKING and expires retry delays. */
+/* Starts all calls that are due. The _heartbeats variant only sends WORKING and manages the delayed jobs. */
 void disq_worker_start_calls(struct disq_worker *worker);
 void disq_worker_start_heartbeats(struct disq_worker *worker);
-
-/* Returns true if the job has exceeded max_deliveries and must be moved to dead_queue. */
-bool disq_worker_should_dead_letter(const struct disq_worker *worker, const struct disq_job *job);
 
 /* Returns true if any job has an outcome that has not been sent yet. */
 bool disq_worker_has_unsent_results(const struct disq_worker *worker);
