@@ -19,6 +19,12 @@ void network_free(struct network *network);
 
 const struct disq_env *network_get_env(const struct network *network);
 
+/* Delays the reply to each request that is written to an idle connection. */
+void network_set_latency(struct network *network, int64_t latency_us);
+
+/* Limits the rate at which each connection receives data. */
+void network_set_bandwidth(struct network *network, int64_t bytes_per_s);
+
 /* Calls `observer` for each request that the client has written completely. */
 void network_observe_requests(struct network *network, request_observer_fn *observer, void *ctx);
 

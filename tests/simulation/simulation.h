@@ -24,6 +24,9 @@
 /* The 1.5 s that disq.h allows an unresponsive node in several places. */
 #define GRACE_US (1500 * MILLISECOND_US)
 
+/* Disque checks for expired GETJOB timeouts only this often. */
+#define SERVER_TICK_US (100 * MILLISECOND_US)
+
 /* Situations in which a check has something to verify. A range of seeds must reach every one of them. */
 enum coverage {
     COVERED_CALL,
@@ -38,6 +41,10 @@ enum coverage {
     COVERED_THOUSAND_HELD,
     COVERED_IDLE_WORKER,
     COVERED_STOP_DURING_FAULT,
+    COVERED_TIMED_RETRY,
+    COVERED_HEARTBEAT_BETWEEN_JOBS,
+    COVERED_REQUEUE_ON_STOP,
+    COVERED_SLOW_DOWNLOAD,
     COVERAGE_COUNT,
 };
 
