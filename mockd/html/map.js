@@ -11,7 +11,7 @@ const ROTATE_MIN_COLUMNS = 10; // minimum number of columns at which headers are
  *                and the note appears in the last column
  *     onMove     called with the newly focused link when the user presses an arrow key
  *
- * A cell is undefined or {result, sign, text, title, address, number}, where `number` is its failure number. `address` and `number` are optional. */
+ * A cell is undefined or {result, sign, text, title, address, number}, where `number` is its failure number. `number` is optional. */
 function drawMap(table, columns, rows, onMove) {
     const canCollapse = rows.length >= COLLAPSE_MIN_ROWS, groups = []; // each group is a single row or a sequence of passing rows
 
@@ -41,7 +41,7 @@ function drawCell(cell) {
         return element('td', {});
     const {result, sign, text, title, address, number} = cell;
 
-    return element('td', {}, element('a', {className: `cell ${resultClass(result)}`, title, ...address ? {href: address} : {}},
+    return element('td', {}, element('a', {className: `cell ${resultClass(result)}`, title, href: address},
         element('i', {textContent: sign}), element('span', {textContent: text}), ...number ? [element('b', {textContent: number})] : []));
 }
 
@@ -59,7 +59,7 @@ function collapseRows(group, width) {
     return [element('tr', {className: 'folded'}, element('td', {colSpan: width + 1}, toggle)), ...rows];
 }
 
-/* Moves the focus to the nearest linked cell in the direction of the arrow key. */
+/* Moves the focus to the nearest nonempty cell in the direction of the arrow key. */
 function handleMapKey(event, onMove) {
     const [dy, dx] = {ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRight: [0, 1]}[event.key] ?? [];
     const cell = event.target.closest('.cell')?.parentNode, rows = [...event.currentTarget.tBodies[0].rows].filter((row) => !row.hidden);
@@ -68,7 +68,7 @@ function handleMapKey(event, onMove) {
         return;
     event.preventDefault();
     for (let y = rows.indexOf(cell.parentNode) + dy, x = cell.cellIndex + dx; rows[y]?.cells[x]; y += dy, x += dx) {
-        const link = rows[y].cells[x].querySelector('.cell[href]');
+        const link = rows[y].cells[x].querySelector('.cell');
 
         if (link !== null) {
             link.focus();

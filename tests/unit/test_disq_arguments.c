@@ -67,7 +67,7 @@ TEST(calls_fail_on_null_or_invalid_client)
 
         assert_null(worker);
         assert_int_equal(disq_worker_run(worker), DISQ_INVALID);
-        assert_non_null(strstr(disq_error_text(client), i == 0 ? "NULL" : "\"a:x\""));
+        assert_contains(disq_error_text(client), i == 0 ? "NULL" : "\"a:x\"");
         assert_int_equal(disq_worker_step(worker), DISQ_INVALID);
         assert_int_equal(disq_worker_done(worker, NULL, DISQ_JOB_DONE), DISQ_INVALID);
         assert_int_equal(disq_worker_retry(worker, NULL, 1), DISQ_JOB_PENDING);
