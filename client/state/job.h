@@ -16,6 +16,9 @@ int disq_jobs_parse(struct disq *client, const struct disq_reply *reply, struct 
 /* Returns the job's delivery record, which disq_job_free removes from its table. */
 struct disq_delivery *disq_job_get_delivery(struct disq_job *job);
 
+/* Returns another delivery of a job from GETJOB, or NULL if every other one has been freed. */
+struct disq_job *disq_job_find_duplicate(struct disq_job *job);
+
 /* Returns true if `text` has the format of a job ID. Like Disque, performs only a superficial check. */
 bool disq_is_job_id(const char *text, size_t size);
 
