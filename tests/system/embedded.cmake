@@ -6,7 +6,7 @@ run("cannot configure" ${CMAKE_COMMAND} -G Ninja -S ${SOURCE}/tests/system/embed
 run("cannot build" ${CMAKE_COMMAND} --build ${dir})
 run("a program failed" ${CMAKE_CTEST_COMMAND} --test-dir ${dir} --output-on-failure --no-tests=error)
 
-# disq must be compiled against the parent project's hiredis, which is identified by a string in its header.
+# disq must be compiled against the parent project's hiredis, whose header pulls in an identifying string.
 set(dir ${BINARY}/tests/embedded_hiredis)
 set(configure ${CMAKE_COMMAND} -G Ninja -S ${SOURCE}/tests/system/embedded/own_hiredis -B ${dir} -DCMAKE_C_COMPILER=${CC})
 run("cannot configure with a late hiredis" ${configure} -DHIREDIS_IS_LATE=ON)
