@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests that each of the oracle's rules can fail. A row runs a scenario with one job, and then replaces what
- * the ledger and `why` say about that job. */
+ * the ledger, `why` or the clients say about that job. */
 #include "mockd/cluster/cluster.h"
 #include "mockd/cluster/ledger.h"
 #include "mockd/why/why.h"
@@ -20,17 +20,20 @@ struct row {
     const char *violation; /* or "" */
 };
 
-static const struct row *current_row;
+static const struct row *current_row; /* or NULL to use the real `why` */
 
 static struct ledger_job *get_job(const struct mockd *cluster)
 {
     return container_of(cluster->ledger->jobs.next, struct ledger_job, in_list);
 }
 
-__typeof__(why_explain) __wrap_why_explain; /* NOLINT(bugprone-reserved-identifier) */
+__typeof__(why_explain) __real_why_explain, __wrap_why_explain; /* NOLINT(bugprone-reserved-identifier) */
 
 bool __wrap_why_explain(const struct mockd *cluster, struct bytes id, struct buffer *out)
 {
+    if (current_row == NULL)
+        return __real_why_explain(cluster, id, out);
+
     if (current_row->kind != NULL) {
         buffer_printf(out, "%s %.*s: %s\n", current_row->kind, BYTES_ARG(job_id_bytes(&get_job(cluster)->id)),
                       current_row->diagnosis);
@@ -38,38 +41,57 @@ bool __wrap_why_explain(const struct mockd *cluster, struct bytes id, struct buf
     return true;
 }
 
-/* Returns the name of the rule that the row violates, or "". `on_step` may be NULL; see struct run. */
-static const char *run_row(const struct row *row, void (*on_step)(struct run *run, const struct step *step))
-{
-    struct buffer text = {0};
-    struct run run = {.on_step = on_step};
+/* A scenario that has run while the oracle was watching. */
+struct watched_run {
+    struct buffer text;
     struct scenario *scenario;
     struct target *target;
+    struct run run;
     struct oracle oracle;
-    struct violation violation;
-    struct job_id job;
-    enum ledger_state true_state;
+};
 
-    buffer_printf(&text, "cluster 1\n%s", row->steps);
-    scenario = parse_scenario("x.scn", text.data, text.size);
-    assert_int_equal(scenario->error.size, 0);
-    scenario->cluster.on_event = ignore_event;
-    target = target_mock_new(&scenario->cluster, false /* use_sockets */, &text);
+/* Runs the steps on one node. `on_step` may be NULL; see struct run. */
+static void watch_steps(struct watched_run *watched, const char *steps,
+                        void (*on_step)(struct run *run, const struct step *step))
+{
+    *watched = (struct watched_run){.run.on_step = on_step};
+
+    buffer_printf(&watched->text, "cluster 1 config.appendonly=yes\n%s", steps);
+    watched->scenario = parse_scenario("x.scn", watched->text.data, watched->text.size);
+    assert_int_equal(watched->scenario->error.size, 0);
+    watched->scenario->cluster.on_event = ignore_event;
+    watched->target = target_mock_new(&watched->scenario->cluster, false /* use_sockets */, &watched->text);
+
+    oracle_start(&watched->oracle, watched->target->mock);
+    assert_true(run_scenario(&watched->run, watched->scenario, watched->target));
+}
+
+/* Frees the run, and returns the name of the rule that it violates if its job is in `state`, or "". */
+static const char *judge_run(struct watched_run *watched, enum ledger_state state)
+{
+    struct ledger_job *job = get_job(watched->target->mock);
+    enum ledger_state true_state = job->state;
+    struct violation violation;
+    struct job_id culprit;
+
+    job->state = state;
+    violation = oracle_finish(&watched->oracle, &culprit);
+    job->state = true_state;
+
+    run_fini(&watched->run);
+    target_free(watched->target);
+    scenario_free(watched->scenario);
+    buffer_fini(&watched->text);
+    return violation.name != NULL ? violation.name : "";
+}
+
+static const char *run_row(const struct row *row, void (*on_step)(struct run *run, const struct step *step))
+{
+    struct watched_run watched;
 
     current_row = row;
-    oracle_start(&oracle, target->mock);
-    assert_true(run_scenario(&run, scenario, target));
-
-    true_state = get_job(target->mock)->state;
-    get_job(target->mock)->state = row->state;
-    violation = oracle_finish(&oracle, &job);
-    get_job(target->mock)->state = true_state;
-
-    run_fini(&run);
-    target_free(target);
-    scenario_free(scenario);
-    buffer_fini(&text);
-    return violation.name != NULL ? violation.name : "";
+    watch_steps(&watched, row->steps, on_step);
+    return judge_run(&watched, row->state);
 }
 
 TEST_NO_FIXTURE(rules_accept_only_what_clients_observed)
@@ -113,6 +135,36 @@ TEST_NO_FIXTURE(rules_accept_only_what_clients_observed)
 
     FOR_EACH_ROW (i, rows)
         assert_string_equal(run_row(&rows[i], NULL), rows[i].violation);
+}
+
+/* The oracle recognizes blame by its wording, so it must be tested against what `why` really writes. */
+TEST_NO_FIXTURE(every_diagnosis_that_blames_a_client_is_recognized)
+{
+    /* Each row gets a different diagnosis of a job that A.w received. */
+    static const char *const rows[] = {
+        ADD FETCH "wait 6s\n",
+        ADD FETCH "wait 6s\nfault A.w on ACKJOB : close\nA.w> ACKJOB $job\n  closed\n",
+        ADD FETCH FETCH,
+        ADD FETCH "A.v> GETJOB FROM mail\nwait 1s\nA.w> ACKJOB $job\n",
+        ADD "A> ADDJOB mail y 0\n  $y\nA.w> GETJOB COUNT 2 FROM mail\nwait 1s\nA.w> ACKJOB $y\n" FETCH,
+        ADD FETCH "crash A\nrestart A\n" FETCH,
+        ADD FETCH "skew A +1s\n" FETCH,
+    };
+
+    current_row = NULL;
+    FOR_EACH_ROW (i, rows) {
+        struct watched_run watched;
+        struct observed_job *seen;
+
+        watch_steps(&watched, rows[i], NULL);
+        assert_string_equal(judge_run(&watched, get_job(watched.target->mock)->state), "");
+
+        /* The same diagnosis is wrong if no client received the job. */
+        watch_steps(&watched, rows[i], NULL);
+        seen = container_of(watched.oracle.history.jobs.next, struct observed_job, in_list);
+        seen->receivers.size = 0;
+        assert_string_equal(judge_run(&watched, get_job(watched.target->mock)->state), "wrong-blame");
+    }
 }
 
 /* Makes the ledger list the job as lost for the duration of each `wait` step. */
