@@ -10,7 +10,7 @@
 void explain_unpropagated_ack(const struct job_history *history, const struct log_event *ack,
                               const struct log_event *delivery);
 
-/* Explains why a node queued the job at `requeue` even though another had already executed `ack`. */
+/* Explains why a node queued the job at `requeue` even though another node had already executed `ack`. */
 void explain_requeue_after_ack(const struct job_history *history, const struct log_event *ack,
                                const struct log_event *requeue);
 

@@ -14,7 +14,7 @@ static const struct log_event *find_ack(const struct job_history *history,
         const struct log_filter delivery_to_client =
             FILTER(EVENT_JOB, "active", .by = "GETJOB", .from = event->from);
 
-        /* A client that has received the job since is acknowledging a delivery of its own. */
+        /* A client that received the job after `prev` is acknowledging that later delivery instead. */
         if (history_event_is_ack(history, event) &&
             log_find_first(redelivery->prev + 1, event, delivery_to_client) == NULL)
             return event;
@@ -22,7 +22,6 @@ static const struct log_event *find_ack(const struct job_history *history,
     return NULL;
 }
 
-/* Returns the first acknowledgment in [begin, end) that a node executed, or NULL. */
 static const struct log_event *find_executed_ack(const struct job_history *history,
                                                  const struct log_event *begin, const struct log_event *end)
 {
@@ -33,7 +32,6 @@ static const struct log_event *find_executed_ack(const struct job_history *histo
     return NULL;
 }
 
-/* Returns true if the worker sent its acknowledgment in time to prevent the redelivery. */
 static bool is_ack_timely(const struct job_history *history, const struct redelivery *redelivery)
 {
     const struct log_event *ack = redelivery->ack;
@@ -41,13 +39,13 @@ static bool is_ack_timely(const struct job_history *history, const struct redeli
     const struct log_event *deadline =
         redelivery->was_queued_twice ? redelivery->cur : redelivery->first_requeue;
 
-    /* A node that is frozen or down requeues the job late, so preceding the requeue is not enough. */
+    /* Also check the elapsed time, because an outage can postpone the requeue beyond RETRY. */
     return ack != NULL && ack < deadline && ack->at_us - start->at_us < history_get_retry_us(history);
 }
 
 /* ---- Faults ---- */
 
-/* Returns the GETJOB behind the earlier delivery if a fault kept it waiting for the queued job, or NULL. */
+/* Returns the GETJOB of the earlier delivery if a fault delayed the transfer of the job, or NULL. */
 static const struct log_event *find_blocked_getjob(const struct job_history *history,
                                                    const struct redelivery *redelivery)
 {
@@ -56,15 +54,17 @@ static const struct log_event *find_blocked_getjob(const struct job_history *his
     const struct log_event *getjob =
         log_find_last(history->events, prev, FILTER(EVENT_REQUEST, "GETJOB", .from = prev->from));
 
-    /* The fault is to blame only if the worker was already waiting well before the requeue. */
-    if (getjob == NULL || redelivery->requeue->at_us - getjob->at_us <= history_get_tolerance_us(history))
+    /* A GETJOB on the node that queued the job needs no transfer. */
+    if (getjob == NULL || is_same_node(getjob, enqueue))
         return NULL;
-    if (is_same_node(getjob, enqueue))
+
+    /* The fault is to blame only if the worker was already waiting well before the requeue. */
+    if (redelivery->requeue->at_us - getjob->at_us <= history_get_tolerance_us(history))
         return NULL;
     return history_has_getjob_fault(history, getjob, prev) ? getjob : NULL;
 }
 
-/* Returns true if a fault touched the job, or any node had an outage, in [begin, end). */
+/* Returns true if any node changed state, or any request or message was disrupted, in [begin, end). */
 static bool was_disturbed(const struct job_history *history, const struct log_event *begin,
                           const struct log_event *end)
 {
@@ -77,39 +77,45 @@ static bool was_disturbed(const struct job_history *history, const struct log_ev
     return false;
 }
 
-/* Returns the outage of the worker's node if that is what kept the worker from acknowledging, or NULL. */
+/* Returns the outage of the worker's node if the outage alone prevented the acknowledgment, or NULL. */
 static const struct log_event *find_decisive_outage(const struct job_history *history,
                                                     const struct redelivery *redelivery)
 {
     const struct log_event *prev = redelivery->prev;
     const struct log_event *requeue = redelivery->first_requeue;
+    const struct log_event *outage;
 
-    /* A crash closes the worker's connection, but a freeze matters only while it lasts. */
-    const struct log_event *down =
-        log_find_first(prev, requeue, FILTER(EVENT_NODE, "down", .node = prev->node));
-    const struct log_event *outage = down != NULL ? down : history_find_outage(history, prev->node, requeue);
-
-    /* A worker that did acknowledge the job in the end was not stopped by an outage. */
-    if (outage == NULL || redelivery->ack != NULL)
+    /* The outage did not stop a worker that eventually sent an acknowledgment. */
+    if (redelivery->ack != NULL)
         return NULL;
 
-    /* A link fault might have blocked the acknowledgment anyway. */
+    /* A crash disconnects the worker even if the node restarts, but a freeze matters only while it lasts. */
+    outage = log_find_first(prev, requeue, FILTER(EVENT_NODE, "down", .node = prev->node));
+    if (outage == NULL)
+        outage = history_find_outage(history, prev->node, requeue);
+    if (outage == NULL)
+        return NULL;
+
+    /* If the outage began just before the requeue, the worker had already used nearly all of RETRY. */
+    if (requeue->at_us - outage->at_us <= history_get_tolerance_us(history) + JITTER_US)
+        return NULL;
+
+    /* Even without the outage, a link fault might have kept an acknowledgment from reaching other nodes. */
     for (const struct log_event *event = prev; event < requeue; event++) {
         if (event->message != 0 && log_event_is_caused_by_fault(event))
             return NULL;
     }
-
-    /* The worker may already have used up nearly all of the retry period. */
-    return requeue->at_us - outage->at_us > history_get_tolerance_us(history) + JITTER_US ? outage : NULL;
+    return outage;
 }
 
-/* Returns true if the delivering node may not know that the requeuing node has a replica (S-05), in which
- * case an earlier acknowledgment would not have helped. A replicated job carries its list of holders with it.
- */
+/* Returns true if the delivering node may be unaware of the replica on the requeuing node (S-05), so that
+ * even a timely acknowledgment might not have prevented the requeue. */
 static bool is_replica_untracked(const struct job_history *history, const struct redelivery *redelivery)
 {
     if (is_same_node(redelivery->prev, redelivery->requeue))
         return false;
+
+    /* Nodes learn of the other holders from replication, but not from a YOURJOBS transfer. */
     return log_find_first(history->events, redelivery->requeue, FILTER(EVENT_SENT, "REPLJOB")) == NULL;
 }
 
@@ -117,7 +123,7 @@ static bool is_replica_untracked(const struct job_history *history, const struct
 
 static const struct duplicate_diagnosis unexplained = {.cause = CAUSE_UNEXPLAINED};
 
-/* Finds the worker's requests and the timer expiries for `redelivery`, given its deliveries and requeue. */
+/* Fills in the remaining fields of `redelivery`, whose `prev`, `cur` and `requeue` must already be set. */
 static void collect_retry_events(const struct job_history *history, struct redelivery *redelivery)
 {
     const struct log_event *prev = redelivery->prev;
@@ -125,7 +131,7 @@ static void collect_retry_events(const struct job_history *history, struct redel
     const struct log_filter retry = FILTER(EVENT_JOB, "queued", .by = "RETRY", .node = requeue->node);
     const struct log_event *working = log_find_last(prev, requeue, FILTER(EVENT_REQUEST, "WORKING"));
 
-    /* WORKING takes the job out of the queue, so any requeue before it is irrelevant. */
+    /* WORKING removes the job from the queue, so ignore requeues before the last WORKING. */
     const struct log_event *since = working != NULL ? working : prev;
     const struct log_event *earlier_requeue = log_find_first(since, requeue, retry);
 
@@ -136,7 +142,6 @@ static void collect_retry_events(const struct job_history *history, struct redel
     redelivery->ack = find_ack(history, redelivery);
 }
 
-/* Diagnoses a redelivery that happened although the worker acknowledged the job in time. */
 static struct duplicate_diagnosis diagnose_timely_ack(const struct job_history *history,
                                                       const struct redelivery *redelivery)
 {
@@ -156,7 +161,7 @@ static struct duplicate_diagnosis diagnose_timely_ack(const struct job_history *
         return (struct duplicate_diagnosis){CAUSE_ACK_NOT_PROPAGATED, executed, was_queued_after_ack};
     }
 
-    /* The request was read late and then ran into a fault as well. */
+    /* If the acknowledgment was read late and also triggered a fault, there are two possible causes. */
     if (redelivery->ack->kind == EVENT_UNREAD &&
         log_find_first(redelivery->ack, deadline, FILTER(EVENT_HIT, .from = redelivery->ack->from)) != NULL)
         return unexplained;
@@ -165,7 +170,7 @@ static struct duplicate_diagnosis diagnose_timely_ack(const struct job_history *
                                         !redelivery->was_queued_twice};
 }
 
-/* Diagnoses a redelivery that a retry timer led to. The worker is blamed only if nothing else went wrong. */
+/* Diagnoses a redelivery caused by a retry timer. The worker is blamed only if nothing else went wrong. */
 static struct duplicate_diagnosis diagnose_retry(const struct job_history *history,
                                                  const struct redelivery *redelivery)
 {
@@ -191,7 +196,6 @@ static struct duplicate_diagnosis diagnose_retry(const struct job_history *histo
     return unexplained;
 }
 
-/* Returns true if a client's command caused the enqueue, as opposed to a timer or another node. */
 static bool is_requeued_by_client(const struct log_event *enqueue)
 {
     return enqueue->from[0] != '\0' && is_one_of(enqueue->by, "NACK ENQUEUE");
@@ -204,7 +208,7 @@ struct duplicate_diagnosis duplicate_diagnose(const struct job_history *history,
     const struct log_event *prev_enqueue = history_find_original_enqueue(history, prev);
     const struct log_event *cur_enqueue = history_find_original_enqueue(history, cur);
 
-    /* If two nodes had the job queued, the one that queued it last may have delivered it first. */
+    /* If the job was queued on two nodes, the deliveries can occur in the opposite order to the enqueues. */
     bool is_reversed = prev_enqueue != NULL && cur_enqueue != NULL && cur_enqueue < prev_enqueue;
     const struct log_event *requeue = is_reversed ? prev_enqueue : cur_enqueue;
 
@@ -213,7 +217,7 @@ struct duplicate_diagnosis duplicate_diagnose(const struct job_history *history,
     if (cur_enqueue == NULL)
         return unknown;
 
-    /* A client's request is the only cause that does not depend on the job's earlier events. */
+    /* If the job's early events are missing from the log, only NACK or ENQUEUE can be diagnosed reliably. */
     if (!history->has_start) {
         if (is_requeued_by_client(cur_enqueue) && cur_enqueue > prev)
             return (struct duplicate_diagnosis){.cause = CAUSE_CLIENT_REQUEST};

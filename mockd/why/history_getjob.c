@@ -21,7 +21,7 @@ bool history_is_getjob_complete(const struct job_history *history, const struct 
     if (getjob < before && has_option(getjob, "NOHANG"))
         return true;
 
-    /* `getjob` may be an EVENT_UNREAD, but a reply belongs to the event in which the node read it. */
+    /* `getjob` may be an EVENT_UNREAD, but the reply is paired with the later EVENT_REQUEST. */
     read = log_find_first(getjob, before, FILTER(EVENT_REQUEST, "GETJOB", .from = getjob->from));
     if (read != NULL) {
         const struct log_event *reply = history_find_result(history, read, EVENT_REPLY);
@@ -33,14 +33,14 @@ bool history_is_getjob_complete(const struct job_history *history, const struct 
     return log_find_first(getjob, before, delivery) != NULL;
 }
 
-/* A set of messages that a fault stopped before any of them got through. */
+/* The NEEDJOBS or YOURJOBS messages that a fault held up. */
 struct stalled_messages {
     struct log_filter filter;
-    const struct log_event *until; /* the first arrival, or the end of the search */
+    const struct log_event *until; /* first arrival of such a message, or the end of the search */
 };
 
-/* A GETJOB fetches a job from another node in two stages: NEEDJOBS asks for it, and YOURJOBS carries it.
- * Stores the first stage that a fault held up in `stalled`, or returns false if there is none. */
+/* A node imports a job in two stages: it sends NEEDJOBS, and the node with the job replies with YOURJOBS.
+ * Stores the first stage that a fault held up in `stalled`. Returns false if neither stage was held up. */
 static bool find_stalled_transfer(const struct job_history *history, const struct log_event *request,
                                   const struct log_event *end, struct stalled_messages *stalled)
 {

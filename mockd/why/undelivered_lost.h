@@ -4,8 +4,6 @@
 
 #include "mockd/why/history.h"
 
-/* Diagnoses jobs that no node holds any longer. */
-
 enum loss_cause {
     LOSS_EXPIRED_UNREQUESTED, /* the TTL expired while no client was asking for a job */
     LOSS_EXPIRED_UNDELIVERED, /* the TTL expired although a client had asked for a job */
@@ -19,11 +17,12 @@ enum loss_cause {
 struct loss {
     enum loss_cause cause;
 
-    /* The expiry, or the last state change of the first lost replica; otherwise NULL. */
+    /* The expiry event for LOSS_EXPIRED_*, the last state change of the first lost replica for LOSS_*_DOWN,
+     * and NULL for any other cause. */
     const struct log_event *replica;
 };
 
-/* Returns why the job was lost. The ledger must count it as lost. */
+/* Returns why the job was lost. The ledger must count the job as lost. */
 struct loss loss_diagnose(const struct job_history *history);
 
 /* Writes the result of loss_diagnose. */

@@ -4,7 +4,7 @@
 
 #include "mockd/why/history.h"
 
-/* Diagnoses jobs of which a replica survives. */
+/* Diagnoses jobs that still have a replica. */
 
 /* Explains why no client has received the job. At least one replica must have survived. */
 void explain_stored_job(const struct job_history *history);

@@ -7,8 +7,8 @@
 /* Explains what happened to a job that the ledger counts as lost. */
 void explain_lost_job(const struct job_history *history);
 
-/* Explains why an outstanding job that was delivered at most once has not been completed. Writes nothing for
- * a job that is still being added or, unless `include_held` is set, that a worker may still be processing. */
+/* Explains why an outstanding job with at most one delivery is not complete. Writes nothing if ADDJOB is
+ * still blocked. Unless `include_held` is set, also writes nothing if a worker may be processing the job. */
 void explain_leftover_job(const struct job_history *history, bool include_held);
 
 #endif
