@@ -11,9 +11,11 @@
 /* Collects and processes the results of all completed calls. */
 void disq_worker_finish_calls(struct disq_worker *worker);
 
-/* Starts all calls that are due. The _heartbeats variant only sends WORKING and manages the delayed jobs. */
+/* Starts all calls that are due, and runs the timers. */
 void disq_worker_start_calls(struct disq_worker *worker);
-void disq_worker_start_heartbeats(struct disq_worker *worker);
+
+/* Starts the heartbeats that are due, ends the retry delays that have expired, and enforces max_delayed. */
+void disq_worker_run_timers(struct disq_worker *worker);
 
 /* Returns true if any job has an outcome that has not been sent yet. */
 bool disq_worker_has_unsent_results(const struct disq_worker *worker);
