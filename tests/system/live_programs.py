@@ -341,7 +341,6 @@ def delay_with_polling_worker(cluster):
 @program
 def delay_beside_unread_queue(cluster):
     cluster.producer.call("ADDJOB audit entry 0")
-    cluster.producer.call(f"ADDJOB audit entry 0 TTL {SKIPPED_S}")
     cluster.add(1, f"DELAY {SKIPPED_S}")
     cluster.start_worker("A", options="NOHANG")
     cluster.assert_processed_once(1)
