@@ -170,7 +170,7 @@ void cmd_working(struct client *client, const struct bytes *argv, size_t argc)
     }
 
     job_postpone_requeue(job);
-    client_hold_job(client, job); /* the worker may have fetched it on another connection */
+    client_hold_job(client, job, true /* is_heartbeat */);
     reply_integer(&client->out, job->retry_s);
 }
 

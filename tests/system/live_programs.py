@@ -238,6 +238,16 @@ def handlers_in_thread_pool(cluster):
 
 
 @program
+def backlog_behind_prefetcher(cluster):
+    def handle(job_id):
+        cluster.start_thread(finish_job, cluster.connect("A"), job_id, len(cluster.received))
+
+    cluster.add(LONG_PAUSE_S)
+    cluster.start_thread(cluster.fetch_forever, cluster.connect("A"), handle)
+    cluster.assert_processed_once(LONG_PAUSE_S)
+
+
+@program
 def connection_per_command(cluster):
     client = cluster.one_shot("A")
 
@@ -376,6 +386,20 @@ def worker_dies(cluster):
     cluster.one_shot("A").call("GETJOB FROM mail")
     cluster.start_worker("B", takes_s=0.1)
     cluster.assert_processed_once(1)
+
+
+@program
+def handler_fails(cluster):
+    client = cluster.connect("B")
+
+    def handle(job_id):
+        if len(cluster.received) > 1:
+            client.call(f"ACKJOB {job_id}")
+
+    cluster.add(1, f"RETRY {SKIPPED_S}")
+    cluster.start_thread(cluster.fetch_forever, client, handle, "TIMEOUT 1000")
+    cluster.drain()
+    assert cluster.received == [1, 1], f"the worker received {cluster.received}"
 
 
 @program
