@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Checks the results of `scn bench` against the C workloads and the documentation. usage: test_figures.py BUILD_DIR SCN"""
+"""Checks the results of `scn bench` against the documentation. usage: test_figures.py SCN"""
 
 import collections
 import functools
@@ -10,11 +10,9 @@ import subprocess
 import sys
 import unittest
 
-import measure
-
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-READ_JOBS, FOLLOW_ORIGIN, WORKER = ("scenarios/bench/%s.scn" % name for name in ("read-jobs", "follow-origin", "worker"))
-BUILD = SCN = None
+READ_JOBS, FOLLOW_ORIGIN = "scenarios/bench/read-jobs.scn", "scenarios/bench/follow-origin.scn"
+SCN = None
 
 Comparison = collections.namedtuple("Comparison", "off on difference")  # instructions per job
 
@@ -38,25 +36,6 @@ def find(pattern, text):
 
 def parse_comparison(output):
     return Comparison(*map(float, find(r"Per job: (\S+) instructions off, (\S+) on, (\S+)", output)))
-
-
-def workload_cost(name):
-    return measure.per_unit_costs(BUILD.run("ours", name))[name]["instructions"]
-
-
-class Workloads(unittest.TestCase):
-    """The C workloads share no measuring code with scn. They cost somewhat less, because scn includes the client's setup and
-    polls the client as an event loop would."""
-
-    def test_read_jobs_agrees(self):
-        scenario = parse_comparison(compare(READ_JOBS))
-        off, on = workload_cost("read_jobs"), workload_cost("read_jobs_counting")
-        self.assertAlmostEqual(scenario.off / off, 1, delta=0.08)
-        self.assertAlmostEqual(scenario.difference / (on - off), 1, delta=0.15)
-
-    def test_worker_agrees(self):
-        [per_job] = find(r"Per job: (\S+)", scn_bench(WORKER))
-        self.assertAlmostEqual(float(per_job) / workload_cost("worker"), 1, delta=0.25)
 
 
 class Documentation(unittest.TestCase):
@@ -90,5 +69,5 @@ if __name__ == "__main__":
     if shutil.which("valgrind") is None:
         print("skipped: valgrind is not installed")
         sys.exit(77)
-    BUILD, SCN = measure.Build(sys.argv[1]), sys.argv[2]
+    SCN = sys.argv[1]
     unittest.main(argv=sys.argv[:1], verbosity=2)

@@ -159,12 +159,3 @@ size_t disq_counter_list_origins(struct disq_counter *counter, int64_t now_us, s
     }
     return count;
 }
-
-size_t disq_counter_memory_usage(const struct disq_counter *counter)
-{
-    size_t size = sizeof(*counter) + counter->capacity * (sizeof(*counter->keys) + sizeof(*counter->buckets));
-
-    for (struct dict_key *key = dict_next(counter, NULL); key != NULL; key = dict_next(counter, key))
-        size += key->capacity * sizeof(*key->times);
-    return size;
-}

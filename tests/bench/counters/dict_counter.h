@@ -12,7 +12,7 @@ struct dict_key {
     bool is_dropped;
     uint32_t next; /* index of the next key in the same bucket */
     size_t count;
-    int64_t *times; /* event timestamps, oldest first (list counters only) */
+    int64_t *times; /* event timestamps, oldest first */
     size_t capacity;
 };
 
@@ -23,11 +23,10 @@ struct disq_counter {
     uint32_t size; /* number of entries in `keys`, including dropped keys */
     uint32_t live;
     uint32_t capacity;
-    uint32_t *buckets;     /* index of the first key in each hash chain */
-    struct dict_key *best; /* key with the highest count (no_expiry counter only) */
+    uint32_t *buckets; /* index of the first key in each hash chain */
 };
 
-/* Advances the window to `now_us` and drops expired events. Implemented separately by each counter. */
+/* Advances the window to `now_us` and drops expired events. Implemented by list_counter.c. */
 void dict_counter_expire(struct disq_counter *counter, int64_t now_us);
 
 /* Returns the key with this prefix, or NULL if there is none. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Applies random operations to a counter and to a simple reference model, and compares the results. Run it as
- * `lockstep STEPS SEED [exact | no_expiry]`. Pass `exact` if the counter expires jobs individually rather
- * than in slots. */
+ * `lockstep STEPS SEED [exact]`. Pass `exact` if the counter expires jobs individually, not in slots. */
 #include "client/base/counter.h"
 
 #include <inttypes.h>
@@ -161,10 +160,8 @@ int main(int argc, char **argv)
 {
     int64_t steps = argc > 1 ? atoll(argv[1]) : 100000;
     uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
-    bool expires = argc < 4 || strcmp(argv[3], "no_expiry") != 0;
 
     for (size_t i = 0; i < sizeof(configs) / sizeof(configs[0]); i++)
-        if (expires || configs[i].window_us == INT32_MAX)
-            run_config(&configs[i], argc > 3, steps, seed + i);
+        run_config(&configs[i], argc > 3, steps, seed + i);
     return 0;
 }
