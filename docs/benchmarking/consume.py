@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: MIT
 """Example consumer for `scn bench`. Usage: consume.py JOBS
 
-Fetches and acknowledges JOBS jobs. If COUNTER is "sorted" or "append", it also counts their origins.
+Fetches and acknowledges JOBS jobs. If COUNTER is "sorted", "append" or "cached", it also counts their origins.
 
->>> for counter in SortedList(window=3), AppendList(window=3):
+>>> for counter in SortedList(window=3), AppendList(window=3), CachedTop(window=3):
 ...     for now, origin in enumerate("AAABB"):
 ...         counter.add(origin, now)
 ...     print(counter.top_origin(now=4), counter.top_origin(now=7))
+B None
 B None
 B None
 """
@@ -46,6 +47,25 @@ class AppendList(SortedList):
         self.timestamps[origin].append(now)
 
 
+class CachedTop(AppendList):
+    """A client rarely switches nodes, so it can reuse a ranking for a tenth of the window.
+
+    >>> counter = CachedTop(window=100)
+    >>> for now, origin in enumerate("ABBBBBBBBBBB"):
+    ...     counter.add(origin, now)
+    ...     print(counter.top_origin(now), end="")
+    AAAAAAAAAABB
+    """
+
+    expires = 0
+
+    def top_origin(self, now):
+        if now >= self.expires:
+            self.top = super().top_origin(now)
+            self.expires = now + self.window // 10
+        return self.top
+
+
 def read_reply(stream):
     line = stream.readline().rstrip()
     kind, text = line[:1], line[1:]
@@ -66,7 +86,7 @@ def call(stream, request):
 
 def main():
     name = os.environ.get("COUNTER")
-    counter = {"sorted": SortedList, "append": AppendList}[name](WINDOW) if name else None
+    counter = {"sorted": SortedList, "append": AppendList, "cached": CachedTop}[name](WINDOW) if name else None
     host, port = os.environ["DISQUE_NODES"].rsplit(":", 1)
 
     with socket.create_connection((host, port)) as connection, connection.makefile("rwb") as stream:
