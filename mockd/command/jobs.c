@@ -135,6 +135,7 @@ void cmd_for_each_job(struct client *client, const struct bytes *argv, size_t ar
         if (client->command->job_fn(client->node, &id))
             count++;
     }
+    client_emit_worker_event(client, WORKER_FINISHED_JOB, NULL);
     reply_integer(&client->out, count);
 }
 
@@ -170,7 +171,7 @@ void cmd_working(struct client *client, const struct bytes *argv, size_t argc)
     }
 
     job_postpone_requeue(job);
-    client_hold_job(client, job, true /* is_heartbeat */);
+    client_emit_worker_event(client, WORKER_SENT_WORKING, job);
     reply_integer(&client->out, job->retry_s);
 }
 

@@ -30,8 +30,7 @@ void receipts_add(struct receipts *receipts, const struct job *job, enum node_ev
  * must be the latest event in the node's log. */
 void receipts_seal(struct receipts *receipts, const struct node *node, size_t unsent_bytes);
 
-/* Undoes client_hold_job for the jobs in the reply that is being written, because a fault withholds that
- * reply. */
+/* Ends the holds on the jobs in the reply that is being written, because a fault withholds that reply. */
 void receipts_release_jobs(const struct receipts *receipts, const struct node *node);
 
 /* Reports that the reply that is being written will never be sent in full. */

@@ -2,6 +2,7 @@
 #ifndef MOCKD_NODE_EVENT_H
 #define MOCKD_NODE_EVENT_H
 
+struct client;
 struct job;
 struct job_id;
 
@@ -47,5 +48,18 @@ enum node_event {
 
 /* Called for each node event. `replica` is NULL for an event that is raised with node_event. */
 typedef void node_event_fn(void *ctx, enum node_event event, const struct job_id *id, struct job *replica);
+
+/* The actions from which the automatic clock infers whether a client is still processing a job. */
+enum worker_event {
+    WORKER_FETCHED_JOB,
+    WORKER_SENT_WORKING,
+    WORKER_FOUND_NO_JOB, /* GETJOB blocked or returned nothing */
+    WORKER_FINISHED_JOB, /* sent ACKJOB, NACK or a similar command, whether or not it had any effect */
+    WORKER_DISCONNECTED,
+};
+
+/* Called for each worker event. `job` is NULL except for WORKER_FETCHED_JOB and WORKER_SENT_WORKING. */
+typedef void node_worker_fn(void *ctx, enum worker_event event, const struct client *client,
+                            const struct job *job);
 
 #endif
