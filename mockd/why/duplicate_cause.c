@@ -175,6 +175,7 @@ static struct duplicate_diagnosis diagnose_retry(const struct job_history *histo
                                                  const struct redelivery *redelivery)
 {
     const struct log_event *prev = redelivery->prev;
+    const struct log_event *abandoned;
     const struct log_event *outage;
 
     if (is_ack_timely(history, redelivery))
@@ -182,6 +183,10 @@ static struct duplicate_diagnosis diagnose_retry(const struct job_history *histo
 
     if (history_is_reply_lost(history, prev, redelivery->reply_deadline))
         return (struct duplicate_diagnosis){CAUSE_REPLY_LOST, NULL, !redelivery->was_queued_twice};
+
+    abandoned = log_find_first(prev, redelivery->requeue, FILTER(EVENT_ABANDONED, .from = prev->from));
+    if (abandoned != NULL)
+        return (struct duplicate_diagnosis){CAUSE_ABANDONED, abandoned, false};
 
     if (redelivery->was_queued_twice || is_replica_untracked(history, redelivery))
         return unexplained;

@@ -34,6 +34,7 @@ enum duplicate_cause {
     CAUSE_ACK_NOT_PROPAGATED, /* the acknowledgment did not reach the requeuing node */
     CAUSE_ACK_NOT_EXECUTED,
     CAUSE_REPLY_LOST,  /* the worker never received the first delivery */
+    CAUSE_ABANDONED,   /* the automatic clock stopped waiting for a worker that kept polling */
     CAUSE_OUTAGE,      /* the worker's node went down or froze */
     CAUSE_SLOW_WORKER, /* `culprit` is the late acknowledgment, or NULL if none was sent */
 };
@@ -41,7 +42,7 @@ enum duplicate_cause {
 struct duplicate_diagnosis {
     enum duplicate_cause cause;
     const struct log_event *culprit; /* the request or outage to blame, if any */
-    bool led_to_requeue;             /* false if the job was requeued before the cause took effect */
+    bool led_to_requeue; /* true if the diagnosis should end with the requeue that the cause led to */
 };
 
 /* Returns why the job was delivered at `cur` after its delivery at `prev`, and fills in `redelivery`. */
