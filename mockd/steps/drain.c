@@ -1,0 +1,403 @@
+/* SPDX-License-Identifier: MIT */
+/* The `drain` step, which waits until the ledger has no outstanding jobs, and fails if any were lost.
+ *
+ * The step is retried after every event, so it decides from the ledger's totals. It looks at individual jobs
+ * only to describe a failure. */
+#include "mockd/cluster/auto_clock.h"
+#include "mockd/cluster/ledger.h"
+#include "mockd/command/client.h"
+#include "mockd/node/node.h"
+#include "mockd/node/queue.h"
+#include "mockd/steps/background.h"
+#include "mockd/steps/step.h"
+#include "mockd/why/why.h"
+
+#include <inttypes.h>
+
+enum { LISTED_JOBS_MAX = 3 }; /* maximum number of jobs listed in an error message */
+
+struct drain_step {
+    struct range expected_added; /* 0..UINT64_MAX without `added=` */
+    struct range expected_lost;
+    int count;
+    const char *queues[]; /* queues to drain, without duplicates; an empty list selects all queues */
+};
+
+/* The jobs of the queues being drained. */
+struct drain_counts {
+    uint64_t added; /* can decrease, because an outstanding job may turn out to be `not-added` */
+    uint64_t outstanding;
+    uint64_t lost;
+    uint64_t lost_for_good; /* excludes the lost jobs that a worker may still acknowledge */
+};
+
+static bool drain_names_queue(const struct drain_step *drain, struct bytes queue)
+{
+    for (int i = 0; i < drain->count; i++) {
+        if (bytes_equal_text(queue, drain->queues[i]))
+            return true;
+    }
+    return false;
+}
+
+static bool drain_includes_queue(const struct drain_step *drain, struct bytes queue)
+{
+    return drain->count == 0 || drain_names_queue(drain, queue);
+}
+
+static bool parse_expected_added(struct args *args, struct range *range)
+{
+    if (!args_parse_range(args, range))
+        return false;
+    if (range->min == 0)
+        return args_fail_expected(args_unget(args), "added=1 or more, because drain requires a job");
+    return true;
+}
+
+/* Parses `[QUEUE ...] [added=N[..M]] [lost=N[..M]]`. */
+bool step_parse_drain(struct args *args, struct mockd_step *step)
+{
+    size_t queues_size = (size_t)args->argc * sizeof(const char *);
+    struct drain_step *drain = step_alloc_data(step, sizeof(*drain) + queues_size);
+
+    drain->expected_added.max = UINT64_MAX;
+    while (args_peek(args) != NULL && !args_next_equals(args, "within")) {
+        const char *queue;
+
+        if (args_consume_key(args, "added")) {
+            if (!parse_expected_added(args, &drain->expected_added))
+                return false;
+        } else if (args_consume_key(args, "lost")) {
+            if (!args_parse_range(args, &drain->expected_lost))
+                return false;
+        } else {
+            args_parse_text(args, &queue);
+            if (!drain_names_queue(drain, bytes_of(queue)))
+                drain->queues[drain->count++] = queue;
+        }
+    }
+    return true;
+}
+
+/* Fails if the step names a queue to which no job was added. It would otherwise succeed without testing
+ * anything, for example because of a misspelled name. Returns 0 or MOCKD_FAILED. */
+static int check_jobs_were_added(const struct ledger *ledger, const struct drain_step *drain,
+                                 struct step_outcome *outcome)
+{
+    for (int i = 0; i < drain->count; i++) {
+        const struct ledger_queue *queue = ledger_find_queue(ledger, bytes_of(drain->queues[i]));
+
+        if (queue == NULL || ledger_count_added(&queue->totals) == 0) {
+            step_set_actual(outcome, "none");
+            return step_fail(outcome, MOCKD_FAILED, "an earlier ADDJOB to queue %s", drain->queues[i]);
+        }
+    }
+
+    if (ledger_count_added(&ledger->totals) == 0) {
+        step_set_actual(outcome, "none");
+        return step_fail(outcome, MOCKD_FAILED, "an earlier ADDJOB");
+    }
+    return 0;
+}
+
+static void add_totals(struct drain_counts *counts, const struct ledger_totals *totals)
+{
+    counts->added += ledger_count_added(totals);
+    counts->outstanding += totals->in_state[LEDGER_OUTSTANDING];
+    counts->lost += totals->in_state[LEDGER_LOST];
+    counts->lost_for_good += totals->in_state[LEDGER_LOST] - totals->awaiting_late_ack;
+}
+
+static struct drain_counts count_jobs(const struct ledger *ledger, const struct drain_step *drain)
+{
+    struct drain_counts counts = {0};
+
+    if (drain->count == 0)
+        add_totals(&counts, &ledger->totals);
+    for (int i = 0; i < drain->count; i++)
+        add_totals(&counts, &ledger_find_queue(ledger, bytes_of(drain->queues[i]))->totals);
+    return counts;
+}
+
+/* Returns true if a `consume` step may finish one of the jobs, which it can do only as the clock advances. */
+static bool is_waiting_for_consumer(const struct mockd *cluster, const struct drain_step *drain)
+{
+    for (const struct background_client *consumer = background_next_consumer(cluster, NULL); consumer != NULL;
+         consumer = background_next_consumer(cluster, consumer)) {
+        struct bytes name = background_get_queue(consumer);
+        const struct ledger_queue *queue = ledger_find_queue(cluster->ledger, name);
+
+        if (queue == NULL || !drain_includes_queue(drain, name))
+            continue;
+        if (queue->totals.in_state[LEDGER_OUTSTANDING] > 0 || queue->totals.awaiting_late_ack > 0)
+            return true;
+    }
+    return false;
+}
+
+static bool has_consumer(const struct mockd *cluster, struct bytes queue)
+{
+    for (const struct background_client *consumer = background_next_consumer(cluster, NULL); consumer != NULL;
+         consumer = background_next_consumer(cluster, consumer)) {
+        if (bytes_equal(background_get_queue(consumer), queue))
+            return true;
+    }
+    return false;
+}
+
+static bool has_blocked_client(const struct mockd *cluster, struct bytes name)
+{
+    FOR_EACH_NODE_UP (node, cluster) {
+        const struct queue *queue = queue_find(node, name);
+
+        if (queue != NULL && queue->waiting_count > 0)
+            return true;
+    }
+    return false;
+}
+
+/* Implements step_needs_worker for the queues that `drain` selects. */
+static bool needs_worker(const struct mockd *cluster, const struct drain_step *drain)
+{
+    if (cluster->auto_clock == NULL)
+        return false;
+
+    FOR_EACH_NODE_UP (node, cluster) {
+        AGE_LIST_FOR_EACH (const struct queue, queue, &node->queues_by_age, by_age) {
+            struct bytes name = queue_name(queue);
+
+            if (queue->jobs.count == 0 || !drain_includes_queue(drain, name))
+                continue;
+            if (!has_blocked_client(cluster, name) && !has_consumer(cluster, name))
+                return true;
+        }
+    }
+    return false;
+}
+
+bool step_needs_worker(const struct mockd *cluster)
+{
+    static const struct drain_step all_queues = {.count = 0};
+
+    return needs_worker(cluster, &all_queues);
+}
+
+/* If a connected client holds one of the step's jobs, appends a hint that names both and returns true. */
+static bool print_held_job(const struct mockd *cluster, const struct drain_step *drain, struct buffer *out)
+{
+    FOR_EACH_NODE_UP (node, cluster) {
+        AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age) {
+            const struct client *worker = auto_clock_find_worker(job);
+            const struct ledger_job *record = ledger_find_open_job(cluster->ledger, &job->id);
+
+            if (worker == NULL || record == NULL || !drain_includes_queue(drain, job_queue_name(job)))
+                continue;
+
+            /* The job may since have been acknowledged or queued on another node. */
+            if (record->state != LEDGER_OUTSTANDING || record->node != node->self->address.bus_index)
+                continue;
+
+            buffer_printf(out,
+                          "; %s has not acknowledged %.*s; `advance` past its RETRY time to redeliver it",
+                          worker->label, BYTES_ARG(job_id_bytes(&job->id)));
+            return true;
+        }
+    }
+    return false;
+}
+
+/* If a worker or a job keeps the automatic clock from skipping, appends its name and returns true. */
+static bool print_skip_obstacle(const struct mockd *cluster, const struct mockd_step *step,
+                                struct buffer *out)
+{
+    if (cluster->auto_clock == NULL || step->needs_program)
+        return false;
+
+    struct skip_limit limit = auto_clock_get_limit(cluster->auto_clock);
+    const struct job *job = limit.expiring_job;
+
+    if (limit.worker != NULL) {
+        buffer_printf(out, "; time waits for %s, which holds an unacknowledged job", limit.worker->label);
+        return true;
+    }
+
+    /* For one of the step's own jobs, the diagnosis says why it is still queued. */
+    if (job == NULL || drain_includes_queue(step->data, job_queue_name(job)))
+        return false;
+
+    buffer_printf(out, "; time waits for %.*s in queue %.*s, which expires within an hour",
+                  BYTES_ARG(job_id_bytes(&job->id)), BYTES_ARG(job_queue_name(job)));
+    return true;
+}
+
+/* Appends the job's diagnosis, if it has one. */
+static void print_diagnosis(const struct mockd *cluster, const struct ledger_job *job, struct buffer *out)
+{
+    struct buffer explanation = {0};
+    struct bytes rest;
+    struct bytes diagnosis = {0};
+
+    why_explain(cluster, job_id_bytes(&job->id), &explanation);
+
+    /* Each line has the form "KIND ID: DIAGNOSIS", and the last one is about the job's current state. */
+    rest = buffer_bytes(&explanation);
+    while (rest.size > 0) {
+        bytes_next_token(&rest, ':');
+        diagnosis = bytes_next_token(&rest, '\n');
+    }
+    if (diagnosis.size > 0)
+        buffer_printf(out, "; first job:%.*s", BYTES_ARG(diagnosis));
+
+    buffer_fini(&explanation);
+}
+
+/* Sets the actual value to a summary of the `count` jobs in a state, such as "2 lost: D-1 (expired), D-2
+ * (discarded)" or "1 outstanding: D-3 (on A)". */
+static void report_jobs(const struct mockd *cluster, const struct mockd_step *step, enum ledger_state state,
+                        uint64_t count, struct step_outcome *outcome)
+{
+    const struct drain_step *drain = step->data;
+    bool can_advance = step->has_live_clients && !clock_is_real(cluster->clock);
+    const struct ledger_job *first = NULL;
+    struct buffer actual = {0};
+    int listed = 0;
+
+    buffer_printf(&actual, "%" PRIu64 " %s", count, ledger_state_name(state));
+
+    LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
+        if (job->state != state || !drain_includes_queue(drain, buffer_bytes(&job->queue->name)))
+            continue;
+        if (first == NULL)
+            first = job;
+
+        buffer_printf(&actual, "%s %.*s ", job == first ? ":" : ",", BYTES_ARG(job_id_bytes(&job->id)));
+        if (state == LEDGER_LOST)
+            buffer_printf(&actual, "(%s)", ledger_get_loss_reason(job));
+        else
+            buffer_printf(&actual, "(on %s)", mockd_node_name(cluster, job->node));
+
+        listed++;
+        if (listed == LISTED_JOBS_MAX)
+            break;
+    }
+
+    /* The message has no room for both the advice and a diagnosis. */
+    bool has_advice = false;
+
+    if (state == LEDGER_OUTSTANDING && can_advance) {
+        has_advice = print_held_job(cluster, drain, &actual);
+        if (!has_advice)
+            has_advice = print_skip_obstacle(cluster, step, &actual);
+    }
+    if (first != NULL && !has_advice)
+        print_diagnosis(cluster, first, &actual);
+
+    step_set_actual(outcome, "%s", actual.data);
+    buffer_fini(&actual);
+}
+
+/* Sets the expected value to a number or a range, followed by `text`. */
+static void expect_count(struct step_outcome *outcome, const struct range *range, const char *text)
+{
+    if (range->min == range->max)
+        step_set_expected(outcome, "%" PRIu64 " %s", range->min, text);
+    else
+        step_set_expected(outcome, "%" PRIu64 "..%" PRIu64 " %s", range->min, range->max, text);
+}
+
+/* Describes why the queues are not drained. Excess lost jobs take precedence over a wrong number of added
+ * jobs, which takes precedence over outstanding ones. */
+static void report_failure(const struct mockd *cluster, const struct mockd_step *step,
+                           const struct drain_counts *counts, struct step_outcome *outcome)
+{
+    const struct drain_step *drain = step->data;
+    bool has_excess_losses = counts->lost > drain->expected_lost.max;
+
+    if (!has_excess_losses && !range_contains(&drain->expected_added, counts->added)) {
+        expect_count(outcome, &drain->expected_added, "added");
+        step_set_actual(outcome, "%" PRIu64 " added, of which %" PRIu64 " outstanding", counts->added,
+                        counts->outstanding);
+        return;
+    }
+
+    if (drain->expected_lost.max == 0)
+        step_set_expected(outcome, "all jobs to be done");
+    else
+        expect_count(outcome, &drain->expected_lost, "lost and all other jobs to be done");
+
+    if (has_excess_losses || counts->outstanding == 0)
+        report_jobs(cluster, step, LEDGER_LOST, counts->lost, outcome);
+    else
+        report_jobs(cluster, step, LEDGER_OUTSTANDING, counts->outstanding, outcome);
+}
+
+/* Returns true if the step will fail, whatever happens to the outstanding jobs. */
+static bool is_bound_to_fail(const struct drain_step *drain, const struct drain_counts *counts)
+{
+    if (counts->lost_for_good > drain->expected_lost.max)
+        return true;
+    if (counts->added - counts->outstanding > drain->expected_added.max)
+        return true;
+
+    /* The jobs that are still to come could be lost too. */
+    if (counts->added < drain->expected_added.min)
+        return false;
+    return counts->lost + counts->outstanding < drain->expected_lost.min;
+}
+
+static bool is_drained(const struct drain_step *drain, const struct drain_counts *counts)
+{
+    return counts->outstanding == 0 && range_contains(&drain->expected_added, counts->added) &&
+           range_contains(&drain->expected_lost, counts->lost);
+}
+
+/* Succeeds once no job is outstanding and the numbers of added and lost jobs are as expected. */
+static int wait_for_jobs(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
+{
+    const struct drain_step *drain = step->data;
+    struct drain_counts counts = count_jobs(cluster->ledger, drain);
+
+    if (is_drained(drain, &counts))
+        return 0;
+
+    if (is_bound_to_fail(drain, &counts) || step_wait(cluster, step, outcome) != MOCKD_AGAIN) {
+        report_failure(cluster, step, &counts, outcome);
+        return MOCKD_FAILED;
+    }
+
+    step->needs_cluster_time = is_waiting_for_consumer(cluster, drain);
+    if (counts.outstanding == 0 && !step->needs_cluster_time)
+        step->needs_program = true; /* only another ADDJOB or a late ACKJOB can help */
+    return MOCKD_AGAIN;
+}
+
+/* Waits for the producers of the selected queues to finish, and then for their jobs. */
+int step_run_drain(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
+{
+    const struct drain_step *drain = step->data;
+    const char *producer;
+
+    if (!cluster->options.track_jobs)
+        return step_fail(outcome, MOCKD_INVALID, "drain requires a cluster with track_jobs=yes");
+
+    step->needs_program = needs_worker(cluster, drain);
+
+    /* The queues are not drained while a `produce` step still has jobs to add. */
+    producer = background_find_producer(cluster, drain->queues, drain->count);
+    step->needs_cluster_time = producer != NULL;
+    if (producer != NULL) {
+        step_set_expected(outcome, "`%s` to finish", producer);
+        step_set_actual(outcome, "still running");
+        return step_wait(cluster, step, outcome);
+    }
+
+    if (background_check_finished_producers(cluster, outcome) != 0)
+        return MOCKD_FAILED;
+    if (check_jobs_were_added(cluster->ledger, drain, outcome) != 0) {
+        step->needs_program = true; /* the program may still be starting */
+        if (step->has_live_clients || drain->expected_added.min > 0)
+            return step_wait(cluster, step, outcome);
+        return MOCKD_FAILED;
+    }
+    return wait_for_jobs(cluster, step, outcome);
+}
