@@ -28,7 +28,8 @@ struct drain_counts {
     uint64_t added; /* can decrease, because an outstanding job may turn out to be `not-added` */
     uint64_t outstanding;
     uint64_t lost;
-    uint64_t lost_for_good; /* excludes the lost jobs that a worker may still acknowledge */
+    uint64_t lost_for_good;    /* excludes the lost jobs that a worker may still acknowledge */
+    uint64_t lost_in_progress; /* lost jobs that a `consume` step is about to acknowledge */
 };
 
 static bool drain_names_queue(const struct drain_step *drain, struct bytes queue)
@@ -108,9 +109,30 @@ static void add_totals(struct drain_counts *counts, const struct ledger_totals *
     counts->lost_for_good += totals->in_state[LEDGER_LOST] - totals->awaiting_late_ack;
 }
 
-static struct drain_counts count_jobs(const struct ledger *ledger, const struct drain_step *drain)
+/* Only `consume` steps count, because there is no telling whether another client will ever send ACKJOB. */
+static uint64_t count_lost_jobs_in_progress(const struct mockd *cluster, const struct drain_step *drain)
 {
-    struct drain_counts counts = {0};
+    uint64_t count = 0;
+
+    for (const struct background_client *consumer = background_next_consumer(cluster, NULL); consumer != NULL;
+         consumer = background_next_consumer(cluster, consumer)) {
+        const struct job_id *id = background_get_job_in_progress(consumer);
+
+        if (id == NULL || !drain_includes_queue(drain, background_get_queue(consumer)))
+            continue;
+
+        const struct ledger_job *job = ledger_find_open_job(cluster->ledger, id);
+
+        if (job != NULL && job->state == LEDGER_LOST)
+            count++;
+    }
+    return count;
+}
+
+static struct drain_counts count_jobs(const struct mockd *cluster, const struct drain_step *drain)
+{
+    const struct ledger *ledger = cluster->ledger;
+    struct drain_counts counts = {.lost_in_progress = count_lost_jobs_in_progress(cluster, drain)};
 
     if (drain->count == 0)
         add_totals(&counts, &ledger->totals);
@@ -325,10 +347,13 @@ static void report_failure(const struct mockd *cluster, const struct mockd_step 
     else
         expect_count(outcome, &drain->expected_lost, "lost and all other jobs to be done");
 
-    if (has_excess_losses || counts->outstanding == 0)
-        report_jobs(cluster, step, LEDGER_LOST, counts->lost, outcome);
-    else
+    if (!has_excess_losses && counts->outstanding > 0)
         report_jobs(cluster, step, LEDGER_OUTSTANDING, counts->outstanding, outcome);
+    else if (!has_excess_losses && counts->lost_in_progress > 0)
+        step_set_actual(outcome, "%" PRIu64 " lost, of which `consume` is still processing %" PRIu64,
+                        counts->lost, counts->lost_in_progress);
+    else
+        report_jobs(cluster, step, LEDGER_LOST, counts->lost, outcome);
 }
 
 /* Returns true if the step will fail, whatever happens to the outstanding jobs. */
@@ -347,6 +372,10 @@ static bool is_bound_to_fail(const struct drain_step *drain, const struct drain_
 
 static bool is_drained(const struct drain_step *drain, const struct drain_counts *counts)
 {
+    /* An acknowledgment completes a lost job, which could leave fewer losses than expected. */
+    if (counts->lost < drain->expected_lost.min + counts->lost_in_progress)
+        return false;
+
     return counts->outstanding == 0 && range_contains(&drain->expected_added, counts->added) &&
            range_contains(&drain->expected_lost, counts->lost);
 }
@@ -355,7 +384,7 @@ static bool is_drained(const struct drain_step *drain, const struct drain_counts
 static int wait_for_jobs(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct drain_step *drain = step->data;
-    struct drain_counts counts = count_jobs(cluster->ledger, drain);
+    struct drain_counts counts = count_jobs(cluster, drain);
 
     if (is_drained(drain, &counts))
         return 0;
