@@ -5,6 +5,7 @@
  * only to describe a failure. */
 #include "mockd/cluster/auto_clock.h"
 #include "mockd/cluster/ledger.h"
+#include "mockd/cluster/node_action.h"
 #include "mockd/command/client.h"
 #include "mockd/node/node.h"
 #include "mockd/node/queue.h"
@@ -204,6 +205,33 @@ bool step_needs_worker(const struct mockd *cluster)
     return needs_worker(cluster, &all_queues);
 }
 
+static const char *describe_worker(const struct client *worker)
+{
+    if (worker == NULL)
+        return "a worker that has just disconnected";
+    return worker->label != NULL ? worker->label : worker->address;
+}
+
+/* Names a worker that has not acknowledged the job, and says what to do. `worker` is NULL if it has left. */
+static void print_hold(const struct mockd *cluster, const struct client *worker, const struct ledger_job *job,
+                       struct buffer *out)
+{
+    buffer_printf(out, "; %s has not acknowledged %.*s in queue %.*s", describe_worker(worker),
+                  BYTES_ARG(job_id_bytes(&job->id)), BYTES_ARG(buffer_bytes(&job->queue->name)));
+    if (job->deliveries > 1)
+        buffer_printf(out, " after %" PRIu64 " deliveries", job->deliveries);
+
+    if (cluster->auto_clock == NULL) {
+        buffer_add_text(out, "; `advance` past its RETRY time to redeliver it");
+        return;
+    }
+
+    /* `advance` would race with a worker that is still running, whereas RETRY can elapse in real time. */
+    buffer_add_text(out, "; if the worker needs more time, raise the timeout of `drain`");
+    if (job->retry_s > 1)
+        buffer_add_text(out, "; if it has given up on the job, use a short RETRY such as 1");
+}
+
 /* If a connected client holds one of the step's jobs, appends a hint that names both and returns true. */
 static bool print_held_job(const struct mockd *cluster, const struct drain_step *drain, struct buffer *out)
 {
@@ -219,16 +247,14 @@ static bool print_held_job(const struct mockd *cluster, const struct drain_step 
             if (record->state != LEDGER_OUTSTANDING || record->node != node->self->address.bus_index)
                 continue;
 
-            buffer_printf(out,
-                          "; %s has not acknowledged %.*s; `advance` past its RETRY time to redeliver it",
-                          worker->label, BYTES_ARG(job_id_bytes(&job->id)));
+            print_hold(cluster, worker, record, out);
             return true;
         }
     }
     return false;
 }
 
-/* If a worker or a job keeps the automatic clock from skipping, appends its name and returns true. */
+/* If a worker or a job keeps the automatic clock from skipping, appends a hint and returns true. */
 static bool print_skip_obstacle(const struct mockd *cluster, const struct mockd_step *step,
                                 struct buffer *out)
 {
@@ -238,8 +264,9 @@ static bool print_skip_obstacle(const struct mockd *cluster, const struct mockd_
     struct skip_limit limit = auto_clock_get_limit(cluster->auto_clock);
     const struct job *job = limit.expiring_job;
 
-    if (limit.worker != NULL) {
-        buffer_printf(out, "; time waits for %s, which holds an unacknowledged job", limit.worker->label);
+    if (limit.held_job != NULL) {
+        buffer_add_text(out, "; the clock cannot skip ahead");
+        print_hold(cluster, limit.worker, limit.held_job, out);
         return true;
     }
 
@@ -247,9 +274,39 @@ static bool print_skip_obstacle(const struct mockd *cluster, const struct mockd_
     if (job == NULL || drain_includes_queue(step->data, job_queue_name(job)))
         return false;
 
-    buffer_printf(out, "; time waits for %.*s in queue %.*s, which expires within an hour",
-                  BYTES_ARG(job_id_bytes(&job->id)), BYTES_ARG(job_queue_name(job)));
+    buffer_printf(
+        out,
+        "; the clock cannot skip ahead; %.*s in queue %.*s expires within an hour, so give it a longer TTL",
+        BYTES_ARG(job_id_bytes(&job->id)), BYTES_ARG(job_queue_name(job)));
     return true;
+}
+
+static void print_fault(const char *step_text, struct buffer *out)
+{
+    buffer_printf(out, "; `%s` has not ended and may be keeping workers out", step_text);
+}
+
+/* Names the node and connection faults that are still in effect. A diagnosis can miss them, because the log
+ * does not show the attempts of a live client that cannot connect. */
+static void print_ongoing_faults(const struct mockd *cluster, struct buffer *out)
+{
+    const char *client_fault = client_faults_find_ongoing(cluster->client_faults);
+    const char *previous = "";
+
+    for (int i = 0; i < cluster->process_count; i++) {
+        const struct process *process = &cluster->processes[i];
+
+        if (process->fault == NULL || !process->fault->is_in_effect(process))
+            continue;
+
+        /* One step can affect several nodes. */
+        if (strcmp(process->fault_step.data, previous) != 0)
+            print_fault(process->fault_step.data, out);
+        previous = process->fault_step.data;
+    }
+
+    if (client_fault != NULL)
+        print_fault(client_fault, out);
 }
 
 /* Appends the job's diagnosis, if it has one. */
@@ -303,15 +360,17 @@ static void report_jobs(const struct mockd *cluster, const struct mockd_step *st
             break;
     }
 
-    /* The message has no room for both the advice and a diagnosis. */
-    bool has_advice = false;
+    /* A hint about a held job makes its diagnosis redundant. */
+    bool has_hint = false;
 
     if (state == LEDGER_OUTSTANDING && can_advance) {
-        has_advice = print_held_job(cluster, drain, &actual);
-        if (!has_advice)
-            has_advice = print_skip_obstacle(cluster, step, &actual);
+        has_hint = print_held_job(cluster, drain, &actual);
+        if (!has_hint)
+            has_hint = print_skip_obstacle(cluster, step, &actual);
     }
-    if (first != NULL && !has_advice)
+    if (state == LEDGER_OUTSTANDING && step->has_live_clients)
+        print_ongoing_faults(cluster, &actual);
+    if (first != NULL && !has_hint)
         print_diagnosis(cluster, first, &actual);
 
     step_set_actual(outcome, "%s", actual.data);
