@@ -170,27 +170,6 @@ void reply_lines(struct buffer *out, struct bytes text)
     reply_insert_array_header(out, at, count);
 }
 
-void reply_lines_truncated(struct buffer *out, struct bytes text, uint64_t count, const char *gap)
-{
-    size_t at = out->size;
-    size_t line_count = 0;
-
-    for (struct bytes rest = text; rest.size > 0; line_count++)
-        bytes_next_token(&rest, '\n');
-
-    for (size_t i = 0; i < line_count; i++) {
-        struct bytes line = bytes_next_token(&text, '\n');
-        bool is_in_head = i < count;
-        bool is_in_tail = line_count - i <= count;
-
-        if (is_in_head || is_in_tail)
-            reply_bulk(out, line);
-        else if (i == count) /* the first omitted line */
-            reply_text(out, gap);
-    }
-    reply_wrap_in_array(out, at);
-}
-
 void reply_add_bytes_field(struct buffer *out, const char *name, struct bytes value)
 {
     reply_text(out, name);

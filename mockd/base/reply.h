@@ -36,9 +36,6 @@ void reply_wrap_in_array(struct buffer *out, size_t at);
 void reply_bulk_array(struct buffer *out, const struct bytes *list, size_t count);
 void reply_lines(struct buffer *out, struct bytes text);
 
-/* Like reply_lines, but keeps only the first and last `count` lines and replaces the rest with `gap`. */
-void reply_lines_truncated(struct buffer *out, struct bytes text, uint64_t count, const char *gap);
-
 /* These functions append a name and a value as two consecutive array elements. */
 void reply_add_bytes_field(struct buffer *out, const char *name, struct bytes value);
 void reply_add_text_field(struct buffer *out, const char *name, const char *value);

@@ -4,7 +4,7 @@
 
 #include "mockd/cluster/cluster.h"
 
-/* Appends a note for each blocked client, followed by the notes from why_explain_failures. Each note is one
+/* Appends the notes from why_explain_failures, followed by a note for each blocked client. Each note is one
  * line of the form "note CLIENT: TEXT". See docs/troubleshooting.md. */
 void why_explain_client_problems(const struct mockd *cluster, struct buffer *out);
 

@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: MIT */
+/* The report that the fixtures print when a test fails. It has three sections: diagnoses, the transcript and
+ * the latest events. Each is limited in length, however long the test was. */
+#include "mockd/base/reply.h"
+#include "mockd/cluster/ledger.h"
+#include "mockd/steps/save.h"
+#include "mockd/steps/step.h"
+#include "mockd/why/why.h"
+#include "mockd/why/why_clients.h"
+
+#include <inttypes.h>
+
+enum {
+    DIAGNOSES_MAX = 4,      /* of each kind */
+    TRANSCRIPT_LINES = 200, /* at each end of a long transcript */
+    EVENTS_MAX = 20,
+
+    /* A long line is shortened in the middle, because ADDJOB's options follow the body. */
+    LINE_SIZE_MAX = 300,
+    LINE_HEAD_SIZE = 120,
+    LINE_TAIL_SIZE = 80,
+};
+
+/* ---- Diagnoses ---- */
+
+/* Appends the first DIAGNOSES_MAX of the lines that have the given KIND (see why_explain). Returns the number
+ * of such lines, including those omitted. */
+static uint64_t append_first_diagnoses(struct bytes lines, const char *kind, struct buffer *out)
+{
+    uint64_t count = 0;
+
+    while (lines.size > 0) {
+        struct bytes line = bytes_next_token(&lines, '\n');
+
+        if (!bytes_has_prefix(line, kind))
+            continue;
+        if (count < DIAGNOSES_MAX)
+            buffer_printf(out, "%.*s\n", BYTES_ARG(line));
+        count++;
+    }
+    return count;
+}
+
+static void append_diagnoses(const struct mockd *cluster, struct buffer *out)
+{
+    static const struct {
+        const char *kind;
+        const char *noun;
+    } groups[] = {
+        {"lost", "lost job"}, {"duplicate", "duplicate"}, {"leftover", "leftover job"}, {"note", "note"}};
+    struct buffer lines = {0};
+
+    why_explain(cluster, bytes_of("") /* all jobs */, &lines);
+    why_explain_client_problems(cluster, &lines);
+
+    for (size_t i = 0; i < ARRAY_LEN(groups); i++) {
+        uint64_t count = append_first_diagnoses(buffer_bytes(&lines), groups[i].kind, out);
+        uint64_t omitted = count > DIAGNOSES_MAX ? count - DIAGNOSES_MAX : 0;
+
+        if (omitted > 0)
+            buffer_printf(out, "... %" PRIu64 " more %s%s omitted\n", omitted, groups[i].noun,
+                          omitted == 1 ? "" : "s");
+    }
+    buffer_fini(&lines);
+
+    /* Unlike the diagnoses, the ledger covers the whole test. */
+    if (log_is_truncated(&cluster->log))
+        buffer_printf(out, "Some jobs are too old to diagnose. Jobs lost in the whole test: %" PRIu64 "\n",
+                      cluster->ledger->totals.in_state[LEDGER_LOST]);
+}
+
+/* ---- Transcript ---- */
+
+static void shorten_long_lines(struct bytes lines, struct buffer *out)
+{
+    while (lines.size > 0) {
+        struct bytes line = bytes_next_token(&lines, '\n');
+
+        /* A comment may explain why a step failed, and replays the same whatever its length. */
+        if (line.size <= LINE_SIZE_MAX || bytes_has_prefix(line, "#")) {
+            buffer_printf(out, "%.*s\n", BYTES_ARG(line));
+            continue;
+        }
+
+        buffer_printf(out, "%.*s[... %zu bytes ...]%.*s\n", LINE_HEAD_SIZE, line.data,
+                      line.size - LINE_HEAD_SIZE - LINE_TAIL_SIZE, LINE_TAIL_SIZE,
+                      line.data + line.size - LINE_TAIL_SIZE);
+    }
+}
+
+static void append_transcript(struct mockd *cluster, struct buffer *out)
+{
+    struct buffer full = {0};
+    struct buffer excerpt = {0};
+    struct buffer shown = {0};
+    size_t omitted_polls = recording_write_without_polls(cluster, &full);
+
+    transcript_write_excerpt(buffer_bytes(&full), TRANSCRIPT_LINES, &excerpt);
+    shorten_long_lines(buffer_bytes(&excerpt), &shown);
+
+    if (omitted_polls > 0 || !bytes_equal(buffer_bytes(&shown), buffer_bytes(&full)))
+        buffer_add_text(out, "# Abridged, so not replayable. For an exact copy, run the step `save "
+                             "failed.scn` (in C, call mockd_save).\n");
+    if (omitted_polls > 0)
+        buffer_printf(out, "# Repeated empty polls omitted: %zu\n", omitted_polls);
+    buffer_add_bytes(out, buffer_bytes(&shown));
+
+    buffer_fini(&shown);
+    buffer_fini(&excerpt);
+    buffer_fini(&full);
+}
+
+/* ---- Events ---- */
+
+/* Returns true for client traffic, which the transcript shows, and for the NEEDJOBS messages that repeat
+ * while a client polls. */
+static bool is_routine_event(const struct log_event *event)
+{
+    if (event->kind == EVENT_REQUEST || event->kind == EVENT_REPLY)
+        return true;
+    return strcmp(event->word, "connected") == 0 || strcmp(event->word, "NEEDJOBS") == 0;
+}
+
+static void append_latest_events(const struct log *log, struct buffer *out)
+{
+    size_t count;
+    const struct log_event *events = log_events(log, &count);
+    size_t first = count;
+    int selected = 0;
+
+    while (first > 0 && selected < EVENTS_MAX) {
+        first--;
+        if (!is_routine_event(&events[first]))
+            selected++;
+    }
+
+    for (size_t i = first; i < count; i++) {
+        if (is_routine_event(&events[i]))
+            continue;
+        log_print_event(&events[i], out);
+        buffer_add_char(out, '\n');
+    }
+}
+
+/* ---- The report ---- */
+
+void failure_report_write(struct mockd *cluster, struct buffer *out)
+{
+    size_t start = out->size;
+
+    append_diagnoses(cluster, out);
+    if (out->size > start)
+        buffer_add_char(out, '\n');
+
+    if (cluster->recording != NULL)
+        append_transcript(cluster, out);
+    buffer_add_char(out, '\n');
+
+    append_latest_events(&cluster->log, out);
+}
+
+bool query_report(struct mockd *cluster, struct buffer *out, struct args *args)
+{
+    struct buffer report = {0};
+
+    failure_report_write(cluster, &report);
+    reply_lines(out, buffer_bytes(&report));
+    buffer_fini(&report);
+    return true;
+}

@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests that the report for a failed test stays short without hiding what matters. */
+#include "mockd/steps/step.h"
+#include "tests/support/test.h"
+#include "tests/support/wildcard.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define SECONDS INT64_C(1000000)
+
+struct fixture {
+    struct mockd *cluster;
+    struct buffer report;
+};
+
+static int setup(void **state)
+{
+    struct fixture *f = xcalloc(1, sizeof(*f));
+
+    f->cluster = mockd_new(&(struct mockd_options){
+        .nodes = 2, .record = true, .allow_unfinished = true, .on_event = ignore_event});
+    *state = f;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+
+    mockd_free(f->cluster);
+    buffer_fini(&f->report);
+    free(f);
+    return 0;
+}
+
+#define SET_UP    setup
+#define TEAR_DOWN teardown
+
+static void run_steps(struct fixture *f, const char *steps)
+{
+    assert_int_equal(mockd_step(f->cluster, steps, NULL), 0);
+}
+
+/* Sends the requests, and runs the cluster for 200 ms. */
+static void send_text(struct fixture *f, struct mockd_conn *conn, const char *requests)
+{
+    assert_int_equal(mockd_send(conn, requests, strlen(requests)), strlen(requests));
+    assert_int_equal(mockd_advance(f->cluster, SECONDS / 5), 0);
+}
+
+static const char *get_report(struct fixture *f)
+{
+    f->report.size = 0;
+    failure_report_write(f->cluster, &f->report);
+    return f->report.data;
+}
+
+static int count_occurrences(const char *text, const char *part)
+{
+    int count = 0;
+
+    for (const char *at = strstr(text, part); at != NULL; at = strstr(at + 1, part))
+        count++;
+    return count;
+}
+
+TEST(lost_jobs_come_first_and_omissions_are_counted, struct fixture *f)
+{
+    run_steps(f, "produce A queue=left count=30 replicate=1\n"
+                 "produce A queue=twice count=5 replicate=1 retry=5s\n"
+                 "consume A queue=twice count=10 ack=no\n"
+                 "wait 1s\n"
+                 "produce A queue=lost count=68 replicate=1 ttl=1s\n"
+                 "wait 6s");
+    send_text(f, mockd_connect(f->cluster, "B.w"), "GETJOB FROM other\r\n");
+
+    const char *report = get_report(f);
+
+    assert_matches(report, "lost D-**\n... 64 more lost*\nduplicate D-**\n... 1 more duplicate *\n"
+                           "leftover D-**\n... 26 more leftover*\nnote B.w: **");
+    assert_int_equal(count_occurrences(report, "lost D-"), 4);
+    assert_not_contains(report, "not replayable");
+}
+
+TEST(lost_jobs_are_counted_after_log_is_truncated, struct fixture *f)
+{
+    f->cluster->log.half_size_max = 1000;
+    run_steps(f, "produce A queue=q count=68 replicate=1 ttl=1s\nwait 3s");
+    assert_matches(get_report(f), "*too old*: 68\n**");
+}
+
+TEST(repeated_polls_are_omitted, struct fixture *f)
+{
+    struct mockd_conn *workers[] = {mockd_connect(f->cluster, "A.w"), mockd_connect(f->cluster, "B.w")};
+
+    send_text(f, workers[0], "ADDJOB sms hello 0\r\n");
+    for (int round = 0; round < 100; round++) {
+        if (round == 50)
+            run_steps(f, "fault A on GETJOB after 10 : delay 1ms");
+        for (size_t i = 0; i < ARRAY_LEN(workers); i++)
+            send_text(f, workers[i], "PING\r\nGETJOB TIMEOUT 10 FROM mail\r\n");
+    }
+
+    const char *report = get_report(f);
+    char *exact = mockd_transcript(f->cluster);
+
+    /* The step and the poll that the fault hit each start a new series. */
+    assert_int_equal(count_occurrences(report, "A.w> GETJOB"), 4);
+    assert_int_equal(count_occurrences(report, "B.w> GETJOB"), 3);
+    assert_int_equal(count_occurrences(report, "> PING"), 6);
+    assert_matches(report, "**not replayable**omitted: 387\n**# Hit by**");
+    assert_contains(report, " queued by GOTJOB");
+    assert_not_contains(report, "NEEDJOBS");
+
+    assert_int_equal(count_occurrences(exact, "> GETJOB"), 200);
+    free(exact);
+}
+
+TEST(long_bodies_are_shortened, struct fixture *f)
+{
+    struct buffer request = {0};
+
+    buffer_printf(&request, "ADDJOB mail %020000d 0 RETRY 7\r\nGETJOB FROM mail\r\n", 0);
+    send_text(f, mockd_connect(f->cluster, "A.w"), request.data);
+    buffer_fini(&request);
+
+    assert_matches(get_report(f), "**not replayable**A.w> ADDJOB mail 000*000 0 RETRY 7\n**");
+    assert_in_range(f->report.size, 0, 3000);
+}
+
+TEST(long_test_has_short_report, struct fixture *f)
+{
+    struct mockd_conn *producer = mockd_connect(f->cluster, "A.w");
+
+    for (int i = 0; i < 500; i++)
+        send_text(f, producer, "ADDJOB mail hello 0\r\n");
+
+    assert_contains(get_report(f), "not replayable");
+    assert_in_range(count_occurrences(f->report.data, "\n"), 400, 450);
+}
+
+RUN_TESTS
