@@ -81,6 +81,7 @@ TEST(error_identifies_offending_token)
         {"fault 9A : close", 1, "9A"},
         {"fault A.9x : close", 1, "A.9x"},
         {"fault A conn=0 : close", 2, "positive"},
+        {"fault A on ADDJOB with-job : close", 5, "GETJOB"},
         {"fault A.w.x : close", 1, "A.w.x"},
         {"fault 9 : close", 1, "9"},
         {"fault A. : close", 1, "A."},
