@@ -7,8 +7,10 @@ usage: job_bugs.py PORT MODE [EXTRA], where EXTRA is a number of additional jobs
     wrong-resend   after a failed ADDJOB, resend the previous job
     fallback       after a failed ADDJOB, add the job to another queue
     retry-0        use RETRY 0, so that a job is gone if the reply to GETJOB is lost
+    polling        like retry-0, but first poll the empty queue, more often in a run with a fault
     replicate-1    use REPLICATE 1, so that a crash at ACKJOB destroys a job that has been processed
 """
+import os
 import socket
 import sys
 import time
@@ -19,7 +21,7 @@ BATCH_SIZE = 500
 port, mode = int(sys.argv[1]), sys.argv[2]
 extra = int(sys.argv[3]) if len(sys.argv) > 3 else 0
 queue = f"orders-{uuid.uuid4()}" if mode == "random-queue" else "orders"
-options = {"retry-0": "REPLICATE 1 RETRY 0", "replicate-1": "REPLICATE 1"}.get(mode, "")
+options = {"retry-0": "REPLICATE 1 RETRY 0", "polling": "REPLICATE 1 RETRY 0", "replicate-1": "REPLICATE 1"}.get(mode, "")
 
 
 def read_reply(stream):
@@ -47,6 +49,10 @@ def call_with_retry(command):
             time.sleep(0.05)
     sys.exit(f"gave up on {command}")
 
+
+if mode == "polling":
+    for _ in range(9 if os.environ["SCN_FAULT"] else 2):
+        call_with_retry(f"GETJOB NOHANG FROM {queue}")
 
 bodies = BODIES[:1] if mode == "replicate-1" else BODIES
 for index, body in enumerate(bodies):

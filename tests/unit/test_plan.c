@@ -159,15 +159,37 @@ TEST(trial_filter_ignores_case, struct fixture *f)
     assert_plan(f, "closed,Connect,Refused", "refused at connect 1");
 }
 
-TEST(sample_option_selects_nth_request, struct fixture *f)
+TEST(quick_plan_selects_nth_request, struct fixture *f)
 {
     load_requests(f, "1:ADDJOB 1:ADDJOB 1:ADDJOB 1:GETJOB");
-    f->plan.sample = 1;
+    f->plan.is_quick = true;
     assert_plan(f, "closed,hang,ADDJOB", "hang at ADDJOB 1, closed at ADDJOB 1");
-    f->plan.sample = 3;
+    f->plan.occurrence = 3;
     assert_plan(f, "closed", "closed at ADDJOB 3, closed at GETJOB 1");
-    f->plan.sample = 4;
+    f->plan.occurrence = 4;
     assert_plan(f, "closed", "closed at ADDJOB 1, closed at GETJOB 1");
+}
+
+TEST(quick_plan_skips_empty_polls, struct fixture *f)
+{
+    load_requests(f, "1:GETJOB 1:GETJOB 2:ADDJOB 1:GETJOB 1:GETJOB");
+    f->plan.requests[3].has_found_job = true;
+    f->plan.requests[4].has_found_job = true;
+    f->plan.is_quick = true;
+    assert_plan(f, "refused,closed", "refused at connect 1, closed at ADDJOB 1, closed at GETJOB 3");
+    assert_step(f, 2, "fault any on GETJOB with-job : close");
+}
+
+TEST(occurrence_counts_empty_polls, struct fixture *f)
+{
+    load_requests(f, "1:GETJOB 1:GETJOB");
+    f->plan.requests[1].has_found_job = true;
+    f->plan.is_quick = true;
+    f->plan.occurrence = 1;
+    assert_plan(f, "closed", "closed at GETJOB 1");
+    f->plan.occurrence = 2;
+    assert_plan(f, "closed", "closed at GETJOB 2");
+    assert_step(f, 0, "fault any on GETJOB after 1 : close");
 }
 
 /* ---- Tests that hang ---- */
