@@ -17,6 +17,11 @@ struct mockd_step *step_run_deferred(struct mockd *cluster, int64_t after_us, co
 /* Sets exempts_helper in all pending steps. */
 void deferred_steps_exempt_helper(struct mockd *cluster);
 
+/* Reports that the node has been restarted, for example by `settle`. The pending `restart` steps that name it
+ * no longer count as unfinished, and will skip the nodes that are up. They are not canceled, because they may
+ * be meant for another node or a later crash. */
+void deferred_steps_supersede_restarts(struct mockd *cluster, int node);
+
 /* Schedules an undo step such as `restart A` to run after `after_us`, replacing any identical pending undo
  * step. If `after_us` is 0, only cancels the pending one. Steps scheduled by `after` are not affected. */
 void step_schedule_undo(struct mockd *cluster, int64_t after_us, const char *undo, const char *subject);
