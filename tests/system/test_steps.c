@@ -11,13 +11,32 @@
 
 enum { KINDS_MAX = 100 };
 
+/* Returns true if the line starts with all of the keywords that start `usage`, such as "check converged". */
+static bool has_leading_keywords(struct bytes line, const char *usage)
+{
+    struct bytes keywords = bytes_trim((struct bytes){usage, strspn(usage, "abcdefghijklmnopqrstuvwxyz- ")});
+
+    while (keywords.size > 0) {
+        if (!bytes_equal(bytes_next_token(&keywords, ' '), bytes_next_token(&line, ' ')))
+            return false;
+    }
+    return true;
+}
+
+static bool matches_usage(const struct step *step, const char *usage)
+{
+    /* All of mockd's steps share one kind, which has no usage. */
+    if (step->kind->usage == NULL)
+        return has_leading_keywords(step->source, usage);
+    return step->kind->usage == usage;
+}
+
 static void mark_step_used(const struct step *step, bool *is_used)
 {
-    const char *usage;
-
-    for (int i = 0; (usage = get_step_usage(i)) != NULL; i++)
-        is_used[i] |= step->kind->usage != NULL ? usage == step->kind->usage
-                                                : strncmp(step->source.data, usage, strcspn(usage, " ")) == 0;
+    for (int i = 0; get_step_usage(i) != NULL; i++) {
+        if (matches_usage(step, get_step_usage(i)))
+            is_used[i] = true;
+    }
 }
 
 static void mark_scenario_steps(const char *path, bool *is_used)
