@@ -28,7 +28,7 @@ void disq_settings_fini(struct disq_settings *settings);
 
 /* Returns the retry delay after `failures` consecutive failures. It starts at `initial_us`, doubles up to
  * `max_us`, and is then randomly shortened by up to half. */
-int64_t disq_backoff_us(const struct disq_env *env, int64_t initial_us, int64_t max_us, unsigned failures);
+int64_t disq_backoff_us(const struct disq_env *env, int64_t initial_us, int64_t max_us, int64_t failures);
 
 /* Like disq_backoff_us, with the client's backoff_initial_ms and backoff_max_ms. */
 int64_t disq_settings_backoff_us(const struct disq_settings *settings, unsigned failures);
