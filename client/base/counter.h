@@ -34,7 +34,4 @@ bool disq_counter_get_top_origin(struct disq_counter *counter, int64_t now_us, s
 size_t disq_counter_list_origins(struct disq_counter *counter, int64_t now_us, struct disq_origin *origins,
                                  size_t size);
 
-/* Returns the counter's memory usage in bytes. */
-size_t disq_counter_memory_usage(const struct disq_counter *counter);
-
 #endif
