@@ -1,5 +1,12 @@
 add_script_test(references)
 
+# --wrap does not apply to shared libraries, so hiredis' allocations are counted only if it can be linked statically.
+add_system_test(test_job_cost disq $<$<BOOL:${HIREDIS_STATIC}>:${HIREDIS_STATIC}> mockd)
+target_sources(test_job_cost PRIVATE support/daemon.c)
+target_compile_definitions(test_job_cost PRIVATE MOCKD="$<TARGET_FILE:mockd-server>")
+target_link_options(test_job_cost PRIVATE LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc)
+add_dependencies(test_job_cost mockd-server)
+
 # The threads test recompiles the libraries because ThreadSanitizer cannot be combined with AddressSanitizer. Check
 # that it works first, since its runtime may be missing or incompatible with the kernel.
 include(CheckCSourceRuns)

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: MIT */
+/* Checks the costs of a job that instruction counts understate: allocations and system calls. The client uses
+ * its default environment and a real connection. */
+#include "disq/disq.h"
+#include "tests/support/daemon.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <sys/ptrace.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define SET_UP    daemon_setup
+#define TEAR_DOWN daemon_teardown
+
+enum {
+    JOBS = 500,
+    SLACK = 100, /* allows for starting and stopping, and for replies that are slow on a busy machine */
+    TIMEOUT_S = 60,
+    EXIT_CANNOT_TRACE = 77,
+};
+
+/* ---- Consumers ---- */
+
+/* Handles JOBS jobs, and returns false on failure. It cannot use assertions, as it may run in a child. */
+typedef bool consume_fn(struct disq *client);
+
+static bool consume_with_calls(struct disq *client)
+{
+    for (int i = 0; i < JOBS; i++) {
+        struct disq_job *job;
+        int rc;
+
+        if (disq_getjob(client, "q", NULL, &job) != 0)
+            return false;
+        rc = disq_ackjob(client, &job->id, 1, NULL);
+        disq_job_free(client, job);
+        if (rc != 0)
+            return false;
+    }
+    return true;
+}
+
+static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const struct disq_job *job)
+{
+    int *handled = ctx;
+
+    (*handled)++;
+    if (*handled == JOBS)
+        disq_worker_stop(worker);
+    return DISQ_JOB_DONE;
+}
+
+static bool run_worker(struct disq *client, int64_t max_batch)
+{
+    int handled = 0;
+    const struct disq_worker_options options = {
+        .queue = "q", .handler = handle_job, .ctx = &handled, .max_batch = max_batch};
+    struct disq_worker *worker = disq_worker_new(client, &options);
+    bool ok = worker != NULL && disq_worker_run(worker) == 0;
+
+    disq_worker_free(worker);
+    return ok && handled == JOBS;
+}
+
+static bool consume_with_worker(struct disq *client)
+{
+    return run_worker(client, 1);
+}
+
+static bool consume_in_batches(struct disq *client)
+{
+    return run_worker(client, 8);
+}
+
+/* Starts a node, and returns a client that is connected to it. */
+static struct disq *start_node(struct daemon_fixture *f)
+{
+    char address[DISQ_ADDRESS_SIZE];
+    struct disq *client;
+
+    START(f, "--port", "0", "--nodes", "1", "--clock", "wall");
+    snprintf(address, sizeof(address), "127.0.0.1:%d", f->ports[0]);
+    client = disq_new(&(struct disq_options){.nodes = address, .count_origins = true});
+    assert_non_null(client);
+    assert_int_equal(disq_ping(client), 0);
+    return client;
+}
+
+/* Uses its own connection, so that the client cannot reuse memory from adding the jobs. */
+static void add_jobs(struct daemon_fixture *f)
+{
+    int producer = new_client(f, 0);
+    char reply[sizeof("+\r\n") - 1 + DISQ_ID_LEN];
+
+    for (int i = 0; i < JOBS; i++)
+        send_text(producer, "ADDJOB q hello 0\r\n");
+    for (int i = 0; i < JOBS; i++)
+        read_bytes(producer, reply, sizeof(reply));
+}
+
+/* ---- Allocations ---- */
+
+static int allocations;
+
+void *__real_malloc(size_t size);
+void *__real_calloc(size_t count, size_t size);
+void *__real_realloc(void *block, size_t size);
+void *__wrap_malloc(size_t size);
+void *__wrap_calloc(size_t count, size_t size);
+void *__wrap_realloc(void *block, size_t size);
+
+void *__wrap_malloc(size_t size)
+{
+    allocations++;
+    return __real_malloc(size);
+}
+
+void *__wrap_calloc(size_t count, size_t size)
+{
+    allocations++;
+    return __real_calloc(count, size);
+}
+
+void *__wrap_realloc(void *block, size_t size)
+{
+    allocations++;
+    return __real_realloc(block, size);
+}
+
+TEST(jobs_need_no_allocations, struct daemon_fixture *f)
+{
+    consume_fn *const consumers[] = {consume_with_calls, consume_with_worker, consume_in_batches};
+    struct disq *client = start_node(f);
+
+    FOR_EACH_ROW (i, consumers) {
+        add_jobs(f);
+        allocations = 0;
+        assert_true(consumers[i](client));
+
+        /* Starting does allocate, so a count of 0 would mean that the wrappers are not in use. */
+        assert_in_range(allocations, 1, SLACK);
+    }
+    disq_free(client);
+}
+
+/* ---- System calls ---- */
+
+/* Runs `consume` in a child process, and returns its number of system calls, or -1 if ptrace is forbidden. */
+static int count_system_calls(consume_fn *consume, struct disq *client)
+{
+    pid_t child = fork();
+    int stops = 0;
+    int status;
+
+    assert_true(child >= 0);
+    if (child == 0) {
+        alarm(TIMEOUT_S);
+        if (ptrace(PTRACE_TRACEME, 0, NULL, NULL) != 0)
+            _exit(EXIT_CANNOT_TRACE);
+        raise(SIGTRAP);
+        _exit(consume(client) ? 0 : 1);
+    }
+
+    /* The child stops with SIGTRAP on entering and on leaving each system call. */
+    assert_int_equal(waitpid(child, &status, 0), child);
+    while (WIFSTOPPED(status) && WSTOPSIG(status) == SIGTRAP) {
+        stops++;
+        assert_int_equal(ptrace(PTRACE_SYSCALL, child, NULL, NULL), 0);
+        assert_int_equal(waitpid(child, &status, 0), child);
+    }
+
+    if (WIFSTOPPED(status)) {
+        kill(child, SIGKILL);
+        fail_msg("the consumer received signal %d (%s)", WSTOPSIG(status), strsignal(WSTOPSIG(status)));
+    }
+    if (WEXITSTATUS(status) == EXIT_CANNOT_TRACE)
+        return -1;
+    assert_int_equal(status, 0);
+    return stops / 2;
+}
+
+static bool read_clock_for_each_job(struct disq *client)
+{
+    struct disq_env env;
+
+    disq_env_default(&env);
+    for (int i = 0; i < JOBS; i++)
+        env.now_us(env.ctx);
+    return true;
+}
+
+/* One call sends the ACKJOB together with the next GETJOB, and the other waits for and reads both replies. */
+TEST(worker_makes_two_system_calls_per_job, struct daemon_fixture *f)
+{
+    int clock_calls = count_system_calls(read_clock_for_each_job, NULL);
+    struct disq *client;
+
+    /* On some virtual machines, reading the clock is a system call. */
+    if (clock_calls < 0 || clock_calls >= JOBS) {
+        puts("skipped: counting system calls requires ptrace and a clock that can be read in user space");
+        skip();
+    }
+
+    client = start_node(f);
+    add_jobs(f);
+    assert_in_range(count_system_calls(consume_with_worker, client), 2 * JOBS, 2 * JOBS + SLACK);
+    disq_free(client);
+}
+
+RUN_TESTS
