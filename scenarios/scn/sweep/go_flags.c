@@ -65,3 +65,21 @@ void go_flags_disable_test_cache(void)
     buffer_fini(&flags);
     buffer_fini(&settings);
 }
+
+void go_flags_disable_preemption(void)
+{
+    static const char setting[] = "asyncpreemptoff=1";
+    const char *current = is_set("GODEBUG") ? getenv("GODEBUG") : "";
+    struct buffer settings = {0};
+
+    if (strstr(current, setting) != NULL)
+        return;
+
+    /* Go uses the last value of a setting, so the user's takes precedence. */
+    buffer_add_text(&settings, setting);
+    if (current[0] != '\0')
+        buffer_printf(&settings, ",%s", current);
+
+    setenv("GODEBUG", settings.data, true);
+    buffer_fini(&settings);
+}

@@ -6,4 +6,8 @@
  * repeated runs from its cache. Keeps the user's flags, including those saved with `go env -w`. */
 void go_flags_disable_test_cache(void);
 
+/* Adds asyncpreemptoff=1 to GODEBUG in scn's environment, unless it is already there. Otherwise, Go
+ * preempts goroutines with signals, which crash callgrind. Keeps the user's settings. */
+void go_flags_disable_preemption(void);
+
 #endif
