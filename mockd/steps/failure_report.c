@@ -5,6 +5,7 @@
 #include "mockd/cluster/ledger.h"
 #include "mockd/steps/save.h"
 #include "mockd/steps/step.h"
+#include "mockd/why/log_filter.h"
 #include "mockd/why/why.h"
 #include "mockd/why/why_clients.h"
 
@@ -99,10 +100,11 @@ static void append_transcript(struct mockd *cluster, struct buffer *out)
     shorten_long_lines(buffer_bytes(&excerpt), &shown);
 
     if (omitted_polls > 0 || !bytes_equal(buffer_bytes(&shown), buffer_bytes(&full)))
-        buffer_add_text(out, "# Abridged, so not replayable. For an exact copy, run the step `save "
-                             "failed.scn` (in C, call mockd_save).\n");
+        buffer_add_text(
+            out, "# This scenario is abridged and not replayable. For an exact copy, run the step `save "
+                 "failed.scn` (in C, call mockd_save).\n");
     if (omitted_polls > 0)
-        buffer_printf(out, "# Repeated empty polls omitted: %zu\n", omitted_polls);
+        buffer_printf(out, "# Repeated polls omitted: %zu\n", omitted_polls);
     buffer_add_bytes(out, buffer_bytes(&shown));
 
     buffer_fini(&shown);
@@ -118,7 +120,7 @@ static bool is_routine_event(const struct log_event *event)
 {
     if (event->kind == EVENT_REQUEST || event->kind == EVENT_REPLY)
         return true;
-    return strcmp(event->word, "connected") == 0 || strcmp(event->word, "NEEDJOBS") == 0;
+    return is_one_of(event->word, "connected closed NEEDJOBS");
 }
 
 static void append_latest_events(const struct log *log, struct buffer *out)

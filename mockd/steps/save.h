@@ -12,8 +12,8 @@ struct mockd;
 /* Appends the cluster's recording to `out` as a scenario. Returns the number of requests written. */
 size_t recording_write_scenario(struct mockd *cluster, struct buffer *out);
 
-/* Like recording_write_scenario, but omits repeated empty polls, so the result may not replay. Returns the
- * number of requests omitted. */
+/* Like recording_write_scenario, but omits repeated polls and queries, so the result may not replay. Returns
+ * the number of requests omitted. */
 size_t recording_write_without_polls(struct mockd *cluster, struct buffer *out);
 
 /* Appends the first and last `count` lines of `transcript`, with a comment in place of any others. */

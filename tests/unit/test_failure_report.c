@@ -4,6 +4,7 @@
 #include "tests/support/test.h"
 #include "tests/support/wildcard.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -115,6 +116,29 @@ TEST(repeated_polls_are_omitted, struct fixture *f)
 
     assert_int_equal(count_occurrences(exact, "> GETJOB"), 200);
     free(exact);
+}
+
+/* The test waits for its own condition on new connections, and the worker's TIMEOUT keeps changing. */
+TEST(repeated_queries_do_not_interrupt_series_of_polls, struct fixture *f)
+{
+    struct mockd_conn *worker = mockd_connect(f->cluster, "A.w");
+
+    send_text(f, worker, "ADDJOB sms hello 0 DELAY 10\r\n");
+    for (int round = 1; round <= 50; round++) {
+        struct mockd_conn *test = mockd_connect(f->cluster, "A");
+        char poll[64];
+
+        snprintf(poll, sizeof(poll), "GETJOB TIMEOUT %d FROM mail\r\n", round);
+        send_text(f, worker, poll);
+        send_text(f, test, "QLEN sms\r\n");
+        mockd_close(test);
+    }
+
+    const char *report = get_report(f);
+
+    assert_int_equal(count_occurrences(report, "> GETJOB"), 1);
+    assert_int_equal(count_occurrences(report, "> QLEN"), 2); /* before and after the delay */
+    assert_not_contains(report, " closed\n");
 }
 
 TEST(long_bodies_are_shortened, struct fixture *f)
