@@ -81,15 +81,20 @@ bool step_parse_drain(struct args *args, struct mockd_step *step)
     return true;
 }
 
+static bool has_added_job(const struct ledger *ledger, const char *name)
+{
+    const struct ledger_queue *queue = ledger_find_queue(ledger, bytes_of(name));
+
+    return queue != NULL && ledger_count_added(&queue->totals) > 0;
+}
+
 /* Fails if the step names a queue to which no job was added. It would otherwise succeed without testing
  * anything, for example because of a misspelled name. Returns 0 or MOCKD_FAILED. */
 static int check_jobs_were_added(const struct ledger *ledger, const struct drain_step *drain,
                                  struct step_outcome *outcome)
 {
     for (int i = 0; i < drain->count; i++) {
-        const struct ledger_queue *queue = ledger_find_queue(ledger, bytes_of(drain->queues[i]));
-
-        if (queue == NULL || ledger_count_added(&queue->totals) == 0) {
+        if (!has_added_job(ledger, drain->queues[i])) {
             step_set_actual(outcome, "none");
             return step_fail(outcome, MOCKD_FAILED, "an earlier ADDJOB to queue %s", drain->queues[i]);
         }
@@ -137,8 +142,12 @@ static struct drain_counts count_jobs(const struct mockd *cluster, const struct 
 
     if (drain->count == 0)
         add_totals(&counts, &ledger->totals);
-    for (int i = 0; i < drain->count; i++)
-        add_totals(&counts, &ledger_find_queue(ledger, bytes_of(drain->queues[i]))->totals);
+    for (int i = 0; i < drain->count; i++) {
+        const struct ledger_queue *queue = ledger_find_queue(ledger, bytes_of(drain->queues[i]));
+
+        if (queue != NULL)
+            add_totals(&counts, &queue->totals);
+    }
     return counts;
 }
 
@@ -226,10 +235,12 @@ static void print_hold(const struct mockd *cluster, const struct client *worker,
         return;
     }
 
+    buffer_add_text(out, "; check that it is running, can process the job and sends ACKJOB");
+    buffer_add_text(out, "; if it needs more time, raise the timeout of `drain`");
+
     /* `advance` would race with a worker that is still running, whereas RETRY can elapse in real time. */
-    buffer_add_text(out, "; if the worker needs more time, raise the timeout of `drain`");
-    if (job->retry_s > 1)
-        buffer_add_text(out, "; if it has given up on the job, use a short RETRY such as 1");
+    if (job->retry_s > 1 && job->nacks == 0)
+        buffer_add_text(out, ", or use a short RETRY such as 1 to redeliver a failed job sooner");
 }
 
 /* If a connected client holds one of the step's jobs, appends a hint that names both and returns true. */
@@ -254,30 +265,33 @@ static bool print_held_job(const struct mockd *cluster, const struct drain_step 
     return false;
 }
 
-/* If a worker or a job keeps the automatic clock from skipping, appends a hint and returns true. */
-static bool print_skip_obstacle(const struct mockd *cluster, const struct mockd_step *step,
-                                struct buffer *out)
+/* If a hold or an expiring job keeps the step waiting, appends a hint and returns true. */
+static bool print_obstacle(const struct mockd *cluster, const struct mockd_step *step, struct buffer *out)
 {
-    if (cluster->auto_clock == NULL || step->needs_program)
-        return false;
+    const struct drain_step *drain = step->data;
+    struct skip_limit limit = {0};
 
-    struct skip_limit limit = auto_clock_get_limit(cluster->auto_clock);
-    const struct job *job = limit.expiring_job;
+    if (cluster->auto_clock != NULL && !step->needs_program)
+        limit = auto_clock_get_limit(cluster->auto_clock);
 
-    if (limit.held_job != NULL) {
-        buffer_add_text(out, "; the clock cannot skip ahead");
-        print_hold(cluster, limit.worker, limit.held_job, out);
+    /* If one of the step's own jobs is expiring, the diagnosis says why it is still queued. */
+    const struct job *expiring = limit.expiring_job;
+
+    if (expiring != NULL && !drain_includes_queue(drain, job_queue_name(expiring))) {
+        buffer_printf(out, "; the clock cannot skip ahead, because %.*s in queue %.*s expires within an hour",
+                      BYTES_ARG(job_id_bytes(&expiring->id)), BYTES_ARG(job_queue_name(expiring)));
+        buffer_add_text(out, "; give it a longer TTL");
         return true;
     }
 
-    /* For one of the step's own jobs, the diagnosis says why it is still queued. */
-    if (job == NULL || drain_includes_queue(step->data, job_queue_name(job)))
+    /* The step's own jobs come first, because the worker of another queue may merely be busy. */
+    if (print_held_job(cluster, drain, out))
+        return true;
+    if (limit.held_job == NULL)
         return false;
 
-    buffer_printf(
-        out,
-        "; the clock cannot skip ahead; %.*s in queue %.*s expires within an hour, so give it a longer TTL",
-        BYTES_ARG(job_id_bytes(&job->id)), BYTES_ARG(job_queue_name(job)));
+    buffer_add_text(out, "; the clock cannot skip ahead");
+    print_hold(cluster, limit.worker, limit.held_job, out);
     return true;
 }
 
@@ -293,16 +307,16 @@ static void print_ongoing_faults(const struct mockd *cluster, struct buffer *out
     const char *client_fault = client_faults_find_ongoing(cluster->client_faults);
     const char *previous = "";
 
-    for (int i = 0; i < cluster->process_count; i++) {
-        const struct process *process = &cluster->processes[i];
+    for (size_t action = 0; action < node_action_count; action++) {
+        for (int node = 0; node < cluster->process_count; node++) {
+            const char *step_text = node_action_get_step(&node_actions[action], &cluster->processes[node]);
 
-        if (process->fault == NULL || !process->fault->is_in_effect(process))
-            continue;
-
-        /* One step can affect several nodes. */
-        if (strcmp(process->fault_step.data, previous) != 0)
-            print_fault(process->fault_step.data, out);
-        previous = process->fault_step.data;
+            /* One step can affect several nodes. */
+            if (step_text == NULL || strcmp(step_text, previous) == 0)
+                continue;
+            print_fault(step_text, out);
+            previous = step_text;
+        }
     }
 
     if (client_fault != NULL)
@@ -363,11 +377,8 @@ static void report_jobs(const struct mockd *cluster, const struct mockd_step *st
     /* A hint about a held job makes its diagnosis redundant. */
     bool has_hint = false;
 
-    if (state == LEDGER_OUTSTANDING && can_advance) {
-        has_hint = print_held_job(cluster, drain, &actual);
-        if (!has_hint)
-            has_hint = print_skip_obstacle(cluster, step, &actual);
-    }
+    if (state == LEDGER_OUTSTANDING && can_advance)
+        has_hint = print_obstacle(cluster, step, &actual);
     if (state == LEDGER_OUTSTANDING && step->has_live_clients)
         print_ongoing_faults(cluster, &actual);
     if (first != NULL && !has_hint)
@@ -481,6 +492,11 @@ int step_run_drain(struct mockd *cluster, struct mockd_step *step, struct step_o
 
     if (background_check_finished_producers(cluster, outcome) != 0)
         return MOCKD_FAILED;
+
+    /* A live worker may add the first job of one queue when it processes the jobs of another. */
+    if (step->has_live_clients && count_jobs(cluster, drain).outstanding > 0)
+        return wait_for_jobs(cluster, step, outcome);
+
     if (check_jobs_were_added(cluster->ledger, drain, outcome) != 0) {
         step->needs_program = true; /* the program may still be starting */
         if (step->has_live_clients || drain->expected_added.min > 0)
