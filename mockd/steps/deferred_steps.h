@@ -17,9 +17,8 @@ struct mockd_step *step_run_deferred(struct mockd *cluster, int64_t after_us, co
 /* Sets exempts_helper in all pending steps. */
 void deferred_steps_exempt_helper(struct mockd *cluster);
 
-/* Reports that the node has been restarted, for example by `settle`. The pending `restart` steps that name it
- * no longer count as unfinished, and will skip the nodes that are up. They are not canceled, because they may
- * be meant for another node or a later crash. */
+/* Reports that the node has been restarted, for example by `settle`; see step_supersede_restart. A pending
+ * `restart` is not canceled, because it may be meant for another node or a later crash. */
 void deferred_steps_supersede_restarts(struct mockd *cluster, int node);
 
 /* Schedules an undo step such as `restart A` to run after `after_us`, replacing any identical pending undo
