@@ -135,6 +135,17 @@ static const char *validate_addjob(const struct client *client, const struct add
     return NULL;
 }
 
+/* Unlike Disque's, our IDs are predictable, so a client may already have acknowledged the next one. */
+static struct job_id generate_unused_id(struct node *node, int64_t ttl_s, bool is_at_most_once)
+{
+    struct job_id id;
+
+    do {
+        id = job_id_new(&node->job_id_rng, &node->self->id, ttl_s, is_at_most_once);
+    } while (node_find_job(node, &id) != NULL);
+    return id;
+}
+
 /* Creates a job from the ADDJOB arguments. As in Disque, times are truncated to 32 bits (S-04). */
 static struct job *create_job(struct client *client, const struct addjob *add, struct bytes queue,
                               struct bytes body)
@@ -145,7 +156,7 @@ static struct job *create_job(struct client *client, const struct addjob *add, s
     uint64_t enqueue_after_s = (uint64_t)(add->delay_s > 0 ? add->delay_s : add->retry_s);
     /* Disque treats RETRY as signed here, so 2^31 seconds or more produces an at-most-once job ID. */
     bool is_at_most_once = (int32_t)retry_s <= 0;
-    struct job_id id = job_id_new(&node->job_id_rng, &node->self->id, add->ttl_s, is_at_most_once);
+    struct job_id id = generate_unused_id(node, add->ttl_s, is_at_most_once);
     struct job *job = job_new(node, &id, is_blocking ? JOB_WAIT_REPL : JOB_ACTIVE, queue, body);
 
     assert(add->repl > 0 && add->ttl_s > add->delay_s && add->retry_s >= 0);
