@@ -198,7 +198,7 @@ TEST(worker_makes_two_system_calls_per_job, struct daemon_fixture *f)
 
     /* On some virtual machines, reading the clock is a system call. */
     if (clock_calls < 0 || clock_calls >= JOBS) {
-        puts("skipped: counting system calls requires ptrace and a clock that can be read in user space");
+        puts("skipped: cannot run the count of system calls without ptrace and a clock in user space");
         skip();
     }
 
