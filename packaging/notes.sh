@@ -4,7 +4,8 @@
 # Usage: notes.sh vVERSION
 set -eu
 cd "$(dirname "$0")/.."
-version=${1#v}
+tag=${1:?expected a tag, such as v0.1.0}
+version=${tag#v}
 
 mismatches=$(grep -noE '(mockd VERSION |"version": "|^version = "|mockd-)[0-9]+\.[0-9]+\.[0-9]+' \
     CMakeLists.txt fixtures/node/package.json fixtures/pytest/pyproject.toml docs/*.md | grep -vE "[^0-9]$version\$") && {
