@@ -11,7 +11,7 @@ if [ "${1:-}" = --quick ]; then
     shrink=no
     shift
 fi
-[ $# -gt 0 ] || set -- $(sed -n 's/.*mutant_enabled("\([a-z0-9-]*\)").*/\1/p' "$(dirname "$0")/mutants.c" | sort)
+[ $# -gt 0 ] || set -- $(sed -n 's/.*mutant_enabled("\([a-z0-9-]*\)").*/\1/p' "$(dirname "$0")/mutants.c" | sort -u)
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 failed=0
