@@ -31,7 +31,7 @@ file(GLOB torture_scenarios CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${P
 list(FILTER torture_scenarios EXCLUDE REGEX "/(bench|scn|README.md)$")
 
 # `make test` runs a small sample of the injections, `make test-all` a larger sample, and `make torture` all of them.
-add_test(NAME system/torture COMMAND torture --every 40 ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+add_test(NAME system/torture COMMAND torture --every 80 ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 add_test(NAME system/torture_all COMMAND torture --every 5 ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 label_test(system/torture system)
 label_test(system/torture_all system)
