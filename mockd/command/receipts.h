@@ -30,7 +30,7 @@ void receipts_add(struct receipts *receipts, const struct job *job, enum node_ev
  * must be the latest event in the node's log. */
 void receipts_seal(struct receipts *receipts, const struct node *node, size_t unsent_bytes);
 
-/* Ends the holds on the jobs in the reply that is being written, because a fault withholds that reply. */
+/* Records that no client has the jobs in the reply that is being written, because a fault withholds it. */
 void receipts_release_jobs(const struct receipts *receipts, const struct node *node);
 
 /* Reports that the reply that is being written will never be sent in full. */

@@ -55,7 +55,6 @@ enum worker_event {
     WORKER_SENT_WORKING,
     WORKER_FOUND_NO_JOB, /* GETJOB blocked or returned nothing */
     WORKER_FINISHED_JOB, /* sent ACKJOB, NACK or a similar command, whether or not it had any effect */
-    WORKER_DISCONNECTED,
 };
 
 /* Called for each worker event. `job` is NULL except for WORKER_FETCHED_JOB and WORKER_SENT_WORKING. */

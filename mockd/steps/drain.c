@@ -217,7 +217,7 @@ bool step_needs_worker(const struct mockd *cluster)
 static const char *describe_worker(const struct client *worker)
 {
     if (worker == NULL)
-        return "a worker that has just disconnected";
+        return "a worker that has disconnected";
     return worker->label != NULL ? worker->label : worker->address;
 }
 
@@ -265,7 +265,7 @@ static bool print_held_job(const struct mockd *cluster, const struct drain_step 
     return false;
 }
 
-/* If a hold or an expiring job keeps the step waiting, appends a hint and returns true. */
+/* If a job in progress or an expiring job keeps the step waiting, appends a hint and returns true. */
 static bool print_obstacle(const struct mockd *cluster, const struct mockd_step *step, struct buffer *out)
 {
     const struct drain_step *drain = step->data;

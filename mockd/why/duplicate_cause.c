@@ -184,8 +184,10 @@ static struct duplicate_diagnosis diagnose_retry(const struct job_history *histo
     if (history_is_reply_lost(history, prev, redelivery->reply_deadline))
         return (struct duplicate_diagnosis){CAUSE_REPLY_LOST, NULL, !redelivery->was_queued_twice};
 
-    abandoned = log_find_first(prev, redelivery->requeue, FILTER(EVENT_ABANDONED, .from = prev->from));
-    if (abandoned != NULL)
+    /* The clock also gives up on a job whose worker was cut off, but then the outage is the cause. */
+    outage = find_decisive_outage(history, redelivery);
+    abandoned = log_find_first(prev, redelivery->requeue, FILTER(EVENT_ABANDONED));
+    if (abandoned != NULL && outage == NULL)
         return (struct duplicate_diagnosis){CAUSE_ABANDONED, abandoned, false};
 
     if (redelivery->was_queued_twice || is_replica_untracked(history, redelivery))
@@ -194,7 +196,6 @@ static struct duplicate_diagnosis diagnose_retry(const struct job_history *histo
     if (!was_disturbed(history, history_find_original_enqueue(history, prev), redelivery->cur))
         return (struct duplicate_diagnosis){CAUSE_SLOW_WORKER, redelivery->ack, true};
 
-    outage = find_decisive_outage(history, redelivery);
     if (outage != NULL)
         return (struct duplicate_diagnosis){CAUSE_OUTAGE, outage, true};
 

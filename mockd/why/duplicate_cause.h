@@ -34,7 +34,7 @@ enum duplicate_cause {
     CAUSE_ACK_NOT_PROPAGATED, /* the acknowledgment did not reach the requeuing node */
     CAUSE_ACK_NOT_EXECUTED,
     CAUSE_REPLY_LOST,  /* the worker never received the first delivery */
-    CAUSE_ABANDONED,   /* the automatic clock stopped waiting for a worker that kept polling */
+    CAUSE_ABANDONED,   /* the automatic clock stopped waiting for a job that nobody touched */
     CAUSE_OUTAGE,      /* the worker's node went down or froze */
     CAUSE_SLOW_WORKER, /* `culprit` is the late acknowledgment, or NULL if none was sent */
 };

@@ -202,10 +202,25 @@ def backlog_with_short_ttl(cluster):
 
 
 @program
-def slow_handler(cluster):
+def slow_handlers_keep_all_workers_busy(cluster):
+    cluster.add(2)
+    cluster.start_worker("A", takes_s=LONG_PAUSE_S)
+    cluster.start_worker("A", takes_s=LONG_PAUSE_S + 1)
+    cluster.assert_processed_once(2)
+
+
+@program
+def slow_handler_sends_working_once(cluster):
+    def work(client):
+        def handle(job_id):
+            client.call(f"WORKING {job_id}")
+            finish_job(client, job_id, LONG_PAUSE_S)
+
+        cluster.fetch_forever(client, handle)
+
     cluster.add()
-    cluster.start_worker("A", takes_s=LONG_PAUSE_S)
-    cluster.start_worker("A", takes_s=LONG_PAUSE_S)
+    cluster.start_thread(work, cluster.connect("A"))
+    cluster.start_thread(work, cluster.connect("A"))
     cluster.assert_processed_once(1)
 
 
@@ -400,6 +415,15 @@ def handler_fails(cluster):
     cluster.start_thread(cluster.fetch_forever, client, handle, "TIMEOUT 1000")
     cluster.drain()
     assert cluster.received == [1, 1], f"the worker received {cluster.received}"
+
+
+@program
+def failed_job_was_fetched_on_idle_connection(cluster):
+    cluster.add(1, f"RETRY {SKIPPED_S}")
+    with cluster.connect("A") as pooled:
+        pooled.call("GETJOB FROM mail")
+        cluster.start_worker("A", options="TIMEOUT 1000")
+        cluster.assert_processed_once(1)
 
 
 @program
