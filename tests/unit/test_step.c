@@ -169,8 +169,9 @@ TEST(error_identifies_offending_token)
         {"check", 1, "converged"},
         {"check nothing", 1, "nothing"},
         {"check crash", 1, "converged, finished, guarantees, why"},
-        {"check guarantees lost=many", 2, "lost=many"},
-        {"check guarantees lost=5..3", 2, "lost=5..3"},
+        {"check guarantees lost=0", 2, "drain lost=N"},
+        {"check guarantees vanished=many", 2, "vanished=many"},
+        {"check guarantees vanished=5..3", 2, "vanished=5..3"},
         {"check guarantees found=1", 2, "found=1"},
         {"check guarantees", 0, "track_jobs=yes"},
         {"drain", 0, "track_jobs=yes"},
@@ -390,12 +391,12 @@ TEST_NO_FIXTURE(check_guarantees_reports_first_violation)
     } rows[] = {
         {"check guarantees", "1 added, 1 delivered, duplicates=2", NULL},
         {"check guarantees duplicates=2", "1 added, 1 delivered, duplicates=2", NULL},
-        {"check guarantees duplicates=0..2 lost=0", "1 added, 1 delivered, duplicates=2", NULL},
+        {"check guarantees duplicates=0..2 vanished=0", "1 added, 1 delivered, duplicates=2", NULL},
         {"check guarantees duplicates=2..9", "1 added, 1 delivered, duplicates=2", NULL},
         {"check guarantees duplicates=0", "duplicates=0", "2, first D-"},
         {"check guarantees duplicates=0..1", "duplicates=0..1", "2, first D-"},
         {"check guarantees duplicates=3..4", "duplicates=3..4", "2, first D-"},
-        {"check guarantees lost=1 duplicates=0", "lost=1", "0"},
+        {"check guarantees vanished=1 duplicates=0", "vanished=1", "0"},
         {"check guarantees unexpected=1..2", "unexpected=1..2", "0"},
     };
     struct mockd *cluster = mockd_new(&(struct mockd_options){.track_jobs = true});

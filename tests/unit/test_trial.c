@@ -32,7 +32,7 @@ TEST_NO_FIXTURE(failures_are_grouped_by_command_and_mismatch)
         {"A> SHOW $job\n  {\"state\": \"active\", ...}", "A> SHOW $job\n  {\"state\": \"acked\", ...}"},
         {"A> SHOW $job\n  {\"nacks\": 3, ...}", "A> SHOW $job\n  {\"nacks\": 4, ...}"},
         {"A> SHOW x\n  nil", "A> SHOW y\n  _\nA> SHOW y\n  +OK"},
-        {"check guarantees lost=1", "check guarantees lost=2"},
+        {"check guarantees vanished=1", "check guarantees vanished=2"},
         {"expect A PING", "expect A INFO"},
     };
     enum { COUNT = ARRAY_LEN(groups) };
