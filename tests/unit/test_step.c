@@ -419,6 +419,24 @@ TEST_NO_FIXTURE(check_guarantees_reports_first_violation)
     mockd_free(cluster);
 }
 
+/* The worker always has an acknowledgment in flight. This is not a scenario, because the recording of such a
+ * check waits for the next acknowledgment when it is replayed. */
+TEST_NO_FIXTURE(check_guarantees_does_not_wait_for_busy_worker)
+{
+    struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .track_jobs = true});
+
+    assert_int_equal(mockd_step(cluster,
+                                "link A->B delay=20ms only=SETACK\n"
+                                "produce A queue=mail count=100 every=2ms\n"
+                                "consume A queue=mail\n"
+                                "wait 100ms\n"
+                                "check guarantees duplicates=0 within 30ms\n"
+                                "settle",
+                                NULL),
+                     0);
+    assert_int_equal(mockd_free(cluster), 0);
+}
+
 /* A step is unfinished if its fault was never triggered, its background client is still running, or it still
  * needs a `settle`. */
 TEST_NO_FIXTURE(first_unfinished_step_is_reported)
