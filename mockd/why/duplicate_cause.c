@@ -22,6 +22,19 @@ static const struct log_event *find_ack(const struct job_history *history,
     return NULL;
 }
 
+/* Returns redelivery->ack if it can only be the answer to the earlier delivery, or NULL. A worker with a
+ * connection pool may be acknowledging any delivery, and so may a client that received the job twice. */
+static const struct log_event *find_own_ack(const struct job_history *history,
+                                            const struct redelivery *redelivery)
+{
+    const struct log_event *prev = redelivery->prev;
+    const struct log_filter delivery = FILTER(EVENT_JOB, "active", .by = "GETJOB", .from = prev->from);
+
+    if (redelivery->ack == NULL || !is_same_client(redelivery->ack, prev))
+        return NULL;
+    return log_find_first(history->events, prev, delivery) == NULL ? redelivery->ack : NULL;
+}
+
 static const struct log_event *find_executed_ack(const struct job_history *history,
                                                  const struct log_event *begin, const struct log_event *end)
 {
@@ -194,7 +207,7 @@ static struct duplicate_diagnosis diagnose_retry(const struct job_history *histo
         return unexplained;
 
     if (!was_disturbed(history, history_find_original_enqueue(history, prev), redelivery->cur))
-        return (struct duplicate_diagnosis){CAUSE_SLOW_WORKER, redelivery->ack, true};
+        return (struct duplicate_diagnosis){CAUSE_SLOW_WORKER, find_own_ack(history, redelivery), true};
 
     if (outage != NULL)
         return (struct duplicate_diagnosis){CAUSE_OUTAGE, outage, true};

@@ -36,7 +36,7 @@ enum duplicate_cause {
     CAUSE_REPLY_LOST,  /* the worker never received the first delivery */
     CAUSE_ABANDONED,   /* the automatic clock stopped waiting for a job that nobody touched */
     CAUSE_OUTAGE,      /* the worker's node went down or froze */
-    CAUSE_SLOW_WORKER, /* `culprit` is the late acknowledgment, or NULL if none was sent */
+    CAUSE_SLOW_WORKER, /* `culprit` is the worker's late acknowledgment, or NULL if none is known */
 };
 
 struct duplicate_diagnosis {
