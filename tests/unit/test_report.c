@@ -226,7 +226,7 @@ TEST(failure_report_includes_all_sections, struct fixture *f)
                         "    why:      $job was delivered twice: A.1 did not acknowledge the job within\n"
                         "              RETRY 1 s, so A requeued it\n"
                         "              $jo is left over: the job is queued on A, but the last GETJOB\n"
-                        "              (from A.1) requested jobs from \"one\"\n"
+                        "              (from A.1) requested jobs from \"one\", not \"two\"\n"
                         "    after 2.500 s of cluster time, seed 7\n"
                         "    last events:\n"
                         "         0.000 s  A.1 < +$jo\n"
