@@ -1,5 +1,6 @@
 add_unit_test(test_loop mockd)
 add_unit_test(test_auto_clock mockd)
+add_unit_test(test_auto_clock_pools mockd)
 add_unit_test(test_resp mockd)
 add_unit_test(test_session mockd)
 add_unit_test(test_http mockd PkgConfig::EVENT_HTTP)
