@@ -77,14 +77,31 @@ static const struct log_event *find_blocked_getjob(const struct job_history *his
     return history_has_getjob_fault(history, getjob, prev) ? getjob : NULL;
 }
 
-/* Returns true if any node changed state, or any request or message was disrupted, in [begin, end). */
-static bool was_disturbed(const struct job_history *history, const struct log_event *begin,
-                          const struct log_event *end)
+/* Returns true if `event` is the crash or restart of a node that played no part in the redelivery, or the
+ * loss of a message to that node. `enqueue` is the enqueue that led to the earlier delivery. */
+static bool is_unrelated_crash(const struct redelivery *redelivery, const struct log_event *enqueue,
+                               const struct log_event *event)
 {
-    for (const struct log_event *event = begin; event < end; event++) {
-        if (event->kind == EVENT_NODE || event->kind == EVENT_UNREAD || event->kind == EVENT_HIT)
-            return true;
-        if (event->kind == EVENT_LOST || event->kind == EVENT_HELD)
+    if (is_same_node(event, redelivery->prev) || is_same_node(event, redelivery->requeue))
+        return false;
+
+    /* The node that queued the job matters only until the worker has received it. */
+    if (is_same_node(event, enqueue) && event < redelivery->prev)
+        return false;
+
+    if (event->kind == EVENT_LOST)
+        return !log_event_is_caused_by_fault(event);
+    return event->kind == EVENT_NODE && is_one_of(event->word, "down up");
+}
+
+/* Returns true if anything but an unrelated crash disturbed the job between its enqueue and its redelivery.
+ */
+static bool was_disturbed(const struct job_history *history, const struct redelivery *redelivery)
+{
+    const struct log_event *enqueue = history_find_original_enqueue(history, redelivery->prev);
+
+    for (const struct log_event *event = enqueue; event < redelivery->cur; event++) {
+        if (log_event_is_disturbance(event) && !is_unrelated_crash(redelivery, enqueue, event))
             return true;
     }
     return false;
@@ -206,7 +223,7 @@ static struct duplicate_diagnosis diagnose_retry(const struct job_history *histo
     if (redelivery->was_queued_twice || is_replica_untracked(history, redelivery))
         return unexplained;
 
-    if (!was_disturbed(history, history_find_original_enqueue(history, prev), redelivery->cur))
+    if (!was_disturbed(history, redelivery))
         return (struct duplicate_diagnosis){CAUSE_SLOW_WORKER, find_own_ack(history, redelivery), true};
 
     if (outage != NULL)
