@@ -3,14 +3,13 @@
  *
  * The step is retried after every event, so it decides from the ledger's totals. It looks at individual jobs
  * only to describe a failure. */
-#include "mockd/cluster/auto_clock.h"
+#include "mockd/steps/drain.h"
+
 #include "mockd/cluster/ledger.h"
 #include "mockd/cluster/node_action.h"
-#include "mockd/command/client.h"
 #include "mockd/node/node.h"
 #include "mockd/node/queue.h"
 #include "mockd/steps/background.h"
-#include "mockd/steps/step.h"
 #include "mockd/why/why.h"
 
 #include <inttypes.h>
@@ -42,7 +41,7 @@ static bool drain_names_queue(const struct drain_step *drain, struct bytes queue
     return false;
 }
 
-static bool drain_includes_queue(const struct drain_step *drain, struct bytes queue)
+bool drain_includes_queue(const struct drain_step *drain, struct bytes queue)
 {
     return drain->count == 0 || drain_names_queue(drain, queue);
 }
@@ -214,87 +213,6 @@ bool step_needs_worker(const struct mockd *cluster)
     return needs_worker(cluster, &all_queues);
 }
 
-static const char *describe_worker(const struct client *worker)
-{
-    if (worker == NULL)
-        return "a worker that has disconnected";
-    return worker->label != NULL ? worker->label : worker->address;
-}
-
-/* Names a worker that has not acknowledged the job, and says what to do. `worker` is NULL if it has left. */
-static void print_hold(const struct mockd *cluster, const struct client *worker, const struct ledger_job *job,
-                       struct buffer *out)
-{
-    buffer_printf(out, "; %s has not acknowledged %.*s in queue %.*s", describe_worker(worker),
-                  BYTES_ARG(job_id_bytes(&job->id)), BYTES_ARG(buffer_bytes(&job->queue->name)));
-    if (job->deliveries > 1)
-        buffer_printf(out, " after %" PRIu64 " deliveries", job->deliveries);
-
-    if (cluster->auto_clock == NULL) {
-        buffer_add_text(out, "; `advance` past its RETRY time to redeliver it");
-        return;
-    }
-
-    buffer_add_text(out, "; check that it is running, can process the job and sends ACKJOB");
-    buffer_add_text(out, "; if it needs more time, raise the timeout of `drain`");
-
-    /* `advance` would race with a worker that is still running, whereas RETRY can elapse in real time. */
-    if (job->retry_s > 1 && job->nacks == 0)
-        buffer_add_text(out, ", or use a short RETRY such as 1 to redeliver a failed job sooner");
-}
-
-/* If a connected client holds one of the step's jobs, appends a hint that names both and returns true. */
-static bool print_held_job(const struct mockd *cluster, const struct drain_step *drain, struct buffer *out)
-{
-    FOR_EACH_NODE_UP (node, cluster) {
-        AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age) {
-            const struct client *worker = auto_clock_find_worker(job);
-            const struct ledger_job *record = ledger_find_open_job(cluster->ledger, &job->id);
-
-            if (worker == NULL || record == NULL || !drain_includes_queue(drain, job_queue_name(job)))
-                continue;
-
-            /* The job may since have been acknowledged or queued on another node. */
-            if (record->state != LEDGER_OUTSTANDING || record->node != node->self->address.bus_index)
-                continue;
-
-            print_hold(cluster, worker, record, out);
-            return true;
-        }
-    }
-    return false;
-}
-
-/* If a job in progress or an expiring job keeps the step waiting, appends a hint and returns true. */
-static bool print_obstacle(const struct mockd *cluster, const struct mockd_step *step, struct buffer *out)
-{
-    const struct drain_step *drain = step->data;
-    struct skip_limit limit = {0};
-
-    if (cluster->auto_clock != NULL && !step->needs_program)
-        limit = auto_clock_get_limit(cluster->auto_clock);
-
-    /* If one of the step's own jobs is expiring, the diagnosis says why it is still queued. */
-    const struct job *expiring = limit.expiring_job;
-
-    if (expiring != NULL && !drain_includes_queue(drain, job_queue_name(expiring))) {
-        buffer_printf(out, "; the clock cannot skip ahead, because %.*s in queue %.*s expires within an hour",
-                      BYTES_ARG(job_id_bytes(&expiring->id)), BYTES_ARG(job_queue_name(expiring)));
-        buffer_add_text(out, "; give it a longer TTL");
-        return true;
-    }
-
-    /* The step's own jobs come first, because the worker of another queue may merely be busy. */
-    if (print_held_job(cluster, drain, out))
-        return true;
-    if (limit.held_job == NULL)
-        return false;
-
-    buffer_add_text(out, "; the clock cannot skip ahead");
-    print_hold(cluster, limit.worker, limit.held_job, out);
-    return true;
-}
-
 static void print_fault(const char *step_text, struct buffer *out)
 {
     buffer_printf(out, "; `%s` has not ended and may be keeping workers out", step_text);
@@ -344,18 +262,13 @@ static void print_diagnosis(const struct mockd *cluster, const struct ledger_job
     buffer_fini(&explanation);
 }
 
-/* Sets the actual value to a summary of the `count` jobs in a state, such as "2 lost: D-1 (expired), D-2
- * (discarded)" or "1 outstanding: D-3 (on A)". */
-static void report_jobs(const struct mockd *cluster, const struct mockd_step *step, enum ledger_state state,
-                        uint64_t count, struct step_outcome *outcome)
+/* Lists the first few jobs in a state, as in "D-1 (expired), D-2 (discarded)" or "D-3 (on A)". Returns the
+ * first, or NULL if there is none. */
+static const struct ledger_job *list_jobs(const struct mockd *cluster, const struct drain_step *drain,
+                                          enum ledger_state state, struct buffer *out)
 {
-    const struct drain_step *drain = step->data;
-    bool can_advance = step->has_live_clients && !clock_is_real(cluster->clock);
     const struct ledger_job *first = NULL;
-    struct buffer actual = {0};
     int listed = 0;
-
-    buffer_printf(&actual, "%" PRIu64 " %s", count, ledger_state_name(state));
 
     LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
         if (job->state != state || !drain_includes_queue(drain, buffer_bytes(&job->queue->name)))
@@ -363,29 +276,43 @@ static void report_jobs(const struct mockd *cluster, const struct mockd_step *st
         if (first == NULL)
             first = job;
 
-        buffer_printf(&actual, "%s %.*s ", job == first ? ":" : ",", BYTES_ARG(job_id_bytes(&job->id)));
+        buffer_printf(out, "%s %.*s ", job == first ? ":" : ",", BYTES_ARG(job_id_bytes(&job->id)));
         if (state == LEDGER_LOST)
-            buffer_printf(&actual, "(%s)", ledger_get_loss_reason(job));
+            buffer_printf(out, "(%s)", ledger_get_loss_reason(job));
         else
-            buffer_printf(&actual, "(on %s)", mockd_node_name(cluster, job->node));
+            buffer_printf(out, "(on %s)", mockd_node_name(cluster, job->node));
 
         listed++;
         if (listed == LISTED_JOBS_MAX)
             break;
     }
+    return first;
+}
 
-    /* A hint about a held job makes its diagnosis redundant. */
-    bool has_hint = false;
+/* Sets the actual value to the number of jobs in a state, followed by the obstacle that keeps them there or,
+ * failing that, by the first few jobs and a diagnosis. */
+static void report_jobs(const struct mockd *cluster, const struct mockd_step *step, enum ledger_state state,
+                        uint64_t count, struct step_outcome *outcome)
+{
+    bool awaits_program = state == LEDGER_OUTSTANDING && step->has_live_clients;
+    const struct ledger_job *first = NULL;
+    struct buffer obstacle = {0};
+    struct buffer actual = {0};
 
-    if (state == LEDGER_OUTSTANDING && can_advance)
-        has_hint = print_obstacle(cluster, step, &actual);
-    if (state == LEDGER_OUTSTANDING && step->has_live_clients)
+    buffer_printf(&actual, "%" PRIu64 " %s", count, ledger_state_name(state));
+    if (awaits_program && drain_explain_obstacle(cluster, step, &obstacle))
+        buffer_printf(&actual, ": %s", obstacle.data);
+    else
+        first = list_jobs(cluster, step->data, state, &actual);
+
+    if (awaits_program)
         print_ongoing_faults(cluster, &actual);
-    if (first != NULL && !has_hint)
+    if (first != NULL)
         print_diagnosis(cluster, first, &actual);
 
     step_set_actual(outcome, "%s", actual.data);
     buffer_fini(&actual);
+    buffer_fini(&obstacle);
 }
 
 /* Sets the expected value to a number or a range, followed by `text`. */
@@ -474,7 +401,7 @@ static int wait_for_jobs(struct mockd *cluster, struct mockd_step *step, struct 
 int step_run_drain(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct drain_step *drain = step->data;
-    const char *producer;
+    const struct background_client *producer;
 
     if (!cluster->options.track_jobs)
         return step_fail(outcome, MOCKD_INVALID, "drain requires a cluster with track_jobs=yes");
@@ -485,8 +412,7 @@ int step_run_drain(struct mockd *cluster, struct mockd_step *step, struct step_o
     producer = background_find_producer(cluster, drain->queues, drain->count);
     step->needs_cluster_time = producer != NULL;
     if (producer != NULL) {
-        step_set_expected(outcome, "`%s` to finish", producer);
-        step_set_actual(outcome, "still running");
+        background_describe_wait(producer, outcome);
         return step_wait(cluster, step, outcome);
     }
 

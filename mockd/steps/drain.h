@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_STEPS_DRAIN_H
+#define MOCKD_STEPS_DRAIN_H
+
+/* The interface between the `drain` step (drain.c) and the explanation of its timeouts (drain_obstacle.c). */
+
+#include "mockd/steps/step.h"
+
+struct drain_step; /* the step's `data` */
+
+/* Returns true if the step waits for the jobs of `queue`. */
+bool drain_includes_queue(const struct drain_step *drain, struct bytes queue);
+
+/* Appends what has kept a live program from finishing the step's outstanding jobs, followed by a remedy.
+ * Returns false and appends nothing if no obstacle is evident, in which case a job's diagnosis says more. */
+bool drain_explain_obstacle(const struct mockd *cluster, const struct mockd_step *step, struct buffer *out);
+
+#endif
