@@ -94,8 +94,7 @@ static bool is_unrelated_crash(const struct redelivery *redelivery, const struct
     return event->kind == EVENT_NODE && is_one_of(event->word, "down up");
 }
 
-/* Returns true if anything but an unrelated crash disturbed the job between its enqueue and its redelivery.
- */
+/* Returns true if anything but an unrelated crash disturbed the job before its redelivery. */
 static bool was_disturbed(const struct job_history *history, const struct redelivery *redelivery)
 {
     const struct log_event *enqueue = history_find_original_enqueue(history, redelivery->prev);
