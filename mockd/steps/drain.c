@@ -150,6 +150,11 @@ static struct drain_counts count_jobs(const struct mockd *cluster, const struct 
     return counts;
 }
 
+uint64_t drain_count_added(const struct mockd *cluster, const struct drain_step *drain)
+{
+    return count_jobs(cluster, drain).added;
+}
+
 /* Returns true if a `consume` step may finish one of the jobs, which it can do only as the clock advances. */
 static bool is_waiting_for_consumer(const struct mockd *cluster, const struct drain_step *drain)
 {

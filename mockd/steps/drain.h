@@ -11,6 +11,9 @@ struct drain_step; /* the step's `data` */
 /* Returns true if the step waits for the jobs of `queue`. */
 bool drain_includes_queue(const struct drain_step *drain, struct bytes queue);
 
+/* Returns the number of jobs that have been added to the step's queues. */
+uint64_t drain_count_added(const struct mockd *cluster, const struct drain_step *drain);
+
 /* Appends what has kept a live program from finishing the step's outstanding jobs, followed by a remedy.
  * Returns false and appends nothing if no obstacle is evident, in which case a job's diagnosis says more. */
 bool drain_explain_obstacle(const struct mockd *cluster, const struct mockd_step *step, struct buffer *out);

@@ -11,63 +11,93 @@
 
 #include <inttypes.h>
 
-#define USE_SHORT_RETRY "if its handler has failed, use a short RETRY such as 1"
-#define RAISE_TIMEOUT   "if it needs more time, raise the timeout of `drain`"
+#define USE_SHORT_RETRY   "if its handler has failed, use a short RETRY"
+#define AVOID_OTHER_QUEUE "let that queue finish first, or give the outstanding jobs a short RETRY or DELAY"
+#define RAISE_TIMEOUT     "if it needs more time, raise the timeout of `drain`"
 
 /* ---- Finding the job to blame ---- */
 
 /* A selection of the step's outstanding jobs. A pointer is NULL if no job qualifies. */
 struct suspects {
     const struct ledger_job *first;
+    const struct ledger_job *queued;  /* the first job that is waiting in a queue */
     const struct ledger_job *held;    /* the job that has been in progress longest */
     const struct ledger_job *retried; /* the job that was redelivered last, if that was recent */
     uint64_t deliveries;              /* total for all of the jobs */
 };
 
-/* Returns the replica that a client is processing, or NULL. */
-static const struct job *find_replica_in_progress(const struct mockd *cluster, const struct ledger_job *job)
+static bool is_waiting_for(const struct mockd_step *step, const struct ledger_job *job)
 {
-    struct node *node = cluster->processes[job->node].node;
-    const struct job *replica = node != NULL ? node_find_job(node, &job->id) : NULL;
-
-    return replica != NULL && auto_clock_is_in_progress(replica) ? replica : NULL;
+    return drain_includes_queue(step->data, buffer_bytes(&job->queue->name));
 }
 
-/* Returns true if the job was last delivered less than `count` quiet periods ago. */
-static bool was_delivered_within(const struct mockd *cluster, const struct ledger_job *job, int count)
+/* Returns the replica on the node that last queued or delivered the job, or NULL if it is gone. */
+static const struct job *find_replica(const struct mockd *cluster, const struct ledger_job *job)
 {
-    return cluster->loop->real_us - job->delivered_real_us < count * auto_clock_get_quiet_period_us(cluster);
+    struct node *node = cluster->processes[job->node].node;
+
+    return node != NULL ? node_find_job(node, &job->id) : NULL;
+}
+
+static int64_t get_real_time_since_delivery_us(const struct mockd *cluster, const struct ledger_job *job)
+{
+    return cluster->loop->real_us - job->delivered_real_us;
+}
+
+/* A failed attempt takes one quiet period, so a job that is still being retried was delivered within two. */
+static bool was_delivered_recently(const struct mockd *cluster, const struct ledger_job *job)
+{
+    return get_real_time_since_delivery_us(cluster, job) < 2 * auto_clock_get_quiet_period_us(cluster);
+}
+
+static void add_suspect(const struct mockd *cluster, const struct ledger_job *job, struct suspects *suspects)
+{
+    const struct job *replica = find_replica(cluster, job);
+    bool is_queued = replica != NULL && replica->state == JOB_QUEUED;
+    bool is_held = replica != NULL && auto_clock_is_in_progress(replica);
+    bool is_retried = job->deliveries > 1 && was_delivered_recently(cluster, job);
+    int64_t delivered_us = job->delivered_real_us;
+
+    if (suspects->first == NULL)
+        suspects->first = job;
+    if (is_queued && suspects->queued == NULL)
+        suspects->queued = job;
+    if (is_held && (suspects->held == NULL || delivered_us < suspects->held->delivered_real_us))
+        suspects->held = job;
+    if (is_retried && (suspects->retried == NULL || delivered_us > suspects->retried->delivered_real_us))
+        suspects->retried = job;
+    suspects->deliveries += job->deliveries;
 }
 
 static struct suspects find_suspects(const struct mockd *cluster, const struct mockd_step *step)
 {
     struct suspects suspects = {0};
 
+    /* If a client has acknowledged or deleted a job, only its diagnosis can say why it remains. */
     LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
-        if (job->state != LEDGER_OUTSTANDING ||
-            !drain_includes_queue(step->data, buffer_bytes(&job->queue->name)))
-            continue;
-
-        /* If a client has acknowledged or deleted the job, only its diagnosis can say why it remains. */
-        if (job->was_withdrawn)
-            continue;
-
-        if (suspects.first == NULL)
-            suspects.first = job;
-        suspects.deliveries += job->deliveries;
-
-        bool is_oldest = suspects.held == NULL || job->delivered_real_us < suspects.held->delivered_real_us;
-        bool is_newest =
-            suspects.retried == NULL || job->delivered_real_us > suspects.retried->delivered_real_us;
-
-        if (is_oldest && find_replica_in_progress(cluster, job) != NULL)
-            suspects.held = job;
-
-        /* A failed attempt takes one quiet period, so after two, something else is holding the job up. */
-        if (is_newest && job->deliveries > 1 && was_delivered_within(cluster, job, 2))
-            suspects.retried = job;
+        if (job->state == LEDGER_OUTSTANDING && !job->was_withdrawn && is_waiting_for(step, job))
+            add_suspect(cluster, job, &suspects);
     }
     return suspects;
+}
+
+/* Returns true if the workers were still completing the step's jobs toward the end of its wait, and the
+ * outstanding jobs are merely next in line: one of them is queued, or all of them are newer. */
+static bool is_making_progress(const struct mockd *cluster, const struct mockd_step *step,
+                               const struct suspects *suspects)
+{
+    int64_t half_of_wait_us = (cluster->loop->real_us - step->started_real_us) / 2;
+
+    LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
+        if (job == suspects->first && suspects->queued == NULL)
+            break;
+        if (job->state != LEDGER_COMPLETED || !is_waiting_for(step, job))
+            continue;
+        if (was_delivered_recently(cluster, job) &&
+            get_real_time_since_delivery_us(cluster, job) < half_of_wait_us)
+            return true;
+    }
+    return false;
 }
 
 /* ---- Wording ---- */
@@ -85,7 +115,7 @@ static const char *describe_client(const struct client *client)
 
 static void print_missing_ack(const struct mockd *cluster, const struct ledger_job *job, struct buffer *out)
 {
-    const struct job *replica = find_replica_in_progress(cluster, job);
+    const struct job *replica = find_replica(cluster, job);
     const struct client *worker = replica != NULL ? auto_clock_find_worker(replica) : NULL;
 
     if (worker != NULL)
@@ -107,27 +137,44 @@ static void print_attempts(const struct suspects *suspects, struct buffer *out)
     buffer_printf(out, " has had %" PRIu64 " attempts", job->deliveries);
     if (suspects->deliveries > job->deliveries)
         buffer_printf(out, " (and the other jobs %" PRIu64 ")", suspects->deliveries - job->deliveries);
-    buffer_add_text(out, ", and may always fail");
+    buffer_add_text(out, " without ACKJOB, and may always fail");
 }
 
-/* Returns how to fit more attempts at the job into the step's timeout. */
-static const char *suggest_more_attempts(const struct mockd *cluster, const struct ledger_job *job)
+/* Says how to fit more attempts at the job into the step's timeout. */
+static void suggest_more_attempts(const struct mockd *cluster, const struct ledger_job *job,
+                                  struct buffer *out)
 {
-    bool waits_for_quiet_period = job->nacks == 0 && job->retry_s > 1;
+    bool waits_for_quiet_period = cluster->auto_clock != NULL && job->nacks == 0 && job->retry_s > 1;
 
+    buffer_add_text(out, "if it only needs more attempts, ");
     if (waits_for_quiet_period && auto_clock_get_quiet_period_us(cluster) > QUIET_PERIOD_MIN_US)
-        return "set the cluster option idle_timeout=1s";
-    return "raise the timeout of `drain`";
+        buffer_printf(
+            out, "use the cluster options `%d idle_timeout=1s` (handlers must then finish within a second)",
+            mockd_node_count(cluster));
+    else
+        buffer_add_text(out, "raise the timeout of `drain`");
 }
 
-static void print_working(const struct skip_limit *limit, struct buffer *out)
+static void print_working(const struct mockd_step *step, const struct skip_limit *limit, struct buffer *out)
 {
     buffer_printf(out, "the clock cannot skip ahead, because %s sent WORKING for ",
                   describe_client(limit->worker));
     print_job(limit->job, out);
-    if (limit->job->retry_s > 1)
-        buffer_add_text(out, "; " USE_SHORT_RETRY);
-    buffer_add_text(out, "; " RAISE_TIMEOUT);
+
+    if (!is_waiting_for(step, limit->job))
+        buffer_add_text(out, "; " AVOID_OTHER_QUEUE);
+    else if (limit->job->retry_s > 1)
+        buffer_add_text(out,
+                        "; " USE_SHORT_RETRY ", but longer than the time between heartbeats; " RAISE_TIMEOUT);
+    else
+        buffer_add_text(out, "; " RAISE_TIMEOUT);
+}
+
+static void print_unrequested_job(const struct ledger_job *job, struct buffer *out)
+{
+    buffer_add_text(out, "the clock cannot skip ahead, because no worker is waiting for ");
+    print_job(job, out);
+    buffer_add_text(out, "; start one, or drain only the other queues");
 }
 
 static void print_expiring_job(const struct ledger_job *job, struct buffer *out)
@@ -141,6 +188,8 @@ static void print_expiring_job(const struct ledger_job *job, struct buffer *out)
 static void print_held_job(const struct mockd *cluster, const struct ledger_job *job,
                            enum skip_obstacle obstacle, struct buffer *out)
 {
+    bool is_recent = get_real_time_since_delivery_us(cluster, job) < auto_clock_get_quiet_period_us(cluster);
+
     print_missing_ack(cluster, job, out);
 
     if (cluster->auto_clock == NULL) {
@@ -148,7 +197,7 @@ static void print_held_job(const struct mockd *cluster, const struct ledger_job 
         return;
     }
 
-    if (obstacle == OBSTACLE_QUIET_PERIOD && was_delivered_within(cluster, job, 1)) {
+    if (obstacle == OBSTACLE_QUIET_PERIOD && is_recent) {
         buffer_add_text(out, "; raise the timeout of `drain`, because the job may still be running, and is "
                              "redelivered only after the idle timeout");
         return;
@@ -175,28 +224,69 @@ static void print_other_queue(const struct mockd *cluster, const struct skip_lim
     if (limit->obstacle == OBSTACLE_NO_GETJOB)
         buffer_add_text(out, ", and no worker is asking for a job; check that the workers are running");
     else
-        buffer_add_text(out, "; let that queue finish first, or use a short RETRY or DELAY");
+        buffer_add_text(out, "; " AVOID_OTHER_QUEUE);
 }
 
 /* ---- Choosing the obstacle ---- */
 
-/* Returns the job that best shows what the workers have been doing. */
-static const struct ledger_job *select_job(const struct suspects *suspects)
+/* Explains an obstacle that only a virtual clock has. Returns false if there is none. */
+static bool explain_clock(const struct mockd *cluster, const struct mockd_step *step,
+                          const struct suspects *suspects, struct buffer *out)
 {
-    if (suspects->retried != NULL)
-        return suspects->retried;
-    return suspects->held != NULL ? suspects->held : suspects->first;
+    struct skip_limit limit = {0};
+
+    if (cluster->auto_clock != NULL && !step->needs_program)
+        limit = auto_clock_get_limit(cluster->auto_clock);
+
+    bool is_other_queue = limit.job != NULL && !is_waiting_for(step, limit.job);
+
+    /* If the first job is the one that is queued or expiring, its diagnosis says why. */
+    bool is_expiring = limit.obstacle == OBSTACLE_EXPIRING_JOB && limit.job != suspects->first;
+    bool is_unrequested =
+        step->needs_program && suspects->queued != NULL && suspects->queued != suspects->first;
+
+    if (suspects->retried != NULL) {
+        print_attempts(suspects, out);
+        buffer_add_text(out, "; ");
+        if (limit.obstacle != OBSTACLE_WORKING && !is_expiring) {
+            suggest_more_attempts(cluster, suspects->retried, out);
+            return true;
+        }
+    }
+
+    /* The step's own job comes before that of another queue, whose worker may merely be busy. */
+    if (limit.obstacle == OBSTACLE_WORKING)
+        print_working(step, &limit, out);
+    else if (is_expiring)
+        print_expiring_job(limit.job, out);
+    else if (suspects->held != NULL)
+        print_held_job(cluster, suspects->held, limit.obstacle, out);
+    else if (is_other_queue)
+        print_other_queue(cluster, &limit, out);
+    else if (is_unrequested)
+        print_unrequested_job(suspects->queued, out);
+    else
+        return false;
+    return true;
 }
 
 bool drain_explain_obstacle(const struct mockd *cluster, const struct mockd_step *step, struct buffer *out)
 {
     const struct suspects suspects = find_suspects(cluster, step);
-    struct skip_limit limit = {0};
+    const struct ledger_job *attempted = suspects.retried != NULL ? suspects.retried : suspects.held;
 
     /* The jobs of a `consume` step do not depend on real time. */
     if (suspects.first == NULL || step->needs_cluster_time)
         return false;
-    if (why_explain_rejected_ack(&cluster->log, select_job(&suspects), out))
+
+    if (is_making_progress(cluster, step, &suspects)) {
+        buffer_printf(out, "the workers are still completing jobs (%" PRIu64 " added so far); ",
+                      drain_count_added(cluster, step->data));
+        buffer_add_text(out, "raise the timeout of `drain`, unless a handler keeps adding new ones");
+        return true;
+    }
+
+    if (why_explain_rejected_ack(&cluster->log, attempted != NULL ? attempted : suspects.first, out))
         return true;
 
     /* Repeated attempts show that GETJOB works, at least for some workers. */
@@ -205,35 +295,5 @@ bool drain_explain_obstacle(const struct mockd *cluster, const struct mockd_step
 
     if (clock_is_real(cluster->clock))
         return false;
-    if (cluster->auto_clock != NULL && !step->needs_program)
-        limit = auto_clock_get_limit(cluster->auto_clock);
-
-    bool is_other_queue =
-        limit.job != NULL && !drain_includes_queue(step->data, buffer_bytes(&limit.job->queue->name));
-
-    /* If one of the step's own jobs is expiring, the diagnosis says why it is still queued. */
-    bool is_expiring = limit.obstacle == OBSTACLE_EXPIRING_JOB && is_other_queue;
-
-    if (cluster->auto_clock != NULL && suspects.retried != NULL) {
-        print_attempts(&suspects, out);
-        buffer_add_text(out, "; ");
-        if (limit.obstacle != OBSTACLE_WORKING && !is_expiring) {
-            buffer_printf(out, "if it only needs more attempts, %s",
-                          suggest_more_attempts(cluster, suspects.retried));
-            return true;
-        }
-    }
-
-    /* The step's own job comes before that of another queue, whose worker may merely be busy. */
-    if (limit.obstacle == OBSTACLE_WORKING)
-        print_working(&limit, out);
-    else if (is_expiring)
-        print_expiring_job(limit.job, out);
-    else if (suspects.held != NULL)
-        print_held_job(cluster, suspects.held, limit.obstacle, out);
-    else if (is_other_queue)
-        print_other_queue(cluster, &limit, out);
-    else
-        return false;
-    return true;
+    return explain_clock(cluster, step, &suspects, out);
 }
