@@ -20,7 +20,7 @@ endfunction()
 
 file(GLOB_RECURSE files RELATIVE ${SOURCE} ${SOURCE}/scenarios/*.scn)
 if(QUICK)
-    list(FILTER files INCLUDE REGEX "^scenarios/(acks|client|federation|network|replication)/")
+    list(FILTER files INCLUDE REGEX "^scenarios/(acks|client|federation|network|origins|replication)/")
 endif()
 record(memory ${files})
 record(sockets --transport libevent ${files})
