@@ -6,7 +6,7 @@
  *
  * The command runs with N and with 3N jobs, and subtracting the two counts removes the cost of starting and
  * exiting. A real process does not repeat exactly, so each run is repeated and every result is a range. A
- * limit gets a verdict only if the range is narrow and the limit is clearly outside it. */
+ * limit gets a verdict only if it is clearly outside the range. */
 
 #include <stdbool.h>
 #include <stdint.h>
