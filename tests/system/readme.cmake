@@ -1,4 +1,4 @@
-# Checks that the example programs, scenario and Python test in the documentation are exact copies of tested files.
+# Checks that the example programs, scenario, patch and Python test in the documentation are exact copies of tested files.
 function(check_examples page)
     file(READ ${SOURCE}/${page} text)
     foreach(example ${ARGN})
@@ -11,6 +11,7 @@ function(check_examples page)
 endfunction()
 check_examples(README.md tests/system/outside/test_mail.c scenarios/client/crash-triggers-failover.scn)
 check_examples(docs/c-library.md tests/system/outside/async.c)
+check_examples(docs/benchmarking.md docs/benchmarking/top-origin-first.patch)
 check_examples(docs/workers.md docs/workers/worker.py)
 check_examples(docs/c-library.md client/examples/test_shop.c)
 
