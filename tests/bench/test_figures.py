@@ -58,6 +58,14 @@ class Documentation(unittest.TestCase):
             [quoted] = find(r"adds \W*(\d+) instructions per job", (ROOT / page).read_text())
             self.assertAlmostEqual(int(quoted), actual.difference, delta=3, msg=page)
 
+    def test_counters(self):
+        """`make bench` compares the counters with the baseline, so they need not be built and measured again here."""
+        baseline = (ROOT / "tests/bench/baseline.txt").read_text()
+        for counter in ("counter/sorted_list", "counter/append_list", "counter/disq"):
+            [quoted] = find(r"`%s` \|.*\| (\d+) \|" % counter, self.readme)
+            [recorded] = find(r"%s (\S+)" % counter, baseline)
+            self.assertAlmostEqual(int(quoted) / float(recorded), 1, delta=0.01, msg=counter)
+
     def test_saving_from_following_the_origin(self):
         actual = parse_comparison(compare(FOLLOW_ORIGIN))
         self.assert_totals_match(parse_comparison((ROOT / "docs/benchmarking.md").read_text()), actual)
