@@ -1,5 +1,5 @@
 # Checks that the installed libraries export only the public API and can be used from CMake, pkg-config and C++.
-# FLAGS contains the flags required to link against the libraries.
+# FLAGS contains the compiler flags that the libraries require, and LINK_FLAGS any that apply only to linking.
 set(prefix ${BINARY}/tests/prefix)
 set(project ${BINARY}/tests/outside)
 file(REMOVE_RECURSE ${prefix} ${project})
@@ -78,7 +78,7 @@ if(NOT CXX)
 endif()
 set(ENV{PKG_CONFIG_PATH} ${libraries}/pkgconfig)
 run("cannot configure" ${CMAKE_COMMAND} -G Ninja -S ${SOURCE}/tests/system/outside -B ${project}
-    -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_C_COMPILER=${CC} -DCMAKE_CXX_COMPILER=${CXX}
+    -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_C_COMPILER=${CC} -DCMAKE_CXX_COMPILER=${CXX} "-DCMAKE_EXE_LINKER_FLAGS=${LINK_FLAGS}"
     "-DCMAKE_C_FLAGS=${FLAGS} -Wall -Wextra -Werror" "-DCMAKE_CXX_FLAGS=${FLAGS} -Wall -Wextra -Wshadow -Werror")
 run("cannot build" ${CMAKE_COMMAND} --build ${project})
 # The program and the libraries must find their dependencies through RPATH alone.
