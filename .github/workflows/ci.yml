@@ -14,7 +14,7 @@ jobs:
         include:
           - {compiler: gcc, packages: gcc}
           - {compiler: clang, packages: clang libclang-rt-dev}
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     container: debian:bookworm
     timeout-minutes: 30
     env:
@@ -32,7 +32,7 @@ jobs:
 
   # The README's commands, as an ordinary user on the current Debian release, which has newer versions of gcc, hiredis and lcov.
   readme:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     container: debian:trixie
     timeout-minutes: 60
     steps:
@@ -48,7 +48,7 @@ jobs:
       - run: sudo -u user make coverage
 
   overhead:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     container: debian:bookworm
     timeout-minutes: 30
     steps:
@@ -66,7 +66,7 @@ jobs:
           } >>"$GITHUB_STEP_SUMMARY"
 
   coverage:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     container: debian:bookworm
     timeout-minutes: 30
     steps:
