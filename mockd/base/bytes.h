@@ -88,7 +88,9 @@ static inline bool bytes_equal_text_nocase(struct bytes bytes, const char *word)
     while (matched < bytes.size && word[matched] != '\0' &&
            tolower((unsigned char)bytes.data[matched]) == tolower((unsigned char)word[matched]))
         matched++;
-    return matched == bytes.size && word[matched] == '\0';
+
+    /* Comparing the size first would cause a false -Warray-bounds warning in gcc 12. */
+    return word[matched] == '\0' && matched == bytes.size;
 }
 
 bool bytes_contain_nul(struct bytes bytes);
