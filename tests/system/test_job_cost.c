@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* Checks the costs of a job that instruction counts understate: allocations and system calls. The client uses
- * its default environment and a real connection. */
+/* Checks the costs that instruction counts understate: allocations, resident memory and system calls. The
+ * client uses its default environment and a real connection. */
 #include "disq/disq.h"
 #include "tests/support/daemon.h"
 
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
 #include <sys/ptrace.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -116,10 +118,16 @@ void *__wrap_malloc(size_t size)
     return __real_malloc(size);
 }
 
+/* calloc writes to a large block only if the memory has been used before. Always doing so makes resident
+ * memory independent of the allocator and its history. */
 void *__wrap_calloc(size_t count, size_t size)
 {
+    void *block = __real_calloc(count, size);
+
     allocations++;
-    return __real_calloc(count, size);
+    if (block != NULL)
+        memset(block, 0, count * size);
+    return block;
 }
 
 void *__wrap_realloc(void *block, size_t size)
@@ -141,6 +149,45 @@ TEST(jobs_need_no_allocations, struct daemon_fixture *f)
         /* Starting does allocate, so a count of 0 would mean that the wrappers are not in use. */
         assert_in_range(allocations, 1, SLACK);
     }
+    disq_free(client);
+}
+
+/* ---- Resident memory ---- */
+
+/* Returns the size of the process's resident memory, excluding mapped files. */
+static long get_resident_kb(void)
+{
+    FILE *file = fopen("/proc/self/smaps_rollup", "r");
+    char line[200];
+    long size_kb = 0;
+
+    assert_non_null(file);
+    while (fgets(line, sizeof(line), file) != NULL) {
+        if (sscanf(line, "Anonymous: %ld", &size_kb) == 1)
+            break;
+    }
+    fclose(file);
+
+    assert_true(size_kb > 0);
+    return size_kb;
+}
+
+TEST(new_worker_uses_less_than_one_megabyte, struct daemon_fixture *f)
+{
+    const struct disq_worker_options options = {.queue = "q", .handler = handle_job, .max_delayed = 100000};
+    struct disq *client = start_node(f);
+    struct disq_worker *worker;
+    long before_kb;
+
+    /* With transparent huge pages, writing a single byte can make 2 MB resident. */
+    assert_int_equal(prctl(PR_SET_THP_DISABLE, 1L, 0L, 0L, 0L), 0);
+
+    before_kb = get_resident_kb();
+    worker = disq_worker_new(client, &options);
+    assert_non_null(worker);
+    assert_in_range(get_resident_kb() - before_kb, 0, 1000);
+
+    disq_worker_free(worker);
     disq_free(client);
 }
 
