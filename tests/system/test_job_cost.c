@@ -174,7 +174,7 @@ static long get_resident_kb(void)
 
 TEST(new_worker_uses_less_than_one_megabyte, struct daemon_fixture *f)
 {
-    const struct disq_worker_options options = {.queue = "q", .handler = handle_job, .max_delayed = 100000};
+    const struct disq_worker_options options = {.queue = "q", .handler = handle_job};
     struct disq *client = start_node(f);
     struct disq_worker *worker;
     long before_kb;
