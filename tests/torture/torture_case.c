@@ -8,6 +8,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 enum { SEED = 7, PROGRAM_NODES = 3 };
@@ -71,26 +72,30 @@ static int count_open_connections(const struct disq_env *env)
 
 /* ---- Fault injection ---- */
 
+/* Runs a step that must succeed. If it fails, mockd_step prints the reason. */
+static void run_step(struct mockd *cluster, const char *step)
+{
+    if (mockd_step(cluster, step, NULL) != 0)
+        abort();
+}
+
 static void inject_fault(const struct injection *injection, struct mockd *cluster)
 {
     char step[200];
-    int rc;
 
     allocations_start(injection->allocation, injection->persistent);
     if (injection->fault == NULL)
         return;
     snprintf(step, sizeof(step), "fault torture = any after %" PRId64 " optional : %s", injection->request,
              injection->fault);
-    rc = mockd_step(cluster, step, NULL);
-    assert(rc == 0);
+    run_step(cluster, step);
 }
 
 static void clear_fault(const struct injection *injection, struct torture_result *result,
                         struct mockd *cluster)
 {
-    int rc = injection->fault != NULL ? mockd_step(cluster, "cancel torture", NULL) : 0;
-
-    assert(rc == 0);
+    if (injection->fault != NULL)
+        run_step(cluster, "cancel torture");
     result->allocations = allocations_count();
     allocations_stop_failing();
 }
@@ -101,11 +106,11 @@ static void restart_crashed_nodes(struct mockd *cluster)
 {
     for (int i = 0; i < mockd_node_count(cluster); i++) {
         char step[32];
-        int rc;
 
+        if (mockd_node_is_up(cluster, i))
+            continue;
         snprintf(step, sizeof(step), "restart %s", mockd_node_name(cluster, i));
-        rc = mockd_node_is_up(cluster, i) ? 0 : mockd_step(cluster, step, NULL);
-        assert(rc == 0);
+        run_step(cluster, step);
     }
 }
 
