@@ -141,7 +141,8 @@ static void recv_reports_eof_after_quit(void **state)
     assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1000000), 1);
     assert_int_equal(lab->env.recv(lab->env.ctx, handle, reply, sizeof(reply)), 5);
     assert_int_equal(lab->env.recv(lab->env.ctx, handle, reply, sizeof(reply)), 0);
-    assert_int_equal(send_text(lab, handle, "PING\r\n"), DISQ_RESET);
+    assert_int_equal(send_text(lab, handle, "PING\r\n"), 6); /* as with TCP, the write is accepted */
+    assert_int_equal(lab->env.recv(lab->env.ctx, handle, reply, sizeof(reply)), 0);
 }
 
 static void random_numbers_depend_on_seed(void **state)

@@ -153,7 +153,6 @@ TEST(eof_follows_pending_replies)
     assert_reply(conn, "+OK\r\n");
     assert_true(mockd_is_readable(conn));
     assert_int_equal(mockd_recv(conn, &byte, 1), 0);
-    assert_int_equal(mockd_send(conn, "PING\r\n", 6), MOCKD_RESET);
     mockd_close(conn);
 }
 
@@ -179,7 +178,6 @@ TEST(recv_supports_partial_reads)
     assert_true(mockd_is_readable(conn)); /* EOF also counts as readable */
     assert_int_equal(mockd_recv(conn, got, sizeof(got)), 0);
     assert_int_equal(mockd_recv(conn, got, 0), 0);
-    assert_int_equal(mockd_send(conn, "PING\r\n", 6), MOCKD_RESET);
     mockd_close(conn);
 }
 
@@ -196,8 +194,30 @@ TEST(crash_preserves_replies_already_sent)
     assert_reply(conn, "+PONG\r\n");
     assert_true(mockd_is_readable(conn));
     assert_int_equal(mockd_recv(conn, &byte, 1), 0);
-    assert_int_equal(mockd_send(conn, "PING\r\n", 6), MOCKD_RESET);
     assert_null(mockd_connect(*state, "A"));
+    mockd_close(conn);
+}
+
+TEST(only_first_send_after_close_succeeds)
+{
+    struct mockd_conn *conn = mockd_connect(*state, "A");
+    char byte;
+
+    assert_int_equal(mockd_step(*state, "crash A", NULL), 0);
+    assert_int_equal(mockd_send(conn, "PING\r\n", 6), 6);
+    assert_int_equal(mockd_recv(conn, &byte, 1), 0);
+    assert_int_equal(mockd_send(conn, "PING\r\n", 6), MOCKD_RESET);
+    mockd_close(conn);
+}
+
+TEST(first_send_after_reset_fails)
+{
+    struct mockd_conn *conn = mockd_connect(*state, "A");
+
+    assert_int_equal(mockd_step(*state, "freeze A", NULL), 0);
+    send_text(conn, "PING\r\n"); /* unread input turns the close into a reset */
+    assert_int_equal(mockd_step(*state, "crash A", NULL), 0);
+    assert_int_equal(mockd_send(conn, "PING\r\n", 6), MOCKD_RESET);
     mockd_close(conn);
 }
 

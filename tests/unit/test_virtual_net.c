@@ -410,6 +410,14 @@ TEST(only_first_write_after_crash_succeeds, struct fixture *f)
     assert_fails(send_text(f, "PING\r\n"), EPIPE);
 }
 
+TEST(second_write_after_crash_fails_before_loop_runs, struct fixture *f)
+{
+    open_connection(f);
+    step(f, "crash A");
+    assert_int_equal(send_text(f, "PING\r\n"), 6);
+    assert_fails(send_text(f, "PING\r\n"), EPIPE);
+}
+
 TEST(forked_child_does_not_hide_crash, struct fixture *f)
 {
     char text[TEXT_SIZE];
