@@ -29,6 +29,30 @@ struct bytes bytes_next_token(struct bytes *bytes, char separator)
     return token;
 }
 
+struct bytes bytes_next_unquoted_token(struct bytes *bytes, char separator)
+{
+    struct bytes token = *bytes;
+    bool is_quoted = false;
+
+    for (size_t i = 0; i < bytes->size; i++) {
+        char c = bytes->data[i];
+
+        if (c == separator && !is_quoted) {
+            token.size = i;
+            *bytes = bytes_skip_prefix(*bytes, i + 1);
+            return token;
+        }
+
+        if (c == '"')
+            is_quoted = !is_quoted;
+        else if (c == '\\')
+            i++; /* skip the escaped character */
+    }
+
+    *bytes = bytes_skip_prefix(*bytes, token.size);
+    return token;
+}
+
 bool bytes_list_contains(struct bytes list, char separator, const char *word)
 {
     while (list.size > 0)

@@ -68,6 +68,9 @@ struct bytes bytes_trim(struct bytes bytes);
  * no separator, consumes and returns the whole string. */
 struct bytes bytes_next_token(struct bytes *bytes, char separator);
 
+/* Like bytes_next_token, but ignores separators inside a string that buffer_add_quoted has written. */
+struct bytes bytes_next_unquoted_token(struct bytes *bytes, char separator);
+
 /* Like bytes_next_token, but stores the result in *part. Returns false if there was no separator. */
 bool bytes_split(struct bytes *bytes, char separator, struct bytes *part);
 

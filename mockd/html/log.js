@@ -31,7 +31,7 @@ class Log {
         this.queues = []; // {name, node, begin, end}
         this.incidents = []; // faults and node outages: {what, text, participants, sides (of a partition), begin, end}
         this.messages = new Map(); // maps a message number to {from, to, type, text, sent, ends, delays}
-        this.diagnoses = []; // {kind, job, text, eventRefs, topic}; kind is "duplicate", "lost", "leftover" or "note"; a note has no job
+        this.diagnoses = []; // {kind, job, queue, text, eventRefs, topic}; kind is "duplicate", "lost", "leftover" or "note"; a note has no job
         this.jobCount = 0; // total number of jobs seen, including pruned jobs
         this.skipped = 0; // number of lines that could not be parsed
         this.marks = []; // {index, text, className} for each marker line drawn above an event
@@ -88,14 +88,15 @@ class Log {
 
     /* Parses a `why` line, which contains either a diagnosis or the list of events that the previous diagnosis cites. */
     parseDiagnosis(line) {
-        const [kind, subject, ...words] = line.split(' '), text = words.join(' ');
+        const cited = /^events (.*?)(?: advice=(\S+))?$/.exec(line);
+        const found = /^(\S+) (\S+)(?: in queue ("(?:[^"\\]|\\.)*"))?: (.*)$/.exec(line);
 
-        if (kind === 'events') {
-            const [eventRefs, topic] = line.slice(kind.length + 1).split(' advice=');
+        if (cited !== null) {
+            Object.assign(last(this.diagnoses) ?? {}, {eventRefs: cited[1].split(' '), topic: cited[2]}); // the diagnosis may be missing from a truncated log
+        } else if (found !== null) {
+            const [, kind, subject, queue, text] = found;
 
-            Object.assign(last(this.diagnoses) ?? {}, {eventRefs: eventRefs.split(' '), topic}); // the diagnosis may be missing from a truncated log
-        } else {
-            this.diagnoses.push({kind, eventRefs: [], ...kind === 'note' ? {text: `${subject} ${text}`} : {job: this.job(subject.slice(0, -1)), text}});
+            this.diagnoses.push({kind, eventRefs: [], ...kind === 'note' ? {text: `${subject}: ${text}`} : {job: this.job(subject), queue, text}});
         }
     }
 

@@ -246,6 +246,12 @@ static void print_ongoing_faults(const struct mockd *cluster, struct buffer *out
         print_fault(client_fault, out);
 }
 
+void drain_print_job(const struct ledger_job *job, struct buffer *out)
+{
+    buffer_printf(out, "%.*s in queue %.*s", BYTES_ARG(job_id_bytes(&job->id)),
+                  BYTES_ARG(buffer_bytes(&job->queue->name)));
+}
+
 /* Appends the job's diagnosis, if it has one. */
 static void print_diagnosis(const struct mockd *cluster, const struct ledger_job *job, struct buffer *out)
 {
@@ -255,10 +261,10 @@ static void print_diagnosis(const struct mockd *cluster, const struct ledger_job
 
     why_explain(cluster, job_id_bytes(&job->id), &explanation);
 
-    /* Each line has the form "KIND ID: DIAGNOSIS", and the last one is about the job's current state. */
+    /* The last line is about the job's current state. Its diagnosis follows the colon. */
     rest = buffer_bytes(&explanation);
     while (rest.size > 0) {
-        bytes_next_token(&rest, ':');
+        bytes_next_unquoted_token(&rest, ':');
         diagnosis = bytes_next_token(&rest, '\n');
     }
     if (diagnosis.size > 0)
@@ -267,8 +273,8 @@ static void print_diagnosis(const struct mockd *cluster, const struct ledger_job
     buffer_fini(&explanation);
 }
 
-/* Lists the first few jobs in a state, as in "D-1 (expired), D-2 (discarded)" or "D-3 (on A)". Returns the
- * first, or NULL if there is none. */
+/* Lists the first few jobs in a state, as in "D-1 in queue mail (expired)" or "D-2 in queue sms (on A)".
+ * Returns the first, or NULL if there is none. */
 static const struct ledger_job *list_jobs(const struct mockd *cluster, const struct drain_step *drain,
                                           enum ledger_state state, struct buffer *out)
 {
@@ -281,11 +287,12 @@ static const struct ledger_job *list_jobs(const struct mockd *cluster, const str
         if (first == NULL)
             first = job;
 
-        buffer_printf(out, "%s %.*s ", job == first ? ":" : ",", BYTES_ARG(job_id_bytes(&job->id)));
+        buffer_add_text(out, job == first ? ": " : ", ");
+        drain_print_job(job, out);
         if (state == LEDGER_LOST)
-            buffer_printf(out, "(%s)", ledger_get_loss_reason(job));
+            buffer_printf(out, " (%s)", ledger_get_loss_reason(job));
         else
-            buffer_printf(out, "(on %s)", mockd_node_name(cluster, job->node));
+            buffer_printf(out, " (on %s)", mockd_node_name(cluster, job->node));
 
         listed++;
         if (listed == LISTED_JOBS_MAX)

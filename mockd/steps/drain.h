@@ -6,6 +6,7 @@
 
 #include "mockd/steps/step.h"
 
+struct ledger_job;
 struct drain_step; /* the step's `data` */
 
 /* Returns true if the step waits for the jobs of `queue`. */
@@ -13,6 +14,9 @@ bool drain_includes_queue(const struct drain_step *drain, struct bytes queue);
 
 /* Returns the number of jobs that have been added to the step's queues. */
 uint64_t drain_count_added(const struct mockd *cluster, const struct drain_step *drain);
+
+/* Appends the job's ID and the name of its queue. */
+void drain_print_job(const struct ledger_job *job, struct buffer *out);
 
 /* Appends what has kept a live program from finishing the step's outstanding jobs, followed by a remedy.
  * Returns false and appends nothing if no obstacle is evident, in which case a job's diagnosis says more. */

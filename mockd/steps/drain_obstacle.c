@@ -102,12 +102,6 @@ static bool is_making_progress(const struct mockd *cluster, const struct mockd_s
 
 /* ---- Wording ---- */
 
-static void print_job(const struct ledger_job *job, struct buffer *out)
-{
-    buffer_printf(out, "%.*s in queue %.*s", BYTES_ARG(job_id_bytes(&job->id)),
-                  BYTES_ARG(buffer_bytes(&job->queue->name)));
-}
-
 static const char *describe_client(const struct client *client)
 {
     return client->label != NULL ? client->label : client->address;
@@ -126,14 +120,14 @@ static void print_missing_ack(const struct mockd *cluster, const struct ledger_j
         buffer_add_text(out, "a client"); /* only the replica knows which */
 
     buffer_add_text(out, " has not acknowledged ");
-    print_job(job, out);
+    drain_print_job(job, out);
 }
 
 static void print_attempts(const struct suspects *suspects, struct buffer *out)
 {
     const struct ledger_job *job = suspects->retried;
 
-    print_job(job, out);
+    drain_print_job(job, out);
     buffer_printf(out, " has had %" PRIu64 " attempts", job->deliveries);
     if (suspects->deliveries > job->deliveries)
         buffer_printf(out, " (and the other jobs %" PRIu64 ")", suspects->deliveries - job->deliveries);
@@ -159,7 +153,7 @@ static void print_working(const struct mockd_step *step, const struct skip_limit
 {
     buffer_printf(out, "the clock cannot skip ahead, because %s sent WORKING for ",
                   describe_client(limit->worker));
-    print_job(limit->job, out);
+    drain_print_job(limit->job, out);
 
     if (!is_waiting_for(step, limit->job))
         buffer_add_text(out, "; " AVOID_OTHER_QUEUE);
@@ -173,14 +167,14 @@ static void print_working(const struct mockd_step *step, const struct skip_limit
 static void print_unrequested_job(const struct ledger_job *job, struct buffer *out)
 {
     buffer_add_text(out, "the clock cannot skip ahead, because no worker is waiting for ");
-    print_job(job, out);
+    drain_print_job(job, out);
     buffer_add_text(out, "; start one, or drain only the other queues");
 }
 
 static void print_expiring_job(const struct ledger_job *job, struct buffer *out)
 {
     buffer_add_text(out, "the clock cannot skip ahead, because ");
-    print_job(job, out);
+    drain_print_job(job, out);
     buffer_add_text(out, " expires within an hour; give it a longer TTL");
 }
 

@@ -149,7 +149,7 @@ class WebTest(BrowserTest):
             self.run_step(step)
             self.wait_for_text("#steps output", f"{step}: ")
 
-        self.wait_for_text(".why", "Job 1 was delivered twice: A.consumer")
+        self.wait_for_text(".why", 'Job 1 in queue "mail" was delivered twice: A.consumer')
         self.browser.wait(IS_AT_END)
         self.browser.click(".why li > a")
         self.assertRegex(self.text(".row.decisive"), "queued job 1 .*RETRY 5 s")

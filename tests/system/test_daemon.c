@@ -306,12 +306,13 @@ TEST(event_log_reports_leftover_jobs_per_cluster, struct daemon_fixture *f)
 
     START(f, "--port", "0", "--control", "0", "--log", fixture_path(f, "log", path, sizeof(path)));
     for (int i = 0; i < 2; i++) {
+        const char *queue = i == 0 ? "one" : "two";
         int client = new_client(f, 0);
 
         send_text(client, i == 0 ? "ADDJOB one body 0\r\n" : "ADDJOB two body 0\r\n");
         read_until(client, "\r\n", reply, sizeof(reply));
-        snprintf(expected[i], sizeof(expected[i]), " why leftover %.40s: the job is queued on A, ",
-                 reply + 1);
+        snprintf(expected[i], sizeof(expected[i]),
+                 " why leftover %.40s in queue \"%s\": the job is queued on A, ", reply + 1, queue);
         if (i == 0)
             assert_roundtrip(connect_port(f, f->control), "new", "+OK\r\n");
     }

@@ -169,6 +169,15 @@ TEST_NO_FIXTURE(splits_bytes_at_separator)
     assert_true(bytes_split(&rest, ',', &part) && bytes_equal_text(part, "c") && bytes_equal_text(rest, ""));
 }
 
+TEST_NO_FIXTURE(unquoted_token_ignores_quoted_separators)
+{
+    struct bytes rest = bytes_of("in \"a:\\\":\\\\\": \"b:");
+
+    assert_true(bytes_equal_text(bytes_next_unquoted_token(&rest, ':'), "in \"a:\\\":\\\\\""));
+    assert_true(bytes_equal_text(bytes_next_unquoted_token(&rest, ':'), " \"b:"));
+    assert_int_equal(rest.size, 0);
+}
+
 TEST_NO_FIXTURE(list_lookup_matches_whole_words)
 {
     struct bytes list = bytes_of("maxmemory,Dir");

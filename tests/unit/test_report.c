@@ -223,10 +223,10 @@ TEST(failure_report_includes_all_sections, struct fixture *f)
                         "    expected: nil\n"
                         "    got:      \"ID\"\n"
                         "    $job is \"ID\"\n"
-                        "    why:      $job was delivered twice: A.1 did not acknowledge the job within\n"
-                        "              RETRY 1 s, so A requeued it\n"
-                        "              $jo is left over: the job is queued on A, but the last GETJOB\n"
-                        "              (from A.1) requested jobs from \"one\", not \"two\"\n"
+                        "    why:      $job in queue \"one\" was delivered twice: A.1 did not acknowledge\n"
+                        "              the job within RETRY 1 s, so A requeued it\n"
+                        "              $jo in queue \"two\" is left over: the job is queued on A, but the\n"
+                        "              last GETJOB (from A.1) requested jobs from \"one\", not \"two\"\n"
                         "    after 2.500 s of cluster time, seed 7\n"
                         "    last events:\n"
                         "         0.000 s  A.1 < +$jo\n"
@@ -256,8 +256,8 @@ TEST(steps_option_prints_diagnoses_on_success, struct fixture *f)
     "# T\ncluster 1 jitter=no\nA> ADDJOB q x 0 RETRY 1\n  $job\nA> GETJOB FROM q\nwait 2s\nA> GETJOB FROM "  \
     "q\n"
 #define DIAGNOSIS                                                                                            \
-    "    why:      $job was delivered twice: A.1 did not acknowledge the job within\n"                       \
-    "              RETRY 1 s, so A requeued it\n"
+    "    why:      $job in queue \"q\" was delivered twice: A.1 did not acknowledge the\n"                   \
+    "              job within RETRY 1 s, so A requeued it\n"
     const char *diagnosis;
 
     run_and_report(f, "x.scn", REDELIVERY);

@@ -53,17 +53,22 @@ TEST(identical_diagnoses_are_merged, struct fixture *f)
     known.items[0].items[1].text = bytes_of("D-1");
     known.items[0].items[2].text = bytes_of("body");
     known.items[0].items[3].text = bytes_of("tea");
-    reasons = split_lines(
-        f,
-        "leftover D-1: A has queued it\nlost D-4: A crashed\nleftover D-2: A has queued it\n"
-        "duplicate D-2: A has queued it\nleftover D-3: A has queued it\nleftover D-5: B has queued it\nnote "
-        "A.1: it was slow");
+    reasons = split_lines(f, "leftover D-1 in queue \"a:1\": A has it\n"
+                             "lost D-4: A crashed\n"
+                             "leftover D-2 in queue \"a:1\": A has it\n"
+                             "duplicate D-2 in queue \"a:1\": A has it\n"
+                             "leftover D-3 in queue \"a:1\": A has it\n"
+                             "leftover D-5 in queue \"a:1\": B has it\n"
+                             "leftover D-6 in queue \"a:2\": A has it\n"
+                             "note A.1: it was slow");
     verdict_add_diagnoses(&f->text, &reasons, &known);
-    assert_string_equal(f->text.data, "job \"tea\" was left over: A has queued it. Also affected: D-2, D-3\n"
-                                      "job D-4 was lost: A crashed\n"
-                                      "job D-2 was redelivered: A has queued it\n"
-                                      "job D-5 was left over: B has queued it\n"
-                                      "A.1: it was slow\n");
+    assert_string_equal(f->text.data,
+                        "job \"tea\" in queue \"a:1\" was left over: A has it. Also affected: D-2, D-3\n"
+                        "job D-4 was lost: A crashed\n"
+                        "job D-2 in queue \"a:1\" was redelivered: A has it\n"
+                        "job D-5 in queue \"a:1\" was left over: B has it\n"
+                        "job D-6 in queue \"a:2\" was left over: A has it\n"
+                        "A.1: it was slow\n");
 }
 
 /* ---- Transcripts ---- */

@@ -144,20 +144,23 @@ void verdict_add_output_diff(struct buffer *out, struct bytes output, const stru
 
 /* ---- Job diagnoses ---- */
 
-/* A parsed `why` diagnosis of the form "KIND ID: TEXT". The ID identifies a job or a client. */
+/* A parsed `why` diagnosis of the form `KIND ID [in queue "NAME"]: TEXT`. The ID identifies a job or a
+ * client. */
 struct diagnosis {
     struct bytes kind;
     struct bytes id;
+    struct bytes queue; /* the words after the ID, if any */
     struct bytes text;
 };
 
 static struct diagnosis parse_diagnosis(const struct value *line)
 {
-    struct diagnosis diagnosis = {.text = line->text};
+    struct bytes rest = line->text;
+    struct bytes kind = bytes_next_token(&rest, ' ');
+    struct bytes subject = bytes_next_unquoted_token(&rest, ':');
+    struct bytes id = bytes_next_token(&subject, ' ');
 
-    diagnosis.kind = bytes_next_token(&diagnosis.text, ' ');
-    diagnosis.id = bytes_next_token(&diagnosis.text, ':');
-    return diagnosis;
+    return (struct diagnosis){.kind = kind, .id = id, .queue = subject, .text = rest};
 }
 
 /* Returns true if two diagnoses differ at most in their IDs. */
@@ -166,7 +169,8 @@ static bool is_same_diagnosis(const struct value *a, const struct value *b)
     struct diagnosis one = parse_diagnosis(a);
     struct diagnosis two = parse_diagnosis(b);
 
-    return bytes_equal(one.kind, two.kind) && bytes_equal(one.text, two.text);
+    return bytes_equal(one.kind, two.kind) && bytes_equal(one.queue, two.queue) &&
+           bytes_equal(one.text, two.text);
 }
 
 /* Appends a job's quoted body, or its ID if the body is empty or unknown. */
@@ -206,6 +210,8 @@ static void add_diagnosis(struct buffer *out, const struct value *why, size_t in
 
     buffer_add_text(out, "job ");
     add_job(out, jobs, diagnosis.id);
+    if (diagnosis.queue.size > 0)
+        buffer_printf(out, " %.*s", BYTES_ARG(diagnosis.queue));
     buffer_printf(out, " was %s:%.*s", describe_job_fate(diagnosis.kind), BYTES_ARG(diagnosis.text));
 
     for (size_t i = index + 1; i < why->count; i++) {
