@@ -5,8 +5,7 @@
 #include "mockd/why/history.h"
 
 enum loss_cause {
-    LOSS_EXPIRED_UNREQUESTED, /* the TTL expired while no client was asking for a job */
-    LOSS_EXPIRED_UNDELIVERED, /* the TTL expired although a client had asked for a job */
+    LOSS_EXPIRED_UNDELIVERED, /* the TTL expired before a client had received the job */
     LOSS_EXPIRED_UNACKED,     /* the TTL expired after a client had received the job */
     LOSS_AT_MOST_ONCE,        /* the reply to GETJOB was lost, and the job has RETRY 0 */
     LOSS_IN_TRANSIT,          /* the YOURJOBS message with the only copy was lost */
