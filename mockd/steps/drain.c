@@ -11,6 +11,7 @@
 #include "mockd/node/queue.h"
 #include "mockd/steps/background.h"
 #include "mockd/why/why.h"
+#include "mockd/why/why_failures.h"
 
 #include <inttypes.h>
 
@@ -150,11 +151,6 @@ static struct drain_counts count_jobs(const struct mockd *cluster, const struct 
     return counts;
 }
 
-uint64_t drain_count_added(const struct mockd *cluster, const struct drain_step *drain)
-{
-    return count_jobs(cluster, drain).added;
-}
-
 /* Returns true if a `consume` step may finish one of the jobs, which it can do only as the clock advances. */
 static bool is_waiting_for_consumer(const struct mockd *cluster, const struct drain_step *drain)
 {
@@ -192,6 +188,11 @@ static bool has_blocked_client(const struct mockd *cluster, struct bytes name)
     return false;
 }
 
+bool drain_has_waiting_worker(const struct mockd *cluster, struct bytes queue)
+{
+    return has_blocked_client(cluster, queue) || has_consumer(cluster, queue);
+}
+
 /* Implements step_needs_worker for the queues that `drain` selects. */
 static bool needs_worker(const struct mockd *cluster, const struct drain_step *drain)
 {
@@ -204,7 +205,7 @@ static bool needs_worker(const struct mockd *cluster, const struct drain_step *d
 
             if (queue->jobs.count == 0 || !drain_includes_queue(drain, name))
                 continue;
-            if (!has_blocked_client(cluster, name) && !has_consumer(cluster, name))
+            if (!drain_has_waiting_worker(cluster, name))
                 return true;
         }
     }
@@ -220,7 +221,7 @@ bool step_needs_worker(const struct mockd *cluster)
 
 static void print_fault(const char *step_text, struct buffer *out)
 {
-    buffer_printf(out, "; `%s` has not ended and may be keeping workers out", step_text);
+    buffer_printf(out, "; `%s` has not ended", step_text);
 }
 
 /* Names the node and connection faults that are still in effect. A diagnosis can miss them, because the log
@@ -244,6 +245,17 @@ static void print_ongoing_faults(const struct mockd *cluster, struct buffer *out
 
     if (client_fault != NULL)
         print_fault(client_fault, out);
+}
+
+/* A connection may belong to a pool, so the sender does not reveal which job or queue the request was for. */
+static void print_malformed_ack(const struct log *log, struct buffer *out)
+{
+    const struct log_event *ack = why_find_malformed_ack(log);
+
+    if (ack == NULL)
+        return;
+    buffer_add_text(out, "; also, ");
+    why_print_failed_request(log, ack, out);
 }
 
 void drain_print_job(const struct ledger_job *job, struct buffer *out)
@@ -321,6 +333,8 @@ static void report_jobs(const struct mockd *cluster, const struct mockd_step *st
         print_ongoing_faults(cluster, &actual);
     if (first != NULL)
         print_diagnosis(cluster, first, &actual);
+    if (awaits_program)
+        print_malformed_ack(&cluster->log, &actual);
 
     step_set_actual(outcome, "%s", actual.data);
     buffer_fini(&actual);

@@ -12,8 +12,8 @@ struct drain_step; /* the step's `data` */
 /* Returns true if the step waits for the jobs of `queue`. */
 bool drain_includes_queue(const struct drain_step *drain, struct bytes queue);
 
-/* Returns the number of jobs that have been added to the step's queues. */
-uint64_t drain_count_added(const struct mockd *cluster, const struct drain_step *drain);
+/* Returns true if a client is blocked on the queue, or a `consume` step reads it. */
+bool drain_has_waiting_worker(const struct mockd *cluster, struct bytes queue);
 
 /* Appends the job's ID and the name of its queue. */
 void drain_print_job(const struct ledger_job *job, struct buffer *out);

@@ -19,11 +19,13 @@
 
 /* A selection of the step's outstanding jobs. A pointer is NULL if no job qualifies. */
 struct suspects {
-    const struct ledger_job *first;
-    const struct ledger_job *queued;  /* the first job that is waiting in a queue */
-    const struct ledger_job *held;    /* the job that has been in progress longest */
-    const struct ledger_job *retried; /* the job that was redelivered last, if that was recent */
-    uint64_t deliveries;              /* total for all of the jobs */
+    const struct ledger_job *oldest;
+    const struct ledger_job *first;       /* the oldest job that no client has acknowledged or deleted */
+    const struct ledger_job *unrequested; /* the first queued job for which no worker is waiting */
+    const struct ledger_job *held;        /* the job that has been in progress longest */
+    const struct ledger_job *retried;     /* the job that was redelivered last, if that was recent */
+    uint64_t deliveries;                  /* total for all of the jobs */
+    bool has_queued_job;
 };
 
 static bool is_waiting_for(const struct mockd_step *step, const struct ledger_job *job)
@@ -45,23 +47,27 @@ static int64_t get_real_time_since_delivery_us(const struct mockd *cluster, cons
 }
 
 /* A failed attempt takes one quiet period, so a job that is still being retried was delivered within two. */
-static bool was_delivered_recently(const struct mockd *cluster, const struct ledger_job *job)
+static int64_t get_recent_period_us(const struct mockd *cluster)
 {
-    return get_real_time_since_delivery_us(cluster, job) < 2 * auto_clock_get_quiet_period_us(cluster);
+    return 2 * auto_clock_get_quiet_period_us(cluster);
 }
 
 static void add_suspect(const struct mockd *cluster, const struct ledger_job *job, struct suspects *suspects)
 {
     const struct job *replica = find_replica(cluster, job);
     bool is_queued = replica != NULL && replica->state == JOB_QUEUED;
-    bool is_held = replica != NULL && auto_clock_is_in_progress(replica);
-    bool is_retried = job->deliveries > 1 && was_delivered_recently(cluster, job);
+    bool is_held = replica != NULL && auto_clock_is_in_progress(replica) && job->has_reached_client;
+    bool is_recent = get_real_time_since_delivery_us(cluster, job) < get_recent_period_us(cluster);
+    bool is_retried = job->deliveries > 1 && is_recent;
     int64_t delivered_us = job->delivered_real_us;
 
     if (suspects->first == NULL)
         suspects->first = job;
-    if (is_queued && suspects->queued == NULL)
-        suspects->queued = job;
+    if (is_queued)
+        suspects->has_queued_job = true;
+    if (is_queued && suspects->unrequested == NULL &&
+        !drain_has_waiting_worker(cluster, buffer_bytes(&job->queue->name)))
+        suspects->unrequested = job;
     if (is_held && (suspects->held == NULL || delivered_us < suspects->held->delivered_real_us))
         suspects->held = job;
     if (is_retried && (suspects->retried == NULL || delivered_us > suspects->retried->delivered_real_us))
@@ -73,31 +79,51 @@ static struct suspects find_suspects(const struct mockd *cluster, const struct m
 {
     struct suspects suspects = {0};
 
-    /* If a client has acknowledged or deleted a job, only its diagnosis can say why it remains. */
     LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
-        if (job->state == LEDGER_OUTSTANDING && !job->was_withdrawn && is_waiting_for(step, job))
+        if (job->state != LEDGER_OUTSTANDING || !is_waiting_for(step, job))
+            continue;
+        if (suspects.oldest == NULL)
+            suspects.oldest = job;
+
+        /* If a client has acknowledged or deleted a job, only its diagnosis can say why it remains. */
+        if (!job->was_withdrawn)
             add_suspect(cluster, job, &suspects);
     }
     return suspects;
 }
 
-/* Returns true if the workers were still completing the step's jobs toward the end of its wait, and the
- * outstanding jobs are merely next in line: one of them is queued, or all of them are newer. */
-static bool is_making_progress(const struct mockd *cluster, const struct mockd_step *step,
-                               const struct suspects *suspects)
+/* Returns the real time before the step's timeout during which a completed job counts as progress. */
+static int64_t get_progress_window_us(const struct mockd *cluster, const struct mockd_step *step)
 {
     int64_t half_of_wait_us = (cluster->loop->real_us - step->started_real_us) / 2;
+    int64_t recent_us = get_recent_period_us(cluster);
+
+    return half_of_wait_us < recent_us ? half_of_wait_us : recent_us;
+}
+
+/* Returns an unfinished queue in which a job was delivered and completed during the last `window_us`, or
+ * NULL. Prefers the queue of the oldest outstanding job. */
+static const struct ledger_queue *find_progressing_queue(const struct mockd *cluster,
+                                                         const struct mockd_step *step,
+                                                         const struct suspects *suspects, int64_t window_us)
+{
+    const struct ledger_queue *found = NULL;
 
     LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
-        if (job == suspects->first && suspects->queued == NULL)
+        bool is_unfinished = job->queue->totals.in_state[LEDGER_OUTSTANDING] > 0;
+
+        /* Without a backlog, completing newer jobs does not bring the outstanding ones any closer. */
+        if (job == suspects->first && !suspects->has_queued_job)
             break;
-        if (job->state != LEDGER_COMPLETED || !is_waiting_for(step, job))
+        if (job->state != LEDGER_COMPLETED || !is_unfinished || !is_waiting_for(step, job))
             continue;
-        if (was_delivered_recently(cluster, job) &&
-            get_real_time_since_delivery_us(cluster, job) < half_of_wait_us)
-            return true;
+        if (get_real_time_since_delivery_us(cluster, job) >= window_us)
+            continue;
+
+        if (found == NULL || job->queue == suspects->oldest->queue)
+            found = job->queue;
     }
-    return false;
+    return found;
 }
 
 /* ---- Wording ---- */
@@ -105,6 +131,26 @@ static bool is_making_progress(const struct mockd *cluster, const struct mockd_s
 static const char *describe_client(const struct client *client)
 {
     return client->label != NULL ? client->label : client->address;
+}
+
+static void print_progress(const struct ledger_queue *queue, int64_t window_us,
+                           const struct ledger_job *oldest, struct buffer *out)
+{
+    const int64_t second_us = 1000000;
+
+    buffer_printf(out, "queue %.*s has made progress in the last %" PRId64 " s",
+                  BYTES_ARG(buffer_bytes(&queue->name)), (window_us + second_us - 1) / second_us);
+    buffer_printf(out, " (%" PRIu64 " of %" PRIu64 " jobs completed); ",
+                  queue->totals.in_state[LEDGER_COMPLETED], ledger_count_added(&queue->totals));
+
+    /* Give no cause, because the job may be stuck, or merely delayed or of low priority. */
+    if (oldest->queue != queue) {
+        buffer_add_text(out, "the oldest outstanding job is ");
+        drain_print_job(oldest, out);
+        buffer_add_text(out, "; ");
+    }
+    buffer_add_text(
+        out, "if the workers need more time and no handler keeps adding jobs, raise the timeout of `drain`");
 }
 
 static void print_missing_ack(const struct mockd *cluster, const struct ledger_job *job, struct buffer *out)
@@ -131,7 +177,7 @@ static void print_attempts(const struct suspects *suspects, struct buffer *out)
     buffer_printf(out, " has had %" PRIu64 " attempts", job->deliveries);
     if (suspects->deliveries > job->deliveries)
         buffer_printf(out, " (and the other jobs %" PRIu64 ")", suspects->deliveries - job->deliveries);
-    buffer_add_text(out, " without ACKJOB, and may always fail");
+    buffer_add_text(out, " without being acknowledged");
 }
 
 /* Says how to fit more attempts at the job into the step's timeout. */
@@ -166,9 +212,9 @@ static void print_working(const struct mockd_step *step, const struct skip_limit
 
 static void print_unrequested_job(const struct ledger_job *job, struct buffer *out)
 {
-    buffer_add_text(out, "the clock cannot skip ahead, because no worker is waiting for ");
+    buffer_add_text(out, "the clock cannot skip ahead, because no client is blocked in GETJOB for ");
     drain_print_job(job, out);
-    buffer_add_text(out, "; start one, or drain only the other queues");
+    buffer_add_text(out, "; check that its worker is running, or drain only the other queues");
 }
 
 static void print_expiring_job(const struct ledger_job *job, struct buffer *out)
@@ -192,8 +238,8 @@ static void print_held_job(const struct mockd *cluster, const struct ledger_job 
     }
 
     if (obstacle == OBSTACLE_QUIET_PERIOD && is_recent) {
-        buffer_add_text(out, "; raise the timeout of `drain`, because the job may still be running, and is "
-                             "redelivered only after the idle timeout");
+        buffer_add_text(
+            out, ", and the clock cannot skip ahead before the idle timeout; raise the timeout of `drain`");
         return;
     }
 
@@ -223,6 +269,27 @@ static void print_other_queue(const struct mockd *cluster, const struct skip_lim
 
 /* ---- Choosing the obstacle ---- */
 
+/* Explains an ACKJOB or GETJOB that a job was waiting for and that failed. Returns false if there is none. */
+static bool explain_failed_request(const struct log *log, const struct suspects *suspects, struct buffer *out)
+{
+    const struct ledger_job *attempted = suspects->retried != NULL ? suspects->retried : suspects->held;
+    const struct ledger_job *job = attempted != NULL ? attempted : suspects->first;
+    const struct log_event *request = why_find_failed_ack(log, job);
+
+    /* Repeated attempts show that GETJOB works, at least for some workers. */
+    if (request == NULL && suspects->retried == NULL) {
+        job = suspects->first;
+        request = why_find_rejected_getjob(log, job);
+    }
+    if (request == NULL)
+        return false;
+
+    drain_print_job(job, out);
+    buffer_add_text(out, ": ");
+    why_print_failed_request(log, request, out);
+    return true;
+}
+
 /* Explains an obstacle that only a virtual clock has. Returns false if there is none. */
 static bool explain_clock(const struct mockd *cluster, const struct mockd_step *step,
                           const struct suspects *suspects, struct buffer *out)
@@ -237,7 +304,7 @@ static bool explain_clock(const struct mockd *cluster, const struct mockd_step *
     /* If the first job is the one that is queued or expiring, its diagnosis says why. */
     bool is_expiring = limit.obstacle == OBSTACLE_EXPIRING_JOB && limit.job != suspects->first;
     bool is_unrequested =
-        step->needs_program && suspects->queued != NULL && suspects->queued != suspects->first;
+        step->needs_program && suspects->unrequested != NULL && suspects->unrequested != suspects->first;
 
     if (suspects->retried != NULL) {
         print_attempts(suspects, out);
@@ -258,7 +325,7 @@ static bool explain_clock(const struct mockd *cluster, const struct mockd_step *
     else if (is_other_queue)
         print_other_queue(cluster, &limit, out);
     else if (is_unrequested)
-        print_unrequested_job(suspects->queued, out);
+        print_unrequested_job(suspects->unrequested, out);
     else
         return false;
     return true;
@@ -267,24 +334,20 @@ static bool explain_clock(const struct mockd *cluster, const struct mockd_step *
 bool drain_explain_obstacle(const struct mockd *cluster, const struct mockd_step *step, struct buffer *out)
 {
     const struct suspects suspects = find_suspects(cluster, step);
-    const struct ledger_job *attempted = suspects.retried != NULL ? suspects.retried : suspects.held;
+    int64_t window_us = get_progress_window_us(cluster, step);
 
     /* The jobs of a `consume` step do not depend on real time. */
     if (suspects.first == NULL || step->needs_cluster_time)
         return false;
 
-    if (is_making_progress(cluster, step, &suspects)) {
-        buffer_printf(out, "the workers are still completing jobs (%" PRIu64 " added so far); ",
-                      drain_count_added(cluster, step->data));
-        buffer_add_text(out, "raise the timeout of `drain`, unless a handler keeps adding new ones");
+    const struct ledger_queue *progressing = find_progressing_queue(cluster, step, &suspects, window_us);
+
+    if (progressing != NULL) {
+        print_progress(progressing, window_us, suspects.oldest, out);
         return true;
     }
 
-    if (why_explain_rejected_ack(&cluster->log, attempted != NULL ? attempted : suspects.first, out))
-        return true;
-
-    /* Repeated attempts show that GETJOB works, at least for some workers. */
-    if (suspects.retried == NULL && why_explain_rejected_getjob(&cluster->log, suspects.first, out))
+    if (explain_failed_request(&cluster->log, &suspects, out))
         return true;
 
     if (clock_is_real(cluster->clock))
