@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/sim/activity.h"
 
+#include "mockd/sim/clock.h"
 #include "mockd/sim/log.h"
 
 #include <assert.h>
@@ -35,7 +36,7 @@ static void log_activity(const struct activity *entry, const char *what, const c
     char fault[32];
 
     snprintf(fault, sizeof(fault), "fault %" PRIu64, entry->number);
-    log_event(entry->log, EVENT_FAULT, .from = fault, .word = what, .text = text);
+    log_event(entry->list->log, EVENT_FAULT, .from = fault, .word = what, .text = text);
 }
 
 struct activity *activity_add(struct activity_list *activity, const char *name, const char *text,
@@ -48,7 +49,7 @@ struct activity *activity_add(struct activity_list *activity, const char *name, 
     if (older != NULL && older->done && older->unfinished == NULL)
         free_entry(older);
 
-    entry->log = activity->log;
+    entry->list = activity;
     entry->name = name != NULL ? xmemdup(name, strlen(name) + 1) : NULL;
     entry->text = xmemdup(text, strlen(text) + 1);
     entry->unfinished = unfinished;
@@ -68,11 +69,19 @@ void activity_require_hits(struct activity *entry, uint64_t count)
     entry->unfinished = "it was never triggered";
 }
 
+void activity_finish(struct activity *entry)
+{
+    if (entry->unfinished == NULL)
+        return;
+    entry->unfinished = NULL;
+    entry->list->finished_at_us = clock_now_us(entry->list->log->clock);
+}
+
 void activity_record_hit(struct activity *entry)
 {
     entry->hits++;
     if (entry->hits >= entry->required_hits) {
-        entry->unfinished = NULL;
+        activity_finish(entry);
         return;
     }
     snprintf(entry->shortfall, sizeof(entry->shortfall), "it triggered only %" PRIu64 " of %" PRIu64 " times",

@@ -14,12 +14,13 @@ struct log;
 struct activity_list {
     struct log *log;          /* event log; the owner must set this field and initialize `entries` */
     uint64_t count;           /* total number of entries ever added */
+    int64_t finished_at_us;   /* when an entry last stopped being unfinished, or 0 */
     struct list_node entries; /* faults and background clients, newest first */
 };
 
 struct activity {
     uint64_t number; /* number shown in the event log, as in "fault 3" */
-    struct log *log;
+    struct activity_list *list;
     char *name;             /* name assigned by the test, or NULL */
     char *text;             /* text of the step that started the activity */
     const char *unfinished; /* reason the test cannot end yet (e.g. "still running"), or NULL */
@@ -41,6 +42,9 @@ struct activity *activity_add(struct activity_list *activity, const char *name, 
 
 /* Marks a new fault as unfinished until it has `count` hits, which must be positive. */
 void activity_require_hits(struct activity *entry, uint64_t count);
+
+/* Clears `unfinished`, so that the entry no longer prevents the test from ending. */
+void activity_finish(struct activity *entry);
 
 /* Records a hit of a fault, and clears `unfinished` once it has the required number. */
 void activity_record_hit(struct activity *entry);
