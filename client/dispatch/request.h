@@ -17,6 +17,9 @@ int disq_request_on_reply(struct disq_request *request, struct disq_conn *conn,
 /* Resends or fails a request whose connection was lost. `was_sent` is true if any of its bytes were sent. */
 void disq_request_on_disconnect(struct disq_request *request, bool was_sent, int reason);
 
+/* Counts a dead connection against an unsent request, and fails the request once it has found too many. */
+void disq_request_on_dead_conn(struct disq_request *request);
+
 /* Returns the error code to report when an unfinished request is abandoned because of `reason`. */
 int disq_request_get_abort_error(const struct disq_request *request, int reason);
 

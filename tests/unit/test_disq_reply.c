@@ -250,6 +250,18 @@ TEST(extra_bytes_after_hello_fail_handshake, struct client_fixture *f)
     assert_string_equal(scripted_dials(f->net), "0.000 a:1|0.100 a:1|0.300 a:1|");
 }
 
+TEST(late_bytes_after_every_hello_fail_getjob, struct client_fixture *f)
+{
+    struct disq *client = fixture_client(f, (struct disq_options){0});
+    struct disq_job *jobs;
+
+    scripted_set_hello(f->a, "*2\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n:1\r\n");
+    scripted_set_chunk(f->net, 1); /* the handshake ends before the extra bytes are read */
+
+    assert_int_equal(disq_getjob(client, "q", NULL, &jobs), DISQ_CANNOT_CONNECT);
+    assert_int_equal(scripted_open_count(f->net), 0);
+}
+
 TEST(endless_line_is_protocol_error, struct client_fixture *f)
 {
     static const char *const heads[] = {"+", "-ERR ", ":", "*", "$", "*1\r\n+"};
