@@ -7,6 +7,15 @@ target_compile_definitions(test_job_cost PRIVATE MOCKD="$<TARGET_FILE:mockd-serv
 target_link_options(test_job_cost PRIVATE LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc)
 add_dependencies(test_job_cost mockd-server)
 
+add_executable(test_transports system/test_transports.c)
+target_link_libraries(test_transports PRIVATE project_options test_support clock lab mockd disq PkgConfig::EVENT)
+foreach(transport lab shared_clock tcp)
+    add_test(NAME system/transport_${transport} COMMAND test_transports)
+    label_test(system/transport_${transport} system)
+    set_tests_properties(system/transport_${transport} PROPERTIES ENVIRONMENT CMOCKA_TEST_FILTER=${transport}_*)
+endforeach()
+mark_slow(system/transport_tcp) # its timeouts elapse in real time
+
 # The threads test recompiles the libraries because ThreadSanitizer cannot be combined with AddressSanitizer. Check
 # that it works first, since its runtime may be missing or incompatible with the kernel.
 include(CheckCSourceRuns)
