@@ -15,16 +15,16 @@
 #define AVOID_OTHER_QUEUE "let that queue finish first, or give the outstanding jobs a short RETRY or DELAY"
 #define RAISE_TIMEOUT     "if it needs more time, raise the timeout of `drain`"
 
+enum { OTHER_QUEUES_MAX = 3 }; /* maximum number of queues listed after the obstacle */
+
 /* ---- Finding the job to blame ---- */
 
 /* A selection of the step's outstanding jobs. A pointer is NULL if no job qualifies. */
 struct suspects {
-    const struct ledger_job *oldest;
-    const struct ledger_job *first;       /* the oldest job that no client has acknowledged or deleted */
+    const struct ledger_job *first;
     const struct ledger_job *unrequested; /* the first queued job for which no worker is waiting */
     const struct ledger_job *held;        /* the job that has been in progress longest */
     const struct ledger_job *retried;     /* the job that was redelivered last, if that was recent */
-    uint64_t deliveries;                  /* total for all of the jobs */
     bool has_queued_job;
 };
 
@@ -72,21 +72,15 @@ static void add_suspect(const struct mockd *cluster, const struct ledger_job *jo
         suspects->held = job;
     if (is_retried && (suspects->retried == NULL || delivered_us > suspects->retried->delivered_real_us))
         suspects->retried = job;
-    suspects->deliveries += job->deliveries;
 }
 
 static struct suspects find_suspects(const struct mockd *cluster, const struct mockd_step *step)
 {
     struct suspects suspects = {0};
 
+    /* If a client has acknowledged or deleted a job, only its diagnosis can say why it remains. */
     LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
-        if (job->state != LEDGER_OUTSTANDING || !is_waiting_for(step, job))
-            continue;
-        if (suspects.oldest == NULL)
-            suspects.oldest = job;
-
-        /* If a client has acknowledged or deleted a job, only its diagnosis can say why it remains. */
-        if (!job->was_withdrawn)
+        if (job->state == LEDGER_OUTSTANDING && !job->was_withdrawn && is_waiting_for(step, job))
             add_suspect(cluster, job, &suspects);
     }
     return suspects;
@@ -101,26 +95,30 @@ static int64_t get_progress_window_us(const struct mockd *cluster, const struct 
     return half_of_wait_us < recent_us ? half_of_wait_us : recent_us;
 }
 
-/* Returns an unfinished queue in which a job was delivered and completed during the last `window_us`, or
- * NULL. Prefers the queue of the oldest outstanding job. */
+/* Returns a queue in which a job was delivered and completed during the last `window_us`, or NULL. Prefers
+ * the queue of the first outstanding job. */
 static const struct ledger_queue *find_progressing_queue(const struct mockd *cluster,
                                                          const struct mockd_step *step,
                                                          const struct suspects *suspects, int64_t window_us)
 {
+    const struct ledger_job *held = suspects->held;
+    bool has_started_new_job =
+        held != NULL && held->deliveries == 1 && get_real_time_since_delivery_us(cluster, held) < window_us;
     const struct ledger_queue *found = NULL;
 
     LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
-        bool is_unfinished = job->queue->totals.in_state[LEDGER_OUTSTANDING] > 0;
-
         /* Without a backlog, completing newer jobs does not bring the outstanding ones any closer. */
         if (job == suspects->first && !suspects->has_queued_job)
             break;
-        if (job->state != LEDGER_COMPLETED || !is_unfinished || !is_waiting_for(step, job))
+        if (job->state != LEDGER_COMPLETED || !is_waiting_for(step, job))
             continue;
         if (get_real_time_since_delivery_us(cluster, job) >= window_us)
             continue;
 
-        if (found == NULL || job->queue == suspects->oldest->queue)
+        /* A finished queue matters only if its worker may have moved on to another. */
+        if (job->queue->totals.in_state[LEDGER_OUTSTANDING] == 0 && !has_started_new_job)
+            continue;
+        if (found == NULL || job->queue == suspects->first->queue)
             found = job->queue;
     }
     return found;
@@ -133,24 +131,49 @@ static const char *describe_client(const struct client *client)
     return client->label != NULL ? client->label : client->address;
 }
 
-static void print_progress(const struct ledger_queue *queue, int64_t window_us,
-                           const struct ledger_job *oldest, struct buffer *out)
+static void print_progress(const struct ledger_queue *queue, int64_t window_us, struct buffer *out)
 {
-    const int64_t second_us = 1000000;
+    int64_t window_s = (window_us + 999999) / 1000000;
 
     buffer_printf(out, "queue %.*s has made progress in the last %" PRId64 " s",
-                  BYTES_ARG(buffer_bytes(&queue->name)), (window_us + second_us - 1) / second_us);
+                  BYTES_ARG(buffer_bytes(&queue->name)), window_s);
     buffer_printf(out, " (%" PRIu64 " of %" PRIu64 " jobs completed); ",
                   queue->totals.in_state[LEDGER_COMPLETED], ledger_count_added(&queue->totals));
+    buffer_add_text(out, RAISE_TIMEOUT ", unless a handler keeps adding jobs");
+}
 
-    /* Give no cause, because the job may be stuck, or merely delayed or of low priority. */
-    if (oldest->queue != queue) {
-        buffer_add_text(out, "the oldest outstanding job is ");
-        drain_print_job(oldest, out);
-        buffer_add_text(out, "; ");
+static bool contains_queue(const struct ledger_queue *const *queues, int count,
+                           const struct ledger_queue *queue)
+{
+    for (int i = 0; i < count; i++) {
+        if (queues[i] == queue)
+            return true;
     }
-    buffer_add_text(
-        out, "if the workers need more time and no handler keeps adding jobs, raise the timeout of `drain`");
+    return false;
+}
+
+/* Names the oldest outstanding job of each queue other than `explained`, so that one queue cannot hide
+ * another. Gives no cause, because such a job may be stuck, or merely delayed or of low priority. */
+static void print_other_queues(const struct mockd *cluster, const struct mockd_step *step,
+                               const struct ledger_queue *explained, struct buffer *out)
+{
+    const struct ledger_queue *listed[OTHER_QUEUES_MAX];
+    int count = 0;
+
+    LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
+        if (job->state != LEDGER_OUTSTANDING || !is_waiting_for(step, job))
+            continue;
+        if (job->queue == explained || contains_queue(listed, count, job->queue))
+            continue;
+        if (count == OTHER_QUEUES_MAX) {
+            buffer_add_text(out, ", ...");
+            break;
+        }
+
+        buffer_add_text(out, count == 0 ? "; also outstanding: " : ", ");
+        drain_print_job(job, out);
+        listed[count++] = job->queue;
+    }
 }
 
 static void print_missing_ack(const struct mockd *cluster, const struct ledger_job *job, struct buffer *out)
@@ -158,26 +181,16 @@ static void print_missing_ack(const struct mockd *cluster, const struct ledger_j
     const struct job *replica = find_replica(cluster, job);
     const struct client *worker = replica != NULL ? auto_clock_find_worker(replica) : NULL;
 
-    if (worker != NULL)
-        buffer_add_text(out, describe_client(worker));
-    else if (replica != NULL)
-        buffer_add_text(out, "a client that has disconnected");
-    else
-        buffer_add_text(out, "a client"); /* only the replica knows which */
-
+    buffer_add_text(out, worker != NULL ? describe_client(worker) : "a client");
     buffer_add_text(out, " has not acknowledged ");
     drain_print_job(job, out);
 }
 
-static void print_attempts(const struct suspects *suspects, struct buffer *out)
+static void print_attempts(const struct ledger_job *job, struct buffer *out)
 {
-    const struct ledger_job *job = suspects->retried;
-
     drain_print_job(job, out);
-    buffer_printf(out, " has had %" PRIu64 " attempts", job->deliveries);
-    if (suspects->deliveries > job->deliveries)
-        buffer_printf(out, " (and the other jobs %" PRIu64 ")", suspects->deliveries - job->deliveries);
-    buffer_add_text(out, " without being acknowledged");
+    buffer_printf(out, " has had %" PRIu64 " attempts without being acknowledged", job->deliveries);
+    buffer_add_text(out, "; check that its handler succeeds and acknowledges this ID");
 }
 
 /* Says how to fit more attempts at the job into the step's timeout. */
@@ -256,7 +269,8 @@ static void print_held_job(const struct mockd *cluster, const struct ledger_job 
 }
 
 /* Explains that a job in progress, in a queue that the step does not wait for, prevents a skip. */
-static void print_other_queue(const struct mockd *cluster, const struct skip_limit *limit, struct buffer *out)
+static void print_unrelated_job(const struct mockd *cluster, const struct skip_limit *limit,
+                                struct buffer *out)
 {
     buffer_add_text(out, "the clock cannot skip ahead, because ");
     print_missing_ack(cluster, limit->job, out);
@@ -267,10 +281,14 @@ static void print_other_queue(const struct mockd *cluster, const struct skip_lim
         buffer_add_text(out, "; " AVOID_OTHER_QUEUE);
 }
 
-/* ---- Choosing the obstacle ---- */
+/* ---- Choosing the obstacle ----
+ *
+ * Each of these functions returns the queue that its explanation is about, or NULL if it has appended
+ * nothing. */
 
-/* Explains an ACKJOB or GETJOB that a job was waiting for and that failed. Returns false if there is none. */
-static bool explain_failed_request(const struct log *log, const struct suspects *suspects, struct buffer *out)
+/* Explains an ACKJOB or GETJOB that a job was waiting for and that failed. */
+static const struct ledger_queue *explain_failed_request(const struct log *log,
+                                                         const struct suspects *suspects, struct buffer *out)
 {
     const struct ledger_job *attempted = suspects->retried != NULL ? suspects->retried : suspects->held;
     const struct ledger_job *job = attempted != NULL ? attempted : suspects->first;
@@ -282,53 +300,61 @@ static bool explain_failed_request(const struct log *log, const struct suspects 
         request = why_find_rejected_getjob(log, job);
     }
     if (request == NULL)
-        return false;
+        return NULL;
 
     drain_print_job(job, out);
     buffer_add_text(out, ": ");
     why_print_failed_request(log, request, out);
-    return true;
+    return job->queue;
 }
 
-/* Explains an obstacle that only a virtual clock has. Returns false if there is none. */
-static bool explain_clock(const struct mockd *cluster, const struct mockd_step *step,
-                          const struct suspects *suspects, struct buffer *out)
+/* Explains an obstacle that only a virtual clock has. */
+static const struct ledger_queue *explain_clock(const struct mockd *cluster, const struct mockd_step *step,
+                                                const struct suspects *suspects, struct buffer *out)
 {
+    const struct ledger_job *held = suspects->held;
+    const struct ledger_job *unrequested = step->needs_program ? suspects->unrequested : NULL;
     struct skip_limit limit = {0};
 
     if (cluster->auto_clock != NULL && !step->needs_program)
         limit = auto_clock_get_limit(cluster->auto_clock);
 
-    bool is_other_queue = limit.job != NULL && !is_waiting_for(step, limit.job);
-
-    /* If the first job is the one that is queued or expiring, its diagnosis says why. */
+    /* If the first job is the one that is expiring, its diagnosis says why. */
     bool is_expiring = limit.obstacle == OBSTACLE_EXPIRING_JOB && limit.job != suspects->first;
-    bool is_unrequested =
-        step->needs_program && suspects->unrequested != NULL && suspects->unrequested != suspects->first;
 
     if (suspects->retried != NULL) {
-        print_attempts(suspects, out);
+        print_attempts(suspects->retried, out);
         buffer_add_text(out, "; ");
         if (limit.obstacle != OBSTACLE_WORKING && !is_expiring) {
             suggest_more_attempts(cluster, suspects->retried, out);
-            return true;
+            return suspects->retried->queue;
         }
     }
 
-    /* The step's own job comes before that of another queue, whose worker may merely be busy. */
-    if (limit.obstacle == OBSTACLE_WORKING)
+    if (limit.obstacle == OBSTACLE_WORKING) {
         print_working(step, &limit, out);
-    else if (is_expiring)
+        return limit.job->queue;
+    }
+    if (is_expiring) {
         print_expiring_job(limit.job, out);
-    else if (suspects->held != NULL)
-        print_held_job(cluster, suspects->held, limit.obstacle, out);
-    else if (is_other_queue)
-        print_other_queue(cluster, &limit, out);
-    else if (is_unrequested)
-        print_unrequested_job(suspects->unrequested, out);
-    else
-        return false;
-    return true;
+        return limit.job->queue;
+    }
+
+    /* A queue without a worker prevents the skip that would redeliver the held job of another queue. */
+    if (held != NULL && (unrequested == NULL || unrequested->queue == held->queue)) {
+        print_held_job(cluster, held, limit.obstacle, out);
+        return held->queue;
+    }
+    if (limit.job != NULL && !is_waiting_for(step, limit.job)) {
+        print_unrelated_job(cluster, &limit, out);
+        return limit.job->queue;
+    }
+
+    /* If the first job is the one without a worker, its diagnosis also lists the queues that have one. */
+    if (unrequested == NULL || (unrequested == suspects->first && held == NULL))
+        return NULL;
+    print_unrequested_job(unrequested, out);
+    return unrequested->queue;
 }
 
 bool drain_explain_obstacle(const struct mockd *cluster, const struct mockd_step *step, struct buffer *out)
@@ -340,17 +366,17 @@ bool drain_explain_obstacle(const struct mockd *cluster, const struct mockd_step
     if (suspects.first == NULL || step->needs_cluster_time)
         return false;
 
-    const struct ledger_queue *progressing = find_progressing_queue(cluster, step, &suspects, window_us);
+    const struct ledger_queue *explained = find_progressing_queue(cluster, step, &suspects, window_us);
 
-    if (progressing != NULL) {
-        print_progress(progressing, window_us, suspects.oldest, out);
-        return true;
-    }
-
-    if (explain_failed_request(&cluster->log, &suspects, out))
-        return true;
-
-    if (clock_is_real(cluster->clock))
+    if (explained != NULL)
+        print_progress(explained, window_us, out);
+    else
+        explained = explain_failed_request(&cluster->log, &suspects, out);
+    if (explained == NULL && !clock_is_real(cluster->clock))
+        explained = explain_clock(cluster, step, &suspects, out);
+    if (explained == NULL)
         return false;
-    return explain_clock(cluster, step, &suspects, out);
+
+    print_other_queues(cluster, step, explained, out);
+    return true;
 }

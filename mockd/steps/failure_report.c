@@ -13,6 +13,7 @@
 
 enum {
     DIAGNOSES_MAX = 4,      /* of each kind */
+    QUEUES_MAX = 4,         /* further diagnoses of each kind, each for a queue that has none yet */
     TRANSCRIPT_LINES = 200, /* at each end of a long transcript */
     EVENTS_MAX = 20,
 
@@ -24,22 +25,48 @@ enum {
 
 /* ---- Diagnoses ---- */
 
-/* Appends the first DIAGNOSES_MAX of the lines that have the given KIND (see why_explain). Returns the number
- * of such lines, including those omitted. */
+static bool contains(const struct bytes *names, size_t count, struct bytes name)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (bytes_equal(names[i], name))
+            return true;
+    }
+    return false;
+}
+
+/* Returns the words that name the queue in a line of why_explain, or an empty string if there are none. */
+static struct bytes get_queue(struct bytes line)
+{
+    struct bytes subject = bytes_next_unquoted_token(&line, ':');
+
+    bytes_next_token(&subject, ' '); /* skip the kind */
+    bytes_next_token(&subject, ' '); /* and the ID */
+    return subject;
+}
+
+/* Appends the first DIAGNOSES_MAX of the lines that have the given KIND (see why_explain), and then the first
+ * of each further queue, which a backlog would otherwise hide. Returns the number of lines omitted. */
 static uint64_t append_first_diagnoses(struct bytes lines, const char *kind, struct buffer *out)
 {
-    uint64_t count = 0;
+    struct bytes shown_queues[DIAGNOSES_MAX + QUEUES_MAX];
+    size_t shown = 0;
+    uint64_t omitted = 0;
 
     while (lines.size > 0) {
         struct bytes line = bytes_next_token(&lines, '\n');
+        struct bytes queue = get_queue(line);
+        bool has_room = shown < ARRAY_LEN(shown_queues);
 
         if (!bytes_has_prefix(line, kind))
             continue;
-        if (count < DIAGNOSES_MAX)
+        if (shown < DIAGNOSES_MAX || (has_room && !contains(shown_queues, shown, queue))) {
             buffer_printf(out, "%.*s\n", BYTES_ARG(line));
-        count++;
+            shown_queues[shown++] = queue;
+        } else {
+            omitted++;
+        }
     }
-    return count;
+    return omitted;
 }
 
 static void append_diagnoses(const struct mockd *cluster, struct buffer *out)
@@ -55,8 +82,7 @@ static void append_diagnoses(const struct mockd *cluster, struct buffer *out)
     why_explain_client_problems(cluster, &lines);
 
     for (size_t i = 0; i < ARRAY_LEN(groups); i++) {
-        uint64_t count = append_first_diagnoses(buffer_bytes(&lines), groups[i].kind, out);
-        uint64_t omitted = count > DIAGNOSES_MAX ? count - DIAGNOSES_MAX : 0;
+        uint64_t omitted = append_first_diagnoses(buffer_bytes(&lines), groups[i].kind, out);
 
         if (omitted > 0)
             buffer_printf(out, "... %" PRIu64 " more %s%s omitted\n", omitted, groups[i].noun,

@@ -84,6 +84,18 @@ TEST(lost_jobs_come_first_and_omissions_are_counted, struct fixture *f)
     assert_not_contains(report, "not replayable");
 }
 
+TEST(backlog_does_not_hide_other_queues, struct fixture *f)
+{
+    run_steps(f, "produce A queue=app:1 count=10\nwait 1s\nproduce A queue=app:2 count=3\nwait 1s\n"
+                 "produce A queue=a\nproduce A queue=b\nproduce A queue=c\nproduce A queue=d\nwait 1s");
+
+    const char *report = get_report(f);
+
+    assert_int_equal(count_occurrences(report, "in queue \"app:1\""), 4);
+    assert_int_equal(count_occurrences(report, "in queue \"app:2\""), 1);
+    assert_contains(report, "... 9 more leftover");
+}
+
 TEST(lost_jobs_are_counted_after_log_is_truncated, struct fixture *f)
 {
     f->cluster->log.half_size_max = 1000;
