@@ -19,7 +19,7 @@ bool drain_has_waiting_worker(const struct mockd *cluster, struct bytes queue);
 void drain_print_job(const struct ledger_job *job, struct buffer *out);
 
 /* Appends what has kept a live program from finishing the step's outstanding jobs, followed by a remedy and
- * by the oldest job of each other queue. Returns false and appends nothing if no obstacle is evident, in
+ * by the oldest job in a few other queues. Returns false and appends nothing if no obstacle is evident, in
  * which case a job's diagnosis says more. */
 bool drain_explain_obstacle(const struct mockd *cluster, const struct mockd_step *step, struct buffer *out);
 
