@@ -65,11 +65,18 @@ static const char *const disruptions[] = {
     "after 1us stop %A for %t\nwait 1us",
     "after 1us freeze %A for %t\nwait 1us",
     "after 1us leave %A\nwait 1us",
+    "heal",
 };
 
 static const char *const link_faults[] = {
     "partition %A | %a",  "link %A<->* loss=100%",       "link *->* delay=1ms..%t loss=%n0%", "hold %A->%a",
-    "drop *->* YOURJOBS", "drop *->* SETACK,DELJOB x%n", "drop *->* REPLJOB,GOTJOB x%n",      "heal",
+    "drop *->* YOURJOBS", "drop *->* SETACK,DELJOB x%n", "drop *->* REPLJOB,GOTJOB x%n",
+};
+
+/* Endings that leave a message buffered behind a `drop`, which it can use up when the cluster is freed. */
+static const char *const faulty_endings[] = {
+    "drop *->* REPLJOB\nhold *->*\nproduce %A queue=mail replicate=2\nwait %t",
+    "drop *->* REPLJOB\npartition %A | %a\nproduce %A queue=mail replicate=2\nwait %t",
 };
 
 /* A name is inserted after the first word of these steps, so that they can be canceled. */
@@ -152,12 +159,24 @@ static void emit_template(struct lossy_scenario *scenario, const char *template)
     buffer_add_char(scenario->out, '\n');
 }
 
-static void emit_activity(struct lossy_scenario *scenario, const char *template)
+static void expand_with_name(struct lossy_scenario *scenario, const char *template)
 {
     int name_offset = (int)strcspn(template, " ");
 
     buffer_printf(scenario->out, "%.*s a%u =", name_offset, template, ++scenario->activity_count);
-    emit_template(scenario, template + name_offset);
+    expand_template(scenario, template + name_offset);
+}
+
+static void emit_link_fault(struct lossy_scenario *scenario)
+{
+    const char *template = CHOOSE_FROM(scenario, link_faults);
+
+    /* Only some faults are named, because the others are freed as soon as they end. */
+    if (choose_percent(scenario->choices, 50))
+        expand_with_name(scenario, template);
+    else
+        expand_template(scenario, template);
+    emit_template(scenario, choose_percent(scenario->choices, 30) ? " for %t" : "");
 }
 
 static void emit_close(struct lossy_scenario *scenario, unsigned conn)
@@ -180,13 +199,14 @@ static void emit_random_step(struct lossy_scenario *scenario)
     } else if (action < 12) {
         emit_template(scenario, CHOOSE_FROM(scenario, disruptions));
     } else if (action < 15) {
-        emit_activity(scenario, CHOOSE_FROM(scenario, activities));
+        expand_with_name(scenario, CHOOSE_FROM(scenario, activities));
+        buffer_add_char(scenario->out, '\n');
     } else if (action < 17) {
         emit_close(scenario, choose(choices, scenario->nodes * CONNS_PER_NODE));
     } else if (action < 18 && scenario->activity_count > 0) {
         buffer_printf(scenario->out, "cancel a%u\n", 1 + choose(choices, scenario->activity_count));
     } else if (scenario->nodes > 1) {
-        emit_template(scenario, CHOOSE_FROM(scenario, link_faults));
+        emit_link_fault(scenario);
     }
 }
 
@@ -222,4 +242,6 @@ void generate_lossy_scenario(struct choices *choices, struct buffer *out)
     /* A failed test asks `why` about a cluster that has not recovered, so some scenarios end here. */
     if (choose_percent(choices, 70))
         emit_recovery(&scenario);
+    else if (scenario.nodes > 1 && choose_percent(choices, 50))
+        emit_template(&scenario, CHOOSE_FROM(&scenario, faulty_endings));
 }
