@@ -18,29 +18,22 @@ static bool is_candidate(const struct disq *client, const struct disq_node *node
 {
     if (node->tried_round == client->discovery.round || is_leaving(client, node))
         return false;
-    if (!node->is_listed && node->configured_address[0] == '\0')
-        return false;
 
-    /* The first round skips unhealthy nodes. The health of a node without an ID is not known yet. */
-    if (client->discovery.rounds > 0 || node->id[0] == '\0')
-        return true;
-    return node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY;
+    /* Health only determines the order, because a node may have recovered since the last HELLO. */
+    return node->is_listed || node->configured_address[0] != '\0';
 }
 
-/* Returns a random candidate among those with the best priority, or NULL if none is left. Sets *candidates to
- * the number of nodes that remain to be tried in this round. */
-static struct disq_node *pick_node(const struct disq *client, size_t *candidates)
+/* Returns a random candidate among those with the best priority, or NULL if none is left. */
+static struct disq_node *pick_node(const struct disq *client)
 {
     int best_priority = INT_MAX;
     size_t best_count = 0;
     size_t to_skip;
 
-    *candidates = 0;
     for (const struct disq_node *node = client->nodes; node != NULL; node = node->next) {
         if (!is_candidate(client, node))
             continue;
 
-        (*candidates)++;
         if (node->priority < best_priority) {
             best_priority = node->priority;
             best_count = 1;
@@ -48,7 +41,7 @@ static struct disq_node *pick_node(const struct disq *client, size_t *candidates
             best_count++;
         }
     }
-    if (*candidates == 0)
+    if (best_count == 0)
         return NULL;
 
     /* `choice` is drawn at random at the start of each round. */
@@ -108,12 +101,6 @@ static int end_discovery_round(struct disq *client)
 
     discovery->rounds++;
 
-    /* The first round skips unhealthy nodes. If that left none to try, go on to them without a delay. */
-    if (was_empty && discovery->rounds == 1) {
-        start_discovery_round(client);
-        return 0;
-    }
-
     /* Another round cannot help if there is no node to try or authentication failed. */
     if (was_empty || discovery->failure == DISQ_NOAUTH)
         return discovery->failure;
@@ -124,8 +111,28 @@ static int end_discovery_round(struct disq *client)
     return 0;
 }
 
-/* Returns the deadline for connecting to one of the `candidates` that remain in this round. */
-static int64_t get_attempt_deadline(const struct disq *client, size_t candidates)
+/* Returns the number of equal shares into which the remaining time is divided. Until it is their turn, the
+ * unhealthy candidates take one share together, so that they leave enough time for a slow, healthy node. */
+static int64_t count_timeout_shares(const struct disq *client)
+{
+    int64_t healthy = 0;
+    int64_t unhealthy = 0;
+
+    for (const struct disq_node *node = client->nodes; node != NULL; node = node->next) {
+        if (!is_candidate(client, node))
+            continue;
+
+        if (node->priority < DISQ_PRIORITY_UNHEALTHY)
+            healthy++;
+        else
+            unhealthy++;
+    }
+    assert(healthy + unhealthy > 0);
+    return healthy > 0 ? healthy + disq_min(unhealthy, 1) : unhealthy;
+}
+
+/* Returns the deadline for connecting to the next candidate, which must not be marked as tried yet. */
+static int64_t get_attempt_deadline(const struct disq *client)
 {
     enum { UNLIMITED_SEARCH_ATTEMPT_MS = 5000 };
     int64_t deadline_us = client->discovery.deadline_us;
@@ -133,25 +140,26 @@ static int64_t get_attempt_deadline(const struct disq *client, size_t candidates
     /* Even a search without a timeout must move on from an unresponsive node. */
     if (deadline_us == DISQ_NEVER)
         return disq_deadline_from_ms(client, UNLIMITED_SEARCH_ATTEMPT_MS);
-    return client->now_us + (deadline_us - client->now_us) / (int64_t)candidates;
+    return client->now_us + (deadline_us - client->now_us) / count_timeout_shares(client);
 }
 
 /* Starts connecting to the next candidate node. Returns 0, or an error if discovery should stop. */
 static int try_next_node(struct disq *client)
 {
     struct disq_discovery *discovery = &client->discovery;
-    size_t candidates;
-    struct disq_node *node = pick_node(client, &candidates);
+    struct disq_node *node = pick_node(client);
+    int64_t deadline_us;
     int rc = 0;
 
     if (node == NULL)
         return end_discovery_round(client);
+    deadline_us = get_attempt_deadline(client);
     node->tried_round = discovery->round;
     discovery->tried++;
 
     /* Reuse a connection that is ready or still in its handshake. The check drops one that is dead. */
     if (!disq_conns_check_ready(client, node) && node->conn == NULL)
-        rc = disq_conns_connect(client, node, get_attempt_deadline(client, candidates));
+        rc = disq_conns_connect(client, node, deadline_us);
 
     if (rc == 0)
         discovery->node = node;
