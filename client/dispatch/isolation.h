@@ -5,8 +5,8 @@
 /* Detects a node that is partitioned from the cluster. Such a node still reports itself as healthy, but
  * rejects ADDJOB with -NOREPL and receives no new jobs. After a -NOREPL or a long run of empty GETJOB
  * replies, the client delays its next request to the node and sends HELLO to a peer. If the peer reports the
- * node as failed, disq_pool_update switches away from it. Marking a node as failed requires a majority
- * (§7.6), so the client never moves to the minority side of a partition. */
+ * node as failed or does not list it, disq_pool_update switches away from it. Marking a node as failed
+ * requires a majority (§7.6), so the client never moves to the minority side of a partition. */
 
 #include "client/state/client.h"
 
