@@ -263,7 +263,7 @@ TEST(header_version_matches_library)
 
 /* ---- Errors ---- */
 
-enum { LAST_ERROR = DISQ_UNRESOLVED };
+enum { LAST_ERROR = DISQ_NO_DESCRIPTORS };
 
 TEST(error_names_are_unique)
 {
@@ -283,9 +283,9 @@ TEST(error_names_are_unique)
 /* An error is retriable only if the call had no effect and the cause may be temporary. */
 TEST(only_transient_errors_are_retriable)
 {
-    static const int retriable[] = {DISQ_AGAIN,   DISQ_REFUSED,      DISQ_NO_MEMORY, DISQ_CANNOT_CONNECT,
-                                    DISQ_PAUSED,  DISQ_MAXLEN,       DISQ_LEAVING,   DISQ_SERVER_OOM,
-                                    DISQ_LOADING, DISQ_BACKLOG_FULL, DISQ_UNRESOLVED};
+    static const int retriable[] = {DISQ_AGAIN,   DISQ_REFUSED,      DISQ_NO_MEMORY,  DISQ_CANNOT_CONNECT,
+                                    DISQ_PAUSED,  DISQ_MAXLEN,       DISQ_LEAVING,    DISQ_SERVER_OOM,
+                                    DISQ_LOADING, DISQ_BACKLOG_FULL, DISQ_UNRESOLVED, DISQ_NO_DESCRIPTORS};
     int count = 0;
 
     FOR_EACH_ROW (i, retriable)
