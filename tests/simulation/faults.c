@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/simulation/faults.h"
+#include "tests/simulation/network.h"
 
 /* The period during which a fault is active. */
 struct episode {
     int64_t start_ms;
-    int64_t duration_ms;
+    int64_t duration_ms; /* 0 if the step is never undone */
 };
 
 __attribute__((format(printf, 3, 4))) static void
@@ -18,7 +19,8 @@ schedule_step(struct simulation *sim, struct episode episode, const char *format
     va_start(args, format);
     buffer_vprintf(&step, format, args);
     va_end(args);
-    buffer_printf(&step, " for %" PRId64 "ms", episode.duration_ms);
+    if (episode.duration_ms > 0)
+        buffer_printf(&step, " for %" PRId64 "ms", episode.duration_ms);
 
     if (mockd_step(sim->lab->cluster, step.data, NULL) != 0)
         sim_fail(sim, "the cluster rejected the step \"%s\"", step.data);
@@ -126,4 +128,39 @@ void faults_schedule(struct simulation *sim)
             schedule_any_fault(sim, episode, failing_node);
     }
     sim->faults_end_at_us = end_ms * MILLISECOND_US;
+}
+
+static enum host_state pick_next_state(struct simulation *sim, enum host_state state)
+{
+    if (state != HOST_UP)
+        return HOST_UP;
+    return sim_chance(sim, 60) ? HOST_DOWN : HOST_SILENT;
+}
+
+void faults_change_host(struct simulation *sim)
+{
+    /* Indexed by the old and the new state. */
+    static const char *const steps[][HOST_SILENT + 1] = {
+        [HOST_UP][HOST_DOWN] = "crash",
+        [HOST_UP][HOST_SILENT] = "freeze",
+        [HOST_DOWN][HOST_UP] = "restart",
+        [HOST_SILENT][HOST_UP] = "thaw",
+    };
+    int host = (int)sim_between(sim, 0, sim->node_count + sim->proxy_count - 1);
+
+    sim->faults_end_at_us = sim_now_us(sim);
+    if (host < sim->node_count) {
+        /* The delay lets the change interrupt a blocking call. */
+        struct episode episode = {.start_ms = sim_between(sim, 1, 1000)};
+        enum host_state old_state = sim->node_states[host];
+
+        sim->node_states[host] = pick_next_state(sim, old_state);
+        schedule_step(sim, episode, "%s %s", steps[old_state][sim->node_states[host]],
+                      mockd_node_name(sim->lab->cluster, host));
+        sim->faults_end_at_us += episode.start_ms * MILLISECOND_US;
+    } else {
+        int proxy = host - sim->node_count;
+
+        network_set_proxy_state(sim->network, proxy, pick_next_state(sim, sim->proxy_states[proxy]));
+    }
 }

@@ -10,4 +10,8 @@
  * replicas, so a lost job is always the client's fault. */
 void faults_schedule(struct simulation *sim);
 
+/* Makes a random node or proxy fail, or recover if it has already failed. The change takes effect by
+ * sim->faults_end_at_us, and lasts until another call picks the same host. */
+void faults_change_host(struct simulation *sim);
+
 #endif

@@ -10,6 +10,9 @@
 
 #include "tests/simulation/simulation.h"
 
+/* The address of each proxy, by index. A proxy forwards each connection to a random node that is up. */
+#define PROXY_ADDRESS_FORMAT "proxy%d"
+
 typedef void request_observer_fn(void *ctx, const struct bytes *argv, size_t argc);
 
 struct network *network_new(struct simulation *sim);
@@ -24,6 +27,9 @@ void network_set_latency(struct network *network, int64_t latency_us);
 
 /* Limits the rate at which each connection receives data. */
 void network_set_bandwidth(struct network *network, int64_t bytes_per_s);
+
+/* Changes the state of a proxy. The connections that a failure breaks stay broken when the proxy recovers. */
+void network_set_proxy_state(struct network *network, int proxy, enum host_state state);
 
 /* Calls `observer` for each request that the client has written completely. */
 void network_observe_requests(struct network *network, request_observer_fn *observer, void *ctx);

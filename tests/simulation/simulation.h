@@ -10,6 +10,9 @@
  * 3. A workload uses the client through its public API and checks the promises of disq.h (workloads.h).
  * 4. The jobs that remain in the cluster are compared with what the application was told (tracker.h).
  *
+ * In liveness mode, faults overlap and need not end, so jobs can be lost. A separate workload injects those
+ * faults and checks only that the client recovers.
+ *
  * The first broken promise ends the process with a message that names the seed. */
 
 #include "mockd/base/bytes.h"
@@ -27,7 +30,7 @@
 /* Disque checks for expired GETJOB timeouts only this often. */
 #define SERVER_TICK_US (100 * MILLISECOND_US)
 
-/* Situations in which a check has something to verify. A range of seeds must reach every one of them. */
+/* Situations in which a check has something to verify. A range of seeds must reach all those of its mode. */
 enum coverage {
     COVERED_CALL,
     COVERED_TIMEOUT,
@@ -46,7 +49,21 @@ enum coverage {
     COVERED_HEARTBEAT_BETWEEN_JOBS,
     COVERED_REQUEUE_ON_STOP,
     COVERED_SLOW_DOWNLOAD,
+
+    FIRST_LIVENESS_COVERAGE,
+    COVERED_DIRECT_RECOVERY = FIRST_LIVENESS_COVERAGE,
+    COVERED_PROXY_RECOVERY,
+    COVERED_SWITCH_TO_ORIGIN,
     COVERAGE_COUNT,
+};
+
+enum { SIM_NODES_MAX = 4, PROXIES_MAX = 2 };
+
+/* How a node or a proxy appears to the client. */
+enum host_state {
+    HOST_UP,
+    HOST_DOWN,   /* refuses new connections and resets existing ones */
+    HOST_SILENT, /* never replies */
 };
 
 enum fault_mode {
@@ -63,11 +80,17 @@ struct simulation {
     int node_count;
 
     enum fault_mode fault_mode;
-    int64_t faults_end_at_us;
+    int64_t faults_end_at_us; /* in liveness mode, the time of the latest change */
+
+    /* Only liveness mode changes these. */
+    enum host_state node_states[SIM_NODES_MAX];
+    enum host_state proxy_states[PROXIES_MAX];
+    int proxy_count;
+    enum host_state direct_route; /* how a firewall makes the nodes' own addresses appear */
 
     struct network *network;
     struct tracker *tracker;
-    struct disq_options options; /* options of the client under test, with every timeout set */
+    struct disq_options options; /* options of the client under test */
     int64_t stalled_us;          /* total time for which the client's process was kept from running */
 };
 
