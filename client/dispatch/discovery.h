@@ -4,7 +4,7 @@
 
 /* Home node discovery. Each round tries every node once, until one replies to HELLO. Nodes are tried in order
  * of HELLO priority, lowest first, and ties are broken at random. Rounds are separated by a backoff. The time
- * until the deadline is divided among the nodes, so that an unresponsive node cannot use it all. */
+ * until the deadline is divided among the nodes, so that each is tried even if others hang. */
 
 #include "client/state/client.h"
 
