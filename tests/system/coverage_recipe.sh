@@ -1,24 +1,29 @@
 #!/bin/sh
-# Checks that the coverage job in docs/ci.md reports a source file as uncovered if no test links it, that it counts
-# correctly when several threads run the same code, and that it ignores a dependency from FetchContent.
+# Runs docs/ci/coverage.sh on a small project, and checks the reports of both lcov and gcovr.
 set -eu
-command -v lcov >/dev/null || { echo "skipped: lcov is not installed"; exit 77; }
-recipe=$(sed -nE 's/^    - ((cmake -S|cmake --build|ctest|lcov|genhtml) .*)/\1/p' docs/ci.md)
+for tool in lcov gcovr; do
+    command -v $tool >/dev/null || { echo "skipped: $tool is not installed"; exit 77; }
+done
+script=$PWD/docs/ci/coverage.sh
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-cd "$dir"
 
-mkdir dependency
+# Only the project's own tests directory may be excluded, not the one in its path.
+mkdir -p "$dir/tests/my shop"
+ln -s "tests/my shop" "$dir/link"
+cd "$dir/link"
+
+mkdir dependency tests
 echo 'int send_order(void) { return 0; }' >dependency/orders.c
 echo 'add_library(orders orders.c)' >dependency/CMakeLists.txt
 tar -cf dependency.tar dependency
 
-echo 'int send_order(void); int sell(void) { return send_order(); }' >sell.c
-echo 'int refund(void) { return 1; }' >refund.c
-cat >test.c <<'END'
+echo 'int send_order(void); int sell(int count) { return count > 0 ? send_order() : -1; }' >sell.c
+echo 'int send_order(void); int refund(int count) { return count > 0 ? send_order() : -1; }' >refund.c
+cat >tests/test.c <<'END'
 #include <pthread.h>
-int sell(void);
-static void *run(void *arg) { for (int i = 0; i < 1000000; i++) sell(); return arg; }
+int sell(int count);
+static void *run(void *arg) { for (int i = 0; i < 1000000; i++) sell(1); return arg; }
 int main(void) { pthread_t thread; pthread_create(&thread, 0, run, 0); run(0); return pthread_join(thread, 0); }
 END
 cat >CMakeLists.txt <<'END'
@@ -29,14 +34,39 @@ FetchContent_Declare(dependency URL ${PROJECT_SOURCE_DIR}/dependency.tar)
 FetchContent_MakeAvailable(dependency)
 add_library(shop sell.c refund.c)
 target_link_libraries(shop orders)
-add_executable(test_shop test.c)
+add_executable(test_shop tests/test.c)
 target_link_libraries(test_shop shop pthread)
 enable_testing()
 add_test(NAME shop COMMAND test_shop)
 END
 
+# Runs the script and checks that it reports $1 of $2 lines and $3 of $4 branches.
+check_coverage() {
+    "$script" >totals 2>log || { cat log; exit 1; }
+    cat log totals
+    grep -F "($1 of $2 lines)" log
+    grep -F "($3 of $4 branches)" log
+    grep -Ex "lines: [0-9]+\.[0-9]+% \($1 out of $2\)" totals
+    grep "lines-covered=\"$1\" lines-valid=\"$2\".* branches-covered=\"$3\" branches-valid=\"$4\"" build/coverage/coverage.xml
+
+    # The two threads lose no counts, and an earlier run adds none.
+    grep -x 'DA:1,2000000' build/coverage/coverage.info
+}
+
+export CC=gcc
 set -x
-CC=gcc sh -ec "$recipe"
-lcov --summary build/coverage.info 2>&1 | grep -F '(3 of 4 lines)'
-grep -x 'DA:1,2000000' build/coverage.info
-find coverage -name refund.c.gcov.html | grep .
+
+# refund.c counts although no test links it, whereas the test and the dependency do not.
+check_coverage 1 2 1 4
+check_coverage 1 2 1 4
+grep Branches build/coverage/html/index.html
+
+# A deleted source no longer counts, and the pattern for tests may match nothing.
+rm refund.c
+mv tests/test.c .
+sed -i 's| refund.c||; s|tests/||' CMakeLists.txt
+check_coverage 3 3 3 4
+
+echo 'add_test(NAME failing COMMAND false)' >>CMakeLists.txt
+if "$script"; then exit 1; fi
+grep '<failure' build/coverage/ctest.xml

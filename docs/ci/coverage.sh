@@ -1,0 +1,29 @@
+#!/bin/sh
+# Builds a CMake project with gcc, runs its tests, and reports line and branch coverage in build/coverage.
+# Run it from the project's root directory. Only the totals go to standard output.
+set -eu
+exec 3>&1 >&2
+cd -P . # lcov and gcovr must see the same paths as the compiler
+out=build/coverage
+
+# An earlier build would contribute its counters and the data of deleted sources.
+rm -rf "$out"
+
+# Without atomic updates, threads corrupt the counters. Without absolute paths, lcov fails to find CMake's own sources.
+flags='--coverage -fprofile-update=atomic -fprofile-abs-path'
+cmake -S . -B "$out" --no-warn-unused-cli -DCMAKE_C_FLAGS="$flags" -DCMAKE_CXX_FLAGS="$flags"
+cmake --build "$out"
+ctest --test-dir "$out" --no-tests=error --output-on-failure --output-junit ctest.xml
+
+# ignore_errors=unused lets lcov 2 accept a pattern that matches nothing.
+capture() {
+    lcov --capture --directory "$out" --base-directory . --no-external --exclude "$PWD/build/*" --exclude "$PWD/tests/*" \
+        --rc lcov_branch_coverage=1 --rc ignore_errors=unused "$@"
+}
+
+# Without the initial capture, lcov would omit the files that no test runs.
+capture --initial --output-file "$out/all.info"
+capture --output-file "$out/tested.info"
+lcov --rc lcov_branch_coverage=1 --add-tracefile "$out/all.info" --add-tracefile "$out/tested.info" --output-file "$out/coverage.info"
+genhtml --branch-coverage --output-directory "$out/html" "$out/coverage.info"
+gcovr --exclude build/ --exclude tests/ --cobertura "$out/coverage.xml" --print-summary "$out" >&3
