@@ -264,12 +264,21 @@ TEST(totals_count_runs_and_known_failures, struct fixture *f)
 
 /* ---- JUnit ---- */
 
-TEST(junit_has_testcase_per_fault_and_command, struct fixture *f)
+static void print_junit(struct fixture *f)
 {
     char *xml;
     size_t size;
     FILE *out = open_memstream(&xml, &size);
 
+    results_print_junit(&f->sweep, out);
+    fclose(out);
+    buffer_fini(&f->text);
+    buffer_add_text(&f->text, xml);
+    free(xml);
+}
+
+TEST(junit_has_testcase_per_fault_and_command, struct fixture *f)
+{
     add_trial(f, "closed", "A", 1, TRIAL_PASSED, "");
     add_trial(f, "closed", "A", 2, TRIAL_MISSED, "");
     add_trial(f, "closed", "B", 1, TRIAL_FAILED, "b1");
@@ -282,19 +291,42 @@ TEST(junit_has_testcase_per_fault_and_command, struct fixture *f)
     add_trial(f, "closed", "D", 3, TRIAL_MISSED, "");
     f->sweep.options.html = "page.html";
     f->sweep.start_us = real_now_us() - INT64_C(7200000000);
-    results_print_junit(&f->sweep, out);
-    fclose(out);
-    buffer_add_text(&f->text, xml);
-    free(xml);
+    print_junit(f);
 
     assert_output(f,
                   "<testsuite name=\"scn\" tests=\"5\" failures=\"2\" errors=\"0\" skipped=\"2\" time=\"72");
     assert_output(
-        f, "name=\"closed at A\" classname=\"scn sweep\" file=\"scn sweep\" time=\"2.000000\"></testcase>");
+        f,
+        "name=\"closed at A\" classname=\"test-4983b3d1\" file=\"scn sweep\" time=\"2.000000\"></testcase>");
     assert_output(f, "time=\"3.000000\"><failure message=\"b2; see page.html#closed-at-B-2\">");
     assert_output(f, "fault any on B after 1 : close");
     assert_output(f, "<skipped message=\"it is known\">");
     assert_output(f, "<skipped message=\"missed\">");
+}
+
+/* The hashes must not change, because CI systems use them to track a test case from run to run. */
+TEST(junit_classname_identifies_command, struct fixture *f)
+{
+    static struct {
+        char *argv[4];
+        const char *classname;
+    } commands[] = {
+        {{"test", "a", "b"}, "test-38a81d0c"},
+        {{"test", "a", "c"}, "test-5eaa9775"},
+        {{"test", "ab"}, "test-bb1b5418"},
+        {{"/opt/shop/test", "a", "b"}, "test-c7c682b8"},
+    };
+
+    buffer_add_text(&f->sweep.skips, "skipped test\n");
+    for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
+        char expected[64];
+
+        f->sweep.argv = commands[i].argv;
+        print_junit(f);
+        snprintf(expected, sizeof(expected), "classname=\"%s\" file=\"scn sweep\"", commands[i].classname);
+        assert_output(f, expected);
+    }
+    buffer_fini(&f->sweep.skips);
 }
 
 /* ---- HTML report ---- */

@@ -36,8 +36,8 @@ static void append_explanation(struct buffer *out, const char *element, struct b
     buffer_printf(out, "</%s>", element);
 }
 
-void junit_add_case(struct junit_cases *cases, struct bytes name, const char *file, int64_t real_us,
-                    enum outcome outcome, const char *explanation)
+void junit_add_case(struct junit_cases *cases, struct bytes name, const char *classname, const char *file,
+                    int64_t real_us, enum outcome outcome, const char *explanation)
 {
     struct buffer *text = &cases->text;
 
@@ -45,7 +45,7 @@ void junit_add_case(struct junit_cases *cases, struct bytes name, const char *fi
 
     buffer_add_text(text, "  <testcase");
     append_xml_attribute(text, "name", name);
-    append_xml_attribute(text, "classname", bytes_of(file));
+    append_xml_attribute(text, "classname", bytes_of(classname));
     append_xml_attribute(text, "file", bytes_of(file));
     buffer_printf(text, " time=\"%.6f\">", (double)real_us / 1e6);
 

@@ -19,8 +19,8 @@ struct junit_cases {
     size_t counts[RESULT_COUNT];
 };
 
-void junit_add_case(struct junit_cases *cases, struct bytes name, const char *file, int64_t real_us,
-                    enum outcome outcome, const char *explanation);
+void junit_add_case(struct junit_cases *cases, struct bytes name, const char *classname, const char *file,
+                    int64_t real_us, enum outcome outcome, const char *explanation);
 
 void junit_print(struct junit_cases *cases, int64_t real_us, FILE *out);
 
