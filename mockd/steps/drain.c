@@ -15,7 +15,7 @@
 
 #include <inttypes.h>
 
-enum { LISTED_JOBS_MAX = 3 }; /* maximum number of jobs listed in an error message */
+enum { LISTED_QUEUES_MAX = 4 }; /* maximum number of queues listed in an error message */
 
 struct drain_step {
     struct range expected_added; /* 0..UINT64_MAX without `added=` */
@@ -280,59 +280,81 @@ static void print_diagnosis(const struct mockd *cluster, const struct ledger_job
         diagnosis = bytes_next_token(&rest, '\n');
     }
     if (diagnosis.size > 0)
-        buffer_printf(out, "; first job:%.*s", BYTES_ARG(diagnosis));
+        buffer_printf(out, ":%.*s", BYTES_ARG(diagnosis));
 
     buffer_fini(&explanation);
 }
 
-/* Lists the first few jobs in a state, as in "D-1 in queue mail (expired)" or "D-2 in queue sms (on A)".
- * Returns the first, or NULL if there is none. */
-static const struct ledger_job *list_jobs(const struct mockd *cluster, const struct drain_step *drain,
-                                          enum ledger_state state, struct buffer *out)
+/* Describes the oldest job in a state, if any, as in "D-1 in queue mail (expired): DIAGNOSIS". */
+static void print_first_job(const struct mockd *cluster, const struct drain_step *drain,
+                            enum ledger_state state, struct buffer *out)
 {
-    const struct ledger_job *first = NULL;
-    int listed = 0;
-
     LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
         if (job->state != state || !drain_includes_queue(drain, buffer_bytes(&job->queue->name)))
             continue;
-        if (first == NULL)
-            first = job;
 
-        buffer_add_text(out, job == first ? ": " : ", ");
+        buffer_add_text(out, "; first job: ");
         drain_print_job(job, out);
         if (state == LEDGER_LOST)
             buffer_printf(out, " (%s)", ledger_get_loss_reason(job));
         else
             buffer_printf(out, " (on %s)", mockd_node_name(cluster, job->node));
-
-        listed++;
-        if (listed == LISTED_JOBS_MAX)
-            break;
+        print_diagnosis(cluster, job, out);
+        return;
     }
-    return first;
+}
+
+/* Counts the jobs in a state by queue, as in "(6 in queue mail, 2 in queue sms)", unless one has them all. */
+static void print_queue_counts(const struct ledger *ledger, const struct drain_step *drain,
+                               enum ledger_state state, struct buffer *out)
+{
+    struct buffer counts = {0};
+    int listed = 0;
+
+    LIST_FOR_EACH (const struct ledger_queue, queue, &ledger->queues, in_list) {
+        struct bytes name = buffer_bytes(&queue->name);
+        uint64_t count = queue->totals.in_state[state];
+
+        if (count == 0 || !drain_includes_queue(drain, name))
+            continue;
+        if (listed == LISTED_QUEUES_MAX) {
+            buffer_add_text(&counts, ", ...");
+            break;
+        }
+
+        buffer_printf(&counts, "%s%" PRIu64 " in queue %.*s", listed == 0 ? "" : ", ", count,
+                      BYTES_ARG(name));
+        listed++;
+    }
+
+    if (listed > 1)
+        buffer_printf(out, " (%s)", counts.data);
+    buffer_fini(&counts);
 }
 
 /* Sets the actual value to the number of jobs in a state, followed by the obstacle that keeps them there or,
- * failing that, by the first few jobs and a diagnosis. */
+ * failing that, by the number in each queue and the first job's diagnosis. */
 static void report_jobs(const struct mockd *cluster, const struct mockd_step *step, enum ledger_state state,
                         uint64_t count, struct step_outcome *outcome)
 {
     bool awaits_program = state == LEDGER_OUTSTANDING && step->has_live_clients;
-    const struct ledger_job *first = NULL;
     struct buffer obstacle = {0};
     struct buffer actual = {0};
+    bool has_obstacle = false;
+
+    if (awaits_program)
+        has_obstacle = drain_explain_obstacle(cluster, step, &obstacle);
 
     buffer_printf(&actual, "%" PRIu64 " %s", count, ledger_state_name(state));
-    if (awaits_program && drain_explain_obstacle(cluster, step, &obstacle))
+    if (has_obstacle)
         buffer_printf(&actual, ": %s", obstacle.data);
     else
-        first = list_jobs(cluster, step->data, state, &actual);
+        print_queue_counts(cluster->ledger, step->data, state, &actual);
 
     if (awaits_program)
         print_ongoing_faults(cluster, &actual);
-    if (first != NULL)
-        print_diagnosis(cluster, first, &actual);
+    if (!has_obstacle)
+        print_first_job(cluster, step->data, state, &actual);
     if (awaits_program)
         print_malformed_ack(&cluster->log, &actual);
 
