@@ -437,7 +437,7 @@ class Diagram {
         const y = top + IDLE_ROW / 2;
 
         return svg('g', {class: 'idle'}, svg('line', {x1: TIME_WIDTH, x2: this.width, y1: y, y2: y}),
-            svg('text', {x: 8, y: y + 4}, `${formatDuration(us)} later`));
+            svg('text', {x: 8, y: y + 4}, `${formatRoundedDuration(us)} later`));
     }
 
     /* Draws the label for an event and, for a client request or reply, the arrow between the client and its node. */

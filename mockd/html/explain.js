@@ -17,6 +17,13 @@ function formatDuration(us) {
     return parts.join(' ');
 }
 
+/* Formats a duration with one unit and three significant digits, for example "1.09 s", so that it fits in a diagram's time column. */
+function formatRoundedDuration(us) {
+    const [unit, size] = Object.entries({...MICROSECONDS, s: 1e6}).find(([, each]) => us >= each) ?? ['ms', 1e3];
+
+    return `${Number((us / size).toPrecision(3))} ${unit}`;
+}
+
 /* ---- Replies ---- */
 
 /* Parses the RESP reply that starts at text[at]. The event log writes each CRLF in a reply as a space. Returns
