@@ -6,6 +6,19 @@
 
 #include <assert.h>
 
+void disq_isolation_check_lone_node(struct disq *client, struct disq_node *node)
+{
+    if (!node->is_lone_unchecked || !client->expects_cluster)
+        return;
+
+    /* No other node can deliver this node's jobs, so a consumer stays until it has fetched them all. */
+    if (node->had_jobs)
+        return;
+
+    node->is_lone_unchecked = false;
+    disq_pool_mark_suspect(client, node);
+}
+
 /* Returns true if a HELLO reply from the node is outstanding. */
 static bool has_pending_hello(const struct disq_node *node)
 {
