@@ -10,6 +10,7 @@
 enum {
     CALLS_MAX = 4000,
     COMMAND_OVERHEAD_BYTES = 100, /* upper bound for the size of a command, apart from a job's body */
+    REPLY_BUFFER_MIN_BYTES = 4096,
     TOKEN_SIZE = 24,
 };
 
@@ -51,6 +52,7 @@ struct call_workload {
 
     size_t pending_bytes; /* documented memory usage of the pending calls */
     size_t peak_pending_bytes;
+    size_t reply_bytes; /* upper bound for the reply buffers that finished calls keep */
 };
 
 /* ---- Commands ---- */
@@ -95,6 +97,8 @@ static int finish_getjob(struct call *call)
     for (const struct disq_job *job = jobs; job != NULL; job = job->next) {
         struct job_record *record = tracker_check_delivery(workload->sim->tracker, job);
 
+        /* The connection's reply buffer grows by doubling, and a later call may take it over. */
+        workload->reply_bytes += 2 * job->body_size;
         if (workload->received_count < ARRAY_LEN(workload->received))
             workload->received[workload->received_count++] = record;
     }
@@ -132,9 +136,10 @@ static int finish_working(struct call *call)
     int64_t retry_s;
     int rc = disq_finish_number(call->workload->client, &retry_s);
 
-    /* A job that was delivered twice may have been acknowledged already. */
+    /* A job that was delivered twice may have been acknowledged already. A second ACKJOB then creates a
+     * dummy ACK, for which WORKING fails with -TOOLATE. */
     if (call->job->is_finished)
-        return rc == DISQ_NOJOB ? 0 : rc;
+        return rc == DISQ_NOJOB || rc == DISQ_TOOLATE ? 0 : rc;
 
     if (rc == 0 && retry_s != call->job->retry_s)
         sim_fail(call->workload->sim, "WORKING returned %" PRId64 " for job %zu, expected %" PRId64, retry_s,
@@ -160,6 +165,7 @@ static int finish_echo(struct call *call)
 
     if (rc != 0)
         return rc;
+    call->workload->reply_bytes += REPLY_BUFFER_MIN_BYTES;
 
     snprintf(token, sizeof(token), "%zu", call->number);
     if (reply->type != DISQ_REPLY_STRING || strcmp(reply->text, token) != 0)
@@ -402,7 +408,8 @@ static void free_client(struct call_workload *workload)
 {
     const int64_t own_bytes = 256 * 1024;        /* the client itself and its connections */
     const int64_t freed_job_bytes = 1024 * 1024; /* see disq_job_free */
-    int64_t allowed_bytes = own_bytes + freed_job_bytes + (int64_t)workload->peak_pending_bytes;
+    int64_t call_bytes = (int64_t)(workload->peak_pending_bytes + workload->reply_bytes);
+    int64_t allowed_bytes = own_bytes + freed_job_bytes + call_bytes;
     int64_t before_bytes = get_heap_bytes();
     int64_t used_bytes;
 
