@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <sys/un.h>
@@ -125,6 +126,22 @@ TEST_NO_FIXTURE(unix_path_resolves_to_itself)
 
     assert_int_equal(resolve("unix:/run/disque", found), 1);
     assert_string_equal(found[0], "unix:/run/disque");
+}
+
+/* Like glibc's with some NSS configurations, the getaddrinfo above fails without setting errno to EMFILE. */
+TEST_NO_FIXTURE(failed_lookup_reports_lack_of_descriptors)
+{
+    char found[MAX_ADDRESSES][DISQ_ADDRESS_SIZE];
+    struct rlimit saved;
+    int rc;
+
+    getrlimit(RLIMIT_NOFILE, &saved);
+    setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, saved.rlim_max});
+    rc = resolve("unknown:7711", found);
+    setrlimit(RLIMIT_NOFILE, &saved);
+
+    assert_int_equal(rc, DISQ_NO_DESCRIPTORS);
+    assert_int_equal(resolve("unknown:7711", found), DISQ_UNRESOLVED);
 }
 
 TEST_NO_FIXTURE(resolver_rejects_invalid_address)
