@@ -8,9 +8,9 @@ script=$PWD/docs/ci/coverage.sh
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 
-# Only the project's own tests directory may be excluded, not the one in its path.
-mkdir -p "$dir/tests/my shop"
-ln -s "tests/my shop" "$dir/link"
+# Only the project's own test directories may be excluded, not those in its path.
+mkdir -p "$dir/test/tests/my shop"
+ln -s "test/tests/my shop" "$dir/link"
 cd "$dir/link"
 
 mkdir dependency tests
@@ -29,6 +29,9 @@ END
 cat >CMakeLists.txt <<'END'
 cmake_minimum_required(VERSION 3.25)
 project(shop C)
+if(NOT CMAKE_BUILD_TYPE)
+    set(CMAKE_BUILD_TYPE Release)
+endif()
 include(FetchContent)
 FetchContent_Declare(dependency URL ${PROJECT_SOURCE_DIR}/dependency.tar)
 FetchContent_MakeAvailable(dependency)
@@ -58,15 +61,19 @@ set -x
 
 # refund.c counts although no test links it, whereas the test and the dependency do not.
 check_coverage 1 2 1 4
-check_coverage 1 2 1 4
 grep Branches build/coverage/html/index.html
 
-# A deleted source no longer counts, and the pattern for tests may match nothing.
+mv tests test
+sed -i 's|tests/|test/|' CMakeLists.txt
+check_coverage 1 2 1 4
+
+# A deleted source no longer counts, and the patterns for tests may match nothing.
 rm refund.c
-mv tests/test.c .
-sed -i 's| refund.c||; s|tests/||' CMakeLists.txt
+mv test/test.c .
+sed -i 's| refund.c||; s|test/||' CMakeLists.txt
 check_coverage 3 3 3 4
 
-echo 'add_test(NAME failing COMMAND false)' >>CMakeLists.txt
+# A false assertion fails, although the project defaults to a build type that defines NDEBUG.
+printf '#include <assert.h>\nint main(void) { assert(0); }\n' >test.c
 if "$script"; then exit 1; fi
 grep '<failure' build/coverage/ctest.xml
