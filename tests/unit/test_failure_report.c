@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests that the report for a failed test stays short without hiding what matters. */
+#include "mockd/cluster/recording.h"
 #include "mockd/steps/step.h"
 #include "tests/support/test.h"
 #include "tests/support/wildcard.h"
@@ -174,6 +175,88 @@ TEST(long_test_has_short_report, struct fixture *f)
 
     assert_contains(get_report(f), "not replayable");
     assert_in_range(count_occurrences(f->report.data, "\n"), 400, 450);
+}
+
+/* ---- Client names ---- */
+
+#define SETNAME(name) "CLIENT SETNAME " name "\r\n"
+
+/* Requests that lead to a diagnosis that mentions the client. */
+#define HOLD_JOB(queue) "ADDJOB " queue " hello 0\r\nGETJOB FROM " queue "\r\n"
+
+static void run_client(struct fixture *f, const char *node, const char *requests)
+{
+    send_text(f, mockd_connect(f->cluster, node), requests);
+}
+
+static void send_many_requests(struct fixture *f)
+{
+    struct mockd_conn *conn = mockd_connect(f->cluster, "B");
+
+    for (int i = 0; i < 150; i++)
+        send_text(f, conn, "CONFIG SET timeout 0\r\n");
+}
+
+TEST(only_mentioned_clients_are_named, struct fixture *f)
+{
+    struct mockd_conn *first = mockd_connect(f->cluster, "A"); /* A.1 is a prefix of A.10 */
+
+    send_text(f, first, SETNAME("first"));
+    for (int i = 2; i <= 9; i++)
+        run_client(f, "A", SETNAME("idle"));
+    run_client(f, "A", SETNAME("mailer") HOLD_JOB("mail"));
+    run_client(f, "B", SETNAME("texter") HOLD_JOB("sms"));
+    run_client(f, "B", HOLD_JOB("push"));
+    run_client(f, "B.3", HOLD_JOB("fax")); /* a replayed scenario names its clients by number */
+
+    assert_matches(get_report(f),
+                   "**B.2**B.3**\nclient A.10 is named mailer\nclient B.1 is named texter\n\n**");
+    assert_int_equal(count_occurrences(f->report.data, " is named "), 2);
+
+    send_text(f, first, HOLD_JOB("post"));
+    assert_contains(get_report(f), "client A.1 is named first");
+}
+
+TEST(client_is_named_even_if_transcript_omits_it, struct fixture *f)
+{
+    send_many_requests(f);
+    run_client(f, "A", SETNAME("mailer") HOLD_JOB("mail"));
+    send_many_requests(f);
+    assert_contains(get_report(f), "client A.1 is named mailer");
+    assert_not_contains(f->report.data, "A.mailer");
+
+    f->cluster->recording->size_max = 1000;
+    send_many_requests(f);
+    assert_contains(get_report(f), "client A.1 is named mailer");
+}
+
+TEST(reused_number_is_named_only_if_names_agree, struct fixture *f)
+{
+    run_client(f, "A", SETNAME("mailer") HOLD_JOB("mail"));
+    run_client(f, "A", SETNAME("texter") HOLD_JOB("sms"));
+    run_client(f, "A", HOLD_JOB("push"));
+    run_steps(f, "crash A\nrestart A");
+    run_client(f, "A.helper", "PING\r\n"); /* has number 1, but is not logged as A.1 */
+    run_steps(f, "crash A\nrestart A");
+    for (int i = 1; i <= 3; i++)
+        run_client(f, "A", SETNAME("mailer"));
+
+    assert_matches(get_report(f), "**A.2**A.3**\nclient A.1 is named mailer\n\n**");
+    assert_int_equal(count_occurrences(f->report.data, " is named "), 1);
+}
+
+TEST(reused_number_is_not_named_after_first_client_is_evicted, struct fixture *f)
+{
+    f->cluster->recording->size_max = 1000;
+    run_client(f, "A", SETNAME("mailer") HOLD_JOB("mail"));
+    run_steps(f, "crash A\nrestart A");
+    run_client(f, "A", SETNAME("texter"));
+    run_client(f, "B", SETNAME("pusher") HOLD_JOB("push"));
+    send_many_requests(f);
+
+    assert_matches(get_report(f), "leftover *A.1**");
+    assert_not_contains(f->report.data, "A.1 is named");
+    assert_contains(f->report.data, "B.1 is named pusher");
 }
 
 RUN_TESTS
