@@ -89,6 +89,9 @@ bool disq_isolation_probe(struct disq *client)
         witness->was_probed = true;
         if (disq_conns_probe_node(client, witness, suspicion->until_us) == DISQ_NO_MEMORY)
             break;
+
+        /* A host name lookup may have blocked. That time counts against the probe, not the waiting call. */
+        disq_read_clock(client);
     }
 
     /* No peer gave a verdict in time, so keep using the node. */
