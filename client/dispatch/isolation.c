@@ -8,14 +8,14 @@
 
 void disq_isolation_check_lone_node(struct disq *client, struct disq_node *node)
 {
-    if (!node->is_lone_unchecked || !client->expects_cluster)
+    if (!node->needs_lone_check || !client->expects_cluster)
         return;
 
     /* No other node can deliver this node's jobs, so a consumer stays until it has fetched them all. */
     if (node->had_jobs)
         return;
 
-    node->is_lone_unchecked = false;
+    node->needs_lone_check = false;
     disq_pool_mark_suspect(client, node);
 }
 
