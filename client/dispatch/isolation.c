@@ -84,6 +84,11 @@ bool disq_isolation_probe(struct disq *client)
         if (witness == NULL)
             break;
 
+        /* Buffered requests would time out unsent if a host name lookup blocked. If this write fails, they
+         * stay buffered, and disq_conns_flush handles the error. */
+        if (suspicion->node->conn != NULL)
+            (void)disq_conn_write(suspicion->node->conn, disq_get_env(client));
+
         /* A reply leaves the suspicion open if it is an error or comes from the previous home node. Asking
          * that node again would only get the same reply. */
         witness->was_probed = true;
