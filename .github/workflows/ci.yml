@@ -76,7 +76,7 @@ jobs:
           make coverage
       - name: Write the totals to the job summary
         if: always()
-        run: lcov --config-file coverage/lcovrc --summary build/coverage/coverage.info >>"$GITHUB_STEP_SUMMARY"
+        run: cat build/coverage/summary.txt >>"$GITHUB_STEP_SUMMARY"
       - uses: mikepenz/action-junit-report@v5
         if: always()
         with:
