@@ -27,7 +27,7 @@ run() {
         mount --bind "$2" "$1/tree/build"
         mount -t proc proc "$1/proc"
         mount --rbind /dev "$1/dev"
-        exec chroot "$1" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 CC="$3" \
+        exec chroot "$1" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 CI=true CC="$3" \
             sh -c "cd /tree && scripts/deps clang libclang-rt-dev && make $4"
     ' sh "$root" "$release_dir/$1" "$1" "$2"
 }

@@ -43,9 +43,9 @@ jobs:
           useradd --create-home user
           echo 'user ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/user
           chown -R user .
-      - run: sudo -u user make demo
-      - run: sudo -u user make test
-      - run: sudo -u user make coverage
+      - run: sudo -u user env CI=true make demo
+      - run: sudo -u user env CI=true make test
+      - run: sudo -u user env CI=true make coverage
 
   overhead:
     runs-on: ubuntu-24.04
