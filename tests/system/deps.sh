@@ -1,7 +1,9 @@
 #!/bin/sh
-# Checks that scripts/deps lists missing packages before running sudo, and installs nothing if INSTALL_DEPS=no.
+# Checks that scripts/deps lists missing packages before running sudo, installs nothing if INSTALL_DEPS=no, and rejects an
+# old CMake.
 set -eu
 deps=$PWD/scripts/deps
+required_cmake=$(sed -n 's/^cmake_minimum_required(VERSION \(.*\))$/\1/p' CMakeLists.txt)
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 cd "$dir"
@@ -23,3 +25,13 @@ sed '/PASSWORD PROMPT/,$d' output | grep -q absent-package
 INSTALL_DEPS=no "$deps" absent-package >output 2>&1
 grep -q absent-package output
 [ "$(grep -c 'PASSWORD PROMPT' output)" -eq 0 ]
+
+for version in 3.9.6 3.22.1; do
+    stub cmake "echo cmake version $version"
+    if "$deps" >output 2>&1; then exit 1; fi
+    grep -q "$version.*$required_cmake.*docs/install.md" output
+done
+for version in "$required_cmake.0" 4.0.0; do
+    stub cmake "echo cmake version $version"
+    "$deps"
+done
