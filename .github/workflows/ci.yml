@@ -47,6 +47,20 @@ jobs:
       - run: sudo -u user env CI=true make test
       - run: sudo -u user env CI=true make coverage
 
+  # The quick start without a container, because Ubuntu's gcc and kernel enable hardening that Debian's do not.
+  ubuntu:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: make demo
+      - if: matrix.runner == 'ubuntu-24.04'
+        run: make test
+
   overhead:
     runs-on: ubuntu-24.04
     container: debian:bookworm
