@@ -5,8 +5,8 @@ foreach(part OPENSSL TESTS REGRESS BENCHMARK SAMPLES DEBUG_MODE)
 endforeach()
 add_subdirectory(${MOCKD_STATIC_FILES}/libevent ${PROJECT_BINARY_DIR}/libevent EXCLUDE_FROM_ALL)
 target_compile_options(event_core_static PRIVATE -w) # suppress warnings in third-party code
-add_library(PkgConfig::EVENT ALIAS event_core_static)
-add_library(PkgConfig::EVENT_HTTP ALIAS event_extra_static)
+add_library(PkgConfig::MOCKD_EVENT ALIAS event_core_static)
+add_library(PkgConfig::MOCKD_EVENT_HTTP ALIAS event_extra_static)
 
 add_library(hiredis STATIC)
 foreach(file async hiredis net read sds alloc)

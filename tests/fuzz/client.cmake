@@ -1,1 +1,1 @@
-add_fuzz_test(fuzz_client lab disq mockd)
+add_fuzz_test(fuzz_client mockd_lab disq mockd)

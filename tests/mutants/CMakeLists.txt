@@ -4,7 +4,7 @@ list(TRANSFORM wrapped REPLACE ".*__real_([a-z_]+)\\(.*" "-Wl,--wrap=\\1")
 
 add_executable(explore-mutants EXCLUDE_FROM_ALL mutants.c ${PROJECT_SOURCE_DIR}/tests/explore/explore.c)
 target_link_libraries(explore-mutants PRIVATE explore_lib)
-target_link_libraries(explore-mutants PRIVATE project_options mockd)
+target_link_libraries(explore-mutants PRIVATE mockd_flags mockd)
 target_link_options(explore-mutants PRIVATE -fno-lto ${wrapped}) # LTO would inline the wrapped functions
 
 # Check that every mutant is detected, but minimize only one failing scenario to save time. `make test-mutants` minimizes all.

@@ -20,7 +20,7 @@ target_compile_definitions(test_disque_server PRIVATE
 get_target_property(daemon_sources mockd-server SOURCES)
 list(TRANSFORM daemon_sources PREPEND ${PROJECT_SOURCE_DIR}/mockd/)
 add_executable(mockd-failing ${daemon_sources} support/failing_calls.c)
-target_link_libraries(mockd-failing PRIVATE web_page PkgConfig::EVENT_HTTP mockd project_options)
+target_link_libraries(mockd-failing PRIVATE mockd_web_page PkgConfig::MOCKD_EVENT_HTTP mockd mockd_flags)
 target_link_options(mockd-failing PRIVATE
     LINKER:--wrap=open,--wrap=write,--wrap=fsync,--wrap=ftruncate,--wrap=rename)
 foreach(name test_daemon_control test_disque_server test_save test_busy_session)
@@ -29,7 +29,7 @@ foreach(name test_daemon_control test_disque_server test_save test_busy_session)
 endforeach()
 
 # Compares the logs of repeated runs of programs that share the cluster's virtual clock.
-add_system_test(test_same_seed clock mockd disq PkgConfig::EVENT hiredis::hiredis)
+add_system_test(test_same_seed mockd_clock mockd disq PkgConfig::MOCKD_EVENT hiredis::hiredis)
 add_test(NAME system/test_same_seed_all COMMAND test_same_seed --slow)
 label_test(system/test_same_seed_all system)
 mark_slow(system/test_same_seed_all)

@@ -1,7 +1,7 @@
 add_unit_test(test_counter disq)
 add_unit_test(test_env disq)
 add_unit_test(test_disq_conn disq)
-add_unit_test(test_libevent lab PkgConfig::EVENT)
+add_unit_test(test_libevent mockd_lab PkgConfig::MOCKD_EVENT)
 
 # Scripted servers for testing the client.
 add_library(client_fixture STATIC
@@ -10,7 +10,7 @@ add_library(client_fixture STATIC
     support/scripted_server.c
     support/scripted_wire.c
 )
-target_link_libraries(client_fixture PUBLIC disq PRIVATE project_options)
+target_link_libraries(client_fixture PUBLIC disq PRIVATE mockd_flags)
 
 add_unit_test(test_pool client_fixture)
 add_unit_test(test_request client_fixture)
@@ -18,6 +18,6 @@ add_unit_test(test_disq_reply client_fixture)
 add_unit_test(test_client_scripts client_fixture)
 set_tests_properties(unit/test_client_scripts PROPERTIES WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 add_unit_test(test_disq_arguments client_fixture)
-add_unit_test(test_call client_fixture lab)
-add_unit_test(test_disq_commands client_fixture lab)
-add_unit_test(test_worker client_fixture lab)
+add_unit_test(test_call client_fixture mockd_lab)
+add_unit_test(test_disq_commands client_fixture mockd_lab)
+add_unit_test(test_worker client_fixture mockd_lab)

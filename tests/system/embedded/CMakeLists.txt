@@ -2,9 +2,39 @@
 cmake_minimum_required(VERSION 3.25)
 project(embedded LANGUAGES C)
 
-add_subdirectory(../../.. disque-mockd EXCLUDE_FROM_ALL)
+# Sets `result` to the names of all commands and cache variables, and of the targets in `dir` and below.
+function(list_names dir result)
+    get_cmake_property(commands COMMANDS)
+    get_cmake_property(variables CACHE_VARIABLES)
+    get_directory_property(names DIRECTORY ${dir} BUILDSYSTEM_TARGETS)
+    get_directory_property(subdirs DIRECTORY ${dir} SUBDIRECTORIES)
+    foreach(subdir IN LISTS subdirs)
+        list_names(${subdir} subdir_names)
+        list(APPEND names ${subdir_names})
+    endforeach()
+    list(APPEND names ${commands} ${variables})
+    list(REMOVE_DUPLICATES names)
+    set(${result} ${names} PARENT_SCOPE)
+endfunction()
+
+# Load CMake's modules first, so that their names are not attributed to disque-mockd.
+include(CMakePackageConfigHelpers)
+include(GNUInstallDirs)
+find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(LIBEVENT REQUIRED IMPORTED_TARGET libevent_core)
+list_names(${PROJECT_SOURCE_DIR} own_names)
+
+set(pages missing.c) # disque-mockd has a list of the same name
+add_subdirectory(../../.. disque-mockd EXCLUDE_FROM_ALL)
+
+list_names(${PROJECT_SOURCE_DIR} names)
+list(REMOVE_ITEM names ${own_names})
+list(FILTER names EXCLUDE REGEX "^(_|CMAKE_|pkgcfg_lib_)") # created by CMake and its modules
+list(FILTER names EXCLUDE REGEX "^(mockd|disq|scn|MOCKD|DISQ|SCN)")
+if(names)
+    message(FATAL_ERROR "these names must start with mockd, disq or scn: ${names}")
+endif()
 
 enable_testing()
 foreach(suffix "" _static)
