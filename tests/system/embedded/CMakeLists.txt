@@ -25,6 +25,7 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(LIBEVENT REQUIRED IMPORTED_TARGET libevent_core)
 list_names(${PROJECT_SOURCE_DIR} own_names)
 
+string(APPEND CMAKE_C_FLAGS " -flto=auto") # the static libraries must still contain machine code
 set(pages missing.c) # disque-mockd has a list of the same name
 add_subdirectory(../../.. disque-mockd EXCLUDE_FROM_ALL)
 
