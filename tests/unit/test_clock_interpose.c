@@ -428,6 +428,33 @@ TEST(blocking_poll_times_out_with_warning, struct fixture *f)
     close(fd);
 }
 
+/* What poll becomes with _FORTIFY_SOURCE, which has no effect on the unoptimized code of a test. */
+int __poll_chk(struct pollfd *fds, nfds_t count, int timeout_ms, size_t size_bytes);
+
+TEST(fortified_poll_uses_virtual_time, struct fixture *f)
+{
+    struct pollfd polled = {.fd = connect_to_node(f), .events = POLLIN};
+
+    assert_int_equal(__poll_chk(&polled, 1, 1000, sizeof(polled)), 0);
+    assert_int_equal(elapsed_us(), SECOND);
+
+    assert_int_equal(__poll_chk(&polled, 1, -1, sizeof(polled)), -1);
+    assert_int_equal(errno, EDEADLK);
+    close(polled.fd);
+}
+
+TEST(fortified_poll_aborts_on_overflow)
+{
+    struct pollfd polled[] = {{.fd = -1}, {.fd = -1}};
+    int status = 0;
+    pid_t child = fork();
+
+    if (child == 0)
+        _exit(__poll_chk(polled, 2, 0, sizeof(polled[0])));
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(WTERMSIG(status), SIGABRT);
+}
+
 /* ---- Startup and shutdown ---- */
 
 static void *read_clock(void *at_us)
