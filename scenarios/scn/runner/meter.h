@@ -32,6 +32,21 @@ void meter_set_line(int line);
  * counting was switched on and off again) since the last report. Writes nothing if P is 0. */
 void meter_report(void);
 
+/* Makes callgrind drop its stale stack frames. Put this first in the body of a loop that reports counts.
+ *
+ * On arm64, callgrind can keep a finished call on its stack until the caller's stack pointer rises, which
+ * normally happens only when the caller returns. meter_report prints every frame, so the loop would take
+ * quadratic time. This variable-length array raises the stack pointer at the end of the enclosing block. The
+ * asm statement keeps it from being optimized away. */
+#ifdef __aarch64__
+#define METER_DROP_FRAMES_AT_BLOCK_END()                                                                     \
+    volatile size_t meter_padding_size = 1;                                                                  \
+    char meter_padding[meter_padding_size];                                                                  \
+    __asm__ volatile("" : : "r"(meter_padding))
+#else
+#define METER_DROP_FRAMES_AT_BLOCK_END()
+#endif
+
 /* Returns an environment that forwards each call to `inner` with instruction counting disabled. */
 struct disq_env meter_wrap_env(const struct disq_env *inner);
 
