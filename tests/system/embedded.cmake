@@ -1,5 +1,5 @@
-# Checks that add_subdirectory provides the same targets and include paths as find_package, and adds no name that could
-# collide with those of the parent project.
+# Checks that add_subdirectory provides the same targets and include paths as find_package, even with LTO, and that
+# our build targets, functions and cache variables have a prefix.
 include(${SOURCE}/tests/support/run.cmake)
 
 set(dir ${BINARY}/tests/embedded)
