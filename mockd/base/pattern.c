@@ -36,7 +36,7 @@ static bool parse_escape(struct word *regex, struct cursor *cursor)
     escaped = backslash[1];
 
     /* POSIX leaves escapes such as \d undefined, and their behavior varies between C libraries. */
-    if (isalpha((unsigned char)escaped))
+    if (is_letter(escaped))
         return cursor_fail(cursor, backslash,
                            "\\%c is not valid in a POSIX regex; use a class such as [[:digit:]]", escaped);
 

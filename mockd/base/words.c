@@ -65,7 +65,7 @@ struct bytes cursor_next_word(struct cursor *cursor)
 
 static bool is_name_start(char c)
 {
-    return isalpha((unsigned char)c) || c == '_';
+    return is_letter(c) || c == '_';
 }
 
 /* Variable names are C identifiers with an optional lowercase suffix after a dot, as in $A.port. */

@@ -1,6 +1,6 @@
 # Checks that the core library uses only libc's memory, string and numeric functions. It must not open files or sockets,
 # start threads, or read the system's clock or random source. It may write to stderr to report mistakes in a test.
-set(pure "abort|calloc|free|malloc|realloc|qsort|str[a-z]+|mem[a-z]+|v?snprintf|to(low|upp)er|reg(comp|error|exec|free)|\
+set(pure "abort|calloc|free|malloc|realloc|qsort|str[a-z]+|mem[a-z]+|v?snprintf|reg(comp|error|exec|free)|\
 inet_(ntop|pton)|fnmatch|fprintf|stderr|__[a-z0-9_]+|_GLOBAL_OFFSET_TABLE_|__popcountdi2|mockd_[a-z_]+")
 
 execute_process(COMMAND ${NM} --undefined-only ${LIBRARY} OUTPUT_VARIABLE undefined COMMAND_ERROR_IS_FATAL ANY)
@@ -15,6 +15,11 @@ foreach(symbol ${symbols})
     string(REPLACE " U " "" symbol "${symbol}")
     if(NOT defined MATCHES " ${symbol}\n" AND NOT symbol MATCHES "^(${pure})$")
         message(SEND_ERROR "the core library references the forbidden symbol ${symbol}")
+    endif()
+
+    # test_locale cannot detect strcasecmp in this build if AddressSanitizer replaces it with an ASCII version.
+    if(symbol MATCHES "strn?case|ctype_to(low|upp)er")
+        message(SEND_ERROR "the core library references ${symbol}, which depends on the locale; use ascii_tolower")
     endif()
 endforeach()
 
