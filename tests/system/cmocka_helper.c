@@ -9,6 +9,11 @@
 
 #include <documented_helper.h> /* extracted from the page by tests/CMakeLists.txt */
 
+TEST_WITH(documented_test_passes, set_up, tear_down)
+{
+    queues_job_after_delay(state);
+}
+
 TEST_WITH(drains_queue_without_worker, set_up, tear_down, struct fixture *f)
 {
     step(f, "produce A queue=mail count=10\nwait 1s\nfreeze C\ndrain mail within 1s");

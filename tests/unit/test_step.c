@@ -30,6 +30,7 @@ TEST(error_identifies_offending_token)
     } rows[] = {
         {"", 0, "step"},
         {"explode A", 0, "explode"},
+        {"A> QLEN q", 0, "mockd_server_command"},
         {"hold", 1, "link"},
         {"hold A", 1, "A"},
         {"hold A->", 1, "A->"},

@@ -1,0 +1,217 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests mockd_server_command, and that scn can replay the commands that it sent. */
+#include "mockd/clock.h"
+#include "scenarios/scn/runner/run.h"
+#include "tests/support/capture.h"
+#include "tests/support/test.h"
+
+#include <event2/event.h>
+
+#define SECOND INT64_C(1000000)
+
+struct fixture {
+    struct event_base *base;
+    struct mockd_server *server;
+    struct mockd *cluster;
+    int misuses; /* number of calls that assert_misuse has checked */
+};
+
+static void assert_misuse(struct fixture *f, const char *node, const char *command, const char *reason)
+{
+    struct capture capture = capture_start();
+    const char *result = mockd_server_command(f->server, node, command);
+    char message[1000];
+
+    capture_stop(&capture, message, sizeof(message));
+    assert_string_equal(result, "invalid");
+    assert_contains(message, reason);
+    f->misuses++;
+}
+
+static void send_from_on_event(void *ctx, const char *line)
+{
+    if (strstr(line, "B.misuse connected") != NULL)
+        assert_misuse(ctx, "A", "PING", "callback");
+}
+
+static void get_cluster(struct mockd *cluster, void *ctx)
+{
+    struct fixture *f = ctx;
+
+    f->cluster = cluster;
+}
+
+static int set_up(void **state)
+{
+    struct fixture *f = xcalloc(1, sizeof(*f));
+    const struct mockd_serve_options options = {
+        .cluster = {.nodes = 3, .on_event = send_from_on_event, .event_ctx = f},
+        .base = event_base_new(),
+        .set_clock = mockd_set_clock};
+
+    *state = f;
+    f->base = options.base;
+    f->server = mockd_serve(&options, NULL, 0);
+    return mockd_server_call(f->server, get_cluster, f);
+}
+
+static int tear_down(void **state)
+{
+    struct fixture *f = *state;
+    int rc = mockd_server_free(f->server);
+
+    event_base_free(f->base);
+    free(f);
+    return rc;
+}
+
+static void assert_replays(const struct fixture *f)
+{
+    char *text = mockd_transcript(f->cluster);
+    struct scenario *scenario = parse_scenario("saved.scn", text, strlen(text));
+    struct buffer error = {0};
+    struct target *target;
+    struct run run = {0};
+
+    assert_string_equal(buffer_bytes(&scenario->error).data, "");
+    target = target_mock_new(&scenario->cluster, false, &error);
+    if (!run_scenario(&run, scenario, target))
+        fail_msg("line %d does not replay:\n%s", run.failure.step->line, text);
+
+    run_fini(&run);
+    target_free(target);
+    scenario_free(scenario);
+    free(text);
+}
+
+#define step(f, script) assert_int_equal(mockd_server_step((f)->server, script, NULL), 0)
+
+#define SET_UP    set_up
+#define TEAR_DOWN tear_down
+
+/* ---- Results ---- */
+
+TEST(returns_result_at_exact_time, struct fixture *f)
+{
+    static const struct {
+        const char *script, *node, *command, *expected;
+        int64_t duration_us;
+    } rows[] = {
+        {"", "A", "PING", "+PONG", 0},
+        {"fault any conn=2 : close", "A", "PING", "closed", 0},
+        {"expect A PING x2", "A", "GETJOB NOHANG FROM q", "nil[]", 0},
+        {"", "A", "GETJOB q", "-ERR syntax error", 0},
+        {"", "A", "PING ''", "\"\"", 0},
+        {"", "A", " PING \"a \\x00\\n\" ", "\"a \\x00\\n\"", 0},
+        {"", "A", "QLEN $q", "0", 0},
+        {"fault admin : reset", "A", "PING", "+PONG", 0},
+        {"", "A.admin", "PING", "reset", 0},
+        {"fault A : truncate 3", "A", "PING", "closed", 0},
+        {"fault A : dribble 3 every 1s", "A", "PING", "+PONG", 2 * SECOND},
+        {"fault A : hang", "A", "PING", "nothing", 60 * SECOND},
+        {"freeze A for 5s", "A", "PING", "+PONG", 5 * SECOND},
+        {"freeze C for 61s", "C", "PING", "nothing", 60 * SECOND},
+        {"wait 2s\ncrash A", "A", "PING", "refused", 0},
+        {"", "B", "PING", "+PONG", 0},
+        {"restart A", "A", "PING", "+PONG", 0},
+    };
+
+    FOR_EACH_ROW (i, rows) {
+        step(f, rows[i].script);
+        int64_t start_us = mockd_now_us(f->cluster);
+
+        assert_string_equal(mockd_server_command(f->server, rows[i].node, rows[i].command), rows[i].expected);
+        assert_int_equal(mockd_now_us(f->cluster) - start_us, rows[i].duration_us);
+        assert_replays(f);
+    }
+}
+
+TEST(results_are_complete_and_stay_valid, struct fixture *f)
+{
+    enum { BODY_SIZE = 100000 };
+    struct buffer addjob = {0};
+    struct buffer expected = {0};
+
+    buffer_printf(&addjob, "ADDJOB q %0*d 0", BODY_SIZE, 0);
+    const char *status = mockd_server_command(f->server, "A", addjob.data);
+    const char *on_a = mockd_server_command(f->server, "A", "QPEEK q 1");
+    const char *on_b = mockd_server_command(f->server, "B", "QPEEK q 1");
+
+    buffer_printf(&expected, "[[\"q\", \"%s\", \"%0*d\"]]", status + 1, BODY_SIZE, 0);
+    assert_string_equal(on_a, expected.data);
+    assert_string_equal(on_b, "[]");
+    assert_replays(f);
+
+    buffer_fini(&addjob);
+    buffer_fini(&expected);
+}
+
+TEST(abandoned_getjob_ends_before_return, struct fixture *f)
+{
+    assert_string_equal(mockd_server_command(f->server, "A", "GETJOB FROM q"), "nothing");
+
+    char *report = mockd_server_report(f->server);
+
+    assert_not_contains(report, "note A.");
+    free(report);
+
+    step(f, "fault A on GETJOB : close");
+    assert_string_equal(mockd_server_command(f->server, "A", "GETJOB FROM q"), "closed");
+    assert_replays(f);
+}
+
+/* ---- Misuse ---- */
+
+static void assert_no_connection_was_opened(const struct fixture *f)
+{
+    assert_contains(mockd_server_command(f->server, "A", "INFO stats"), "total_connections_received:1\\r");
+}
+
+TEST(rejects_invalid_arguments, struct fixture *f)
+{
+    assert_misuse(f, "D", "PING", "no such node");
+    assert_misuse(f, "A", "", "expected a command");
+    assert_misuse(f, "A", " \t", "expected a command");
+    assert_misuse(f, "A", "PING \"a", "quote");
+    assert_misuse(f, "A", "PING 'a'b", "quote");
+    assert_misuse(f, "A", "PING\nPING", "one line");
+    assert_no_connection_was_opened(f);
+}
+
+static bool send_from_done(void *ctx)
+{
+    assert_misuse(ctx, "A", "PING", "callback");
+    return true;
+}
+
+static void send_from_call(struct mockd *cluster, void *ctx)
+{
+    assert_misuse(ctx, "A", "PING", "callback");
+}
+
+static void send_from_timer(evutil_socket_t fd, short what, void *ctx)
+{
+    assert_misuse(ctx, "A", "PING", "callback");
+}
+
+TEST(rejects_calls_from_callbacks, struct fixture *f)
+{
+    assert_int_equal(mockd_server_run(f->server, SECOND, send_from_done, f), 0);
+    assert_int_equal(mockd_server_call(f->server, send_from_call, f), 0);
+    mockd_close(mockd_connect(f->cluster, "B.misuse")); /* see send_from_on_event */
+    event_base_once(f->base, -1, EV_TIMEOUT, send_from_timer, f, NULL);
+    event_base_loop(f->base, EVLOOP_ONCE);
+
+    assert_int_equal(f->misuses, 4);
+    assert_no_connection_was_opened(f);
+}
+
+TEST_NO_FIXTURE(rejects_server_without_shared_clock)
+{
+    struct fixture f = {.server = mockd_serve(NULL, NULL, 0)};
+
+    assert_misuse(&f, "A", "PING", "set_clock");
+    assert_int_equal(mockd_server_free(f.server), 0);
+}
+
+RUN_TESTS
