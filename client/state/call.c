@@ -56,7 +56,6 @@ int disq_call_create(struct disq *client, const struct disq_command *command, st
     new_call->started_at_us = client->now_us;
     new_call->timeout_ms = client->settings.options.call_timeout_ms;
     new_call->error_text[0] = '\0';
-    disq_arena_reset(&new_call->arena);
 
     client->start_error[0] = '\0';
     *call = new_call;
@@ -114,6 +113,7 @@ static void recycle_call(struct disq_call *call)
 {
     recycle_requests(call);
     disq_job_list_free(call->client, call->jobs);
+    disq_arena_reset(&call->arena); /* a spare call may never be reused, so release a large reply now */
     call->next = call->client->spare_calls;
     call->client->spare_calls = call;
 }

@@ -2,8 +2,8 @@
 #include "tests/simulation/network.h"
 #include "tests/simulation/tracker.h"
 #include "tests/simulation/workloads.h"
+#include "tests/support/heap.h"
 
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -389,19 +389,6 @@ static void take_random_action(struct call_workload *workload)
 }
 
 /* ---- Memory ---- */
-
-/* Provided by AddressSanitizer, whose allocator mallinfo2 does not see. NULL in other builds. */
-size_t __sanitizer_get_current_allocated_bytes(void) __attribute__((weak));
-
-static int64_t get_heap_bytes(void)
-{
-    struct mallinfo2 heap;
-
-    if (__sanitizer_get_current_allocated_bytes != NULL)
-        return (int64_t)__sanitizer_get_current_allocated_bytes();
-    heap = mallinfo2();
-    return (int64_t)(heap.uordblks + heap.hblkhd);
-}
 
 /* The cluster shares the heap, so the client's memory is measured as the amount that freeing it releases. */
 static void free_client(struct call_workload *workload)

@@ -96,7 +96,11 @@ ssize_t wire_receive(struct wire *wire, int64_t now_us, char *bytes, size_t size
         size = packet->size - packet->offset;
     memcpy(bytes, packet->bytes + packet->offset, size);
     packet->offset += size;
-    wire->next += packet->offset == packet->size;
+    if (packet->offset == packet->size) {
+        free(packet->bytes); /* tests that measure the heap would attribute it to the client */
+        packet->bytes = NULL;
+        wire->next++;
+    }
     return (ssize_t)size;
 }
 

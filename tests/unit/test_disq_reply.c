@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how the client handles fragmented, unexpected, malformed and malicious replies. */
 #include "tests/support/client_fixture.h"
+#include "tests/support/heap.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>
@@ -379,30 +380,80 @@ TEST(rejects_deeply_nested_arrays, struct client_fixture *f)
     assert_int_equal(scripted_open_count(f->net), 0);
 }
 
-TEST(large_reply_buffer_is_freed, struct client_fixture *f)
-{
-    enum { BODY = 3000000 };
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    char *reply = calloc(1, BODY + 200);
-    struct disq_job *job;
-    int head = sprintf(reply, "*1\r\n*3\r\n$1\r\nq\r\n$40\r\n" ID "\r\n$%d\r\n", BODY);
+enum { LARGE_SIZE = 3000000 };
 
-    memset(reply + head, 'x', BODY);
-    strcpy(reply + head + BODY, "\r\n+PONG\r\n"); /* the next reply arrives in the same write */
-    scripted_no_reply(f->a);
+#define JOB_BEFORE_BODY "*1\r\n*3\r\n$1\r\nq\r\n$40\r\n" ID "\r\n"
+
+/* Scripts a single write that has a bulk string of LARGE_SIZE bytes between `before` and `after`. */
+static void script_large_reply(struct client_fixture *f, const char *before, const char *after)
+{
+    char *reply = malloc(LARGE_SIZE + 200);
+
+    sprintf(reply, "%s$%d\r\n%*s\r\n%s", before, LARGE_SIZE, LARGE_SIZE, "", after);
     scripted_reply(f->a, reply);
-    scripted_reply(f->a, "+PONG\r\n");
     free(reply);
+}
+
+static void finish_large_job(struct disq *client)
+{
+    struct disq_job *job;
+
+    disq_wait(client);
+    assert_int_equal(disq_finish_jobs(client, &job), 0);
+    assert_int_equal(job->body_size, LARGE_SIZE);
+    disq_job_free(client, job);
+}
+
+TEST(large_reply_is_freed_after_pipelined_reply, struct client_fixture *f)
+{
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
+
+    scripted_no_reply(f->a);
+    script_large_reply(f, JOB_BEFORE_BODY, "+PONG\r\n");
+    scripted_reply(f->a, "+PONG\r\n");
+    int64_t before_bytes = get_heap_bytes();
 
     assert_int_equal(disq_getjob_start(client, "q", NULL), 0);
     assert_int_equal(disq_ping_start(client), 0);
-    disq_wait(client);
-    assert_int_equal(disq_finish_jobs(client, &job), 0);
-    assert_int_equal(job->body_size, BODY);
+    finish_large_job(client);
     disq_wait(client);
     assert_int_equal(disq_finish(client), 0);
+
+    assert_true(get_heap_bytes() - before_bytes < LARGE_SIZE / 10);
     assert_int_equal(disq_ping(client), 0);
-    disq_job_free(client, job);
+}
+
+TEST(large_reply_is_freed_while_next_call_is_blocked, struct client_fixture *f)
+{
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
+
+    scripted_no_reply(f->a);
+    script_large_reply(f, JOB_BEFORE_BODY, "");
+    int64_t before_bytes = get_heap_bytes();
+
+    assert_int_equal(disq_getjob_start(client, "q", NULL), 0);
+    assert_int_equal(disq_getjob_start(client, "q", NULL), 0);
+    finish_large_job(client);
+
+    assert_true(get_heap_bytes() - before_bytes < LARGE_SIZE / 10);
+}
+
+TEST(large_raw_reply_is_freed_when_next_call_finishes, struct client_fixture *f)
+{
+    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
+
+    scripted_no_reply(f->a);
+    script_large_reply(f, "", "+PONG\r\n");
+    int64_t before_bytes = get_heap_bytes();
+
+    assert_int_equal(disq_info_start(client, NULL), 0);
+    assert_int_equal(disq_ping_start(client), 0);
+    assert_int_equal(disq_flush(client, 1000), 0);
+    assert_int_equal(disq_finish(client), 0);
+    assert_true(get_heap_bytes() - before_bytes >= LARGE_SIZE); /* the result is still valid */
+
+    assert_int_equal(disq_finish(client), 0);
+    assert_true(get_heap_bytes() - before_bytes < LARGE_SIZE / 10);
 }
 
 TEST(hello_handles_large_node_list, struct client_fixture *f)
