@@ -17,7 +17,7 @@ foreach(symbol ${symbols})
         message(SEND_ERROR "the core library references the forbidden symbol ${symbol}")
     endif()
 
-    # test_locale cannot detect strcasecmp in this build if AddressSanitizer replaces it with an ASCII version.
+    # test_locale cannot detect strcasecmp under AddressSanitizer, which replaces it with an ASCII version.
     if(symbol MATCHES "strn?case|ctype_to(low|upp)er")
         message(SEND_ERROR "the core library references ${symbol}, which depends on the locale; use ascii_tolower")
     endif()

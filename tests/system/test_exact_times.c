@@ -204,6 +204,12 @@ static int64_t ping_with_delay(struct fixture *f)
     return delay_us;
 }
 
+static int64_t send_command(struct fixture *f)
+{
+    assert_string_equal(mockd_server_command(f->server, "A", "PING"), "+PONG");
+    return 0;
+}
+
 static int64_t close_connection(struct fixture *f)
 {
     mockd_close(mockd_connect(f->cluster, "A.brief"));
@@ -212,8 +218,8 @@ static int64_t close_connection(struct fixture *f)
 }
 
 static int64_t (*const actions[])(struct fixture *f) = {
-    run_wait_step,  run_to_limit,     wait_for_timer,  wait_for_restart,
-    ping_in_memory, ping_over_socket, ping_with_delay, close_connection,
+    run_wait_step,    run_to_limit,    wait_for_timer, wait_for_restart, ping_in_memory,
+    ping_over_socket, ping_with_delay, send_command,   close_connection,
 };
 
 TEST_NO_FIXTURE(random_actions_take_exact_times)
