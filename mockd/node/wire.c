@@ -223,6 +223,13 @@ bool wire_read_job_id(struct bytes *in, struct job_id *id)
     return true;
 }
 
+struct bytes wire_peek_job_queue(struct bytes in)
+{
+    struct job_parts parts;
+
+    return parse_job(&in, &parts) ? parts.queue : bytes_of("");
+}
+
 /* ---- Messages ---- */
 
 size_t wire_message_size(const char start[WIRE_START_SIZE])

@@ -37,4 +37,7 @@ struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s);
 /* Skips one job in `in` and stores its ID. Returns false at the end of the input or if it is malformed. */
 bool wire_read_job_id(struct bytes *in, struct job_id *id);
 
+/* Returns the queue name of the first job in `in`, or an empty string if that job is missing or malformed. */
+struct bytes wire_peek_job_queue(struct bytes in);
+
 #endif

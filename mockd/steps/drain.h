@@ -2,15 +2,29 @@
 #ifndef MOCKD_STEPS_DRAIN_H
 #define MOCKD_STEPS_DRAIN_H
 
-/* The interface between the `drain` step (drain.c) and the explanation of its timeouts (drain_obstacle.c). */
+/* What the `drain` step (drain.c) shares with the explanation of its timeouts (drain_obstacle.c), and with
+ * `settle`, which selects queues in the same way. */
 
 #include "mockd/steps/step.h"
 
+struct ledger;
 struct ledger_job;
-struct drain_step; /* the step's `data` */
+struct drain_step; /* the `data` of a `drain` or `settle` step */
+
+/* Returns true if the step names its queues, and false if it selects all of them. */
+bool drain_has_queue_names(const struct drain_step *drain);
 
 /* Returns true if the step waits for the jobs of `queue`. */
 bool drain_includes_queue(const struct drain_step *drain, struct bytes queue);
+
+/* Fails if no job was added to a queue that the step names, or none was added at all. The step would
+ * otherwise succeed without testing anything, for example because of a misspelled name. Returns 0 or
+ * MOCKD_FAILED. */
+int drain_check_jobs_were_added(const struct ledger *ledger, const struct drain_step *drain,
+                                struct step_outcome *outcome);
+
+/* Like step_needs_worker, but only for the step's queues. */
+bool drain_needs_worker(const struct mockd *cluster, const struct drain_step *drain);
 
 /* Returns true if a client is blocked on the queue, or a `consume` step reads it. */
 bool drain_has_waiting_worker(const struct mockd *cluster, struct bytes queue);

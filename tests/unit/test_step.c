@@ -166,7 +166,7 @@ TEST(error_identifies_offending_token)
         {"consume A queue=q ack=x", 3, "ack=x"},
         {"consume A queue=q takes=0ms", 3, "takes=0ms"},
         {"settle within soon", 2, "soon"},
-        {"settle soon", 1, "soon"},
+        {"settle mail within 1s soon", 4, "soon"},
         {"check", 1, "converged"},
         {"check nothing", 1, "nothing"},
         {"check crash", 1, "converged, finished, guarantees, why"},
@@ -176,6 +176,7 @@ TEST(error_identifies_offending_token)
         {"check guarantees found=1", 2, "found=1"},
         {"check guarantees", 0, "track_jobs=yes"},
         {"drain", 0, "track_jobs=yes"},
+        {"settle mail", 0, "track_jobs=yes"},
         {"expect A PING x", 0, "record"},
         {"check why D-1 duplicate", 2, "JOB KIND"},
         {"check why D-1 duplicate for nothing", 2, "JOB KIND"},
@@ -498,7 +499,13 @@ TEST(settle_timeout_reports_pending_work)
 
     assert_int_equal(mockd_step(*state, "settle within 5s", &outcome), MOCKD_FAILED);
     assert_string_equal(outcome.message, "no job left to be delivered");
-    assert_string_equal(outcome.actual + 40, " is queued on A");
+    assert_string_equal(outcome.actual + 40, " in queue q is queued on A");
+}
+
+TEST(invalid_settle_clears_no_fault)
+{
+    assert_int_equal(mockd_step(*state, "crash A\nsettle mail", &(struct mockd_outcome){0}), MOCKD_INVALID);
+    assert_false(mockd_node_is_up(*state, 0));
 }
 
 TEST_NO_FIXTURE(chaos_rejects_network_faults_on_single_node)
