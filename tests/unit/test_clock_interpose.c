@@ -271,6 +271,42 @@ TEST(server_loop_runs_lowest_priority_events)
     fixture_start(*state, 7);
 }
 
+static void record_time(evutil_socket_t fd, short what, void *at_us)
+{
+    *(int64_t *)at_us = elapsed_us();
+}
+
+/* The fixture's client has already connected. */
+TEST(timers_are_exact_at_priorities_added_later, struct fixture *f)
+{
+    enum { PRIORITIES = 4, DELAY_US = 250000 };
+
+    step(f, "crash C");
+    assert_int_equal(event_base_priority_init(f->base, PRIORITIES), 0);
+
+    for (int priority = 0; priority < PRIORITIES; priority++) {
+        int64_t fired_at_us = 0;
+        struct event *timer = evtimer_new(f->base, record_time, &fired_at_us);
+
+        assert_int_equal(event_priority_set(timer, priority), 0);
+        event_add(timer, &(struct timeval){.tv_usec = DELAY_US});
+        assert_int_equal(mockd_server_run(f->server, SECOND, NULL, NULL), 0);
+        event_free(timer);
+        assert_int_equal(fired_at_us, priority * SECOND + DELAY_US);
+        assert_string_equal(mockd_server_command(f->server, "A", "PING"), "+PONG");
+    }
+}
+
+TEST(priorities_can_be_added_after_loop_has_run, struct fixture *f)
+{
+    for (int priorities = 2; priorities < 10; priorities++) {
+        assert_int_equal(mockd_server_run(f->server, priorities, NULL, NULL), 0);
+        step(f, "heal");
+        assert_int_equal(event_base_priority_init(f->base, priorities), 0);
+        assert_int_equal(mockd_server_run(f->server, 0, NULL, NULL), 0);
+    }
+}
+
 TEST(run_stops_at_time_limit, struct fixture *f)
 {
     assert_int_equal(mockd_server_run(f->server, 5 * SECOND, has_reply, f), MOCKD_TIMEOUT);
