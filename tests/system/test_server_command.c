@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests mockd_server_command, and that scn can replay the commands that it sent. */
+/* Tests mockd_server_command and mockd_server_count_outstanding, and that scn can replay the commands. */
 #include "mockd/clock.h"
 #include "scenarios/scn/runner/run.h"
 #include "tests/support/capture.h"
@@ -45,7 +45,7 @@ static int set_up(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
     const struct mockd_serve_options options = {
-        .cluster = {.nodes = 3, .on_event = send_from_on_event, .event_ctx = f},
+        .cluster = {.nodes = 3, .track_jobs = true, .on_event = send_from_on_event, .event_ctx = f},
         .base = event_base_new(),
         .set_clock = mockd_set_clock};
 
@@ -158,6 +158,47 @@ TEST(abandoned_getjob_ends_before_return, struct fixture *f)
     step(f, "fault A on GETJOB : close");
     assert_string_equal(mockd_server_command(f->server, "A", "GETJOB FROM q"), "closed");
     assert_replays(f);
+}
+
+/* ---- Counting jobs ---- */
+
+TEST(counts_outstanding_jobs_by_queue_and_body, struct fixture *f)
+{
+    mockd_server_command(f->server, "A", "ADDJOB dead 'order 6' 0 RETRY 0 REPLICATE 1");
+    mockd_server_command(f->server, "A", "GETJOB FROM dead"); /* completes that job */
+    mockd_server_command(f->server, "A", "ADDJOB dead 'order 7' 0 REPLICATE 3");
+    mockd_server_command(f->server, "A", "ADDJOB dead 'order 8' 0 REPLICATE 1");
+    mockd_server_command(f->server, "A", "ADDJOB mail 'order 7' 0 REPLICATE 3");
+    assert_int_equal(mockd_server_count_outstanding(f->server, "dead", NULL), 2);
+
+    /* Order 8 is lost, and no node queues order 7 until its RETRY time. */
+    step(f, "crash A");
+    assert_int_equal(mockd_server_count_outstanding(f->server, "dead", NULL), 1);
+    assert_int_equal(mockd_server_count_outstanding(f->server, "dead", "order 6"), 0);
+    assert_int_equal(mockd_server_count_outstanding(f->server, "dead", "order 7"), 1);
+    assert_int_equal(mockd_server_count_outstanding(f->server, "dead", "order 8"), 0);
+    assert_int_equal(mockd_server_count_outstanding(f->server, "dead", "order"), 0);
+    assert_int_equal(mockd_server_count_outstanding(f->server, "unused", NULL), 0);
+}
+
+static bool has_two_letters(void *server)
+{
+    return mockd_server_count_outstanding(server, "dead", NULL) == 2;
+}
+
+TEST(count_ends_run_at_exact_time, struct fixture *f)
+{
+    step(f, "produce A queue=dead count=2 every=10s replicate=1");
+    assert_int_equal(mockd_server_run(f->server, 60 * SECOND, has_two_letters, f->server), 0);
+    assert_int_equal(mockd_now_us(f->cluster) - MOCKD_EPOCH_US, 10 * SECOND);
+}
+
+TEST_NO_FIXTURE(count_requires_track_jobs)
+{
+    struct mockd_server *server = mockd_serve(NULL, NULL, 0);
+
+    assert_int_equal(mockd_server_count_outstanding(server, "dead", NULL), MOCKD_INVALID);
+    assert_int_equal(mockd_server_free(server), 0);
 }
 
 /* ---- Misuse ---- */
