@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests that use mockd/cmocka.h, most of which fail on purpose. cmocka.sh checks their verdicts and output.
+ * Usage: cmocka_cases NAME. Runs that test, and then the tests in cmocka_later.c. */
+#include "mockd/cmocka.h"
+
+#include "disq/libevent.h"
+
+int run_later_tests(void);
+
+/* ---- A service ---- */
+
+struct mailer {
+    struct mockd_fixture *f;
+    struct disq *client;
+    struct disq_worker *worker;
+    struct disq_libevent *adapter;
+    char *sent; /* body of the last job */
+};
+
+static enum disq_outcome send_mail(void *ctx, struct disq_worker *worker, const struct disq_job *job)
+{
+    struct mailer *mailer = ctx;
+
+    assert_string_not_equal(job->body, "spam");
+    mailer->sent = realloc(mailer->sent, strlen(job->body) + 1);
+    strcpy(mailer->sent, job->body);
+    return DISQ_JOB_DONE;
+}
+
+static int start_mailer(void **state)
+{
+    struct mailer *mailer = calloc(1, sizeof(*mailer));
+    const struct disq_worker_options options = {.queue = "mail", .handler = send_mail, .ctx = mailer};
+
+    mailer->f = *state;
+    mailer->client = disq_new(&(struct disq_options){.nodes = mailer->f->nodes});
+    mailer->worker = disq_worker_new(mailer->client, &options);
+    mailer->adapter = disq_libevent_new_worker(mailer->f->base, mailer->client, mailer->worker, NULL, NULL);
+    *state = mailer;
+    return 0;
+}
+
+static int stop_mailer(void **state)
+{
+    struct mailer *mailer = *state;
+
+    disq_libevent_free(mailer->adapter);
+    disq_worker_free(mailer->worker);
+    disq_free(mailer->client);
+    free(mailer->sent);
+    free(mailer);
+    fputs("mailer stopped\n", stderr);
+    return 0;
+}
+
+#define WITH_MAILER .setup = start_mailer, .teardown = stop_mailer
+
+/* ---- Verdicts ---- */
+
+static void sends_mail(void **state)
+{
+    struct mailer *mailer = *state;
+
+    mockd_assert_step(mailer->f, "produce A queue=mail body=hello\ndrain mail");
+    assert_string_equal(mailer->sent, "hello");
+}
+
+static void lists_addresses(void **state)
+{
+    struct mockd_fixture *f = *state;
+    char expected[64];
+
+    snprintf(expected, sizeof(expected), "127.0.0.1:%d,127.0.0.1:%d", mockd_server_port(f->server, 0),
+             mockd_server_port(f->server, 1));
+    assert_string_equal(f->nodes, expected);
+    assert_string_equal(f->addresses[1], strchr(expected, ',') + 1);
+}
+
+static void leaks(void **state)
+{
+    *state = malloc(1);
+}
+
+/* The report is longer than the 1,024 bytes at which cmocka truncates its own messages. */
+static void fails_step(void **state)
+{
+    struct mailer *mailer = *state;
+
+    mockd_assert_step(mailer->f, "produce A queue=sms count=10\nwait 1s\nfreeze C\ndrain sms within 1s");
+}
+
+static void leaves_fault(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_assert_step(f, "fault A on QLEN : reset");
+}
+
+static void may_leave_fault(void **state)
+{
+    leaves_fault(state);
+}
+
+static void fails_with_fault(void **state)
+{
+    leaves_fault(state);
+    fail();
+}
+
+static void skips_with_fault(void **state)
+{
+    leaves_fault(state);
+    skip();
+}
+
+/* ---- Failures in a setup or teardown ---- */
+
+static int return_error(void **state)
+{
+    return -1;
+}
+
+static int fail_assertion(void **state)
+{
+    assert_null(*state);
+    return 0;
+}
+
+static void has_invalid_options(void **state)
+{
+}
+
+static void has_group_state(void **state)
+{
+}
+
+static void setup_fails(void **state)
+{
+}
+
+static void teardown_fails(void **state)
+{
+}
+
+static void both_fail(void **state)
+{
+    fail();
+}
+
+static int set_group_state(void **state)
+{
+    static char group_state = 1;
+
+    *state = &group_state;
+    return 0;
+}
+
+/* ---- Failures in a callback ---- */
+
+static void fails_in_handler(void **state)
+{
+    struct mailer *mailer = *state;
+
+    mockd_assert_step(mailer->f, "produce A queue=mail body=spam\ndrain mail");
+}
+
+static void fail_in_timer(evutil_socket_t fd, short what, void *ctx)
+{
+    fail();
+}
+
+static void fails_in_timer(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    event_base_once(f->base, -1, EV_TIMEOUT, fail_in_timer, NULL, &(struct timeval){.tv_sec = 1});
+    mockd_assert_step(f, "wait 5s");
+}
+
+static bool fail_in_done(void *ctx)
+{
+    fail();
+    return true;
+}
+
+static void fails_in_done(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_server_run(f->server, 1000000, fail_in_done, NULL);
+}
+
+static void reject_event(void *text, const char *line)
+{
+    assert_null(strstr(line, text));
+}
+
+static void fails_in_on_event(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_assert_step(f, "produce A queue=mail");
+}
+
+static void fails_in_last_event(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_assert_step(f, "produce A queue=mail\nwait 1s");
+}
+
+/* Uses the server while a large array covers the frames that the assertion has abandoned. */
+static int wait_with_canary(void **state)
+{
+    struct mockd_fixture *f = *state;
+    volatile char canary[16384] = {0};
+
+    (void)!mockd_server_step(f->server, "wait 5s", NULL);
+    mockd_server_run(f->server, 5000000, NULL, NULL);
+    for (size_t i = 0; i < sizeof(canary); i++)
+        assert_int_equal(canary[i], 0);
+    return 0;
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        mockd_unit_test(sends_mail, WITH_MAILER),
+        mockd_unit_test(lists_addresses, .cluster.nodes = 2),
+        mockd_unit_test(leaks),
+        mockd_unit_test(fails_step, WITH_MAILER),
+        mockd_unit_test(leaves_fault),
+        mockd_unit_test(may_leave_fault, .cluster.allow_unfinished = true),
+        mockd_unit_test(fails_with_fault),
+        mockd_unit_test(skips_with_fault),
+        mockd_unit_test(has_invalid_options, .cluster.nodes = -1),
+        mockd_unit_test(has_group_state),
+        mockd_unit_test(setup_fails, .setup = return_error, .teardown = stop_mailer),
+        mockd_unit_test(teardown_fails, .teardown = return_error),
+        mockd_unit_test(both_fail, .teardown = fail_assertion),
+        mockd_unit_test(fails_in_handler, WITH_MAILER),
+        mockd_unit_test(fails_in_timer, .teardown = wait_with_canary),
+        mockd_unit_test(fails_in_done, .teardown = wait_with_canary),
+        mockd_unit_test(fails_in_on_event, .teardown = wait_with_canary,
+                        .cluster = {.on_event = reject_event, .event_ctx = "REPLJOB"}),
+        mockd_unit_test(fails_in_last_event,
+                        .cluster = {.on_event = reject_event, .event_ctx = "why leftover"}),
+    };
+
+    if (argc != 2)
+        return EXIT_FAILURE;
+    setvbuf(stdout, NULL, _IONBF, 0);
+    cmocka_set_test_filter(argv[1]);
+    cmocka_run_group_tests(tests, strcmp(argv[1], "has_group_state") == 0 ? set_group_state : NULL, NULL);
+
+    /* After a double failure, only a test with the fixture is guaranteed to be unaffected. */
+    cmocka_set_test_filter(strcmp(argv[1], "both_fail") == 0 ? "gets_fresh_cluster" : "*");
+    return run_later_tests();
+}

@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests that must pass after any test in cmocka_cases.c. This file also checks that the adapter compiles
+ * after cmocka.h, so it must not include stdlib.h first. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "disq/libevent.h"
+#include "mockd/cmocka.h"
+
+int run_later_tests(void);
+
+/* mockd_serve refuses to start a server while the thread is in virtual time. */
+static void runs_in_real_time(void **state)
+{
+    struct mockd_server *server = mockd_serve(NULL, NULL, 0);
+
+    assert_non_null(server);
+    assert_int_equal(mockd_server_free(server), 0);
+}
+
+struct service {
+    struct event_base *base;
+    struct disq *client;
+    struct disq_libevent *adapter;
+};
+
+/* cmocka would report the adapter as a leak, and free it, if it saw that allocation. */
+static void adapter_outlives_test(void **state)
+{
+    struct service *service = *state;
+
+    service->base = event_base_new();
+    service->client = disq_new(NULL);
+    service->adapter = disq_libevent_new(service->base, service->client, NULL, NULL);
+    assert_non_null(service->adapter);
+}
+
+static int stop_service(void **state)
+{
+    struct service *service = *state;
+
+    disq_libevent_free(service->adapter);
+    disq_free(service->client);
+    event_base_free(service->base);
+    return 0;
+}
+
+static void gets_fresh_cluster(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    assert_string_equal(mockd_server_command(f->server, "C", "QLEN mail"), "0");
+    assert_int_equal(mockd_server_count_outstanding(f->server, "mail", NULL), 0);
+}
+
+static const struct CMUnitTest tests[] = {
+    cmocka_unit_test(runs_in_real_time),
+    cmocka_unit_test_prestate_setup_teardown(adapter_outlives_test, NULL, stop_service, &(struct service){0}),
+    mockd_unit_test(gets_fresh_cluster),
+};
+
+int run_later_tests(void)
+{
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
