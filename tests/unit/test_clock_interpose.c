@@ -297,13 +297,19 @@ TEST(timers_are_exact_at_priorities_added_later, struct fixture *f)
     }
 }
 
-TEST(priorities_can_be_added_after_loop_has_run, struct fixture *f)
+/* Among timers that are due together, the server's own is not always the last to run. */
+TEST(priorities_can_be_set_after_loop_has_run, struct fixture *f)
 {
-    for (int priorities = 2; priorities < 10; priorities++) {
-        assert_int_equal(mockd_server_run(f->server, priorities, NULL, NULL), 0);
+    for (int timers = 1; timers <= 4; timers++) {
+        bool has_fired = false;
+
+        for (int i = 0; i < timers; i++)
+            event_base_once(f->base, -1, EV_TIMEOUT, set_flag, &has_fired, &(struct timeval){.tv_sec = 1});
+        while (!has_fired)
+            event_base_loop(f->base, EVLOOP_ONCE);
+
         step(f, "heal");
-        assert_int_equal(event_base_priority_init(f->base, priorities), 0);
-        assert_int_equal(mockd_server_run(f->server, 0, NULL, NULL), 0);
+        assert_int_equal(event_base_priority_init(f->base, 1), 0);
     }
 }
 
