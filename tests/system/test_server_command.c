@@ -193,6 +193,16 @@ TEST(count_ends_run_at_exact_time, struct fixture *f)
     assert_int_equal(mockd_now_us(f->cluster) - MOCKD_EPOCH_US, 10 * SECOND);
 }
 
+TEST_NO_FIXTURE(counts_jobs_on_server_thread)
+{
+    struct mockd_server *server = mockd_serve(
+        &(struct mockd_serve_options){.cluster = {.track_jobs = true, .clock = MOCKD_CLOCK_MANUAL}}, NULL, 0);
+
+    assert_int_equal(mockd_server_step(server, "produce A queue=dead count=2\nwait 1s", NULL), 0);
+    assert_int_equal(mockd_server_count_outstanding(server, "dead", "2"), 1);
+    assert_int_equal(mockd_server_free(server), 0);
+}
+
 TEST_NO_FIXTURE(count_requires_track_jobs)
 {
     struct mockd_server *server = mockd_serve(NULL, NULL, 0);
