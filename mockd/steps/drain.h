@@ -23,6 +23,9 @@ bool drain_includes_queue(const struct drain_step *drain, struct bytes queue);
 int drain_check_jobs_were_added(const struct ledger *ledger, const struct drain_step *drain,
                                 struct step_outcome *outcome);
 
+/* Returns the number of outstanding jobs in the step's queues. Requires a ledger. */
+uint64_t drain_count_outstanding(const struct mockd *cluster, const struct drain_step *drain);
+
 /* Like step_needs_worker, but only for the step's queues. */
 bool drain_needs_worker(const struct mockd *cluster, const struct drain_step *drain);
 
