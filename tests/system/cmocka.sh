@@ -41,7 +41,8 @@ check has_invalid_options ERROR 0 'mockd: .*nodes'
 check has_group_state ERROR 0 'does not support a group state'
 check setup_fails FAILED 1 'setup function failed'
 check teardown_fails FAILED 1 'teardown function failed'
-check both_fail ERROR 1 'OK \] gets_fresh_cluster'
+check both_fail ERROR 1 'gets_fresh_cluster \[ +OK'
+check fails_before_last_event FAILED 1 "$in_cases"
 
 # An assertion in a callback abandons the calls that are in progress, along with their memory.
 export ASAN_OPTIONS="${ASAN_OPTIONS:-}:detect_leaks=0"

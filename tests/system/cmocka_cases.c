@@ -144,6 +144,7 @@ static void teardown_fails(void **state)
 
 static void both_fail(void **state)
 {
+    leaves_fault(state);
     fail();
 }
 
@@ -209,6 +210,13 @@ static void fails_in_last_event(void **state)
     mockd_assert_step(f, "produce A queue=mail\nwait 1s");
 }
 
+/* The diagnosis that on_event rejects would be logged during the cleanup. */
+static void fails_before_last_event(void **state)
+{
+    fails_in_last_event(state);
+    fail();
+}
+
 /* Uses the server while a large array covers the frames that the assertion has abandoned. */
 static int wait_with_canary(void **state)
 {
@@ -244,6 +252,8 @@ int main(int argc, char **argv)
         mockd_unit_test(fails_in_on_event, .teardown = wait_with_canary,
                         .cluster = {.on_event = reject_event, .event_ctx = "REPLJOB"}),
         mockd_unit_test(fails_in_last_event,
+                        .cluster = {.on_event = reject_event, .event_ctx = "why leftover"}),
+        mockd_unit_test(fails_before_last_event,
                         .cluster = {.on_event = reject_event, .event_ctx = "why leftover"}),
     };
 

@@ -21,16 +21,18 @@
  *
  * 1. It starts the cluster, and calls `setup`, the test and `teardown`. To cmocka, these three are a single
  *    test, so with UNIT_TESTING, any of them may free what another has allocated.
- * 2. It fails the test if a step is unfinished (see mockd_unfinished), unless cluster.allow_unfinished is
- * set.
- * 3. After a failure, it prints mockd_server_report to stderr, and then calls `teardown` if that is still
- * due. cmocka does not reveal why a test ended early, so skip() and stop() print the report too. There is no
- *    report for a leak or an unused mock value, which cmocka detects only after the test has returned.
- * 4. It frees the cluster and the event base, which restores real time. The duration that cmocka reports for
- *    the test is virtual.
+ * 2. It fails the test if a step is still unfinished (see mockd_unfinished and cluster.allow_unfinished).
+ * 3. After a failure, it stops calling cluster.on_event, prints mockd_server_report to stderr, and then calls
+ *    `teardown` unless it has already done so.
+ * 4. It frees the cluster and the event base, which restores real time.
  *
- * Assertions may also be used in callbacks. If one fails, the event loop may be unable to run again, so a
- * step in `teardown` may fail; see mockd/serve.h. After a failure in on_event, there is no report.
+ * cmocka does not reveal why a test ended early, so skip() and stop() also print the report. There is none
+ * for a leak or an unused mock value, which cmocka detects later. As in any test with a teardown, a leak
+ * turns a failure or a skip into an error. The duration that cmocka records for a test is virtual.
+ *
+ * Assertions may be used in event callbacks, in `done` and in on_event, although a failure in on_event prints
+ * no report. Such a failure leaks memory, and libevent may then refuse to run the loop again. A teardown that
+ * stops the service gracefully should therefore wait with mockd_server_run, and not assert that it succeeds.
  *
  * A failure does not affect later tests, with two exceptions:
  * - If an assertion fails in on_event while the cluster is starting, no later cluster can start.
@@ -118,11 +120,18 @@ enum {
 struct mockd_internal_cluster {
     struct event_base *base;
     struct mockd_server *server;
+    void (*on_event)(void *ctx, const char *line); /* the user's callback, or NULL once the test has ended */
     const char *addresses[MOCKD_INTERNAL_NODES_MAX];
     char address_text[MOCKD_INTERNAL_NODES_MAX][MOCKD_INTERNAL_ADDRESS_SIZE];
     char nodes[MOCKD_INTERNAL_NODES_MAX * MOCKD_INTERNAL_ADDRESS_SIZE];
 };
 __attribute__((weak)) struct mockd_internal_cluster mockd_internal_current;
+
+static inline void mockd_internal_on_event(void *ctx, const char *line)
+{
+    if (mockd_internal_current.on_event != NULL)
+        mockd_internal_current.on_event(ctx, line);
+}
 
 /* Frees the running cluster, if any. */
 static inline void mockd_internal_stop(void)
@@ -169,6 +178,10 @@ static inline int mockd_internal_setup(void **state)
 
     options.cluster = f->cluster;
     options.cluster.track_jobs = true;
+    options.cluster.allow_unfinished =
+        true; /* mockd_internal_finish checks this, but only if all else passed */
+    options.cluster.on_event = mockd_internal_on_event;
+    current->on_event = f->cluster.on_event;
     if (options.cluster.nodes == 0)
         options.cluster.nodes = 3;
 
@@ -189,9 +202,13 @@ static inline int mockd_internal_setup(void **state)
 static inline void mockd_internal_finish(struct mockd *cluster, void *fixture)
 {
     struct mockd_fixture *f = fixture;
+    const char *reason;
+    const char *step = mockd_unfinished(cluster, &reason);
 
-    if (!f->cluster.allow_unfinished && mockd_unfinished(cluster, NULL) != NULL)
+    if (step != NULL && !f->cluster.allow_unfinished) {
+        fprintf(stderr, "mockd: unfinished step: %s: %s\n", step, reason);
         return;
+    }
     mockd_end_log(cluster); /* an assertion in on_event may yet fail the test */
     f->has_passed = true;
 }
@@ -224,13 +241,16 @@ static inline void mockd_internal_run(void **state)
 
     mockd_server_call(f->server, mockd_internal_finish, f);
     if (!f->has_passed)
-        mockd_internal_fail("a step is unfinished"); /* mockd_server_free names it */
+        fail();
 }
 
 static inline int mockd_internal_teardown(void **state)
 {
     struct mockd_fixture *f = *state;
     char *report = f->has_passed ? NULL : mockd_server_report(f->server);
+
+    /* Another failed assertion in on_event would interrupt the cleanup. */
+    mockd_internal_current.on_event = NULL;
 
     if (report != NULL) {
         fflush(stdout);
