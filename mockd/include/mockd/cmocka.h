@@ -178,8 +178,7 @@ static inline int mockd_internal_setup(void **state)
 
     options.cluster = f->cluster;
     options.cluster.track_jobs = true;
-    options.cluster.allow_unfinished =
-        true; /* mockd_internal_finish checks this, but only if all else passed */
+    options.cluster.allow_unfinished = true; /* checked by mockd_internal_finish instead */
     options.cluster.on_event = mockd_internal_on_event;
     current->on_event = f->cluster.on_event;
     if (options.cluster.nodes == 0)
@@ -247,11 +246,12 @@ static inline void mockd_internal_run(void **state)
 static inline int mockd_internal_teardown(void **state)
 {
     struct mockd_fixture *f = *state;
-    char *report = f->has_passed ? NULL : mockd_server_report(f->server);
+    char *report;
 
     /* Another failed assertion in on_event would interrupt the cleanup. */
     mockd_internal_current.on_event = NULL;
 
+    report = f->has_passed ? NULL : mockd_server_report(f->server);
     if (report != NULL) {
         fflush(stdout);
         fputs(report, stderr); /* print_error would truncate it */
