@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Implements serve.h: serves a cluster on a dedicated thread or in the program's libevent loop. */
+#include "mockd/serve.h"
 #include "mockd/base/reply.h"
 #include "mockd/base/value.h"
 #include "mockd/cluster/ledger.h"
 #include "mockd/conn/loop.h"
-#include "mockd/serve.h"
 #include "mockd/server/host.h"
 #include "mockd/server/host_time.h"
 #include "mockd/server/node_ports.h"
