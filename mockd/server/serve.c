@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Implements serve.h: serves a cluster on a dedicated thread or in the program's libevent loop. */
 #include "mockd/serve.h"
+
 #include "mockd/base/reply.h"
 #include "mockd/base/value.h"
 #include "mockd/cluster/ledger.h"
@@ -102,6 +103,7 @@ static void start_request(evutil_socket_t fd, short what, void *ctx)
     struct mockd_server *server = ctx;
     struct request *request;
 
+    loop_catch_up(server->loop, host_monotonic_us());
     host_begin_callback(server->loop);
     if (read(fd, &request, sizeof(request)) == sizeof(request))
         loop_start_task(server->loop, &request->task);
@@ -131,6 +133,7 @@ static int run_request_inline(struct mockd_server *server, struct request *reque
     if (server->is_busy || server->cluster->log.in_callback)
         return MOCKD_INVALID;
 
+    loop_catch_up(server->loop, host_monotonic_us());
     host_begin_direct_call(server->loop);
     loop_start_task(server->loop, &request->task);
     while (!request->done) {
