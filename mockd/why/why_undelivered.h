@@ -7,8 +7,12 @@
 /* Explains what happened to a job that the ledger counts as lost. */
 void explain_lost_job(const struct job_history *history);
 
-/* Explains why an outstanding job with at most one delivery is not complete. Writes nothing if ADDJOB is
- * still blocked. Unless `include_held` is set, also writes nothing if a worker may be processing the job. */
+/* Explains why an outstanding job is not complete. Writes nothing if ADDJOB is still blocked. Unless
+ * `include_held` is set, also writes nothing if a worker may be processing the job. */
 void explain_leftover_job(const struct job_history *history, bool include_held);
+
+/* Like explain_leftover_job, for a job that has not been queued since it was redelivered. Writes nothing if
+ * that delivery did not reach its worker. */
+void explain_held_redelivery(const struct job_history *history);
 
 #endif
