@@ -259,4 +259,27 @@ TEST_NO_FIXTURE(maximum_duration_is_36500_days)
     }
 }
 
+TEST_NO_FIXTURE(shell_word_is_quoted_when_needed)
+{
+    static const char *const words[][2] = {{"a/b-c_1.scn", "a/b-c_1.scn"},
+                                           {"", "''"},
+                                           {"a b", "'a b'"},
+                                           {"it's", "'it'\\''s'"},
+                                           {"$x", "'$x'"},
+                                           {"~", "'~'"},
+                                           {"a;b", "'a;b'"},
+                                           {"*", "'*'"},
+                                           {"\n", "'\n'"},
+                                           {"+,:@%", "+,:@%"},
+                                           {"\xc3\xa9", "'\xc3\xa9'"}};
+
+    FOR_EACH_ROW (i, words) {
+        struct buffer text = {0};
+
+        buffer_add_shell_word(&text, words[i][0]);
+        assert_string_equal(text.data, words[i][1]);
+        buffer_fini(&text);
+    }
+}
+
 RUN_TESTS

@@ -63,27 +63,4 @@ TEST_NO_FIXTURE(duration_prints_hours_minutes_and_seconds)
     buffer_fini(&text);
 }
 
-TEST_NO_FIXTURE(shell_word_is_quoted_when_needed)
-{
-    static const char *const words[][2] = {{"a/b-c_1.scn", "a/b-c_1.scn"},
-                                           {"", "''"},
-                                           {"a b", "'a b'"},
-                                           {"it's", "'it'\\''s'"},
-                                           {"$x", "'$x'"},
-                                           {"~", "'~'"},
-                                           {"a;b", "'a;b'"},
-                                           {"*", "'*'"},
-                                           {"\n", "'\n'"},
-                                           {"+,:@%", "+,:@%"},
-                                           {"\xc3\xa9", "'\xc3\xa9'"}};
-
-    FOR_EACH_ROW (i, words) {
-        struct buffer text = {0};
-
-        text_add_shell_word(&text, words[i][0]);
-        assert_string_equal(text.data, words[i][1]);
-        buffer_fini(&text);
-    }
-}
-
 RUN_TESTS

@@ -24,7 +24,7 @@ static void write_metadata(FILE *out, const struct sweep *sweep)
     for (size_t i = 0; sweep->argv[i] != NULL; i++) {
         if (i > 0)
             buffer_add_char(&test, ' ');
-        text_add_shell_word(&test, sweep->argv[i]);
+        buffer_add_shell_word(&test, sweep->argv[i]);
     }
     results_add_caveats(&caveats, sweep);
 
