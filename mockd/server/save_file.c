@@ -14,8 +14,7 @@ const char *save_file_check(const char *path)
     return output_check(path, &recording);
 }
 
-/* Writes the recording to `path`. Returns an error message or NULL. */
-static const char *write_recording(struct mockd *cluster, const char *path)
+const char *save_file_write(struct mockd *cluster, const char *path)
 {
     struct output output;
     struct buffer text = {0};
@@ -36,7 +35,7 @@ static const char *write_recording(struct mockd *cluster, const char *path)
 
 int mockd_save(struct mockd *cluster, const char *path, char *error, size_t error_size)
 {
-    const char *reason = write_recording(cluster, path);
+    const char *reason = save_file_write(cluster, path);
 
     if (reason == NULL)
         return 0;

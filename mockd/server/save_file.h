@@ -2,9 +2,11 @@
 #ifndef MOCKD_SERVER_SAVE_FILE_H
 #define MOCKD_SERVER_SAVE_FILE_H
 
-/* Validates the destination path of a recording. */
+/* Saves a recording to a file. */
 
 #include "mockd/base/bytes.h"
+
+struct mockd;
 
 enum {
     SAVE_FILE_ERROR_SIZE = 280
@@ -12,5 +14,8 @@ enum {
 
 /* Checks that mockd_save can write to `path`, without modifying it. Returns an error message or NULL. */
 const char *save_file_check(const char *path);
+
+/* Like mockd_save, but returns an error message that does not include the path, or NULL. */
+const char *save_file_write(struct mockd *cluster, const char *path);
 
 #endif

@@ -259,4 +259,90 @@ TEST(reused_number_is_not_named_after_first_client_is_evicted, struct fixture *f
     assert_contains(f->report.data, "B.1 is named pusher");
 }
 
+/* ---- The summary ---- */
+
+static const char *get_summary(struct fixture *f)
+{
+    f->report.size = 0;
+    failure_summary_write(f->cluster, &f->report);
+    return f->report.data;
+}
+
+TEST(summary_has_totals_of_first_queues, struct fixture *f)
+{
+    assert_matches(get_summary(f), "no job*\n");
+
+    run_steps(f, "produce A queue=mail count=3\nconsume A queue=mail count=2\nwait 1s\n"
+                 "produce A queue=sms count=4 ttl=1s\nwait 3s");
+    assert_matches(get_summary(f), "queue \"mail\": 3 added, 2 completed, 1 outstanding\n"
+                                   "queue \"sms\": 4 added, 4 lost\nlost D-*\nlost D-*\n... 2 more lost*\n"
+                                   "leftover D-*\n");
+
+    for (int i = 0; i < 20; i++) {
+        char step[64];
+
+        snprintf(step, sizeof(step), "produce A queue=q%d\nwait 1s", i);
+        run_steps(f, step);
+    }
+    assert_contains(get_summary(f), "... 14 more queues");
+    assert_in_range(count_occurrences(f->report.data, "\n"), 0, 20);
+}
+
+TEST(summary_lists_first_hits_with_their_faults, struct fixture *f)
+{
+    run_steps(f, "fault A on AUTH : delay 1ms\nfault A on CONFIG : error \"-ERR no\"\n"
+                 "fault B on QLEN : skew here +1s\nfault B on PING always : delay 1ms");
+    run_client(f, "A", SETNAME("admin") "AUTH hunter2\r\nCONFIG SET requirepass hunter2\r\n");
+    run_client(f, "B", "QLEN mail\r\nPING\r\nPING\r\nPING\r\n");
+
+    assert_matches(get_summary(f), "no job*\n"
+                                   "*fault A on AUTH : delay 1ms*A.1: AUTH *\n"
+                                   "*fault A on CONFIG*A.1: CONFIG SET requirepass *\n"
+                                   "*fault B on QLEN : skew here +1s*B.1: QLEN mail\n"
+                                   "*fault B on PING*B.1: PING\n"
+                                   "... 2 more hits*\n"
+                                   "client A.1 is named admin\n");
+    assert_not_contains(f->report.data, "hunter2");
+}
+
+TEST(summary_omits_only_idle_workers, struct fixture *f)
+{
+    run_steps(f, "produce A queue=mail replicate=1\nwait 1s\npartition A | B");
+    run_client(f, "B", SETNAME("texter") "GETJOB FROM sms\r\n");
+    run_client(f, "B", SETNAME("mailer") "GETJOB FROM mail\r\n");
+
+    assert_matches(get_summary(f), "**\nnote B.2: GETJOB*\nclient B.2 is named mailer\n");
+    assert_not_contains(f->report.data, "B.1");
+    assert_contains(get_report(f), "note B.1: GETJOB");
+}
+
+TEST(summary_shortens_long_lines, struct fixture *f)
+{
+    struct buffer requests = {0};
+
+    run_steps(f, "fault A on ADDJOB : delay 1ms");
+    buffer_printf(&requests, SETNAME("%02000d") "ADDJOB %02000d %02000d 0 RETRY 7\r\n", 1, 2, 3);
+    run_client(f, "A", requests.data);
+    buffer_fini(&requests);
+
+    assert_matches(get_summary(f), "queue *: 1 added*\n*ADDJOB* 0 RETRY 7\nleftover *...\nclient A.1 *...\n");
+    assert_in_range(f->report.size, 0, 1200);
+}
+
+TEST(summary_reports_missing_evidence, struct fixture *f)
+{
+    struct mockd_conn *worker = mockd_connect(f->cluster, "A");
+
+    f->cluster->log.half_size_max = 1000;
+    run_steps(f, "fault A on QLEN : delay 1ms");
+    send_text(f, worker, "GETJOB FROM mail\r\n");
+    assert_not_contains(get_summary(f), "too old");
+
+    send_many_requests(f);
+    run_client(f, "A", "QLEN mail\r\n");
+    run_steps(f, "fault A on GETJOB : close");
+    assert_matches(get_summary(f), "no job*\n*too old*\n*fault that predates*A.2: QLEN mail\n"
+                                   "*fault A on GETJOB*A.1: *request that predates*\n");
+}
+
 RUN_TESTS

@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: MIT */
+/* Implements mockd_server_print_failure, which is declared in serve.h. */
+#include "mockd/cluster/cluster.h"
+#include "mockd/serve.h"
+#include "mockd/server/output_file.h"
+#include "mockd/server/save_file.h"
+#include "mockd/steps/step.h"
+#include "mockd/why/log_filter.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define DIRECTORY "mockd-failures"
+
+enum { NAME_SIZE_MAX = 110 }; /* two such names, a number and an extension fit in a file name */
+
+/* ---- File names ---- */
+
+/* The file names that this process has used, one per line. They must outlive each test's server. */
+static struct buffer used_names;
+static pthread_mutex_t used_names_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+__attribute__((destructor)) static void free_used_names(void)
+{
+    buffer_fini(&used_names);
+}
+
+/* Records a use of `name`, and returns the number of its uses so far. */
+static int record_name(const char *name)
+{
+    int uses = 0;
+
+    pthread_mutex_lock(&used_names_mutex);
+    buffer_printf(&used_names, "%s\n", name);
+    for (struct bytes rest = buffer_bytes(&used_names); rest.size > 0;) {
+        if (bytes_equal_text(bytes_next_token(&rest, '\n'), name))
+            uses++;
+    }
+    pthread_mutex_unlock(&used_names_mutex);
+    return uses;
+}
+
+/* Appends one part of a file name. Dots separate the parts, so they are replaced too. */
+static void append_name_part(const char *part, struct buffer *name)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-";
+
+    for (size_t i = 0; i < NAME_SIZE_MAX && part[i] != '\0'; i++) {
+        bool is_ascii = (unsigned char)part[i] < 0x80;
+
+        buffer_add_char(name, is_ascii && strchr(plain, part[i]) == NULL ? '_' : part[i]);
+    }
+}
+
+/* Stores PROGRAM.TEST in `name`, or PROGRAM.TEST.2 and so on if this process has used that already. */
+static void choose_name(const char *test_name, struct buffer *name)
+{
+    int uses;
+
+    append_name_part(program_invocation_short_name, name);
+    buffer_add_char(name, '.');
+    append_name_part(test_name, name);
+
+    uses = record_name(name->data);
+    if (uses > 1)
+        buffer_printf(name, ".%d", uses);
+}
+
+/* ---- Saving and printing ---- */
+
+struct failure {
+    struct buffer summary;
+    struct buffer report;
+    struct buffer report_path;
+    struct buffer scenario_path;
+};
+
+/* Creates the directory, and sets the absolute paths of both files. Returns an error message or NULL. */
+static const char *prepare_paths(struct failure *failure, const char *test_name)
+{
+    struct buffer name = {0};
+    char *directory;
+
+    if (mkdir(DIRECTORY, 0777) != 0 && errno != EEXIST)
+        return strerror(errno);
+    directory = realpath(DIRECTORY, NULL);
+    if (directory == NULL)
+        return strerror(errno);
+
+    choose_name(test_name, &name);
+    buffer_printf(&failure->report_path, "%s/%s.txt", directory, name.data);
+    buffer_printf(&failure->scenario_path, "%s/%s.scn", directory, name.data);
+    buffer_fini(&name);
+    free(directory);
+    return NULL;
+}
+
+/* Writes the summary, and saves both files. Returns an error message or NULL. */
+static const char *save_failure(struct mockd *cluster, const char *test_name, struct failure *failure)
+{
+    struct output output;
+    const char *error;
+
+    if (cluster->recording == NULL || !log_is_enabled(&cluster->log))
+        return "the server needs either set_clock, or both cluster.on_event and cluster.record";
+
+    error = prepare_paths(failure, test_name);
+    if (error == NULL)
+        error = save_file_write(cluster, failure->scenario_path.data);
+    if (error != NULL)
+        return error;
+
+    output.file = fopen(failure->report_path.data, "we");
+    if (output.file == NULL)
+        return strerror(errno);
+    failure_summary_write(cluster, &failure->summary);
+    fprintf(output.file, "%s\n%s", failure->summary.data, failure->report.data);
+    return output_close(&output);
+}
+
+static void print_summary(const struct failure *failure)
+{
+    struct buffer scenario_word = {0};
+
+    buffer_add_shell_word(&scenario_word, failure->scenario_path.data);
+    fprintf(stderr, "%sfull report: %s\nscenario: %s\ndiagram: scn run --html report.html %s\n",
+            failure->summary.data, failure->report_path.data, failure->scenario_path.data,
+            scenario_word.data);
+    buffer_fini(&scenario_word);
+}
+
+/* Returns true if the log proves that no client sent a request. Unlike the recording, it includes the
+ * requests of `produce` and `consume`. */
+static bool has_no_requests(const struct log *log)
+{
+    size_t count;
+    const struct log_event *events = log_events(log, &count);
+
+    if (!log_is_enabled(log) || log_is_truncated(log))
+        return false;
+    return log_find_first(events, events + count, FILTER(EVENT_REQUEST)) == NULL &&
+           log_find_first(events, events + count, FILTER(EVENT_UNREAD)) == NULL;
+}
+
+static void print_failure(struct mockd *cluster, void *ctx)
+{
+    const char *const *test_name = ctx;
+    struct failure failure = {0};
+    const char *error;
+
+    if (has_no_requests(&cluster->log)) {
+        fputs("no job was added, and no node received a request\n", stderr);
+        return;
+    }
+
+    failure_report_write(cluster, &failure.report);
+    error = save_failure(cluster, *test_name, &failure);
+    if (error == NULL)
+        print_summary(&failure);
+    else
+        fprintf(stderr, "%smockd: cannot save the report in " DIRECTORY ": %s\n", failure.report.data, error);
+
+    buffer_fini(&failure.summary);
+    buffer_fini(&failure.report);
+    buffer_fini(&failure.report_path);
+    buffer_fini(&failure.scenario_path);
+}
+
+int mockd_server_print_failure(struct mockd_server *server, const char *test_name)
+{
+    assert(test_name != NULL);
+    fflush(stdout); /* keep the summary below the test's own output if both go to the same file */
+    return mockd_server_call(server, print_failure, &test_name);
+}
