@@ -1,54 +1,125 @@
 #!/bin/sh
-# Runs each test in cmocka_cases.c, and checks its verdict, its output and that it does not affect later tests.
-# Usage: cmocka.sh CMOCKA_CASES
+# Runs each test in cmocka_cases.c, and checks its verdict, its output, the files that it saves and that it does not affect
+# later tests.
+# Usage: cmocka.sh CMOCKA_CASES SCN
 set -u
 cases=$1
+PATH=$(dirname "$2"):$PATH
 status=0
 
-# Usage: check NAME VERDICT REPORTS PATTERN. The pattern is an extended regular expression for the output as one line.
-check() {
-    output=$(timeout 60 "$cases" "$1" 2>&1)
-    rc=$?
-    reports=$(printf '%s\n' "$output" | grep -c '^# Recorded by mockd')
-    line=$(printf '%s' "$output" | tr '\n' ' ')
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+mkdir "$scratch/user's tests" # the printed command must quote this
+cd -P "$scratch/user's tests" || exit
 
-    if [ $rc -ne 0 ]; then
-        problem="the program exited with status $rc"
-    elif ! printf '%s\n' "$output" | grep -Eq "^\[ *$2 *\] $1\$"; then
-        problem="expected the verdict $2"
-    elif [ "$reports" -ne "$3" ]; then
-        problem="expected $3 reports, got $reports"
-    elif ! printf '%s\n' "$line" | grep -Eq "$4"; then
-        problem="expected output that matches $4"
-    else
-        return
-    fi
-    printf '%s: %s\n%s\n' "$1" "$problem" "$output"
+# Usage: run FILTER [VARIABLE=VALUE]. Sets `output`, and `saved` to the names of the files in mockd-failures.
+run() {
+    name=$1
+    shift
+    output=$(env "$@" timeout 60 "$cases" "$name" 2>&1) || fail "the program exited with status $?"
+    saved=$(find . -path './mockd-failures/*' -printf '%f\n' | LC_ALL=C sort | xargs)
+}
+
+fail() {
+    printf '%s: %s\n%s\n' "$name" "$1" "$output"
     status=1
+}
+
+# Usage: expect PATTERN. The pattern is an extended regular expression for the output as one line.
+expect() {
+    printf '%s' "$output" | tr '\n' ' ' | grep -Eq "$1" || fail "expected output that matches $1"
+}
+
+# Usage: expect_saved [STEM ...]
+expect_saved() {
+    files=$(for stem; do echo "cmocka_cases.$stem.scn cmocka_cases.$stem.txt"; done | xargs)
+    [ "$saved" = "$files" ] || fail "expected the files [$files], got [$saved]"
+}
+
+# Usage: check NAME VERDICT saves|- PATTERN
+check() {
+    rm -rf mockd-failures
+    run "$1"
+    expect "\[ *$2 *\] $1 "
+    expect "$4"
+    if [ "$3" = saves ]; then
+        expect_saved "$1"
+    elif [ -e mockd-failures ]; then
+        fail "expected nothing to be saved"
+    fi
+}
+
+# Usage: at TEXT. Prints a pattern for cmocka's reference to the line of cmocka_cases.c that contains TEXT.
+at() {
+    echo "[^:]*cmocka_cases\.c:$(grep -Fn -m 1 "$1" "${0%.sh}_cases.c" | cut -d : -f 1): error"
 }
 
 in_cases='cmocka_cases\.c:[0-9]+: error'
 
-check sends_mail OK 0 'sends_mail mailer stopped \[ +OK'
-check lists_addresses OK 0 'lists_addresses \[ +OK'
-check leaks FAILED 0 'leaked 1 block'
-check fails_step FAILED 1 "10 outstanding.*leftover D-.* C frozen.*mailer stopped.*$in_cases"
-check leaves_fault FAILED 1 'unfinished step: fault A on QLEN'
-check may_leave_fault OK 0 'may_leave_fault \[ +OK'
-check fails_with_fault FAILED 1 "$in_cases"
-check skips_with_fault SKIPPED 1 ''
-check has_invalid_options ERROR 0 'mockd: .*nodes'
-check has_group_state ERROR 0 'does not support a group state'
-check setup_fails FAILED 1 'setup function failed'
-check teardown_fails FAILED 1 'teardown function failed'
-check both_fail ERROR 1 'gets_fresh_cluster \[ +OK'
-check fails_before_last_event FAILED 1 "$in_cases"
+# ---- Verdicts ----
 
-# An assertion in a callback abandons the calls that are in progress, along with their memory.
+check sends_mail OK - 'sends_mail mailer stopped \[ +OK'
+check lists_addresses OK - 'lists_addresses \[ +OK'
+check waits_for_condition OK - 'waits_for_condition mailer stopped \[ +OK'
+check leaks FAILED - 'leaked 1 block'
+check may_leave_fault OK - 'may_leave_fault \[ +OK'
+check fails_with_fault FAILED - "no node received a request.*$in_cases"
+check skips_with_fault SKIPPED - ''
+check has_group_state ERROR - 'does not support a group state'
+check both_fail ERROR - 'gets_fresh_cluster \[ +OK'
+check fails_before_last_event FAILED saves "$in_cases"
+check fails_with_long_reason FAILED saves "drain 000.*expected all jobs.*\.\.\. .*$in_cases"
+
+# ---- Reasons, which must come last and reach every output format ----
+
+# Usage: check_reason NAME VERDICT saves|- PATTERN
+check_reason() {
+    check "$@"
+    run "$1" CMOCKA_MESSAGE_OUTPUT=xml
+    expect "<!\[CDATA\[[^]]*$4"
+    run "$1" CMOCKA_MESSAGE_OUTPUT=tap
+    expect "not ok 1 - $1 .*$4"
+}
+
+check_reason fails_step FAILED saves "line 4: drain sms within 1s: expected .*, got 10 outstanding.* $(at 'drain sms')"
+check_reason has_invalid_step FAILED - "[^0-9]: crsh A: expected a step.* $(at 'crsh A')"
+check_reason times_out FAILED - "has_sent_mail is still false after 1\.5 s $(at 1500000)"
+check_reason leaves_fault FAILED - "unfinished step: fault A on QLEN.* $(at '(leaves_fault)')"
+check_reason setup_fails FAILED - "setup function failed.* $(at '(setup_fails,')"
+check_reason teardown_fails FAILED - "teardown function failed.* $(at '(teardown_fails,')"
+check_reason has_invalid_options ERROR - "cannot start the cluster: .*nodes"
+
+# ---- The summary and the files ----
+
+stem=$PWD/mockd-failures/cmocka_cases.fails_step
+check fails_step FAILED saves '"sms": 10 added, 10 outstanding leftover D-.* scn run .*mailer stopped.*got 10 outstanding'
+[ "$(printf '%s\n' "$output" | sed '/^mailer stopped/q' | wc -l)" -le 12 ] || fail "expected a short summary"
+[ "$(printf '%s\n' "$output" | grep -Fc -e "$stem.txt" -e "$stem.scn")" -eq 2 ] || fail "expected both absolute paths"
+tr '\n' ' ' <"$stem.txt" | grep -q '^queue "sms".*# Recorded by mockd.* C frozen' || fail "expected the full report in $stem.txt"
+eval "$(printf '%s\n' "$output" | sed -n 's/^diagram: //p')" >/dev/null && [ -s report.html ] || fail "expected a diagram"
+
+echo stale >>"$stem.txt"
+run fails_step
+expect_saved fails_step
+! grep -q stale "$stem.txt" || fail "expected a rerun to replace $stem.txt"
+
+rm -r mockd-failures
+touch mockd-failures
+run fails_step
+expect 'leftover D-.*# Recorded by mockd.* C frozen.*cannot save.*got 10 outstanding'
+rm mockd-failures
+
+# Each row that a loop has made must keep its own name and options. The last repeats the first.
+run 'row*'
+expect 'FAILED  \] row 1/9000000 .* OK \] row 3/9000000 .*FAILED  \] row 3/1 .*FAILED  \] row 1/9000000 '
+expect_saved row_1_9000000.2 row_1_9000000 row_3_1
+
+# ---- An assertion in a callback abandons the calls that are in progress, along with their memory ----
+
 export ASAN_OPTIONS="${ASAN_OPTIONS:-}:detect_leaks=0"
-check fails_in_handler FAILED 1 'spam.*mailer stopped'
-check fails_in_timer FAILED 1 "$in_cases"
-check fails_in_done FAILED 1 "$in_cases"
-check fails_in_on_event FAILED 0 "$in_cases"
-check fails_in_last_event FAILED 0 "$in_cases"
+check fails_in_handler FAILED saves 'queue "mail": 1 added.*mailer stopped.*spam'
+check fails_in_timer FAILED - "no node received a request.*$in_cases"
+check fails_in_done FAILED - "no node received a request.*$in_cases"
+check fails_in_on_event FAILED - "$in_cases"
+check fails_in_last_event FAILED - "$in_cases"
 exit $status

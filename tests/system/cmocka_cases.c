@@ -81,12 +81,48 @@ static void leaks(void **state)
     *state = malloc(1);
 }
 
-/* The report is longer than the 1,024 bytes at which cmocka truncates its own messages. */
 static void fails_step(void **state)
 {
     struct mailer *mailer = *state;
 
     mockd_assert_step(mailer->f, "produce A queue=sms count=10\nwait 1s\nfreeze C\ndrain sms within 1s");
+}
+
+/* cmocka would cut off the location of a message this long. */
+static void fails_with_long_reason(void **state)
+{
+    char script[2100];
+
+    snprintf(script, sizeof(script), "produce A queue=%0900d\ndrain %0900d within 1s", 0, 0);
+    mockd_assert_step(*state, script);
+}
+
+static void has_invalid_step(void **state)
+{
+    mockd_assert_step(*state, "crsh A");
+}
+
+static bool has_sent_mail(void *mailer)
+{
+    return ((struct mailer *)mailer)->sent != NULL;
+}
+
+static void waits_for_condition(void **state)
+{
+    struct mailer *mailer = *state;
+
+    mockd_server_command(mailer->f->server, "A", "ADDJOB mail hello 0 DELAY 20");
+    mockd_assert_run(mailer->f, 10000000, NULL, NULL);
+    assert_null(mailer->sent);
+    mockd_assert_run(mailer->f, 60000000, has_sent_mail, mailer);
+    assert_string_equal(mailer->sent, "hello");
+}
+
+static void times_out(void **state)
+{
+    struct mailer idle = {0};
+
+    mockd_assert_run(*state, 1500000, has_sent_mail, &idle);
 }
 
 static void leaves_fault(void **state)
@@ -111,6 +147,34 @@ static void skips_with_fault(void **state)
 {
     leaves_fault(state);
     skip();
+}
+
+/* ---- Tests made in a loop ---- */
+
+static void adds_job_with_three_replicas(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    assert_int_equal(mockd_server_command(f->server, "A", "ADDJOB mail hello 100 REPLICATE 3")[0], '+');
+}
+
+static void run_rows(void)
+{
+    static const struct {
+        int nodes;
+        const char *maxmemory;
+    } rows[] = {{1, "9000000"}, {3, "9000000"}, {3, "1"}, {1, "9000000"}};
+    struct CMUnitTest tests[sizeof(rows) / sizeof(rows[0])];
+
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        char name[32], config[32];
+
+        snprintf(name, sizeof(name), "row %d/%s", rows[i].nodes, rows[i].maxmemory);
+        snprintf(config, sizeof(config), "maxmemory %s\n", rows[i].maxmemory);
+        tests[i] = mockd_unit_test(adds_job_with_three_replicas, .name = name,
+                                   .cluster = {.nodes = rows[i].nodes, .config = config});
+    }
+    cmocka_run_group_tests(tests, NULL, NULL);
 }
 
 /* ---- Failures in a setup or teardown ---- */
@@ -237,6 +301,10 @@ int main(int argc, char **argv)
         mockd_unit_test(lists_addresses, .cluster.nodes = 2),
         mockd_unit_test(leaks),
         mockd_unit_test(fails_step, WITH_MAILER),
+        mockd_unit_test(fails_with_long_reason),
+        mockd_unit_test(has_invalid_step),
+        mockd_unit_test(waits_for_condition, WITH_MAILER),
+        mockd_unit_test(times_out),
         mockd_unit_test(leaves_fault),
         mockd_unit_test(may_leave_fault, .cluster.allow_unfinished = true),
         mockd_unit_test(fails_with_fault),
@@ -261,7 +329,10 @@ int main(int argc, char **argv)
         return EXIT_FAILURE;
     setvbuf(stdout, NULL, _IONBF, 0);
     cmocka_set_test_filter(argv[1]);
-    cmocka_run_group_tests(tests, strcmp(argv[1], "has_group_state") == 0 ? set_group_state : NULL, NULL);
+    if (strcmp(argv[1], "row*") == 0)
+        run_rows();
+    else
+        cmocka_run_group_tests(tests, strcmp(argv[1], "has_group_state") == 0 ? set_group_state : NULL, NULL);
 
     /* After a double failure, only a test with the fixture is guaranteed to be unaffected. */
     cmocka_set_test_filter(strcmp(argv[1], "both_fail") == 0 ? "gets_fresh_cluster" : "*");

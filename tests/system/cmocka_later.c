@@ -57,13 +57,14 @@ static void gets_fresh_cluster(void **state)
     assert_int_equal(mockd_server_count_outstanding(f->server, "mail", NULL), 0);
 }
 
-static const struct CMUnitTest tests[] = {
-    cmocka_unit_test(runs_in_real_time),
-    cmocka_unit_test_prestate_setup_teardown(adapter_outlives_test, NULL, stop_service, &(struct service){0}),
-    mockd_unit_test(gets_fresh_cluster),
-};
-
 int run_later_tests(void)
 {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(runs_in_real_time),
+        cmocka_unit_test_prestate_setup_teardown(adapter_outlives_test, NULL, stop_service,
+                                                 &(struct service){0}),
+        mockd_unit_test(gets_fresh_cluster),
+    };
+
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

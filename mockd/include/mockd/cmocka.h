@@ -22,17 +22,22 @@
  * 1. It starts the cluster, and calls `setup`, the test and `teardown`. To cmocka, these three are a single
  *    test, so with UNIT_TESTING, any of them may free what another has allocated.
  * 2. It fails the test if a step is still unfinished (see mockd_unfinished and cluster.allow_unfinished).
- * 3. After a failure, it stops calling cluster.on_event, prints mockd_server_report to stderr, and then calls
- *    `teardown` unless it has already done so.
+ * 3. After a failure, it stops calling cluster.on_event, prints a summary and saves the details (see
+ *    mockd_server_print_failure), and then calls `teardown` unless it has already done so.
  * 4. It frees the cluster and the event base, which restores real time.
  *
- * cmocka does not reveal why a test ended early, so skip() and stop() also print the report. There is none
+ * cmocka does not reveal why a test ended early, so skip() and stop() also print a summary. There is none
  * for a leak or an unused mock value, which cmocka detects later. As in any test with a teardown, a leak
  * turns a failure or a skip into an error. The duration that cmocka records for a test is virtual.
  *
  * Assertions may be used in event callbacks, in `done` and in on_event, although a failure in on_event prints
- * no report. Such a failure leaks memory, and libevent may then refuse to run the loop again. A teardown that
- * stops the service gracefully should therefore wait with mockd_server_run, and not assert that it succeeds.
+ * no summary. Such a failure leaks memory, and libevent may then refuse to run the loop again. A teardown
+ * that stops the service gracefully should therefore wait with mockd_server_run, and not assert that it
+ * succeeds.
+ *
+ * A failed assertion abandons the test's stack, so a pending struct event must not be a local variable.
+ * on_event is called before `setup` and, with the `why` events, after `teardown`, so its state must outlive
+ * both.
  *
  * A failure does not affect later tests, with two exceptions:
  * - If an assertion fails in on_event while the cluster is starting, no later cluster can start.
@@ -71,7 +76,9 @@
 struct mockd_fixture {
     char tag[8]; /* private; distinguishes a fixture from a group state */
 
-    /* Options, which are set in mockd_unit_test. Both functions may be NULL, and return 0 on success. */
+    /* Options, which are set in mockd_unit_test. `setup` and `teardown` may be NULL, and return 0 on success.
+     */
+    const char *name;             /* defaults to the function's name; cmocka 1.1 does not escape it in XML */
     struct mockd_options cluster; /* has three nodes by default, and always tracks jobs */
     CMFixtureFunction setup;      /* starts your service */
     CMFixtureFunction teardown;   /* stops it, even if the test has failed, but not if `setup` has */
@@ -88,31 +95,45 @@ struct mockd_fixture {
     void *state; /* `*state` for the user's functions */
     bool needs_teardown;
     bool has_passed;
+    const char *unfinished_step, *unfinished_reason;
+    const char *file; /* location of mockd_unit_test, for failures that have no line of their own */
+    int line;
+    struct mockd_fixture *next; /* in mockd_internal_fixtures */
 };
 
 /* Like cmocka_unit_test, but with the fixture. Takes the test function, followed by any options as designated
- * initializers. Inside a function, the array of tests cannot be static. A group setup must leave its state
- * NULL, because cmocka would pass that state instead of the fixture. The test then fails with an error, as it
- * does if the options are invalid. */
+ * initializers. This is a function call, so it can fill an array in a loop, but cannot initialize a static
+ * one. The options are copied, including the strings `name` and cluster.config, and are freed when the
+ * program exits. `data` and cluster.event_ctx are borrowed.
+ *
+ * A group setup must leave its state NULL, because cmocka would pass that state instead of the fixture. The
+ * test then fails with an error, as it does if the options are invalid. */
 #define mockd_unit_test(...)                                                                                 \
-    {                                                                                                        \
-        MOCKD_INTERNAL_NAME(__VA_ARGS__, 0), mockd_internal_run, mockd_internal_setup,                       \
-            mockd_internal_teardown, MOCKD_INTERNAL_FIXTURE(__VA_ARGS__)                                     \
-    }
+    mockd_internal_new_test(MOCKD_INTERNAL_NAME(__VA_ARGS__, 0),                                             \
+                            &(struct mockd_fixture){.test = __VA_ARGS__}, __FILE__, __LINE__)
 
-/* Runs a script with mockd_server_step. If it fails, prints why and fails the test at the caller's line. */
-#define mockd_assert_step(fixture, script)                                                                   \
-    assert_true(mockd_server_step((fixture)->server, script, NULL) == 0)
+/* Runs a script with mockd_server_step. If it fails, fails the test at the caller's line, with the reason as
+ * cmocka's message. */
+#define mockd_assert_step(fixture, script) mockd_internal_assert_step(fixture, script, __FILE__, __LINE__)
+
+/* Runs the event loop with mockd_server_run. If done(ctx) is still false after `limit_us` microseconds of
+ * virtual time, fails the test at the caller's line, with a message such as "all_sent is still false after
+ * 30 s". If `done` is NULL, reaching the limit counts as success. */
+#define mockd_assert_run(fixture, limit_us, done, ctx)                                                       \
+    mockd_internal_assert_run(fixture, limit_us, done, ctx, #done, __FILE__, __LINE__)
 
 /* ---- Private ---- */
 
 #define MOCKD_INTERNAL_TAG             "\177mockd"
 #define MOCKD_INTERNAL_NAME(test, ...) #test
-#define MOCKD_INTERNAL_FIXTURE(...)    (&(struct mockd_fixture){.tag = MOCKD_INTERNAL_TAG, .test = __VA_ARGS__})
 
 enum {
     MOCKD_INTERNAL_NODES_MAX = 1000, /* limit of mockd_options.nodes */
     MOCKD_INTERNAL_ADDRESS_SIZE = sizeof("127.0.0.1:65535"),
+
+    /* cmocka prints only 1,024 bytes of a message, which ends with the file and line. */
+    MOCKD_INTERNAL_MESSAGE_SIZE = 800,
+    MOCKD_INTERNAL_STEP_SIZE_MAX = 200, /* leaves room for the reason */
 };
 
 /* The running cluster. It outlives its fixture if a test and its teardown both fail, so that the next test
@@ -126,6 +147,66 @@ struct mockd_internal_cluster {
     char nodes[MOCKD_INTERNAL_NODES_MAX * MOCKD_INTERNAL_ADDRESS_SIZE];
 };
 __attribute__((weak)) struct mockd_internal_cluster mockd_internal_current;
+
+/* The copies that mockd_unit_test has made, newest first. */
+__attribute__((weak)) struct mockd_fixture *mockd_internal_fixtures;
+
+/* Fails the test. Unlike fail_msg in cmocka 1.1, this puts the message in the XML and TAP output. */
+__attribute__((format(printf, 3, 4))) static inline void mockd_internal_fail(const char *file, int line,
+                                                                             const char *format, ...)
+{
+    char message[MOCKD_INTERNAL_MESSAGE_SIZE];
+    va_list args;
+
+    va_start(args, format);
+    if (vsnprintf(message, sizeof(message), format, args) >= (int)sizeof(message))
+        strcpy(message + sizeof(message) - sizeof("..."), "...");
+    va_end(args);
+
+    global_expecting_assert = 0; /* cmocka leaves this set if a test fails inside expect_assert_failure */
+    mock_assert(0, message, file, line);
+}
+
+static inline void mockd_internal_assert_step(const struct mockd_fixture *f, const char *script,
+                                              const char *file, int line)
+{
+    const char *step = script;
+    struct mockd_outcome outcome;
+    char position[32] = "";
+    int step_size;
+
+    if (mockd_server_step(f->server, script, &outcome) == 0)
+        return;
+
+    for (int i = 1; i < outcome.line; i++)
+        step = strchr(step, '\n') + 1;
+    step_size = (int)strcspn(step, "\r\n");
+    if (step_size > MOCKD_INTERNAL_STEP_SIZE_MAX)
+        step_size = MOCKD_INTERNAL_STEP_SIZE_MAX;
+    if (strchr(script, '\n') != NULL)
+        snprintf(position, sizeof(position), "line %d: ", outcome.line);
+
+    if (outcome.actual[0] == '\0')
+        mockd_internal_fail(file, line, "%s%.*s: %s", position, step_size, step, outcome.message);
+    else
+        mockd_internal_fail(file, line, "%s%.*s: expected %s, got %s", position, step_size, step,
+                            outcome.message, outcome.actual);
+}
+
+static inline void mockd_internal_assert_run(const struct mockd_fixture *f, int64_t limit_us,
+                                             bool (*done)(void *ctx), void *ctx, const char *done_name,
+                                             const char *file, int line)
+{
+    int rc = mockd_server_run(f->server, limit_us, done, ctx);
+    double limit_s = (double)limit_us / 1e6;
+
+    if (rc == MOCKD_TIMEOUT)
+        mockd_internal_fail(file, line, "%s is still false after %.12g s", done_name, limit_s);
+    else if (limit_us < 0)
+        mockd_internal_fail(file, line, "the limit must not be negative, got %.12g s", limit_s);
+    else if (rc != 0)
+        mockd_internal_fail(file, line, "cannot run the event loop in a callback, or after one has failed");
+}
 
 static inline void mockd_internal_on_event(void *ctx, const char *line)
 {
@@ -170,10 +251,9 @@ static inline int mockd_internal_setup(void **state)
     char error[300];
 
     mockd_internal_stop();
-    if (strcmp(*state, MOCKD_INTERNAL_TAG) != 0) {
-        fputs("mockd: mockd_unit_test does not support a group state; use a static variable\n", stderr);
-        return -1;
-    }
+    if (strcmp(*state, MOCKD_INTERNAL_TAG) != 0)
+        mockd_internal_fail(__FILE__, __LINE__,
+                            "mockd_unit_test does not support a group state; use a static variable");
     f = *state;
 
     options.cluster = f->cluster;
@@ -187,9 +267,8 @@ static inline int mockd_internal_setup(void **state)
     options.base = current->base = event_base_new();
     current->server = mockd_serve(&options, error, sizeof(error));
     if (current->server == NULL) {
-        fprintf(stderr, "mockd: %s\n", error);
         mockd_internal_stop();
-        return -1;
+        mockd_internal_fail(f->file, f->line, "cannot start the cluster: %s", error);
     }
 
     f->base = current->base;
@@ -198,6 +277,7 @@ static inline int mockd_internal_setup(void **state)
     return 0;
 }
 
+/* Ends the log, unless a step is unfinished. Failing the test here would jump out of mockd_server_call. */
 static inline void mockd_internal_finish(struct mockd *cluster, void *fixture)
 {
     struct mockd_fixture *f = fixture;
@@ -205,18 +285,21 @@ static inline void mockd_internal_finish(struct mockd *cluster, void *fixture)
     const char *step = mockd_unfinished(cluster, &reason);
 
     if (step != NULL && !f->cluster.allow_unfinished) {
-        fprintf(stderr, "mockd: unfinished step: %s: %s\n", step, reason);
+        f->unfinished_step = step;
+        f->unfinished_reason = reason;
         return;
     }
     mockd_end_log(cluster); /* an assertion in on_event may yet fail the test */
     f->has_passed = true;
 }
 
-/* Replaces fail_msg, which is not pedantic C in cmocka 2. */
-static inline void mockd_internal_fail(const char *reason)
+/* Calls the user's setup or teardown, which may be NULL, and fails the test if it returns an error. */
+static inline void mockd_internal_call(struct mockd_fixture *f, CMFixtureFunction function, const char *role)
 {
-    fprintf(stderr, "mockd: %s\n", reason);
-    fail();
+    int rc = function != NULL ? function(&f->state) : 0;
+
+    if (rc != 0)
+        mockd_internal_fail(f->file, f->line, "the %s function failed: it returned %d", role, rc);
 }
 
 /* cmocka does not tell a teardown whether its test failed, and skips it if the setup fails. The user's setup
@@ -228,41 +311,77 @@ static inline void mockd_internal_run(void **state)
     f->state = f;
     f->needs_teardown = false;
     f->has_passed = false;
-    if (f->setup != NULL && f->setup(&f->state) != 0)
-        mockd_internal_fail("the setup function failed");
+    mockd_internal_call(f, f->setup, "setup");
 
     f->needs_teardown = f->teardown != NULL;
     f->test(&f->state);
     f->needs_teardown = false;
 
-    if (f->teardown != NULL && f->teardown(&f->state) != 0)
-        mockd_internal_fail("the teardown function failed");
+    mockd_internal_call(f, f->teardown, "teardown");
 
-    mockd_server_call(f->server, mockd_internal_finish, f);
+    if (mockd_server_call(f->server, mockd_internal_finish, f) != 0)
+        mockd_internal_fail(f->file, f->line,
+                            "the cluster is unusable, because one of its callbacks did not return");
     if (!f->has_passed)
-        fail();
+        mockd_internal_fail(f->file, f->line, "unfinished step: %s: %s", f->unfinished_step,
+                            f->unfinished_reason);
 }
 
 static inline int mockd_internal_teardown(void **state)
 {
     struct mockd_fixture *f = *state;
-    char *report;
 
     /* Another failed assertion in on_event would interrupt the cleanup. */
     mockd_internal_current.on_event = NULL;
 
-    report = f->has_passed ? NULL : mockd_server_report(f->server);
-    if (report != NULL) {
-        fflush(stdout);
-        fputs(report, stderr); /* print_error would truncate it */
-        free(report);
-    }
+    if (!f->has_passed)
+        mockd_server_print_failure(f->server, f->name);
 
     /* An error would turn a failure or a skip into "could not run test", so the result is ignored. */
     if (f->needs_teardown)
         f->teardown(&f->state);
     mockd_internal_stop();
     return 0;
+}
+
+/* Copies the options, because a compound literal lives only until the end of its block, such as a loop's
+ * body. The strings follow the fixture in the same allocation. */
+static inline struct CMUnitTest mockd_internal_new_test(const char *function_name,
+                                                        const struct mockd_fixture *options, const char *file,
+                                                        int line)
+{
+    const char *name = options->name != NULL ? options->name : function_name;
+    const char *config = options->cluster.config;
+    size_t name_size = strlen(name) + 1;
+    size_t config_size = config != NULL ? strlen(config) + 1 : 0;
+    struct mockd_fixture *f = malloc(sizeof(*f) + name_size + config_size);
+    char *strings;
+
+    if (f == NULL)
+        abort();
+    *f = *options;
+    strcpy(f->tag, MOCKD_INTERNAL_TAG);
+    f->file = file;
+    f->line = line;
+
+    strings = (char *)(f + 1);
+    f->name = memcpy(strings, name, name_size);
+    if (config != NULL)
+        f->cluster.config = memcpy(strings + name_size, config, config_size);
+
+    f->next = mockd_internal_fixtures;
+    mockd_internal_fixtures = f;
+    return (struct CMUnitTest){f->name, mockd_internal_run, mockd_internal_setup, mockd_internal_teardown, f};
+}
+
+__attribute__((destructor)) static void mockd_internal_free_fixtures(void)
+{
+    while (mockd_internal_fixtures != NULL) {
+        struct mockd_fixture *f = mockd_internal_fixtures;
+
+        mockd_internal_fixtures = f->next;
+        free(f);
+    }
 }
 
 #pragma pop_macro("malloc")
