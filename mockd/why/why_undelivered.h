@@ -11,8 +11,9 @@ void explain_lost_job(const struct job_history *history);
  * `include_held` is set, also writes nothing if a worker may be processing the job. */
 void explain_leftover_job(const struct job_history *history, bool include_held);
 
-/* Like explain_leftover_job, for a job that has not been queued since it was redelivered. Writes nothing if
- * that delivery did not reach its worker. */
+/* Like explain_leftover_job, for a job that was redelivered. Writes nothing unless a worker may still be
+ * holding the job, which means that it received the last delivery, and has neither acknowledged nor NACKed
+ * it. */
 void explain_held_redelivery(const struct job_history *history);
 
 #endif
