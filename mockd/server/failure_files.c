@@ -5,12 +5,12 @@
 #include "mockd/server/output_file.h"
 #include "mockd/server/save_file.h"
 #include "mockd/steps/step.h"
-#include "mockd/why/log_filter.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #define DIRECTORY "mockd-failures"
@@ -141,8 +141,15 @@ static bool has_no_requests(const struct log *log)
 
     if (!log_is_enabled(log) || log_is_truncated(log))
         return false;
-    return log_find_first(events, events + count, FILTER(EVENT_REQUEST)) == NULL &&
-           log_find_first(events, events + count, FILTER(EVENT_UNREAD)) == NULL;
+
+    /* A malformed request is not logged, but its error reply is. */
+    for (size_t i = 0; i < count; i++) {
+        enum log_event_kind kind = events[i].kind;
+
+        if (kind == EVENT_REQUEST || kind == EVENT_UNREAD || kind == EVENT_REPLY)
+            return false;
+    }
+    return true;
 }
 
 static void print_failure(struct mockd *cluster, void *ctx)

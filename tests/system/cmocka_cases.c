@@ -97,6 +97,24 @@ static void fails_with_long_reason(void **state)
     mockd_assert_step(*state, script);
 }
 
+static void send_malformed_request(struct mockd *cluster, void *ctx)
+{
+    static const char request[] = "*1\r\n$x\r\n";
+    struct mockd_conn *conn = mockd_connect(cluster, "A");
+
+    mockd_send(conn, request, strlen(request));
+    mockd_close(conn);
+}
+
+static void fails_after_malformed_request(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_server_call(f->server, send_malformed_request, NULL);
+    mockd_assert_step(f, "wait 1s");
+    fail();
+}
+
 static void has_invalid_step(void **state)
 {
     mockd_assert_step(*state, "crsh A");
@@ -302,6 +320,7 @@ int main(int argc, char **argv)
         mockd_unit_test(leaks),
         mockd_unit_test(fails_step, WITH_MAILER),
         mockd_unit_test(fails_with_long_reason),
+        mockd_unit_test(fails_after_malformed_request),
         mockd_unit_test(has_invalid_step),
         mockd_unit_test(waits_for_condition, WITH_MAILER),
         mockd_unit_test(times_out),

@@ -345,4 +345,14 @@ TEST(summary_reports_missing_evidence, struct fixture *f)
                                    "*fault A on GETJOB*A.1: *request that predates*\n");
 }
 
+TEST(summary_reports_incomplete_scenario, struct fixture *f)
+{
+    send_many_requests(f);
+    assert_not_contains(get_summary(f), "replay");
+
+    f->cluster->recording->size_max = 1000;
+    send_many_requests(f);
+    assert_contains(get_summary(f), "may not replay");
+}
+
 RUN_TESTS
