@@ -69,7 +69,7 @@ check has_group_state ERROR - 'does not support a group state'
 check both_fail ERROR - 'gets_fresh_cluster \[ +OK'
 check fails_before_last_event FAILED saves "$in_cases"
 check fails_after_malformed_request FAILED saves "$in_cases"
-check fails_with_long_reason FAILED saves "drain 000.*expected all jobs.*\.\.\. .*$in_cases"
+check fails_with_long_reason FAILED saves "drain 000.*expected all jobs.*\.\.\..*$in_cases"
 
 # ---- Reasons, which must come last and reach every output format ----
 
