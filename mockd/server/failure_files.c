@@ -132,8 +132,8 @@ static void print_summary(const struct failure *failure)
     buffer_fini(&scenario_word);
 }
 
-/* Returns true if the log proves that no client sent a request. Unlike the recording, it includes the
- * requests of `produce` and `consume`. */
+/* Returns true if the log proves that no client sent a request. The recording cannot tell, because it omits
+ * the requests of `produce` and `consume`. */
 static bool has_no_requests(const struct log *log)
 {
     size_t count;
