@@ -322,6 +322,20 @@ TEST(run_stops_at_time_limit, struct fixture *f)
     assert_int_equal(mockd_server_run(f->server, -1, NULL, NULL), MOCKD_INVALID);
 }
 
+TEST(distant_timer_does_not_stop_clock, struct fixture *f)
+{
+    const struct timeval forever = {.tv_sec = INT64_MAX / SECOND};
+    bool has_fired = false;
+    struct event *distant = evtimer_new(f->base, set_flag, &has_fired);
+
+    event_add(distant, &forever);
+    event_base_once(f->base, -1, EV_TIMEOUT, set_flag, &has_fired, &(struct timeval){.tv_sec = 1});
+    for (int i = 0; i < 10000 && !has_fired; i++)
+        event_base_loop(f->base, EVLOOP_ONCE);
+    event_free(distant);
+    assert_int_equal(elapsed_us(), SECOND);
+}
+
 TEST(blocking_steps_advance_clock, struct fixture *f)
 {
     step(f, "wait 10s");
