@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests that the report for a failed test stays short without hiding what matters. */
 #include "mockd/cluster/recording.h"
+#include "mockd/conn/session.h"
 #include "mockd/steps/step.h"
 #include "tests/support/test.h"
 #include "tests/support/wildcard.h"
@@ -102,6 +103,21 @@ TEST(lost_jobs_are_counted_after_log_is_truncated, struct fixture *f)
     f->cluster->log.half_size_max = 1000;
     run_steps(f, "produce A queue=q count=68 replicate=1 ttl=1s\nwait 3s");
     assert_matches(get_report(f), "*too old*: 68\n**");
+}
+
+TEST(unread_requests_omit_passwords, struct fixture *f)
+{
+    run_steps(f, "freeze A");
+    send_text(f, mockd_connect(f->cluster, "A.w"), "AUTH hush\r\n");
+    send_text(f, mockd_connect(f->cluster, "A.v"), "QLEN mail\r\n");
+    session_log_unread(&f->cluster->log, "B", "B.w", true, bytes_of("CONFIG SET requirepass hush\r\n"));
+
+    const char *report = get_report(f);
+
+    assert_contains(report, "A.w waits with AUTH (password)\n");
+    assert_contains(report, "A.v waits with \"QLEN\" \"mail\"\n");
+    assert_contains(report, "B.w refused with CONFIG SET requirepass (password)\n");
+    assert_not_contains(report, "hush");
 }
 
 TEST(repeated_polls_are_omitted, struct fixture *f)
