@@ -14,7 +14,8 @@ const char *save_file_check(const char *path)
     return output_check(path, &recording);
 }
 
-const char *save_file_write(struct mockd *cluster, const char *path)
+/* Returns NULL on success, or an error message without the path. */
+static const char *save_file_write(struct mockd *cluster, const char *path)
 {
     struct output output;
     struct buffer text = {0};

@@ -15,7 +15,4 @@ enum {
 /* Checks that mockd_save can write to `path`, without modifying it. Returns an error message or NULL. */
 const char *save_file_check(const char *path);
 
-/* Saves the recording as mockd_save does. Returns NULL on success, or an error message without the path. */
-const char *save_file_write(struct mockd *cluster, const char *path);
-
 #endif

@@ -99,10 +99,21 @@ check fails_step FAILED saves '"sms": 10 added, 10 outstanding leftover D-.* scn
 tr '\n' ' ' <"$stem.txt" | grep -q '^queue "sms".*# Recorded by mockd.* C frozen' || fail "expected the full report in $stem.txt"
 eval "$(printf '%s\n' "$output" | sed -n 's/^diagram: //p')" >/dev/null && [ -s report.html ] || fail "expected a diagram"
 
-echo stale >>"$stem.txt"
+# A rerun replaces each file instead of writing to it, and leaves another process's temporary file alone.
+echo mine >target
+ln -sf "$PWD/target" "$stem.txt"
+ln "$stem.scn" earlier.scn
+echo mine >"$stem.scn.0.tmp"
+umask 027
 run fails_step
+[ "$(cat target "$stem.scn.0.tmp" | xargs)" = 'mine mine' ] || fail "expected other files to be left alone"
+[ "$(stat -c '%a %h' "$stem.txt" "$stem.scn" | xargs)" = '640 1 640 1' ] || fail "expected new files with the umask's mode"
+
+rm "$stem.txt" "$stem.scn.0.tmp"
+mkdir "$stem.txt"
+run fails_step
+expect 'cannot save.*got 10 outstanding'
 expect_saved fails_step
-! grep -q stale "$stem.txt" || fail "expected a rerun to replace $stem.txt"
 
 rm -r mockd-failures
 touch mockd-failures
