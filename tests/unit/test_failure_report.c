@@ -317,6 +317,7 @@ TEST(summary_lists_first_hits_with_their_faults, struct fixture *f)
                                    "*fault B on QLEN : skew here +1s*B.1: QLEN mail\n"
                                    "*fault B on PING*B.1: PING\n"
                                    "... 2 more hits*\n"
+                                   "note A.1: AUTH was rejected *\n"
                                    "client A.1 is named admin\n");
     assert_not_contains(f->report.data, "hunter2");
 }
