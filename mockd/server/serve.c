@@ -181,8 +181,13 @@ int mockd_server_call(struct mockd_server *server, void (*fn)(struct mockd *clus
 static int run_steps(struct mockd_server *server, struct request *request)
 {
     struct step_outcome *outcome = &request->outcome;
-    int rc = submit_request(server, request);
+    int rc;
 
+    /* If the request is refused, it is the first step that has failed. */
+    if (request->step != NULL)
+        outcome->line = request->step->line;
+
+    rc = submit_request(server, request);
     if (rc == MOCKD_RESET)
         return step_fail(outcome, rc, "the server has stopped");
     if (rc != 0)

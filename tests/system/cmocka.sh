@@ -90,6 +90,30 @@ check_reason setup_fails FAILED - "setup function failed.* $(at '(setup_fails,')
 check_reason teardown_fails FAILED - "teardown function failed.* $(at '(teardown_fails,')"
 check_reason has_invalid_options ERROR - "cannot start the cluster: .*nodes"
 
+# Usage: check_xml SCRIPT PATTERN. Fails a script, and matches the reason as an XML parser reads it.
+check_xml() {
+    command -v python3 >/dev/null || { echo "skipped an XML check: python3 is not installed"; return; }
+    rm -f result.xml
+    run runs_script SCRIPT="$1" CMOCKA_MESSAGE_OUTPUT=xml CMOCKA_XML_FILE=result.xml
+
+    # The later tests append a document of their own.
+    output=$(LC_ALL=C sed '/^<\/testsuites>/q' result.xml | python3 -c 'import sys, xml.etree.ElementTree as tree
+sys.stdout.buffer.write(tree.parse(sys.stdin.buffer).findtext(".//failure").encode())' 2>&1) || fail "expected valid XML"
+    expect "$2"
+}
+
+check_xml 'expect A ADDJOB feed "<![CDATA[hi]]>" 0' 'CDATA\[hi\\x5d]>" 0: expected'
+check_xml "$(printf 'crash a\037\377\300\200\355\240\200\357\277\276\357\277\277\364\220\200\200\342\202z')" \
+    'crash a\\x1f\\xff\\xc0\\x80\\xed\\xa0\\x80\\xef\\xbf\\xbe\\xef\\xbf\\xbf\\xf4\\x90\\x80\\x80\\xe2\\x82z: '
+text=$(printf 'a\177\320\226\342\202\254\357\277\275\360\237\223\246\364\217\277\277')
+check_xml "crash $text" "crash $text: "
+
+# Whichever byte a limit falls on, the step, the reason and the whole message are cut between characters.
+for padding in '' x xx "$(printf '\1%.0s' $(seq 70))" "x$(printf '\1%.0s' $(seq 70))"; do
+    check_xml "crash $padding$(printf '\342\202\254%.0s' $(seq 200))" "$in_cases"
+    case $output in *'\xe2'*) fail "expected only whole characters" ;; esac
+done
+
 # ---- The summary and the files ----
 
 stem=$PWD/mockd-failures/cmocka_cases.fails_step
@@ -121,6 +145,14 @@ run fails_step
 expect 'leftover D-.*# Recorded by mockd.* C frozen.*cannot save.*got 10 outstanding'
 rm mockd-failures
 
+# The reason becomes a comment in the scenario, so a queue's name must not break its line.
+for step in drain settle; do
+    run runs_script SCRIPT="$(printf '%s\n' 'produce A queue="mail\n"' 'wait 1s' "$step within 1s")"
+    expect 'in queue "mail\\n" (\(on A\)|is)'
+    output=$(scn run mockd-failures/cmocka_cases.runs_script.scn 2>&1) || fail "expected the scenario to replay"
+done
+rm -r mockd-failures
+
 # Each row that a loop has made must keep its own name and options. The last repeats the first.
 run 'row*'
 expect 'FAILED  \] row 1/9000000 .* OK \] row 3/9000000 .*FAILED  \] row 3/1 .*FAILED  \] row 1/9000000 '
@@ -134,4 +166,10 @@ check fails_in_timer FAILED - "no node received a request.*$in_cases"
 check fails_in_done FAILED - "no node received a request.*$in_cases"
 check fails_in_on_event FAILED - "$in_cases"
 check fails_in_last_event FAILED - "$in_cases"
+
+# A step that cannot run is invalid, so it has no expected value.
+run runs_script_in_timer SCRIPT=settle
+expect ': settle: cannot run a blocking step from an event callback \['
+run runs_script_in_on_event SCRIPT="$(printf '# comment\nheal')"
+expect ': line 2: heal: cannot run a step'
 exit $status

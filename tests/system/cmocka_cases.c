@@ -120,6 +120,40 @@ static void has_invalid_step(void **state)
     mockd_assert_step(*state, "crsh A");
 }
 
+static void runs_script(void **state)
+{
+    mockd_assert_step(*state, getenv("SCRIPT"));
+}
+
+static void run_script_in_timer(evutil_socket_t fd, short what, void *f)
+{
+    runs_script(&f);
+}
+
+static void runs_script_in_timer(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    event_base_once(f->base, -1, EV_TIMEOUT, run_script_in_timer, f, &(struct timeval){.tv_sec = 1});
+    mockd_assert_step(f, "produce A queue=mail\nwait 5s");
+}
+
+static void run_script_in_on_event(void *ctx, const char *line)
+{
+    struct mockd_fixture **f = ctx;
+
+    if (strstr(line, "frozen") != NULL)
+        mockd_assert_step(*f, getenv("SCRIPT"));
+}
+
+static void runs_script_in_on_event(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    *(struct mockd_fixture **)f->cluster.event_ctx = f;
+    mockd_assert_step(f, "freeze A");
+}
+
 static bool has_sent_mail(void *mailer)
 {
     return ((struct mailer *)mailer)->sent != NULL;
@@ -314,6 +348,7 @@ static int wait_with_canary(void **state)
 
 int main(int argc, char **argv)
 {
+    struct mockd_fixture *running = NULL;
     const struct CMUnitTest tests[] = {
         mockd_unit_test(sends_mail, WITH_MAILER),
         mockd_unit_test(lists_addresses, .cluster.nodes = 2),
@@ -322,6 +357,10 @@ int main(int argc, char **argv)
         mockd_unit_test(fails_with_long_reason),
         mockd_unit_test(fails_after_malformed_request),
         mockd_unit_test(has_invalid_step),
+        mockd_unit_test(runs_script),
+        mockd_unit_test(runs_script_in_timer),
+        mockd_unit_test(runs_script_in_on_event,
+                        .cluster = {.on_event = run_script_in_on_event, .event_ctx = &running}),
         mockd_unit_test(waits_for_condition, WITH_MAILER),
         mockd_unit_test(times_out),
         mockd_unit_test(leaves_fault),
