@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: MIT */
+/* Runs the example in "Follow-up jobs" in docs/workers.md. */
+#include "disq/libevent.h"
+#include "mockd/cmocka.h"
+
+#include <follow_up_example.h> /* extracted by tests/CMakeLists.txt */
+
+static struct disq *producer, *consumer;
+static struct disq_libevent *producer_adapter, *consumer_adapter;
+static struct disq_worker *worker;
+
+static int start_service(void **state)
+{
+    struct mockd_fixture *f = *state;
+    const struct disq_options options = {.nodes = f->addresses[0], .max_pending = 1};
+
+    producer = disq_new(&options);
+    producer_adapter = disq_libevent_new(f->base, producer, NULL, NULL);
+
+    consumer = disq_new(&options);
+    worker = disq_worker_new(
+        consumer, &(struct disq_worker_options){.queue = "orders", .handler = handle_order, .ctx = producer});
+    consumer_adapter = disq_libevent_new_worker(f->base, consumer, worker, NULL, NULL);
+    return producer_adapter != NULL && consumer_adapter != NULL ? 0 : -1;
+}
+
+static int stop_service(void **state)
+{
+    disq_libevent_free(producer_adapter);
+    disq_libevent_free(consumer_adapter);
+    disq_free(producer);
+    disq_worker_free(worker);
+    disq_free(consumer);
+    return 0;
+}
+
+static void order_is_retried_until_invoice_is_added(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_server_command(f->server, "A", "PAUSE invoices in");
+    mockd_server_command(f->server, "A", "ADDJOB orders tea 0");
+    mockd_assert_step(f, "wait 10s");
+    assert_int_equal(mockd_server_count_outstanding(f->server, "orders", "tea"), 1);
+
+    mockd_server_command(f->server, "A", "PAUSE invoices none");
+    mockd_assert_step(f, "drain orders added=1 within 1m");
+    assert_int_equal(mockd_server_count_outstanding(f->server, "invoices", "tea"), 1);
+}
+
+/* The first invoice cannot be replicated, and the second exceeds max_pending. The teardown cancels the first.
+ */
+static void orders_stay_outstanding_while_producer_is_blocked(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_assert_step(f, "partition A | B C");
+    mockd_server_command(f->server, "A", "ADDJOB orders tea 0 REPLICATE 1");
+    mockd_server_command(f->server, "A", "ADDJOB orders cups 0 REPLICATE 1");
+    mockd_assert_step(f, "wait 3s");
+
+    assert_int_equal(disq_pending(producer), 1);
+    assert_int_equal(mockd_server_count_outstanding(f->server, "orders", NULL), 2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        mockd_unit_test(order_is_retried_until_invoice_is_added, .setup = start_service,
+                        .teardown = stop_service),
+        mockd_unit_test(orders_stay_outstanding_while_producer_is_blocked, .setup = start_service,
+                        .teardown = stop_service),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
