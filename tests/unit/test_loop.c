@@ -477,4 +477,94 @@ TEST_NO_FIXTURE(timers_fire_before_simultaneous_requests)
     loop_free(loop);
 }
 
+/* Clock speeds for the wall clock and for the manual clock, on which sessions run one request at a time. */
+static const int speeds[] = {1, 0};
+
+static struct mockd *new_served_cluster(struct loop *loop, int speed)
+{
+    return cluster_new(&(struct cluster_options){.options = {.nodes = 2, .link_delay_us = -1},
+                                                 .loop = loop,
+                                                 .time = {.speed = speed, .unix_time_us = 1000000}});
+}
+
+static void send_text(struct mockd_conn *conn, const char *text)
+{
+    assert_int_equal(mockd_send(conn, text, strlen(text)), strlen(text));
+}
+
+/* Reads all available replies, and returns the number of jobs in them. Only a job's ID starts a line with D.
+ */
+static int count_received_jobs(struct mockd_conn *conn)
+{
+    char previous = '\0', current;
+    int count = 0;
+
+    while (mockd_recv(conn, &current, 1) == 1) {
+        if (current == 'D' && previous == '\n')
+            count++;
+        previous = current;
+    }
+    return count;
+}
+
+TEST_NO_FIXTURE(unblocked_clients_get_replies_before_timers_fire)
+{
+    static const char *const requests[] = {"GETJOB FROM q\r\n", "GETJOB FROM q\r\nPING\r\n"};
+
+    FOR_EACH_ROW (i, speeds) {
+        FOR_EACH_ROW (k, requests) {
+            struct loop *loop = loop_new();
+            struct mockd *cluster = new_served_cluster(loop, speeds[i]);
+            struct mockd_conn *worker = mockd_connect(cluster, "A");
+
+            assert_int_equal(mockd_step(cluster, "fault A on ADDJOB : crash here", NULL), 0);
+            send_text(worker, requests[k]);
+            loop_run_once(loop, 0);
+            send_text(mockd_connect(cluster, "A"), "ADDJOB q x 0 REPLICATE 1\r\n");
+            loop_run_once(loop, 0);
+
+            assert_false(mockd_node_is_up(cluster, 0));
+            assert_int_equal(count_received_jobs(worker), 1);
+            mockd_free(cluster);
+            loop_free(loop);
+        }
+    }
+}
+
+/* The host polls its sockets between two calls of loop_run_once, so each call must do only part of the work.
+ */
+TEST_NO_FIXTURE(pipelines_that_unblock_each_other_do_not_starve_others)
+{
+    enum { JOBS = 1000, JOBS_PER_CALL_MAX = 64 };
+
+    FOR_EACH_ROW (i, speeds) {
+        struct loop *loop = loop_new();
+        struct mockd *cluster = new_served_cluster(loop, speeds[i]);
+        struct mockd_conn *ping = mockd_connect(cluster, "A");
+        struct mockd_conn *pong = mockd_connect(cluster, "A");
+        struct mockd_conn *bystander = mockd_connect(cluster, "A");
+
+        loop->on_livelock = abort;
+        for (int job = 0; job < JOBS; job++) {
+            send_text(ping, "ADDJOB pong x 0 REPLICATE 1\r\nGETJOB FROM ping\r\n");
+            send_text(pong, "GETJOB FROM pong\r\nADDJOB ping x 0 REPLICATE 1\r\n");
+        }
+
+        for (int total = 0; total < JOBS;) {
+            char reply[16];
+            int received;
+
+            send_text(bystander, "PING\r\n");
+            loop_run_once(loop, 0);
+            assert_int_equal(mockd_recv(bystander, reply, sizeof(reply)), strlen("+PONG\r\n"));
+
+            received = count_received_jobs(ping);
+            assert_in_range(received, 1, JOBS_PER_CALL_MAX);
+            total += received;
+        }
+        mockd_free(cluster);
+        loop_free(loop);
+    }
+}
+
 RUN_TESTS
