@@ -93,6 +93,16 @@ class SweepTest(BrowserTest):
         self.assertEqual(self.texts(".executions"), ["1"])
         self.assertIn("-NOREPL not enough nodes", self.text(".transcript .error"))
 
+    def test_pipelined_request_shows_its_fault(self):
+        sweep = json.loads(self.data)
+        trial = next(each for each in sweep["trials"] if each["address"] == DUPLICATE_TRIAL)
+        trial["transcript"], count = re.subn("(# Hit by .*\n.*\n  )reset", r"\1pipelined", trial["transcript"])
+        self.assertEqual(count, 1)
+        self.open_sweep(sweep)
+
+        self.assertEqual(self.texts(".transcript .fault"), ["reply-lost"])
+        self.assertNotIn("pipelined", self.text(".transcript"))
+
     def test_passed_trial_supports_back_navigation(self):
         self.browser.open(self.report)
         self.browser.click('.cell[href="#closed-at-ADDJOB-1"]')

@@ -120,6 +120,14 @@ TEST(transcript_starts_shortly_before_fault, struct fixture *f)
     assert_contains(f->text.data, "wait 20ms");
 }
 
+TEST(closes_do_not_displace_context, struct fixture *f)
+{
+    const char *input =
+        HEAD "A.1> HELLO\n  _\nA.1 close\nA.2> PING\n  +PONG\nA.2 close\n" HIT "A.3> ADDJOB q a\n  closed";
+
+    assert_contains(format_transcript(f, input, STEP), "A.1> HELLO");
+}
+
 /* A reply to client A.10 must not be mistaken for a reply to A.1. */
 TEST(unanswered_request_shows_no_reply, struct fixture *f)
 {
@@ -127,6 +135,8 @@ TEST(unanswered_request_shows_no_reply, struct fixture *f)
                         HIT "A.1> GETJOB FROM q\n  later\nA.1<\n  closed\n");
     assert_string_equal(format_transcript(f, HIT "A.1> GETJOB FROM q\n  later\nA.10<\n  closed", STEP),
                         HIT "A.1> GETJOB FROM q\n  no reply\nA.10<\n  closed\n");
+    assert_string_equal(format_transcript(f, HIT "A.1> QLEN q\n  pipelined\nA.1> PING\n  later", STEP),
+                        HIT "A.1> QLEN q\n  no reply\nA.1> PING\n  no reply\n");
 }
 
 TEST(transcript_starts_with_untriggered_fault, struct fixture *f)

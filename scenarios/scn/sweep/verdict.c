@@ -278,6 +278,15 @@ static bool is_bare_connect(const struct value *line)
     return bytes_equal_text(extract_request(line), BARE_CONNECT);
 }
 
+/* Returns true for a line such as "A.1 close". */
+static bool is_close(const struct value *line)
+{
+    struct bytes rest = line->text;
+
+    bytes_next_token(&rest, ' ');
+    return bytes_equal_text(rest, "close");
+}
+
 /* Returns true if line `i` is not worth showing. `fault` is the index of the fault marker. */
 static bool is_noise_line(const struct value *transcript, size_t i, size_t fault)
 {
@@ -319,8 +328,9 @@ static bool is_unanswered_request(const struct value *transcript, size_t index)
 static void add_transcript_line(struct buffer *out, const struct value *transcript, size_t i, size_t max)
 {
     struct bytes line = transcript->items[i].text;
+    bool is_deferred = bytes_equal_text(line, "  later") || bytes_equal_text(line, "  pipelined");
 
-    if (bytes_equal_text(line, "  later") && is_unanswered_request(transcript, i))
+    if (is_deferred && is_unanswered_request(transcript, i))
         line = bytes_of("  no reply");
 
     if (line.size > max) {
@@ -387,7 +397,9 @@ static size_t find_context_start(const struct value *transcript, size_t fault)
     while (start > HEAD_LINES && found < CONTEXT_REQUESTS) {
         const struct value *line = &transcript->items[--start];
 
-        if (!is_reply(line) && !bytes_has_prefix(line->text, WAIT) && !is_bare_connect(line))
+        if (is_bare_connect(line) || is_close(line))
+            continue;
+        if (!is_reply(line) && !bytes_has_prefix(line->text, WAIT))
             found++;
     }
     return start;
