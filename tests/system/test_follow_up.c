@@ -48,8 +48,7 @@ static void order_is_retried_until_invoice_is_added(void **state)
     assert_int_equal(mockd_server_count_outstanding(f->server, "invoices", "tea"), 1);
 }
 
-/* The first invoice cannot be replicated, and the second exceeds max_pending. The teardown cancels the first.
- */
+/* The first invoice waits for replication until the teardown, and the second exceeds max_pending. */
 static void orders_stay_outstanding_while_producer_is_blocked(void **state)
 {
     struct mockd_fixture *f = *state;
