@@ -187,7 +187,8 @@ const JOB_EVENTS = {
 const CLIENT_EVENTS = {
     __proto__: null,
     '>': (log, event) => `${event.client.name} sent: ${formatRequest(log, event)}`,
-    '<': (log, event) => `${event.client.name} received: ${formatReply(log, event)}`,
+    '<': (log, event) => event.mayBeDiscarded ? `${event.node.name} wrote a reply for ${event.client.name}: ${formatReply(log, event)}`
+        : `${event.client.name} received: ${formatReply(log, event)}`,
     connected: (log, event) => `${event.client.name} connected.`,
     closed: (log, event) => `${event.client.name} was disconnected${event.isUnanswered ? ' before receiving a reply' : ''}.`,
     reset: (log, event) => `${event.client.name}'s connection was reset.`,

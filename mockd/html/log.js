@@ -446,6 +446,19 @@ function parseMessage(log, event, from, arrow, to, what) {
         message.delays.push(event);
 }
 
+/* A reset discards unsent replies. The log shows only when a reply was written, so any from the same instant may be among them. */
+function markDiscardableReplies(log, reset) {
+    for (let i = reset.index - 1; log.events[i]?.us === reset.us; i--) {
+        const event = log.events[i];
+
+        if (event.client !== reset.client)
+            continue;
+        if (event.word === 'connected')
+            break;
+        event.mayBeDiscarded = event.word === '<';
+    }
+}
+
 function parseClient(log, event, client, what) {
     const [word] = what.split(' ', 1);
 
@@ -476,6 +489,8 @@ function parseClient(log, event, client, what) {
         event.kind = word === 'connected' || word === 'closed' && !client.isWaiting ? 'connection' : 'client';
         client.isWaiting &&= word !== 'closed' && word !== 'reset';
     }
+    if (word === 'reset')
+        markDiscardableReplies(log, event);
 }
 
 /* Renames a client. If the name is already in use, later events with that name refer to this client. */
