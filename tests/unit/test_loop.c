@@ -531,6 +531,28 @@ TEST_NO_FIXTURE(unblocked_clients_get_replies_before_timers_fire)
     }
 }
 
+/* The fault holds the first reply until its step has run. Releasing it is an effect of the first request. */
+TEST_NO_FIXTURE(pipeline_that_freezes_node_keeps_its_turn)
+{
+    FOR_EACH_ROW (i, speeds) {
+        struct loop *loop = loop_new();
+        struct mockd *cluster = new_served_cluster(loop, speeds[i]);
+        struct mockd_conn *other = mockd_connect(cluster, "A");
+        char reply[16] = "";
+
+        assert_int_equal(mockd_step(cluster, "fault A on PING : freeze here", NULL), 0);
+        send_text(mockd_connect(cluster, "A"), "PING\r\nADDJOB q x 0 REPLICATE 1\r\n");
+        send_text(other, "QLEN q\r\n");
+        loop_run_once(loop, 0);
+        assert_int_equal(mockd_step(cluster, "thaw A", NULL), 0);
+
+        mockd_recv(other, reply, sizeof(reply) - 1);
+        assert_string_equal(reply, ":1\r\n");
+        mockd_free(cluster);
+        loop_free(loop);
+    }
+}
+
 /* The host polls its sockets between two calls of loop_run_once, so each call must do only part of the work.
  */
 TEST_NO_FIXTURE(pipelines_that_unblock_each_other_do_not_starve_others)
