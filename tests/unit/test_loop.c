@@ -492,8 +492,7 @@ static void send_text(struct mockd_conn *conn, const char *text)
     assert_int_equal(mockd_send(conn, text, strlen(text)), strlen(text));
 }
 
-/* Reads all available replies, and returns the number of jobs in them. Only a job's ID starts a line with D.
- */
+/* Reads all available replies and counts their jobs, whose IDs are the only lines that start with D. */
 static int count_received_jobs(struct mockd_conn *conn)
 {
     char previous = '\0', current;
@@ -553,8 +552,7 @@ TEST_NO_FIXTURE(pipeline_that_freezes_node_keeps_its_turn)
     }
 }
 
-/* The host polls its sockets between two calls of loop_run_once, so each call must do only part of the work.
- */
+/* Sockets are polled between calls of loop_run_once, so each call must do only part of the work. */
 TEST_NO_FIXTURE(pipelines_that_unblock_each_other_do_not_starve_others)
 {
     enum { JOBS = 1000, JOBS_PER_CALL_MAX = 64 };
