@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/torture/torture_case.h"
 
+#include "mockd/cluster/cluster.h"
 #include "scenarios/scn/runner/run.h"
 #include "tests/torture/allocations.h"
 
@@ -170,6 +171,7 @@ static void execute_scenario(const struct scenario *scenario, const struct injec
     run_init(&run, scenario, target);
     result->hung = !run_all_steps(&run);
     clear_fault(injection, result, target->mock);
+    activity_list_stop_all(&target->mock->activities); /* the scenario's own faults could fail the probe */
     restart_crashed_nodes(target->mock);
     for (size_t i = 0; i < scenario->client_count; i++)
         check_client(result, i, run.clients[i].handle, &target->env);
