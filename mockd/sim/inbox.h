@@ -6,7 +6,25 @@
 
 /* Tracks the input that accumulates while a node's process is stopped. On resuming, the node reads client and
  * bus connections in the order their first unread byte arrived. Connections opened while the process was
- * stopped are read last (§9.1). A running process reads all input immediately, so its inbox is empty. */
+ * stopped are read last (§9.1). A running process reads all input immediately, so its inbox is empty.
+ *
+ * A thawed node fires its overdue timers first, and then reads this backlog in passes. In every host, client
+ * input follows three rules during a thaw:
+ *
+ * 1. The node still reads the input of a client that closed its connection normally, even if a write to that
+ *    client has failed. Such a write is common, because an overdue timer can reply to a GETJOB before the
+ *    node has read anything. Disque's first write to a closed connection succeeds, so it goes on to read the
+ *    input. After a reset or a `hang` fault, a failed write ends the connection and discards its input.
+ *
+ * 2. The requests that the node has already read from one client run together, ahead of the backlog. They
+ *    were waiting behind a blocked request, and Disque executes them as soon as it unblocks the client,
+ *    before it polls its sockets again. A recording marks them as pipelined, because a replay that sent them
+ *    one at a time would add them to the backlog instead.
+ *
+ * 3. A request that the node holds and could execute counts as unread. The node can hold one if a fault froze
+ *    it in the middle of a pipeline. Disque executes such a request as soon as it has read it, so there the
+ *    request would still be in the socket. Reading it uses up the connection's turn, so the node notices that
+ *    the client has closed only after the current pass. */
 struct inbox {
     bool is_stopped;           /* true while the process is stopped */
     bool is_behind;            /* true while stopped or still reading the backlog */

@@ -552,6 +552,31 @@ TEST_NO_FIXTURE(pipeline_that_freezes_node_keeps_its_turn)
     }
 }
 
+/* The node reads both ADDJOBs before the freeze, and QLEN after it. The GETJOB times out at the thaw. */
+TEST_NO_FIXTURE(thawed_node_runs_pipeline_before_backlog)
+{
+    struct loop *loop = loop_new();
+    struct mockd *cluster = new_served_cluster(loop, 0 /* manual clock */);
+    struct mockd_conn *other = mockd_connect(cluster, "A");
+    char reply[16] = "";
+
+    send_text(mockd_connect(cluster, "A"),
+              "GETJOB TIMEOUT 1000 FROM empty\r\nADDJOB q x 0 REPLICATE 1\r\nADDJOB q y 0 REPLICATE 1\r\n");
+    loop_run_once(loop, 0);
+    assert_int_equal(mockd_step(cluster, "freeze A\nwait 2s", NULL), 0);
+    send_text(other, "QLEN q\r\n");
+
+    /* A `thaw` step would run the loop as a scenario does. A fault leaves the work to loop_run_once. */
+    assert_int_equal(mockd_step(cluster, "fault B on PING : thaw A", NULL), 0);
+    send_text(mockd_connect(cluster, "B"), "PING\r\n");
+    loop_run_once(loop, 0);
+
+    mockd_recv(other, reply, sizeof(reply) - 1);
+    assert_string_equal(reply, ":2\r\n");
+    mockd_free(cluster);
+    loop_free(loop);
+}
+
 /* Sockets are polled between calls of loop_run_once, so each call must do only part of the work. */
 TEST_NO_FIXTURE(pipelines_that_unblock_each_other_do_not_starve_others)
 {
