@@ -315,6 +315,7 @@ TEST(options_are_set_by_name)
         {"move_min_jobs", "2"},
         {"move_dwell", "7ms"},
         {"ack_origin", "no"},
+        {"start_in_order", "yes"},
         {"max_reply_elements", "100"},
     };
     struct disq_options options = {0};
@@ -339,6 +340,7 @@ TEST(options_are_set_by_name)
     assert_int_equal(options.move_min_jobs, 2);
     assert_int_equal(options.move_dwell_ms, 7);
     assert_true(options.no_ack_origin);
+    assert_true(options.start_in_order);
     assert_int_equal(disq_options_check(&options, NULL, 0), 0);
 }
 
