@@ -6,7 +6,8 @@
 
 int main(int argc, char **argv)
 {
-    struct disq *client = disq_new(&(struct disq_options){.nodes = argc > 1 ? argv[1] : NULL});
+    const struct disq_options options = {.nodes = argc > 1 ? argv[1] : NULL, .start_in_order = true};
+    struct disq *client = disq_new(&options);
     struct disq_job *job = NULL;
     int rc = disq_addjob(client, "mail", "hello", 5, NULL, NULL);
 

@@ -31,7 +31,8 @@ static int collect_results(struct disq *client, int *added)
 
 int main(int argc, char **argv)
 {
-    struct disq *client = disq_new(&(struct disq_options){.nodes = argc > 1 ? argv[1] : NULL});
+    const struct disq_options options = {.nodes = argc > 1 ? argv[1] : NULL, .start_in_order = true};
+    struct disq *client = disq_new(&options);
     const char *queue = argc > 2 ? argv[2] : "mail";
     char line[4096];
     int added = 0;

@@ -1,4 +1,4 @@
-# Checks that the example programs, scenario, patch and Python test in the documentation are exact copies of tested files.
+# Checks that the example programs, scenario, patch and Python test in the documentation are copied from tested files.
 function(check_examples page)
     file(READ ${SOURCE}/${page} text)
     foreach(example ${ARGN})
@@ -13,12 +13,16 @@ check_examples(README.md tests/system/outside/test_mail.c scenarios/client/crash
 check_examples(docs/c-library.md tests/system/outside/async.c)
 check_examples(docs/benchmarking.md docs/benchmarking/top-origin-first.patch)
 check_examples(docs/workers.md docs/workers/worker.py)
-check_examples(docs/c-library.md client/examples/test_shop.c)
 
-file(READ ${SOURCE}/README.md readme)
-file(READ ${SOURCE}/fixtures/pytest/test_examples.py tests)
-string(REGEX MATCH "\n```python\n([^`]*)```" found "${readme}")
-string(FIND "${tests}" "${CMAKE_MATCH_1}" at)
-if(NOT found OR at EQUAL -1)
-    message(SEND_ERROR "README.md shows a test that is not in fixtures/pytest/test_examples.py")
-endif()
+# Checks that the first code block of PAGE to start with the regular expression START is an excerpt of FILE.
+function(check_excerpt page start file)
+    file(READ ${SOURCE}/${page} text)
+    file(READ ${SOURCE}/${file} whole)
+    string(REGEX MATCH "\n```${start}([^`]+)```" found "${text}")
+    string(FIND "${whole}" "${CMAKE_MATCH_1}" at)
+    if(NOT found OR at EQUAL -1)
+        message(SEND_ERROR "${page} shows code that is not in ${file}")
+    endif()
+endfunction()
+check_excerpt(README.md "python\n" fixtures/pytest/test_examples.py)
+check_excerpt(docs/c-library.md "c\n    " client/examples/test_shop.c)

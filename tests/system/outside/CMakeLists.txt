@@ -18,7 +18,7 @@ add_executable(pkgconfig job.c)
 target_link_libraries(pkgconfig PRIVATE PkgConfig::LAB)
 
 # Build the installed example, which runs on the cluster's virtual clock.
-find_file(SHOP share/doc/disque-mockd/examples/test_shop.c REQUIRED)
+find_file(SHOP share/doc/disque-mockd/client/examples/test_shop.c REQUIRED)
 pkg_check_modules(CLOCK REQUIRED IMPORTED_TARGET mockd-clock disq)
 foreach(variant shared static pkgconfig)
     add_executable(shop_${variant} ${SHOP})
