@@ -48,6 +48,16 @@ static void order_is_retried_until_invoice_is_added(void **state)
     assert_int_equal(mockd_server_count_outstanding(f->server, "invoices", "tea"), 1);
 }
 
+/* With the default RETRY, the replica would be queued only after five minutes. */
+static void invoice_is_delivered_soon_after_crash(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_server_command(f->server, "A", "ADDJOB orders tea 0");
+    mockd_assert_step(f, "drain orders added=1\ncrash A");
+    mockd_assert_step(f, "consume B queue=invoices count=1\ndrain invoices added=1 within 2m");
+}
+
 /* The first invoice waits for replication until the teardown, and the second exceeds max_pending. */
 static void orders_stay_outstanding_while_producer_is_blocked(void **state)
 {
@@ -66,6 +76,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         mockd_unit_test(order_is_retried_until_invoice_is_added, .setup = start_service,
+                        .teardown = stop_service),
+        mockd_unit_test(invoice_is_delivered_soon_after_crash, .setup = start_service,
                         .teardown = stop_service),
         mockd_unit_test(orders_stay_outstanding_while_producer_is_blocked, .setup = start_service,
                         .teardown = stop_service),
