@@ -24,17 +24,20 @@ static inline struct capture capture_start(void)
     return capture;
 }
 
-/* Restores stderr and stores the captured text, truncated to fit. Returns the number of lines in `text`. */
+/* Restores stderr and stores the captured text, which must fit. Returns the number of lines in `text`. */
 static inline int capture_stop(struct capture *capture, char *text, size_t text_size)
 {
     int lines = 0;
+    size_t size;
 
     dup2(capture->saved_fd, STDERR_FILENO);
     close(capture->saved_fd);
 
     rewind(capture->file);
-    text[fread(text, 1, text_size - 1, capture->file)] = '\0';
+    size = fread(text, 1, text_size, capture->file);
     fclose(capture->file);
+    assert_in_range(size, 0, text_size - 1);
+    text[size] = '\0';
 
     for (const char *next = text; *next != '\0'; next++)
         if (*next == '\n')

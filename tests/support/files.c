@@ -30,8 +30,11 @@ bool read_file(const char *path, char *buf, size_t buf_size)
     if (file == NULL)
         return false;
 
-    buf[fread(buf, 1, buf_size - 1, file)] = '\0';
+    size_t size = fread(buf, 1, buf_size, file);
+
     fclose(file);
+    assert_in_range(size, 0, buf_size - 1);
+    buf[size] = '\0';
     return true;
 }
 

@@ -15,7 +15,7 @@ void temp_dir_create(char dir[TEMP_DIR_SIZE]);
 /* Removes a temporary directory and everything in it, without following symbolic links. */
 void temp_dir_remove(const char *dir);
 
-/* Reads a file into a NUL-terminated buffer. Returns false if the file cannot be opened. */
+/* Reads a file into a NUL-terminated buffer, in which it must fit. Returns false if it cannot be opened. */
 bool read_file(const char *path, char *buf, size_t buf_size);
 
 /* Creates a file, or replaces the contents of an existing one. */

@@ -3,6 +3,7 @@
 #include "mockd/base/bytes.h"
 #include "tests/support/daemon.h"
 
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -107,21 +108,22 @@ TEST(concurrent_servers_cannot_share_empty_directory)
 {
     enum { ROUNDS = 10 };
     struct daemon_fixture *f = *state, other = {.in = -1, .out = -1, .err = -1};
-    char path[96], name[16], ready[2][4096], err[2][4096];
+    char path[96], name[16], err[2][4096];
 
     for (int i = 0; i < ROUNDS; i++) {
         snprintf(name, sizeof(name), "%d", i);
         fixture_path(f, name, path, sizeof(path));
         daemon_spawn(f, (const char *const[]){"--port", "0", "--dir", path, NULL});
         daemon_spawn(&other, (const char *const[]){"--port", "0", "--dir", path, NULL});
-        read_until(f->out, "\n", ready[0], sizeof(ready[0]));
-        read_until(other.out, "\n", ready[1], sizeof(ready[1]));
+        wait_for_fd(f->out, POLLIN); /* each daemon either prints its ready line or exits */
+        wait_for_fd(other.out, POLLIN);
         kill(f->pid, SIGTERM);
         kill(other.pid, SIGTERM);
-        assert_int_equal(daemon_wait_exit(f, err[0], sizeof(err[0])) +
-                             daemon_wait_exit(&other, err[1], sizeof(err[1])),
-                         1);
-        assert_contains(ready[0][0] != '\0' ? err[1] : err[0], "nodes.conf: locked");
+
+        int code = daemon_wait_exit(f, err[0], sizeof(err[0]));
+
+        assert_int_equal(code + daemon_wait_exit(&other, err[1], sizeof(err[1])), 1);
+        assert_contains(code == 1 ? err[0] : err[1], "nodes.conf: locked");
     }
     close_streams(&other);
 }
