@@ -37,7 +37,7 @@ TEST(nodes_meet_on_any_bound_address, struct daemon_fixture *f)
         } while (reply[0] == '-');
         assert_memory_equal(reply, "+D-", 3);
         assert_roundtrip(connect_port(f, f->control), "partition A | B", "+OK\r\n");
-        assert_error(client, "ADDJOB q body 100 REPLICATE 2", "NOREPL", "");
+        assert_error(client, "ADDJOB q body 100 REPLICATE 2", "NOREPL", "Timeout");
         close_clients(f);
         assert_clean_shutdown(f, SIGTERM);
     }
