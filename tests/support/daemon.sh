@@ -14,8 +14,8 @@ start_daemon() {
     daemon=$!
     exec 3<"$dir/stdout"
     read -r ready <&3 # the daemon prints one line of JSON once it is listening
-    # shellcheck disable=SC2034 # used by the script that sources this file
     addresses=$(echo "$ready" | grep -o '"port": [0-9]*' | sed 's/.* /127.0.0.1:/' | paste -sd,)
+    test -n "$addresses"
 }
 
 stop_daemon() {

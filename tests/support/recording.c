@@ -43,6 +43,7 @@ struct recording recording_load(const char *name)
             parse_hex_line(&recording.messages[recording.count - 1].bytes, line);
     }
     fclose(file);
+    assert_true(recording.count > 0);
     return recording;
 }
 

@@ -352,10 +352,9 @@ TEST(writes_ready_line_to_ready_fd, struct daemon_fixture *f)
 TEST(pidfile_exists_while_daemon_runs, struct daemon_fixture *f)
 {
     char path[96], number[32], expected[32];
-    FILE *stale = fopen(fixture_path(f, "pid", path, sizeof(path)), "w");
 
-    fputs("4194303\n", stale); /* stale PID file with the longest possible PID */
-    fclose(stale);
+    fixture_path(f, "pid", path, sizeof(path));
+    write_file(path, "4194303\n"); /* stale PID file with the longest possible PID */
     START(f, "--port", "0", "--pidfile", path);
     snprintf(expected, sizeof(expected), "%d\n", (int)f->pid);
     assert_true(read_file(path, number, sizeof(number)));

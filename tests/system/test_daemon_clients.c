@@ -186,7 +186,7 @@ TEST(disconnect_unblocks_client, struct daemon_fixture *f)
 
     send_text(watcher, "QSTAT q\r\n");
     read_until(watcher, "$5\r\npause", reply, sizeof(reply));
-    assert_not_contains(reply, "$7\r\nblocked\r\n:1");
+    assert_contains(reply, "$7\r\nblocked\r\n:0\r\n");
     assert_clean_shutdown(f, SIGTERM);
 }
 

@@ -42,6 +42,7 @@ TEST(restart_preserves_node_id_and_jobs, struct daemon_fixture *f)
     query(f, show, "$4\r\nbody\r\n$5\r\nhello\r\n", reply, sizeof(reply));
     assert_contains(reply, "$5\r\nstate\r\n$6\r\nactive\r\n");
     query(f, "ADDJOB mail hello 0 RETRY 60\r\n", "\r\n", reply, sizeof(reply));
+    assert_memory_equal(reply, "+D-", 3);
     assert_string_not_equal(reply, job);
     query(f, "CLUSTER LEAVING yes\r\n", "+OK\r\n", reply, sizeof(reply));
     assert_true(read_file(fixture_path(f, "nodes.conf", path, sizeof(path)), reply, sizeof(reply)));
@@ -59,11 +60,12 @@ TEST(job_ids_are_unique_across_restarts, struct daemon_fixture *f)
     for (int run = 0; run < RUNS; run++) {
         START(f, "--port", "0", "--clock", "auto", "--dir", f->dir);
         query(f, "ADDJOB mail hello 0 RETRY 60\r\n", "\r\n", ids[run], sizeof(ids[run]));
+        assert_memory_equal(ids[run], "+D-", 3);
         assert_clean_shutdown(f, SIGTERM);
         for (int earlier = 0; earlier < run; earlier++)
             assert_string_not_equal(ids[run], ids[earlier]);
         if (run == RUNS - 2) /* the last run starts without nodes.conf */
-            unlink(fixture_path(f, "nodes.conf", path, sizeof(path)));
+            assert_int_equal(unlink(fixture_path(f, "nodes.conf", path, sizeof(path))), 0);
     }
 }
 

@@ -85,6 +85,7 @@ static struct buffer add_large_job(int client, char id[64])
     buffer_printf(&request, "*4\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$%d\r\n%0*d\r\n$1\r\n0\r\n", SIZE, SIZE, 0);
     send_bytes(client, request.data, request.size);
     read_until(client, "\r\n", id, 64);
+    assert_memory_equal(id, "+D-", 3);
     return request;
 }
 
