@@ -53,7 +53,6 @@ TEST(sigint_stops_daemon, struct daemon_fixture *f)
 
 TEST(sighup_stops_daemon, struct daemon_fixture *f)
 {
-    signal(SIGHUP, SIG_DFL); /* SIGHUP is ignored if the test runs under nohup */
     START(f, "--port", "0");
 
     assert_clean_shutdown(f, SIGHUP);
@@ -61,9 +60,8 @@ TEST(sighup_stops_daemon, struct daemon_fixture *f)
 
 TEST(daemon_ignores_sighup_under_nohup, struct daemon_fixture *f)
 {
-    signal(SIGHUP, SIG_IGN);
+    f->ignores_sighup = true;
     START(f, "--port", "0");
-    signal(SIGHUP, SIG_DFL);
     kill(f->pid, SIGHUP);
 
     assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
@@ -486,15 +484,13 @@ TEST(daemon_survives_closed_ready_pipe, struct daemon_fixture *f)
 /* The daemon raises its soft limit on open files because each client needs a file descriptor. */
 TEST(daemon_raises_open_file_limit, struct daemon_fixture *f)
 {
-    struct rlimit before, lowered, actual;
+    struct rlimit lowered = {f->file_limit.rlim_max / 2, f->file_limit.rlim_max};
+    struct rlimit actual;
 
-    assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
-    lowered = (struct rlimit){before.rlim_max / 2, before.rlim_max};
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &lowered), 0);
     START(f, "--port", "0");
-    assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
     assert_int_equal(prlimit(f->pid, RLIMIT_NOFILE, NULL, &actual), 0);
-    assert_int_equal(actual.rlim_cur, before.rlim_max);
+    assert_int_equal(actual.rlim_cur, lowered.rlim_max);
     assert_clean_shutdown(f, SIGTERM);
 }
 

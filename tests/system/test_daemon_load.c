@@ -167,10 +167,9 @@ enum { CLIENT_COUNT = 10000 };
 TEST(survives_ten_thousand_client_resets, struct daemon_fixture *f)
 {
     static const char *const requests[] = {"PING\r\n", "*2\r\n$4\r\nPI", "GETJOB FROM q\r\n", ""};
-    struct rlimit limit;
+    struct rlimit limit = f->file_limit;
     static int fds[CLIENT_COUNT];
 
-    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
     if (limit.rlim_max < CLIENT_COUNT + 100)
         skip();
     limit.rlim_cur = limit.rlim_max;
