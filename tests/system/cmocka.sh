@@ -36,12 +36,12 @@ expect_saved() {
     [ "$saved" = "$files" ] || fail "expected the files [$files], got [$saved]"
 }
 
-# Usage: check NAME VERDICT saves|- PATTERN
+# Usage: check NAME VERDICT saves|- [PATTERN]
 check() {
     rm -rf mockd-failures
     run "$1"
     expect "\[ *$2 *\] $1 "
-    expect "$4"
+    [ $# -eq 3 ] || expect "$4"
     if [ "$3" = saves ]; then
         expect_saved "$1"
     elif [ -e mockd-failures ]; then
@@ -64,7 +64,7 @@ check waits_for_condition OK - 'waits_for_condition mailer stopped \[ +OK'
 check leaks FAILED - 'leaked 1 block'
 check may_leave_fault OK - 'may_leave_fault \[ +OK'
 check fails_with_fault FAILED - "no node received a request.*$in_cases"
-check skips_with_fault SKIPPED - ''
+check skips_with_fault SKIPPED -
 check has_group_state ERROR - 'does not support a group state'
 check both_fail ERROR - 'gets_fresh_cluster \[ +OK'
 check fails_before_last_event FAILED saves "$in_cases"
@@ -164,8 +164,8 @@ export ASAN_OPTIONS="${ASAN_OPTIONS:-}:detect_leaks=0"
 check fails_in_handler FAILED saves 'queue "mail": 1 added.*mailer stopped.*spam'
 check fails_in_timer FAILED - "no node received a request.*$in_cases"
 check fails_in_done FAILED - "no node received a request.*$in_cases"
-check fails_in_on_event FAILED - "$in_cases"
-check fails_in_last_event FAILED - "$in_cases"
+check fails_in_on_event FAILED - "$(at 'strstr(line, text)')"
+check fails_in_last_event FAILED - "$(at 'strstr(line, text)')"
 
 # A step that cannot run is invalid, so it has no expected value.
 run runs_script_in_timer SCRIPT=settle

@@ -54,7 +54,7 @@ static const struct program programs[] = {
     {.name = "reconnect_after_crash",
      .clients = {[CLIENT_WORKER] = 25},
      .script = "wait 3500ms\ncrash A for 1m\nwait 65s",
-     .evidence = "A down"},
+     .evidence = "cannot-connect"},
     {.name = "large_bodies",
      .clients = {[CLIENT_WORKER] = 4, [CLIENT_HIREDIS] = 4},
      .command = "ADDJOB q %b 0",
@@ -117,7 +117,7 @@ static const struct program programs[] = {
      .before = "ignore A for 2s",
      .script = "wait 10s",
      .pause_at_s = 3,
-     .evidence = "GETJOB"},
+     .evidence = "cannot-connect"},
 };
 
 struct run {
