@@ -4,14 +4,23 @@
 # usage: manuals.sh MOCKD SCN
 set -eu
 
+# Prints each option and each list of keyword values in its input on a separate line. Fails if there are none.
+list_options() {
+    grep -oE -e '--[a-z][a-z-]*|[a-z]+([|][a-z]+)+'
+}
+
 # usage: check PROGRAM MAN_PAGE [COMMAND]
 check() {
-    if "$1" ${3:-} --help | grep -v '^  /' | grep -E '.{81}'; then
+    help=$("$1" ${3:-} --help)
+    if printf '%s\n' "$help" | grep -v '^  /' | grep -E '.{81}'; then
         echo "the --help lines above exceed 80 columns"
         exit 1
     fi
-    for option in $("$1" ${3:-} --help | grep -e '^ *--' | grep -oE -e '--[a-z][a-z-]*|[a-z]+([|][a-z]+)+' | sort -u); do
-        if ! sed 's/\\-/-/g' "$2" | grep -qF -e "$option"; then
+
+    options=$(printf '%s\n' "$help" | grep -e '^ *--' | list_options)
+    documented=$(sed 's/\\-/-/g' "$2" | list_options)
+    for option in $options; do
+        if ! echo "$documented" | grep -qxF -e "$option"; then
             echo "$2 does not mention $option"
             exit 1
         fi

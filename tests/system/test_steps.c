@@ -16,6 +16,10 @@ static bool has_leading_keywords(struct bytes line, const char *usage)
 {
     struct bytes keywords = bytes_trim((struct bytes){usage, strspn(usage, "abcdefghijklmnopqrstuvwxyz- ")});
 
+    /* A usage such as "NAME close" has no leading keyword, and would otherwise match every line. */
+    if (keywords.size == 0)
+        return false;
+
     while (keywords.size > 0) {
         if (!bytes_equal(bytes_next_token(&keywords, ' '), bytes_next_token(&line, ' ')))
             return false;
