@@ -11,13 +11,21 @@ fail() {
     exit 1
 }
 
+# usage: expect_line LINE PROGRAM [ARG...]
+expect_line() {
+    line=$1
+    shift
+    output=$("$@") || fail "$1 exited with status $?: $output"
+    echo "$output" | grep -qx "$line" || fail "$1 did not print '$line': $output"
+}
+
 start_daemon "$1" 3
 first=${addresses%%,*}
 
-"$programs/hello" "$addresses" | grep -qx hello || fail "hello did not print its job"
+expect_line hello "$programs/hello" "$addresses"
 
 # Use a single node, because the time needed to import jobs from other nodes is unpredictable.
-seq 250 | "$programs/producer" "$first" numbers | grep -qx '250 jobs added to numbers' || fail "producer did not add 250 jobs"
+seq 250 | expect_line '250 jobs added to numbers' "$programs/producer" "$first" numbers
 
 "$programs/worker" "$first" numbers >"$dir/processed" 2>"$dir/log" &
 worker=$!
@@ -35,7 +43,7 @@ test "$(grep -c ': last$' "$dir/processed")" -eq 1 || fail "expected one deliver
 grep -qx 'worker: stopped' "$dir/log" || fail "worker did not log its shutdown: $(cat "$dir/log")"
 
 "$programs/hello" "$addresses" >/dev/null
-"$programs/events" "$addresses" events | grep -qx hello || fail "events did not print its job"
+expect_line hello "$programs/events" "$addresses" events
 stop_daemon
 
 # The daemon has stopped, so the worker must log a connection error.
@@ -46,5 +54,5 @@ for _ in $(seq 100); do
     sleep 0.1
 done
 kill -TERM "$worker"
-wait "$worker" || true
+wait "$worker" || fail "worker did not exit cleanly: $(cat "$dir/log")"
 grep -q "cannot connect to $first" "$dir/log" || fail "the worker did not log a failed connection"

@@ -2,7 +2,7 @@
 # Checks that the example programs exit if GETJOB returns no job, and that they report an error if their first
 # argument is not a valid address.
 # usage: examples_empty_queue.sh MOCKD EXAMPLES
-set -e
+set -eo pipefail
 export MOCKD=$1
 . fixtures/shell/mockd.sh
 

@@ -48,6 +48,9 @@ static bool has_reply(struct worker *worker)
     assert_true(size > 0);
     worker->size += (size_t)size;
     worker->reply[worker->size] = '\0';
+
+    /* A rejected request would replay too. Other errors, such as -NOREPL, can occur under load. */
+    assert_int_not_equal(strncmp(worker->reply, "-ERR", 4), 0);
     return reply_size((struct bytes){worker->reply, worker->size}) > 0;
 }
 

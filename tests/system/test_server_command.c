@@ -162,13 +162,18 @@ TEST(abandoned_getjob_ends_before_return, struct fixture *f)
 
 /* ---- Counting jobs ---- */
 
+static void add_job(struct fixture *f, const char *addjob)
+{
+    assert_contains(mockd_server_command(f->server, "A", addjob), "+D-");
+}
+
 TEST(counts_outstanding_jobs_by_queue_and_body, struct fixture *f)
 {
-    mockd_server_command(f->server, "A", "ADDJOB dead 'order 6' 0 RETRY 0 REPLICATE 1");
+    add_job(f, "ADDJOB dead 'order 6' 0 RETRY 0 REPLICATE 1");
     mockd_server_command(f->server, "A", "GETJOB FROM dead"); /* completes that job */
-    mockd_server_command(f->server, "A", "ADDJOB dead 'order 7' 0 REPLICATE 3");
-    mockd_server_command(f->server, "A", "ADDJOB dead 'order 8' 0 REPLICATE 1");
-    mockd_server_command(f->server, "A", "ADDJOB mail 'order 7' 0 REPLICATE 3");
+    add_job(f, "ADDJOB dead 'order 7' 0 REPLICATE 3");
+    add_job(f, "ADDJOB dead 'order 8' 0 REPLICATE 1");
+    add_job(f, "ADDJOB mail 'order 7' 0 REPLICATE 3");
     assert_int_equal(mockd_server_count_outstanding(f->server, "dead", NULL), 2);
 
     /* Order 8 is lost, and no node queues order 7 until its RETRY time. */
