@@ -108,6 +108,7 @@ static int set_up(void **state)
 
 static int tear_down(void **state)
 {
+    event_set_log_callback(NULL);
     fixture_stop(*state);
     return 0;
 }
@@ -223,6 +224,7 @@ TEST(arming_timerfd_aborts_program)
 
 static void poll_for_job(redisAsyncContext *client, void *reply, void *ctx)
 {
+    on_reply(client, reply, ctx);
     if (reply != NULL)
         redisAsyncCommand(client, poll_for_job, ctx, "GETJOB NOHANG FROM mail");
 }
@@ -232,6 +234,7 @@ TEST(busy_client_does_not_stall_clock, struct fixture *f)
     redisAsyncCommand(f->client, poll_for_job, f, "PING");
     assert_int_equal(mockd_server_run(f->server, SECOND / 100, NULL, NULL), 0);
     assert_in_range(elapsed_us(), SECOND / 100, SECOND / 100 + 10);
+    assert_true(f->replies > 1);
 }
 
 TEST(clock_does_not_advance_without_timers, struct fixture *f)
@@ -367,7 +370,6 @@ TEST(callback_cannot_run_blocking_step, struct fixture *f)
     event_set_log_callback(ignore_warning); /* silence libevent's warning about a nested loop */
     event_base_once(f->base, -1, EV_TIMEOUT, wait_in_callback, f, NULL);
     assert_int_equal(mockd_server_run(f->server, SECOND, has_reply, f), 0);
-    event_set_log_callback(NULL);
 }
 
 /* ---- Determinism ---- */
@@ -570,7 +572,8 @@ TEST(rejects_unsupported_configurations, struct fixture *f)
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "pending timer");
     event_base_free(base);
     base = event_base_new();
-    expect_error((struct mockd_serve_options){.set_clock = noop_set_clock, .base = base}, "-lmockd-clock");
+    expect_error((struct mockd_serve_options){.set_clock = noop_set_clock, .base = base},
+                 "with -lmockd-clock");
     fixture_start(f, 7);
     event_base_free(base);
 }

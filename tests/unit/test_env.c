@@ -184,9 +184,9 @@ TEST_NO_FIXTURE(name_lookup_does_not_block_event_loop)
     disq_free(client);
 
     client = disq_new(&(struct disq_options){.nodes = "slow:1"});
-    disq_use_event_loop(client);
-    disq_ping_start(client);
-    disq_process(client);
+    assert_int_equal(disq_use_event_loop(client), 0);
+    assert_int_equal(disq_ping_start(client), 0);
+    assert_int_equal(disq_process(client), DISQ_AGAIN);
     disq_free(client); /* the resolver thread is still blocked */
     sem_post(&resolver_gate);
 }
@@ -223,6 +223,10 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     struct pair *pair = *state;
+
+    setitimer(ITIMER_REAL, &(struct itimerval){0}, NULL);
+    signal(SIGALRM, SIG_DFL);
+    recv_times_out = false;
 
     pair->env.close(pair->env.ctx, pair->handle);
     close(pair->peer);
@@ -361,7 +365,6 @@ TEST(recv_until_retries_after_recv_timeout, struct pair *pair)
     assert_int_equal(send(pair->peer, "x", 1, 0), 1);
     recv_times_out = true;
     assert_int_equal(receive_until(pair, bytes, DISQ_NEVER), 1);
-    recv_times_out = false;
 }
 
 TEST(wait_clamps_poll_timeout)
@@ -416,7 +419,7 @@ static void ignore_signal(int signal)
 /* Signals must interrupt the wait so that a signal handler can stop a worker with disq_worker_stop. */
 TEST(signal_interrupts_wait_without_error, struct pair *pair)
 {
-    const struct itimerval soon = {.it_interval.tv_usec = 1000, .it_value.tv_usec = 1000}, never = {0};
+    const struct itimerval soon = {.it_interval.tv_usec = 1000, .it_value.tv_usec = 1000};
     struct disq_ready ready = {.handle = pair->handle, .events = DISQ_READABLE};
     char bytes[8];
 
@@ -425,7 +428,6 @@ TEST(signal_interrupts_wait_without_error, struct pair *pair)
     assert_int_equal(receive_until(pair, bytes, DISQ_NEVER), DISQ_AGAIN);
     assert_int_equal(pair->env.wait(pair->env.ctx, &ready, 1, DISQ_NEVER), 0);
     assert_int_equal(ready.revents, 0);
-    setitimer(ITIMER_REAL, &never, NULL);
 }
 
 TEST(send_and_recv_do_not_block)
