@@ -140,15 +140,21 @@ static struct trial failed_trial(const char *command, const char *error, bool wa
     return trial;
 }
 
+static const struct fault_kind *find_fault_kind(const char *name)
+{
+    for (size_t i = 0; fault_kind_at(i) != NULL; i++)
+        if (strcmp(fault_kind_at(i)->name, name) == 0)
+            return fault_kind_at(i);
+    fail_msg("no fault named %s", name);
+    return NULL;
+}
+
 /* Returns a failed trial in which the fault named `fault` was injected at `command`. */
 static struct trial failed_trial_with_fault(const char *fault, const char *command, const char *error)
 {
     struct trial trial = {.result = TRIAL_FAILED, .request_command = bytes_of(command)};
 
-    for (size_t i = 0; fault_kind_at(i) != NULL; i++)
-        if (strcmp(fault_kind_at(i)->name, fault) == 0)
-            trial.fault.kind = fault_kind_at(i);
-    assert_non_null(trial.fault.kind);
+    trial.fault.kind = find_fault_kind(fault);
     cause_set_signature(&trial, bytes_of(error));
     return trial;
 }
@@ -328,15 +334,10 @@ TEST_NO_FIXTURE(exceptions_are_grouped_across_commands)
 /* Hung trials are grouped only by whether the fault withholds the reply indefinitely. */
 TEST_NO_FIXTURE(hung_trials_are_grouped_by_whether_reply_is_withheld)
 {
-    struct trial hang = {.result = TRIAL_HUNG}, late = hang, closed = hang;
+    struct trial hang = {.result = TRIAL_HUNG, .fault.kind = find_fault_kind("hang")};
+    struct trial late = {.result = TRIAL_HUNG, .fault.kind = find_fault_kind("reply-late")};
+    struct trial closed = {.result = TRIAL_HUNG, .fault.kind = find_fault_kind("closed")};
 
-    for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
-        hang.fault.kind = strcmp(fault_kind_at(i)->name, "hang") == 0 ? fault_kind_at(i) : hang.fault.kind;
-        late.fault.kind =
-            strcmp(fault_kind_at(i)->name, "reply-late") == 0 ? fault_kind_at(i) : late.fault.kind;
-        closed.fault.kind =
-            strcmp(fault_kind_at(i)->name, "closed") == 0 ? fault_kind_at(i) : closed.fault.kind;
-    }
     cause_set_signature(&hang, bytes_of(""));
     cause_set_signature(&late, bytes_of(""));
     cause_set_signature(&closed, bytes_of(""));

@@ -43,6 +43,7 @@ TEST(fault_can_be_canceled_before_reply, struct fixture *f)
     run_step(f, "fault late = any : reply 1");
     mockd_send(f->conn, "GETJOB FROM q\r\n", 15);
     mockd_advance(f->cluster, 0);
+    run_step(f, "hits late 1");
     mockd_close(f->conn);
     run_step(f, "cancel late");
 

@@ -23,13 +23,16 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Sends a request to node A and discards the reply. */
+/* Sends a request to node A and asserts that it succeeds. */
 static void send_request(struct mockd *cluster, const char *request)
 {
     struct mockd_conn *conn = mockd_connect(cluster, "A");
+    char reply[100] = "";
 
     mockd_send(conn, request, strlen(request));
     assert_int_equal(mockd_advance(cluster, 10000), 0);
+    mockd_recv(conn, reply, sizeof(reply) - 1);
+    assert_string_equal(reply, "+OK\r\n");
     mockd_close(conn);
 }
 

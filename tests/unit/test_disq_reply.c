@@ -495,16 +495,22 @@ TEST(error_replies_map_to_error_codes, struct client_fixture *f)
         {"-OOM x\r\n", DISQ_SERVER_OOM},    {"-NOAUTH x\r\n", DISQ_NOAUTH},
         {"-TOOLATE x\r\n", DISQ_TOOLATE},   {"-LOADING x\r\n", DISQ_LOADING},
         {"-MISCONF x\r\n", DISQ_MISCONF},   {"-WHATEVER x\r\n", DISQ_SERVER_ERROR},
-        {"-\r\n", DISQ_SERVER_ERROR},       {"-NO x\r\n", DISQ_SERVER_ERROR},
-        {"-NOREPL\r\n", DISQ_NOREPL},
+        {"-NO x\r\n", DISQ_SERVER_ERROR},   {"-NOREPL\r\n", DISQ_NOREPL},
     };
     struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     FOR_EACH_ROW (i, cases) {
+        char reply[64];
+
         scripted_reply(f->a, cases[i].reply);
         assert_int_equal(addjob(client), cases[i].rc);
-        assert_memory_equal(disq_error_text(client), cases[i].reply + 1, strlen(cases[i].reply) - 3);
+        snprintf(reply, sizeof(reply), "-%s\r\n", disq_error_text(client));
+        assert_string_equal(reply, cases[i].reply);
     }
+
+    scripted_reply(f->a, "-\r\n");
+    assert_int_equal(addjob(client), DISQ_SERVER_ERROR);
+    assert_string_equal(disq_error_text(client), disq_strerror(DISQ_SERVER_ERROR));
     assert_not_contains(f->events, "disconnected");
 }
 
