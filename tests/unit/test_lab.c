@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/lab.h"
 #include "scenarios/scn/runner/socket_lab.h"
+#include "tests/support/capture.h"
 #include "tests/support/test.h"
 
 #include <signal.h>
@@ -214,24 +215,9 @@ static void client_can_outlive_lab(void **state)
     disq_free(other);
 }
 
-/* Calls `function` and stores its stderr output in `text`. */
-static void capture_stderr(void (*function)(void *ctx), void *ctx, char *text, size_t size)
+/* Makes two calls time out, and stores their stderr output in `text`. */
+static void wait_for_lost_job(struct mockd_lab *lab, char *text, size_t text_size)
 {
-    FILE *file = tmpfile();
-    int stderr_fd = dup(STDERR_FILENO);
-
-    assert_true(file != NULL && stderr_fd >= 0 && dup2(fileno(file), STDERR_FILENO) >= 0);
-    function(ctx);
-    dup2(stderr_fd, STDERR_FILENO);
-    close(stderr_fd);
-    rewind(file);
-    text[fread(text, 1, size - 1, file)] = '\0';
-    fclose(file);
-}
-
-static void wait_for_lost_job(void *ctx)
-{
-    struct mockd_lab *lab = ctx;
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     const struct disq_getjob_options short_timeout = {.timeout_ms = 1000};
     struct disq_job *job;
@@ -243,10 +229,17 @@ static void wait_for_lost_job(void *ctx)
     lab->wait_budget_us = 100 * INT64_C(1000000);
     for (int i = 0; i < 10; i++)
         assert_int_equal(disq_getjob(client, "q", &short_timeout, &job), 0);
-    assert_int_equal(disq_getjob(client, "q", NULL, &job), DISQ_TIMEOUT);
-    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + lab->wait_budget_us);
-    assert_int_equal(disq_getjob(client, "q", &short_timeout, &job), DISQ_TIMEOUT);
-    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + lab->wait_budget_us);
+
+    struct capture capture = capture_start();
+    int first_rc = disq_getjob(client, "q", NULL, &job);
+    int64_t first_ended_at_us = mockd_now_us(lab->cluster);
+    int second_rc = disq_getjob(client, "q", &short_timeout, &job);
+
+    capture_stop(&capture, text, text_size);
+    assert_int_equal(first_rc, DISQ_TIMEOUT);
+    assert_int_equal(first_ended_at_us, MOCKD_EPOCH_US + lab->wait_budget_us);
+    assert_int_equal(second_rc, DISQ_TIMEOUT);
+    assert_int_equal(mockd_now_us(lab->cluster), first_ended_at_us);
     disq_free(client);
 }
 
@@ -265,7 +258,7 @@ static void blocked_client_times_out_with_diagnosis(void **state)
         &(struct mockd_options){.nodes = 2, .seed = 7, .on_event = count_diagnoses, .event_ctx = &count});
     char text[1000], *diagnosis;
 
-    capture_stderr(wait_for_lost_job, lab, text, sizeof(text));
+    wait_for_lost_job(lab, text, sizeof(text));
     mockd_lab_free(lab);
     assert_int_equal(count, 1);
     assert_contains(text, "100 s");
@@ -431,28 +424,20 @@ static void peeking_at_many_jobs_repeatedly_is_polling(void **state)
     disq_free(client);
 }
 
-static void assert_polling_aborts(void *ctx)
-{
-    int status = 0;
-    pid_t child = fork();
-
-    if (child == 0)
-        poll_for_job(ctx);
-    assert_int_equal(waitpid(child, &status, 0), child);
-    assert_int_equal(WTERMSIG(status), SIGABRT);
-}
-
 static void endless_polling_aborts_with_message(void **state)
 {
     char text[1000];
+    int status = 0;
+    struct capture capture = capture_start();
+    pid_t child = fork();
 
-    capture_stderr(assert_polling_aborts, *state, text, sizeof(text));
+    if (child == 0)
+        poll_for_job(*state);
+    waitpid(child, &status, 0);
+    capture_stop(&capture, text, sizeof(text));
+
+    assert_int_equal(WTERMSIG(status), SIGABRT);
     assert_contains(text, "wait_budget_us");
-}
-
-static void assert_lab_free_fails(void *lab)
-{
-    assert_int_equal(mockd_lab_free(lab), MOCKD_FAILED);
 }
 
 static void unused_fault_is_reported(void **state)
@@ -462,26 +447,29 @@ static void unused_fault_is_reported(void **state)
 
     assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB queue=mial : close", NULL), 0);
     assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB optional : close", NULL), 0);
-    capture_stderr(assert_lab_free_fails, lab, text, sizeof(text));
+
+    struct capture capture = capture_start();
+    int rc = mockd_lab_free(lab);
+
+    capture_stop(&capture, text, sizeof(text));
+    assert_int_equal(rc, MOCKD_FAILED);
     assert_contains(text, "queue=mial");
-}
-
-static void run_misspelled_steps(void *ctx)
-{
-    struct mockd_lab *lab = ctx;
-    char error[200];
-    struct mockd_server *server = mockd_serve(NULL, error, sizeof(error));
-
-    assert_int_equal(mockd_step(lab->cluster, "crsh A", NULL), MOCKD_INVALID);
-    assert_int_equal(mockd_server_step(server, "thwa A", NULL), MOCKD_INVALID);
-    mockd_server_free(server);
 }
 
 static void misspelled_step_prints_suggestion(void **state)
 {
+    struct mockd_lab *lab = *state;
     char text[1000];
+    struct mockd_server *server = mockd_serve(NULL, NULL, 0);
+    struct capture capture = capture_start();
+    int lab_rc = mockd_step(lab->cluster, "crsh A", NULL);
+    int server_rc = mockd_server_step(server, "thwa A", NULL);
 
-    capture_stderr(run_misspelled_steps, *state, text, sizeof(text));
+    capture_stop(&capture, text, sizeof(text));
+    mockd_server_free(server);
+
+    assert_int_equal(lab_rc, MOCKD_INVALID);
+    assert_int_equal(server_rc, MOCKD_INVALID);
     assert_contains(text, "mean crash?");
     assert_contains(text, "mean thaw?");
 }

@@ -165,12 +165,18 @@ TEST(output_to_stdout_preserves_earlier_content, struct fixture *f)
     file = open(f->path, O_WRONLY | O_APPEND | O_CLOEXEC);
     fflush(stdout);
     dup2(file, STDOUT_FILENO);
-    assert_null(write_output("/dev/stdout", &output_event_log, LOG));
-    assert_null(write_output(f->path, &report, NEWER));
-    assert_int_equal(write(STDOUT_FILENO, "after\n", 6), 6);
+
+    /* A failed assertion here would leave stdout redirected. */
+    const char *log_error = write_output("/dev/stdout", &output_event_log, LOG);
+    const char *report_error = write_output(f->path, &report, NEWER);
+    ssize_t written = write(STDOUT_FILENO, "after\n", 6);
+
     dup2(out, STDOUT_FILENO);
     close(out);
     close(file);
+    assert_null(log_error);
+    assert_null(report_error);
+    assert_int_equal(written, 6);
     assert_content(f->path, bytes_of("before\n" LOG NEWER "after\n"));
 }
 
