@@ -425,7 +425,7 @@ TEST_NO_FIXTURE(cluster_messages_are_handled_before_next_request)
 {
     char path[] = "aof.XXXXXX";
 
-    close(mkstemp(path));
+    assert_int_equal(close(mkstemp(path)), 0);
     for (int has_file = 0; has_file < 2; has_file++) {
         struct disk disks[2] = {0};
         struct loop *loop = loop_new();

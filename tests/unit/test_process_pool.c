@@ -109,18 +109,20 @@ TEST(workers_produce_no_output)
     int out = dup(STDOUT_FILENO), err = dup(STDERR_FILENO);
     FILE *output = tmpfile();
     char text[20] = "";
+    int64_t started;
 
     pool.run_task = noisy_task;
     fflush(stdout);
     dup2(fileno(output), STDOUT_FILENO);
     dup2(fileno(output), STDERR_FILENO);
     printf("once ");
-    process_pool_run(&pool, 1, 3);
+    started = process_pool_run(&pool, 1, 3);
     fflush(stdout);
     dup2(out, STDOUT_FILENO);
     dup2(err, STDERR_FILENO);
     close(out);
     close(err);
+    assert_int_equal(started, 3);
     rewind(output);
     assert_non_null(fgets(text, sizeof(text), output));
     assert_string_equal(text, "once ");
