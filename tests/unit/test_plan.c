@@ -147,8 +147,7 @@ TEST(trial_filter_rejects_unknown_name, struct fixture *f)
     f->plan.only = "ADDJOB,ACKJOB";
     assert_false(plan_validate_filter(&f->plan, &error));
     assert_contains(error.data, "'ACKJOB'");
-    assert_contains(error.data, " ADDJOB GETJOB");
-    assert_not_contains(error.data, "GETJOB ");
+    assert_string_equal(strrchr(error.data, ':'), ": ADDJOB GETJOB");
     buffer_fini(&error);
 }
 

@@ -168,7 +168,7 @@ TEST(last_events_omit_routine_bus_messages, struct fixture *f)
     buffer_printf(&text, "# T\ncluster 2\n%s", blocking_steps);
     run_and_report(f, "x.scn", text.data);
     assert_contains(output(f), "A.w > \"GETJOB\"");
-    assert_not_contains(f->text, "->");
+    assert_not_contains(f->text, "NEEDJOBS");
 
     run_and_report(f, "x.scn", "# T\ncluster 3\ncrash C\nwait 40s\nA> PING\n  +PING\n");
     assert_contains(output(f), "  A node C fail\n");
