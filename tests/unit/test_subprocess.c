@@ -73,28 +73,45 @@ TEST(each_run_resets_output_and_status, struct subprocess *program)
     assert_int_equal(program->exit_info->status, 0);
 }
 
-/* The child must read stdin from /dev/null and must not inherit blocked or ignored signals from scn. */
-TEST(child_starts_with_clean_stdin_and_signals, struct subprocess *program)
-{
-    sigset_t blocked, old_mask;
-    int saved_stdin = dup(STDIN_FILENO), zero_fd = open("/dev/zero", O_RDONLY | O_CLOEXEC);
+static int saved_stdin;
+static sigset_t saved_mask;
 
-    dup2(zero_fd, STDIN_FILENO);
+/* Gives this process a stdin, a signal mask and an ignored signal that a child must not inherit. */
+static int set_up_unclean_parent(void **state)
+{
+    int zero_fd = open("/dev/zero", O_RDONLY | O_CLOEXEC);
+    sigset_t blocked;
+
+    saved_stdin = dup(STDIN_FILENO);
+    assert_int_equal(dup2(zero_fd, STDIN_FILENO), STDIN_FILENO);
+    close(zero_fd);
+
     sigfillset(&blocked);
     sigdelset(&blocked, SIGALRM);
-    sigprocmask(SIG_BLOCK, &blocked, &old_mask);
+    sigprocmask(SIG_BLOCK, &blocked, &saved_mask);
     signal(SIGUSR1, SIG_IGN);
+    return set_up(state);
+}
+
+static int tear_down_unclean_parent(void **state)
+{
+    signal(SIGUSR1, SIG_DFL);
+    sigprocmask(SIG_SETMASK, &saved_mask, NULL);
+    dup2(saved_stdin, STDIN_FILENO);
+    close(saved_stdin);
+    return tear_down(state);
+}
+
+/* The child must read stdin from /dev/null and must not inherit blocked or ignored signals from scn. */
+TEST_WITH(child_starts_with_clean_stdin_and_signals, set_up_unclean_parent, tear_down_unclean_parent,
+          struct subprocess *program)
+{
     run(program, (char *[]){"sh", "-c", "readlink /proc/self/fd/0; kill -TERM $$; echo blocked", NULL});
     assert_string_equal(program->output.data, "/dev/null\n");
     assert_int_equal(WTERMSIG(program->exit_info->status), SIGTERM);
     run(program, (char *[]){"sh", "-c", "kill -USR1 $$; echo ignored", NULL});
     assert_string_equal(program->output.data, "");
     assert_int_equal(WTERMSIG(program->exit_info->status), SIGUSR1);
-    signal(SIGUSR1, SIG_DFL);
-    sigprocmask(SIG_SETMASK, &old_mask, NULL);
-    dup2(saved_stdin, STDIN_FILENO);
-    close(saved_stdin);
-    close(zero_fd);
 }
 
 /* Shell scripts often use `kill 0` to terminate their child processes. */
