@@ -66,6 +66,7 @@ TEST(save_does_not_overwrite_unrelated_files, const struct fixture *f)
         {"dir.scn", "Is a directory"},
         {"none/x.scn", "No such file or directory"},
     };
+    char text[16];
 
     create_unrelated_file("mine.scn");
     FOR_EACH_ROW (i, rows) {
@@ -82,6 +83,9 @@ TEST(save_does_not_overwrite_unrelated_files, const struct fixture *f)
         }
         assert_int_equal(mockd_save(f->cluster, "new.scn", NULL, 0), 0);
     }
+
+    assert_true(read_file("mine.scn", text, sizeof(text)));
+    assert_string_equal(text, "mine\n");
 }
 
 TEST(save_requires_recording_enabled)

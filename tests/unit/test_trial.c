@@ -9,6 +9,7 @@ static struct scenario_result run_trial(const char *steps)
 
     buffer_printf(&scenario, "cluster 1\nA> ADDJOB q x 0\n  $job\n%s\n", steps);
     trial_run(&scenario, 0, &result);
+    assert_string_not_equal(result.name, "invalid");
     buffer_fini(&scenario);
     return result;
 }

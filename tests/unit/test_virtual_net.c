@@ -319,7 +319,7 @@ TEST(ipv6_addresses_reach_node, struct fixture *f)
         close(f->fd);
         f->fd = socket(AF_INET6, SOCK_STREAM, 0);
         address.sin6_port = f->node.sin_port;
-        inet_pton(AF_INET6, rows[i].host, &address.sin6_addr);
+        assert_int_equal(inet_pton(AF_INET6, rows[i].host, &address.sin6_addr), 1);
         assert_int_equal(connect(f->fd, (struct sockaddr *)&address, size), 0);
 
         /* Unlike TCP's, the local ports are sequential. */
