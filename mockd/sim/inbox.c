@@ -45,6 +45,8 @@ void inbox_add(struct inbox *inbox, struct input *input)
 /* If a command such as DEBUG SLEEP stops the process mid-pass, the next call continues the same pass. */
 bool inbox_read(struct inbox *inbox)
 {
+    bool has_input = !list_is_empty(&inbox->unread);
+
     inbox->is_stopped = false;
 
     /* Unless a pass is in progress, mark where this one ends. Later input waits for the next pass. */
@@ -69,6 +71,8 @@ bool inbox_read(struct inbox *inbox)
         list_append(&inbox->unread, first);
     }
 
-    inbox->is_behind = !list_is_empty(&inbox->unread);
+    /* The clients that this pass has unblocked have yet to run their pipelines. Those belong to the thaw, so
+     * it ends only with a pass that has nothing to read. */
+    inbox->is_behind = has_input || !list_is_empty(&inbox->unread);
     return inbox->is_behind;
 }

@@ -14,17 +14,19 @@
  * 1. The node still reads the input of a client that closed its connection normally, even if a write to that
  *    client has failed. Such a write is common, because an overdue timer can reply to a GETJOB before the
  *    node has read anything. Disque's first write to a closed connection succeeds, so it goes on to read the
- *    input. After a reset or a `hang` fault, a failed write ends the connection and discards its input.
+ *    input. After a TCP reset or a `hang` fault, a failed write ends the connection and discards its input.
+ *    A scenario's client always closes normally, although a real close with unread replies sends a reset.
  *
  * 2. The requests that the node has already read from one client run together, ahead of the backlog. They
  *    were waiting behind a blocked request, and Disque executes them as soon as it unblocks the client,
  *    before it polls its sockets again. A recording marks them as pipelined, because a replay that sent them
- *    one at a time would add them to the backlog instead.
+ *    one at a time would add them to the backlog instead. The loop's limits on starvation still apply, so a
+ *    served cluster returns to the backlog after 64 such clients, or after 64 KB of replies to one.
  *
  * 3. A request that the node holds and could execute counts as unread. The node can hold one if a fault froze
- *    it in the middle of a pipeline. Disque executes such a request as soon as it has read it, so there the
- *    request would still be in the socket. Reading it uses up the connection's turn, so the node notices that
- *    the client has closed only after the current pass. */
+ *    it in the middle of a pipeline. Disque would have executed the request if it had read it, so the
+ *    equivalent state in Disque is that the request is still in the socket. Reading it uses up the
+ *    connection's turn, so the node notices the client's close only after the current pass. */
 struct inbox {
     bool is_stopped;           /* true while the process is stopped */
     bool is_behind;            /* true while stopped or still reading the backlog */
@@ -59,7 +61,7 @@ void inbox_open(struct inbox *inbox, struct input *input);
 /* Records that a connection has unread input. The inbox must have a backlog (is_behind). */
 void inbox_add(struct inbox *inbox, struct input *input);
 
-/* Reads once from each connection. Returns true if a backlog remains and the process is still running. */
+/* Reads once from each connection. Returns true if the process is still running and needs another pass. */
 bool inbox_read(struct inbox *inbox);
 
 #endif

@@ -350,8 +350,9 @@ TEST_NO_FIXTURE(inbox_reads_connections_round_robin)
     assert_string_equal(read_order, "abc");
     assert_true(inbox_read(&inbox));
     assert_string_equal(read_order, "abcaecd");
-    assert_false(inbox_read(&inbox));
+    assert_true(inbox_read(&inbox));
     assert_string_equal(read_order, "abcaecda");
+    assert_false(inbox_read(&inbox)); /* the last pass has nothing to read */
     assert_false(inbox.is_behind);
     inbox_stop(&inbox);
     inbox_open(&inbox, &readers[0].input);

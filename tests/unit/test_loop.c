@@ -552,6 +552,14 @@ TEST_NO_FIXTURE(pipeline_that_freezes_node_keeps_its_turn)
     }
 }
 
+/* Thaws node A. A `thaw` step would run the loop as a scenario does, whereas a fault uses loop_run_once. */
+static void thaw_served_node(struct loop *loop, struct mockd *cluster)
+{
+    assert_int_equal(mockd_step(cluster, "fault B on PING : thaw A", NULL), 0);
+    send_text(mockd_connect(cluster, "B"), "PING\r\n");
+    loop_run_once(loop, 0);
+}
+
 /* The node reads both ADDJOBs before the freeze, and QLEN after it. The GETJOB times out at the thaw. */
 TEST_NO_FIXTURE(thawed_node_runs_pipeline_before_backlog)
 {
@@ -565,14 +573,34 @@ TEST_NO_FIXTURE(thawed_node_runs_pipeline_before_backlog)
     loop_run_once(loop, 0);
     assert_int_equal(mockd_step(cluster, "freeze A\nwait 2s", NULL), 0);
     send_text(other, "QLEN q\r\n");
-
-    /* A `thaw` step would run the loop as a scenario does. A fault leaves the work to loop_run_once. */
-    assert_int_equal(mockd_step(cluster, "fault B on PING : thaw A", NULL), 0);
-    send_text(mockd_connect(cluster, "B"), "PING\r\n");
-    loop_run_once(loop, 0);
+    thaw_served_node(loop, cluster);
 
     mockd_recv(other, reply, sizeof(reply) - 1);
     assert_string_equal(reply, ":2\r\n");
+    mockd_free(cluster);
+    loop_free(loop);
+}
+
+/* The first ADDJOB unblocks `relay`. The job that `relay` then adds must find `closer` still blocked. */
+TEST_NO_FIXTURE(thawed_node_runs_unblocked_pipeline_before_noticing_close)
+{
+    struct loop *loop = loop_new();
+    struct mockd *cluster = new_served_cluster(loop, 0 /* manual clock */);
+    struct mockd_conn *relay = mockd_connect(cluster, "A");
+    struct mockd_conn *closer = mockd_connect(cluster, "A");
+    struct mockd_conn *observer = mockd_connect(cluster, "A");
+    char reply[16] = "";
+
+    assert_int_equal(mockd_step(cluster, "freeze A", NULL), 0);
+    send_text(relay, "GETJOB FROM first\r\nADDJOB second x 0 REPLICATE 1\r\n");
+    send_text(closer, "ADDJOB first x 0 REPLICATE 1\r\nGETJOB FROM second\r\n");
+    mockd_close(closer);
+    thaw_served_node(loop, cluster);
+
+    send_text(observer, "QLEN second\r\n");
+    loop_run_once(loop, 0);
+    mockd_recv(observer, reply, sizeof(reply) - 1);
+    assert_string_equal(reply, ":0\r\n");
     mockd_free(cluster);
     loop_free(loop);
 }
