@@ -115,6 +115,29 @@ TEST_NO_FIXTURE(buffer_is_nul_terminated)
     buffer_fini(&buffer);
 }
 
+/* The first length leaves exactly one byte for the NUL, so the others make the buffer grow. */
+TEST_NO_FIXTURE(printf_keeps_text_that_fills_or_exceeds_spare_capacity)
+{
+    enum { CAPACITY = 64, SPARE = CAPACITY - 2 };
+    static const size_t lengths[] = {SPARE - 1, SPARE, SPARE + 1};
+
+    FOR_EACH_ROW (i, lengths) {
+        struct buffer buffer = {0};
+        char text[CAPACITY] = "";
+
+        memset(text, 'x', lengths[i]);
+        buffer_add_text(&buffer, "ab");
+        assert_int_equal(buffer.capacity - buffer.size, SPARE);
+
+        buffer_printf(&buffer, "%s", text);
+
+        assert_int_equal(buffer.size, strlen("ab") + lengths[i]);
+        assert_memory_equal(buffer.data, "ab", strlen("ab"));
+        assert_string_equal(buffer.data + strlen("ab"), text);
+        buffer_fini(&buffer);
+    }
+}
+
 TEST_NO_FIXTURE(empty_buffer_has_non_null_data)
 {
     const struct buffer buffer = {0};
