@@ -128,11 +128,14 @@ static void run_range(struct torture *torture, uint64_t from, uint64_t to)
                                            .on_failure = report_crash,
                                            .on_progress = ignore_progress};
 
-    if (torture->selected_run == 0)
-        process_pool_run(&processes, from, to);
-    else /* run in this process so that stderr is visible */
+    if (torture->selected_run != 0) {
+        /* Run in this process so that stderr is visible. */
         for (uint64_t number = from; number <= to; number++)
             execute_run(torture, number);
+    } else if (process_pool_run(&processes, from, to) < 0) {
+        fprintf(stderr, "torture: cannot start a worker process\n");
+        exit(1);
+    }
 }
 
 static void run_all_injections(struct torture *torture, struct torture_case test_case)
