@@ -3,8 +3,9 @@
 #define DISQ_DISPATCH_DISCOVERY_H
 
 /* Home node discovery. Each round tries every node once, until one replies to HELLO. Nodes are tried in order
- * of HELLO priority, lowest first, and ties are broken at random. Rounds are separated by a backoff. The time
- * until the deadline is divided among the nodes, so that each is tried even if others hang. */
+ * of HELLO priority, lowest first, and ties are broken at random, except in the first search of a client with
+ * start_in_order. Rounds are separated by a backoff. The time until the deadline is divided among the nodes,
+ * so that each is tried even if others hang. */
 
 #include "client/state/client.h"
 
