@@ -4,6 +4,7 @@
 #define print_error print_settings_error /* avoid a name clash with cmocka */
 #include "mockd/server/disque_server.h"
 #undef print_error
+#include "tests/support/capture.h"
 #include "tests/support/test.h"
 
 #include <inttypes.h>
@@ -67,30 +68,6 @@ static char *describe(const struct settings *settings, const struct settings *de
     NUMBER(exit_with_parent);
     NUMBER(show_help);
     return text.data;
-}
-
-/* State for redirecting stderr to a temporary file until end_capture is called. */
-struct capture {
-    FILE *file;
-    int saved_stderr;
-};
-
-static struct capture start_capture(void)
-{
-    struct capture capture = {tmpfile(), dup(STDERR_FILENO)};
-
-    assert_non_null(capture.file);
-    dup2(fileno(capture.file), STDERR_FILENO);
-    return capture;
-}
-
-static void end_capture(const struct capture *capture, char *text, size_t size)
-{
-    dup2(capture->saved_stderr, STDERR_FILENO);
-    close(capture->saved_stderr);
-    rewind(capture->file);
-    text[fread(text, 1, size - 1, capture->file)] = '\0';
-    fclose(capture->file);
 }
 
 static void assert_text(const struct row *row, char *text)
@@ -219,13 +196,13 @@ TEST_NO_FIXTURE(rejects_invalid_options)
     char text[512];
 
     FOR_EACH_ROW (i, rows) {
-        struct capture capture = start_capture();
+        struct capture capture = capture_start();
         struct settings settings;
         bool parsed;
 
         settings_init(&settings);
         parsed = settings_parse_args(&settings, row_argv(&rows[i]));
-        end_capture(&capture, text, sizeof(text));
+        capture_stop(&capture, text, sizeof(text));
         assert_false(parsed);
         assert_memory_equal(text, "mockd: ", 7);
         assert_contains(text, rows[i].expected);
@@ -293,7 +270,7 @@ TEST_NO_FIXTURE(disque_server_mode_also_accepts_mockd_options)
 TEST_NO_FIXTURE(disque_server_does_not_use_option_as_value)
 {
     static const struct row row = {{"--log", "--exit-with-parent"}, "--log: missing value"};
-    struct capture capture = start_capture();
+    struct capture capture = capture_start();
     struct disque_server server;
     struct settings settings;
     char text[512];
@@ -301,7 +278,7 @@ TEST_NO_FIXTURE(disque_server_does_not_use_option_as_value)
 
     settings_init(&settings);
     status = disque_server_parse_args(&server, &settings, row_argv(&row));
-    end_capture(&capture, text, sizeof(text));
+    capture_stop(&capture, text, sizeof(text));
     disque_server_fini(&server);
     assert_true(status > 0);
     assert_contains(text, row.expected);
