@@ -20,8 +20,8 @@
  * 2. The requests that the node has already read from one client run together, ahead of the backlog. They
  *    were waiting behind a blocked request, and Disque executes them as soon as it unblocks the client,
  *    before it polls its sockets again. A recording marks them as pipelined, because a replay that sent them
- *    one at a time would add them to the backlog instead. The loop's limits on starvation still apply, so a
- *    served cluster returns to the backlog after 64 such clients, or after 64 KB of replies to one.
+ *    one at a time would add them to the backlog instead. So that other clients do not starve, a served
+ *    cluster returns to the backlog after 64 such turns, or after 64 KB of replies in one.
  *
  * 3. A request that the node holds and could execute counts as unread. The node can hold one if a fault froze
  *    it in the middle of a pipeline. Disque would have executed the request if it had read it, so the
@@ -29,7 +29,7 @@
  *    connection's turn, so the node notices the client's close only after the current pass. */
 struct inbox {
     bool is_stopped;           /* true while the process is stopped */
-    bool is_behind;            /* true while stopped or still reading the backlog */
+    bool is_behind;            /* true from a stop until a pass finds nothing to read */
     struct list_node unread;   /* list of struct input, in read order */
     struct list_node pass_end; /* sentinel in `unread` that marks the end of the current pass */
     struct list_node opened;   /* list of struct input for connections opened while is_behind */
