@@ -552,6 +552,36 @@ TEST_NO_FIXTURE(pipeline_that_freezes_node_keeps_its_turn)
     }
 }
 
+/* There are more workers than the 64 that the loop serves in one turn. The rest only have their replies sent.
+ */
+TEST_NO_FIXTURE(sleeping_node_sends_nothing_to_unblocked_clients)
+{
+    enum { WORKERS = 100 };
+    struct loop *loop = loop_new();
+    struct mockd *cluster = new_served_cluster(loop, 1 /* wall clock */);
+    struct mockd_conn *producer = mockd_connect(cluster, "A");
+    struct mockd_conn *workers[WORKERS];
+
+    for (int i = 0; i < WORKERS; i++) {
+        workers[i] = mockd_connect(cluster, "A");
+        send_text(workers[i], "GETJOB FROM q\r\n");
+    }
+    loop_run_once(loop, 0);
+
+    for (int i = 0; i < WORKERS; i++)
+        send_text(producer, "ADDJOB q x 0 REPLICATE 1\r\n");
+    send_text(producer, "DEBUG SLEEP 0.01\r\n");
+    loop_run_once(loop, 0);
+    for (int i = 0; i < WORKERS; i++)
+        assert_false(mockd_is_readable(workers[i]));
+
+    loop_run_once(loop, 10000);
+    for (int i = 0; i < WORKERS; i++)
+        assert_int_equal(count_received_jobs(workers[i]), 1);
+    mockd_free(cluster);
+    loop_free(loop);
+}
+
 /* Thaws node A. A `thaw` step would run the loop as a scenario does, whereas a fault uses loop_run_once. */
 static void thaw_served_node(struct loop *loop, struct mockd *cluster)
 {
