@@ -21,7 +21,8 @@
  *    were waiting behind a blocked request, and Disque executes them as soon as it unblocks the client,
  *    before it polls its sockets again. A recording marks them as pipelined, because a replay that sent them
  *    one at a time would add them to the backlog instead. So that other clients do not starve, a served
- *    cluster returns to the backlog after 64 such turns, or after 64 KB of replies in one.
+ *    cluster returns to the backlog after it has served unblocked clients 64 times, or once one run of
+ *    requests has produced 64 KB of replies.
  *
  * 3. A request that the node holds and could execute counts as unread. The node can hold one if a fault froze
  *    it in the middle of a pipeline. Disque would have executed the request if it had read it, so the

@@ -552,8 +552,8 @@ TEST_NO_FIXTURE(pipeline_that_freezes_node_keeps_its_turn)
     }
 }
 
-/* There are more workers than the 64 that the loop serves in one turn. The rest only have their replies sent.
- */
+/* After a request, the loop serves at most 64 unblocked clients, and only flushes the replies of the rest.
+ * Neither path may send while the node sleeps. */
 TEST_NO_FIXTURE(sleeping_node_sends_nothing_to_unblocked_clients)
 {
     enum { WORKERS = 100 };
@@ -575,7 +575,7 @@ TEST_NO_FIXTURE(sleeping_node_sends_nothing_to_unblocked_clients)
     for (int i = 0; i < WORKERS; i++)
         assert_false(mockd_is_readable(workers[i]));
 
-    loop_run_once(loop, 10000);
+    loop_run_once(loop, 10000 /* the end of the sleep */);
     for (int i = 0; i < WORKERS; i++)
         assert_int_equal(count_received_jobs(workers[i]), 1);
     mockd_free(cluster);
