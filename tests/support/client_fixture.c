@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/support/client_fixture.h"
 
+#include "tests/support/test.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +24,7 @@ static void on_event(void *ctx, const struct disq_event *event)
              event->from != NULL ? " " : "", event->from != NULL ? event->from : "",
              event->to != NULL ? " " : "", event->to != NULL ? event->to : "", event->error != 0 ? " " : "",
              event->error != 0 ? disq_error_name(event->error) : "");
+    assert_true(strlen(f->events) < sizeof(f->events) - 1); /* otherwise, the event may have been truncated */
 }
 
 int fixture_setup(void **state)

@@ -13,6 +13,7 @@ if(count LESS 100)
 endif()
 foreach(symbol ${symbols})
     string(REPLACE " U " "" symbol "${symbol}")
+    string(REGEX REPLACE "^__(.+)_chk$" "\\1" symbol "${symbol}") # _FORTIFY_SOURCE turns read into __read_chk
     if(NOT defined MATCHES " ${symbol}\n" AND NOT symbol MATCHES "^(${pure})$")
         message(SEND_ERROR "the core library references the forbidden symbol ${symbol}")
     endif()
