@@ -71,6 +71,11 @@ check fails_before_last_event FAILED saves "$in_cases"
 check fails_after_malformed_request FAILED saves "$in_cases"
 check fails_with_long_reason FAILED saves "drain 000.*expected all jobs.*\.\.\..*$in_cases"
 
+run runs_script SCRIPT="$(printf '%s\n' 'chaos for 1s crash=1/1h' settle)"
+expect 'runs_script mockd: chaos injected no faults[^[]*\[ +OK'
+run runs_script SCRIPT="$(printf '%s\n' 'chaos for 1s crash=1/100ms' settle)"
+expect 'runs_script \[ +OK'
+
 # ---- Reasons, which must come last and reach every output format ----
 
 # Usage: check_reason NAME VERDICT saves|- PATTERN
