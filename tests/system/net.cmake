@@ -29,6 +29,7 @@ foreach(name test_daemon_control test_disque_server test_save test_busy_session)
 endforeach()
 
 add_system_test(test_exact_times mockd_clock mockd PkgConfig::MOCKD_EVENT)
+add_system_test(test_waiting_steps mockd_clock mockd disq PkgConfig::MOCKD_EVENT)
 
 # Compares the logs of repeated runs of programs that share the cluster's virtual clock.
 add_system_test(test_same_seed mockd_clock mockd disq PkgConfig::MOCKD_EVENT hiredis::hiredis)
