@@ -10,6 +10,10 @@ enum why_idle_workers {
     WHY_OMIT_IDLE_WORKERS,
 };
 
+/* Returns the label of a client whose requests are waiting behind its own blocked GETJOB, or NULL. Ignores
+ * frozen nodes, and any GETJOB that will time out within a second. */
+const char *why_find_requests_behind_getjob(const struct mockd *cluster);
+
 /* Appends the notes from why_explain_failures, followed by a note for each blocked client. Each note is one
  * line of the form "note CLIENT: TEXT". See docs/troubleshooting.md. */
 void why_explain_client_problems(const struct mockd *cluster, enum why_idle_workers mode, struct buffer *out);

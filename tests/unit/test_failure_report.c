@@ -333,6 +333,13 @@ TEST(summary_omits_only_idle_workers, struct fixture *f)
     assert_contains(get_report(f), "note B.1: GETJOB");
 }
 
+TEST(summary_includes_worker_with_requests_behind_getjob, struct fixture *f)
+{
+    run_client(f, "A", "GETJOB FROM sms\r\nGETJOB FROM mail\r\n");
+
+    assert_matches(get_summary(f), "**note A.1: GETJOB*wait behind*\n**");
+}
+
 TEST(summary_shortens_long_lines, struct fixture *f)
 {
     struct buffer requests = {0};
