@@ -4,7 +4,7 @@ add_script_test(references)
 add_system_test(test_job_cost disq $<$<BOOL:${HIREDIS_STATIC}>:${HIREDIS_STATIC}> mockd)
 target_sources(test_job_cost PRIVATE support/daemon.c)
 target_compile_definitions(test_job_cost PRIVATE MOCKD="$<TARGET_FILE:mockd-server>")
-target_link_options(test_job_cost PRIVATE LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc)
+target_link_options(test_job_cost PRIVATE LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free)
 add_dependencies(test_job_cost mockd-server)
 
 add_executable(test_transports system/test_transports.c)
