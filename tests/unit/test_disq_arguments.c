@@ -422,20 +422,34 @@ TEST(option_validation_describes_error)
         {{.nodes = "disque://a:1/?move_dwell=1s&colour=red"}, "colour=red"},
         {{.nodes = "disque://me:secret@a:1/"}, "disque://:password@"},
         {{.env = &(struct disq_env){0}}, "env: "},
-        {{.nodes = "disque://:secret@a:1/?move_dwell=1s"}, ""},
-        {{0}, ""},
+    };
+    const struct disq_options *const valid[] = {
+        &(struct disq_options){.nodes = "disque://:secret@a:1/?move_dwell=1s"},
+        &(struct disq_options){0},
+        NULL,
     };
     char message[200];
 
     FOR_EACH_ROW (i, rows) {
-        assert_int_equal(disq_options_check(&rows[i].options, message, sizeof(message)),
-                         rows[i].message[0] != '\0' ? DISQ_INVALID : 0);
-        assert_true(rows[i].message[0] != '\0' ? strstr(message, rows[i].message) != NULL
-                                               : message[0] == '\0');
+        assert_int_equal(disq_options_check(&rows[i].options, message, sizeof(message)), DISQ_INVALID);
+        assert_contains(message, rows[i].message);
     }
-    assert_int_equal(disq_options_check(NULL, message, sizeof(message)), 0);
-    assert_string_equal(message, "");
-    assert_int_equal(disq_options_check(&rows[0].options, message, 5), DISQ_INVALID);
+
+    /* Valid options, including the defaults, clear an earlier message. */
+    FOR_EACH_ROW (i, valid) {
+        strcpy(message, "earlier error");
+        assert_int_equal(disq_options_check(valid[i], message, sizeof(message)), 0);
+        assert_string_equal(message, "");
+    }
+}
+
+TEST(option_error_is_truncated_to_fit)
+{
+    char message[sizeof("call")];
+
+    assert_int_equal(
+        disq_options_check(&(struct disq_options){.call_timeout_ms = -2}, message, sizeof(message)),
+        DISQ_INVALID);
     assert_string_equal(message, "call");
 }
 

@@ -227,12 +227,13 @@ TEST_NO_FIXTURE(arguments_survive_buffer_reallocation)
     resp_fini(&resp);
 }
 
+/* The parser consumes an invalid inline request, so it could otherwise go on to the next one. */
 TEST_NO_FIXTURE(parser_stops_after_error)
 {
     struct resp resp = {0};
     struct buffer parsed = {0};
 
-    resp_feed(&resp, "*x\r\n", 4);
+    resp_feed(&resp, "\"\r\n", 3);
     assert_int_equal(parse_all(&resp, &parsed), RESP_ERROR);
     resp_feed(&resp, "PING\r\n", 6);
 
