@@ -517,4 +517,20 @@ TEST_NO_FIXTURE(chaos_rejects_network_faults_on_single_node)
     mockd_free(cluster);
 }
 
+/* The control port abandons a step when its client disconnects. The step cannot notice the jobs that were
+ * added since its last attempt, so `settle` must not claim that they came too late. */
+TEST_NO_FIXTURE(settle_accepts_load_during_abandoned_chaos)
+{
+    struct mockd *cluster = mockd_new(&(struct mockd_options){.track_jobs = true});
+    struct step_outcome outcome;
+    struct mockd_step *chaos = mockd_step_parse(cluster, "chaos for 1h crash=1/1h", &outcome);
+
+    assert_int_equal(mockd_step_run(cluster, chaos, &outcome), MOCKD_AGAIN);
+    assert_int_equal(mockd_step(cluster, "produce A queue=q\nconsume A queue=q\ndrain q", NULL), 0);
+    mockd_step_free(chaos);
+
+    assert_int_equal(mockd_step(cluster, "settle", NULL), 0);
+    assert_int_equal(mockd_free(cluster), 0);
+}
+
 RUN_TESTS
