@@ -117,6 +117,11 @@ class Browser:
                 raise RuntimeError(f"timed out waiting for {description}")
             time.sleep(0.02)
 
+    def wait_for_redraw(self):
+        """Waits until the next frame has been drawn, and then until any redraw that the page requested in that frame has run."""
+        self.run("window.isDrawn = false; requestAnimationFrame(() => requestAnimationFrame(() => window.isDrawn = true))")
+        self.wait("window.isDrawn")
+
     def press(self, *keys):
         for key in keys:
             for kind in ("keyDown", "keyUp"):
@@ -124,11 +129,13 @@ class Browser:
 
     def click(self, selector):
         """Sends a mouse click to the center of the element. If another element covers that point, it receives the click instead."""
-        x, y = self.run(f"""(() => {{
-            const element = document.querySelector({json.dumps(selector)});
-            element.scrollIntoView({{block: 'center'}});
-            const {{x, y, width, height}} = element.getBoundingClientRect();
-            return [x + width / 2, y + height / 2]; }})()""")
+        element = f"document.querySelector({json.dumps(selector)})"
+        self.run(f"{element}.scrollIntoView({{block: 'center'}})")
+
+        # Loading or scrolling can make the page redraw in a later frame. If that replaced the element between the
+        # press and the release, the browser would not report a click.
+        self.wait_for_redraw()
+        x, y = self.run(f"(({{x, y, width, height}}) => [x + width / 2, y + height / 2])({element}.getBoundingClientRect())")
         for kind in ("mousePressed", "mouseReleased"):
             self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
 
@@ -139,7 +146,7 @@ class Browser:
                   features=[{"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}])
 
     def save_screenshot(self, path):
-        self.run("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
+        self.wait_for_redraw()
         with open(path, "wb") as file:
             file.write(base64.b64decode(self.call("Page.captureScreenshot", format="png")["data"]))
 
