@@ -169,3 +169,7 @@ class BrowserTest(unittest.TestCase):
 
     def text(self, selector):
         return self.browser.run(f"document.querySelector({json.dumps(selector)}).innerText")
+
+    def content_width(self):
+        """Returns the width of the page's content. On wide screens <main> scrolls by itself, so its overflow does not widen the document."""
+        return self.browser.run("Math.max(document.documentElement.scrollWidth, document.querySelector('main').scrollWidth)")
