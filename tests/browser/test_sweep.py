@@ -134,6 +134,8 @@ class SweepTest(BrowserTest):
         self.browser.press("ArrowUp", "ArrowRight")
         self.browser.wait(f"{address} === '#partition-at-GETJOB-1'")
         self.assertEqual(self.browser.run("document.activeElement.hash"), "#partition-at-GETJOB-1")
+        self.browser.press("ArrowDown", "ArrowLeft")
+        self.browser.wait(f"{address} === '#crash-restart-at-ACKJOB-1'")
 
     def test_mobile_layout_shows_one_pane(self):
         is_visible = "document.querySelector('{}').checkVisibility()"
@@ -178,10 +180,12 @@ class SweepTest(BrowserTest):
         sweep = self.make_trials([XSS_PAYLOAD], lambda command, fault: fault == "crash-restart")
         for trial in sweep["trials"]:
             trial.update(summary=XSS_PAYLOAD, diagnoses=XSS_PAYLOAD, outputTail=XSS_PAYLOAD, newOutput=XSS_PAYLOAD, transcript=f"A.1> {XSS_PAYLOAD}\n  {XSS_PAYLOAD}", rerunCommand=XSS_PAYLOAD, test=XSS_PAYLOAD)
+            trial["wasResent"] = False  # otherwise the transcript would be collapsed, because it contains no resend
         self.open_sweep({**sweep, "test": XSS_PAYLOAD, "only": XSS_PAYLOAD})
         self.assertNotEqual(self.browser.run("document.title"), "owned")
         self.assertEqual(self.browser.run("document.querySelectorAll('img').length"), 0)
         self.assertEqual(self.text(".detail h2"), XSS_PAYLOAD)
+        self.assertEqual(self.text(".transcript .reply"), XSS_PAYLOAD)
 
 
 if __name__ == "__main__":
