@@ -8,7 +8,8 @@
 #define NEW_CLIENT_LIMIT_US (10 * SECOND_US)
 #define SUPPLY_INTERVAL_US  (2 * SECOND_US)
 
-/* The body of the jobs that are added after the last change. Only these can prove a recovery. */
+/* Body of the jobs that are added once the faults have reached their final state. The client may have fetched
+ * any other job before then, so only these prove that it has recovered. */
 #define FINAL_BODY "final"
 
 /* One stage of a pipeline: it fetches a job, adds another and acknowledges the first. */

@@ -24,7 +24,7 @@ int64_t client_reply_timeout_us(const struct run *run, const struct step *step);
 bool client_fail_expectation(struct run *run, struct run_client *client, const struct step *step,
                              const char *expected);
 
-/* Checks that the command sent by `step` blocks. Otherwise, fails the run and returns false. */
+/* Checks that the command sent by `step` blocks. If it does not, fails the run and returns false. */
 bool client_expect_blocked(struct run *run, const struct step *step);
 
 /* Fails the run if any blocked command has completed early. `expected` is used in the failure report. */
