@@ -4,6 +4,7 @@
 #include "client/commands/command.h"
 #include "client/dispatch/routes.h"
 #include "client/state/job.h"
+#include "client/state/pool.h"
 
 /* Starts a call that sends each job ID to the node that should handle it. If any ID is invalid, nothing is
  * sent. */
@@ -62,8 +63,15 @@ START_IDS(enqueue, "ENQUEUE", 0)
 START_IDS(dequeue, "DEQUEUE", 0)
 /* clang-format on */
 
-static const struct disq_command working = {"WORKING", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER,
-                                            disq_on_number_reply};
+/* Also records which node replied, because a worker may route the job's later commands there. */
+static int on_working_reply(struct disq_request *request, struct disq_conn *conn,
+                            const struct disq_reply *reply)
+{
+    memcpy(request->call->id, conn->node->id, sizeof(request->call->id));
+    return disq_on_number_reply(request, conn, reply);
+}
+
+static const struct disq_command working = {"WORKING", DISQ_IDEMPOTENT, DISQ_RESULT_NUMBER, on_working_reply};
 
 int disq_working_start(struct disq *client, const char *id)
 {

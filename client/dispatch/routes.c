@@ -52,9 +52,7 @@ static struct disq_node *pick_alternate_node(const struct disq *client, const st
                                              struct disq_node *creator)
 {
     for (struct disq_node *node = client->nodes; node != NULL; node = node->next) {
-        bool is_healthy = node->is_listed && node->priority < DISQ_PRIORITY_UNHEALTHY;
-
-        if (is_healthy && node != deliverer && node != creator)
+        if (disq_node_is_healthy(node) && node != deliverer && node != creator)
             return node;
     }
     return creator;
@@ -109,6 +107,17 @@ int disq_routes_add(struct disq_call *call, const char *id)
     if (request->twin != NULL)
         disq_writer_add(&request->twin->writer, id, DISQ_ID_LEN);
     return 0;
+}
+
+void disq_routes_override(struct disq_call *call, struct disq_node *node)
+{
+    struct disq_request *request = call->requests;
+
+    assert(request->next == NULL && request->state == DISQ_REQUEST_WAITING && !request->is_unrouted);
+
+    request->node = node;
+    request->fallback = NULL;
+    retain_node(node, call);
 }
 
 void disq_routes_resolve(struct disq_request *undecided)

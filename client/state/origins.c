@@ -38,7 +38,7 @@ struct disq_node *disq_get_read_node(const struct disq *client)
 /* Returns true if the node is believed to be healthy and is either connected or past its retry backoff. */
 static bool is_node_usable(const struct disq *client, const struct disq_node *node)
 {
-    if (node == NULL || !node->is_listed || node->priority >= DISQ_PRIORITY_UNHEALTHY)
+    if (node == NULL || !disq_node_is_healthy(node))
         return false;
     return node->conn != NULL || node->retry_at_us <= client->now_us;
 }
