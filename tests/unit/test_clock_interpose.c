@@ -610,6 +610,74 @@ TEST(clock_skips_to_common_timeout, struct fixture *f)
     event_free(timer);
 }
 
+/* No node has a timer while all of them are down, so only the program's timer can stop the skip. */
+TEST(clock_skips_to_timer_with_seconds_in_tv_usec, struct fixture *f)
+{
+    int64_t start_us;
+    int64_t fired_us = 0;
+
+    step(f, "crash A B C");
+    start_us = elapsed_us();
+    event_base_once(f->base, -1, EV_TIMEOUT, record_elapsed, &fired_us, &(struct timeval){0, 2500000});
+    step(f, "wait 10s");
+    assert_int_equal(fired_us - start_us, 2500000);
+}
+
+/* ---- The notice about a busy event loop ---- */
+
+enum { STALL_ITERATIONS = 100000, STDERR_SIZE = 4096 };
+
+/* Runs the event loop with an event of the program active in every iteration. Stores what was printed to
+ * stderr in `text`, and returns its number of lines. */
+static int keep_loop_busy(struct fixture *f, int iterations, char text[STDERR_SIZE])
+{
+    int64_t unused_us;
+    struct event *event = evtimer_new(f->base, record_elapsed, &unused_us);
+    struct capture capture = capture_start();
+
+    for (int i = 0; i < iterations; i++) {
+        event_active(event, EV_TIMEOUT, 0);
+        event_base_loop(f->base, EVLOOP_ONCE);
+    }
+    event_free(event);
+    return capture_stop(&capture, text, STDERR_SIZE);
+}
+
+TEST(busy_loop_is_reported_once, struct fixture *f)
+{
+    char text[STDERR_SIZE];
+
+    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS, text), 1);
+    assert_contains(text, "tight loop");
+
+    step(f, "wait 1s");
+    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS, text), 0);
+}
+
+TEST(loop_that_rests_is_not_reported, struct fixture *f)
+{
+    char text[STDERR_SIZE];
+
+    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10, text), 0);
+    step(f, "wait 1s");
+    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10, text), 0);
+}
+
+/* Each of the six commands is rejected, and gets a note of its own. */
+TEST(busy_loop_notice_lists_four_failed_requests, struct fixture *f)
+{
+    static const char *const commands[] = {"ADDJOB", "GETJOB", "ACKJOB", "FASTACK", "NACK", "WORKING"};
+    char text[STDERR_SIZE];
+
+    FOR_EACH_ROW (i, commands)
+        redisAsyncCommand(f->client, NULL, NULL, "%s invalid", commands[i]);
+    step(f, "wait 1s");
+
+    keep_loop_busy(f, STALL_ITERATIONS, text);
+    assert_contains(text, "ADDJOB was rejected");
+    assert_contains(text, "2 more notes omitted");
+}
+
 /* ---- Failure reports ---- */
 
 TEST(report_diagnoses_redelivery, struct fixture *f)
