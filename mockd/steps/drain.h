@@ -3,10 +3,11 @@
 #define MOCKD_STEPS_DRAIN_H
 
 /* What the `drain` step (drain.c) shares with the explanation of its timeouts (drain_obstacle.c), and with
- * `settle`, which selects queues in the same way. */
+ * `settle`, which selects queues and explains outstanding jobs in the same way. */
 
 #include "mockd/steps/step.h"
 
+struct job;
 struct ledger;
 struct ledger_job;
 struct drain_step; /* the `data` of a `drain` or `settle` step */
@@ -17,6 +18,15 @@ bool drain_has_queue_names(const struct drain_step *drain);
 /* Returns true if the step waits for the jobs of `queue`. */
 bool drain_includes_queue(const struct drain_step *drain, struct bytes queue);
 
+/* Returns true if the replica is being replicated or garbage collected, or may still be delivered. A RETRY 0
+ * job that has left its queue is stored but never delivered again. */
+bool drain_is_replica_unsettled(const struct job *replica);
+
+/* Returns true if an outstanding job in one of the step's queues keeps the step from succeeding. That is
+ * always so for `drain`, whereas `settle` waits only for a job with an unsettled replica. */
+bool drain_waits_for_job(const struct mockd *cluster, const struct mockd_step *step,
+                         const struct ledger_job *job);
+
 /* Fails if no job was added to a queue that the step names, or none was added at all. The step would
  * otherwise succeed without testing anything, for example because of a misspelled name. Returns 0 or
  * MOCKD_FAILED. */
@@ -25,6 +35,11 @@ int drain_check_jobs_were_added(const struct ledger *ledger, const struct drain_
 
 /* Returns the number of outstanding jobs in the step's queues. Requires a ledger. */
 uint64_t drain_count_outstanding(const struct mockd *cluster, const struct drain_step *drain);
+
+/* Replaces the actual value of a `settle` that has timed out with the explanation that `drain` would give.
+ * Does nothing unless the step was waiting for an outstanding job. Requires a ledger. */
+void drain_explain_unsettled_jobs(const struct mockd *cluster, struct mockd_step *step,
+                                  struct step_outcome *outcome);
 
 /* Like step_needs_worker, but only for the step's queues. */
 bool drain_needs_worker(const struct mockd *cluster, const struct drain_step *drain);
