@@ -118,6 +118,10 @@ void disq_routes_override(struct disq_call *call, struct disq_node *node)
     request->node = node;
     request->fallback = NULL;
     retain_node(node, call);
+
+    /* Calls finish in order, so a node that hangs would hold up all others for the whole call timeout. */
+    if (call->timeout_ms < 0 || call->timeout_ms > DISQ_GRACE_US / 1000)
+        call->timeout_ms = DISQ_GRACE_US / 1000;
 }
 
 void disq_routes_resolve(struct disq_request *undecided)

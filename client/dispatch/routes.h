@@ -12,8 +12,8 @@
  * DISQ_NO_MEMORY. */
 int disq_routes_add(struct disq_call *call, const char *id);
 
-/* Sends a call to `node` instead of its usual route, or to the home node if `node` is unreachable. The call
- * must have just been started, and must consist of one request. */
+/* Sends a call to `node` instead of its usual route, or to the home node if `node` is unreachable, and waits
+ * at most DISQ_GRACE_US for the reply. The call must have just been started, and must have one request. */
 void disq_routes_override(struct disq_call *call, struct disq_node *node);
 
 /* Splits the job IDs in `undecided` into one request per node, then completes `undecided`. Call this once the
