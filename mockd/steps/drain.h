@@ -23,7 +23,7 @@ bool drain_includes_queue(const struct drain_step *drain, struct bytes queue);
 bool drain_is_replica_unsettled(const struct job *replica);
 
 /* Returns true if an outstanding job in one of the step's queues keeps the step from succeeding. That is
- * always so for `drain`, whereas `settle` waits only for a job with an unsettled replica. */
+ * always so for `drain`, whereas `settle` fails only if the job has an unsettled replica. */
 bool drain_waits_for_job(const struct mockd *cluster, const struct mockd_step *step,
                          const struct ledger_job *job);
 
