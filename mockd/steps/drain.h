@@ -24,7 +24,7 @@ bool drain_is_replica_unsettled(const struct job *replica);
 
 /* Returns true if an outstanding job in one of the step's queues keeps the step from succeeding. That is
  * always so for `drain`, whereas `settle` fails only if the job has an unsettled replica. */
-bool drain_waits_for_job(const struct mockd *cluster, const struct mockd_step *step,
+bool drain_is_blocked_by(const struct mockd *cluster, const struct mockd_step *step,
                          const struct ledger_job *job);
 
 /* Fails if no job was added to a queue that the step names, or none was added at all. The step would
@@ -37,7 +37,7 @@ int drain_check_jobs_were_added(const struct ledger *ledger, const struct drain_
 uint64_t drain_count_outstanding(const struct mockd *cluster, const struct drain_step *drain);
 
 /* Replaces the actual value of a `settle` that has timed out with the explanation that `drain` would give.
- * Does nothing unless the step was waiting for an outstanding job. Requires a ledger. */
+ * Does nothing unless an outstanding job blocks the step. Requires a ledger. */
 void drain_explain_unsettled_jobs(const struct mockd *cluster, struct mockd_step *step,
                                   struct step_outcome *outcome);
 
