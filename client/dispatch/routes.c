@@ -109,7 +109,7 @@ int disq_routes_add(struct disq_call *call, const char *id)
     return 0;
 }
 
-void disq_routes_override(struct disq_call *call, struct disq_node *node)
+void disq_routes_speculate(struct disq_call *call, struct disq_node *node)
 {
     struct disq_request *request = call->requests;
 
@@ -117,11 +117,8 @@ void disq_routes_override(struct disq_call *call, struct disq_node *node)
 
     request->node = node;
     request->fallback = NULL;
+    request->is_speculative = true;
     retain_node(node, call);
-
-    /* Calls finish in order, so a node that hangs would hold up all others for the whole call timeout. */
-    if (call->timeout_ms < 0 || call->timeout_ms > DISQ_GRACE_US / 1000)
-        call->timeout_ms = DISQ_GRACE_US / 1000;
 }
 
 void disq_routes_resolve(struct disq_request *undecided)

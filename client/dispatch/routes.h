@@ -12,9 +12,9 @@
  * DISQ_NO_MEMORY. */
 int disq_routes_add(struct disq_call *call, const char *id);
 
-/* Sends a call to `node` instead of its usual route, or to the home node if `node` is unreachable, and waits
- * at most DISQ_GRACE_US for the reply. The call must have just been started, and must have one request. */
-void disq_routes_override(struct disq_call *call, struct disq_node *node);
+/* Sends a call to `node`, which may not know the job, instead of its usual route. If `node` is unreachable,
+ * the call goes to the home node. The call must have just been started, and must have one request. */
+void disq_routes_speculate(struct disq_call *call, struct disq_node *node);
 
 /* Splits the job IDs in `undecided` into one request per node, then completes `undecided`. Call this once the
  * node list is known. If memory runs out, the whole call fails. */
