@@ -15,7 +15,7 @@
  * 5. At the deadline, the worker cancels its calls and leaves the remaining jobs for Disque to redeliver.
  *
  * If the last GETJOB returns jobs, the worker requeues them too. It goes back to the second step only for
- * those that it must handle. */
+ * those that it cannot requeue. */
 
 #include "client/worker/worker_calls.h"
 
