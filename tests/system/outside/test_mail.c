@@ -29,5 +29,5 @@ static void job_survives_node_crash(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {mockd_unit_test(job_survives_node_crash)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests(tests, NULL, NULL) != 0;
 }
