@@ -13,7 +13,7 @@ void disq_origins_record_jobs(struct disq *client, struct disq_node *by, struct 
 /* Decides whether to switch the reading node. Called before each GETJOB if options.count_origins is set. */
 void disq_origins_choose(struct disq *client);
 
-/* Returns the node that will receive the next GETJOB, or NULL if no node has been selected yet. */
+/* Returns the reading node, or NULL if none has been selected yet. */
 struct disq_node *disq_get_read_node(const struct disq *client);
 
 /* Makes client->origins.target the reading node. The target's connection must be ready. */
