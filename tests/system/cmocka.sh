@@ -128,6 +128,10 @@ check fails_step FAILED saves '"sms": 10 added, 10 outstanding leftover D-.* scn
 tr '\n' ' ' <"$stem.txt" | grep -q '^queue "sms".*# Recorded by mockd.* C frozen' || fail "expected the full report in $stem.txt"
 eval "$(printf '%s\n' "$output" | sed -n 's/^diagram: //p')" >/dev/null && [ -s report.html ] || fail "expected a diagram"
 
+# The replay passes, so its title must say that the test did not.
+output=$(scn run "$stem.scn" 2>&1) || fail "expected the scenario to replay"
+expect 'fails_step\.scn  Replay of a FAILED test'
+
 # A rerun replaces each file instead of writing to it, and leaves another process's temporary file alone.
 echo mine >target
 ln -sf "$PWD/target" "$stem.txt"
