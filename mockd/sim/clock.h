@@ -104,8 +104,10 @@ static inline bool timer_is_armed(const struct timer *timer)
     return timer->heap_index != 0;
 }
 
-/* Returns the earliest timer, or NULL. clock_next_deadline_us returns its expiration time, or CLOCK_NEVER. */
+/* Returns the earliest timer, or NULL if none is armed. */
 struct timer *clock_peek_timer(const struct clock *clock);
+
+/* Returns the expiration time of the earliest timer, or CLOCK_NEVER if none is armed. */
 int64_t clock_next_deadline_us(const struct clock *clock);
 
 /* Fires all due timers and returns the number fired. Timers armed by the callbacks do not fire until the next
