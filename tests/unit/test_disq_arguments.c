@@ -348,7 +348,8 @@ TEST(options_accept_all_address_formats)
 {
     static const char *const valid[] = {
         "a:1",         "a.example:65535,b:2", "[::1]:7711", "[fe80::1%eth0]:7711", "10.0.0.1:7711",
-        "unix:/tmp/s", "disque://a:1,b:2/",   "a",          "10.0.0.1,[::1]",      "disque://a"};
+        "unix:/tmp/s", "disque://a:1,b:2/",   "a",          "10.0.0.1,[::1]",      "disque://a",
+        "unix:/a@b"};
 
     FOR_EACH_ROW (i, valid)
         assert_int_equal(disq_options_check(&(struct disq_options){.nodes = valid[i]}, NULL, 0), 0);
@@ -403,6 +404,23 @@ TEST(option_validation_rejects_invalid_values)
                          size < DISQ_ADDRESS_SIZE ? 0 : DISQ_INVALID);
     }
     assert_int_equal(disq_options_check(NULL, NULL, 0), 0);
+}
+
+TEST(mistyped_url_is_rejected_without_quoting_password)
+{
+    static const char *const urls[] = {
+        "redis://:SECRET@a:1",   "rediss://user:SECRET@a:1/0", " disque://:SECRET@a:1",
+        "redis://:SECRET,x@a:1", "redis://:SECRET:a:1",        "SECRET@a:1",
+        "a:1,password=SECRET",   "disque://:SECRET:a:1",       "disque://:x?y=SECRET@a:1",
+    };
+    char message[200];
+
+    FOR_EACH_ROW (i, urls) {
+        const struct disq_options options = {.nodes = urls[i]};
+
+        assert_int_equal(disq_options_check(&options, message, sizeof(message)), DISQ_INVALID);
+        assert_null(strstr(message, "SECRET"));
+    }
 }
 
 TEST(option_validation_describes_error)
