@@ -1,5 +1,5 @@
 #!/bin/bash
-# Tests that the example worker for LANGUAGE in docs/workers passes a fault sweep.
+# Tests that the example worker for LANGUAGE in docs/workers passes a fault sweep, and does not lose or corrupt a job.
 # usage: workers.sh SCN DIR LANGUAGE, where DIR is a scratch directory
 set -eu
 scn=$1
@@ -42,3 +42,23 @@ ruby)
 esac
 # Use --only to skip the setup commands that client libraries send when they connect.
 "$scn" sweep --quick --only connect,PING,ADDJOB,GETJOB,ACKJOB -- docs/sweep/add_and_work.sh "${worker[@]}"
+
+export MOCKD=${scn%/*}/mockd
+. fixtures/shell/mockd.sh
+
+# A job whose output fails is not acknowledged. SIGTERM lets the worker finish that job, unless it has already exited.
+disque new 3 clock=wall
+disque fault fetched = A on GETJOB with-job : delay 1ms # only to detect the delivery
+timeout --foreground 20 "${worker[@]}" "$DISQUE_NODES" orders tea >/dev/full &
+disque hits fetched 1 within 20s
+kill "$!" || true
+wait "$!" || true
+disque jobs | grep state=outstanding
+
+# ioredis decodes replies as UTF-8 by default, which would replace these bytes.
+if [[ $language == node ]]; then
+    disque command A ADDJOB binary $'\xff\xfe' 0
+    LC_ALL=C read -r body < <(exec timeout 20 "${worker[@]}" "$DISQUE_NODES" binary)
+    kill "$!"
+    [[ $body == $'\xff\xfe' ]]
+fi
