@@ -663,6 +663,16 @@ TEST(loop_that_rests_is_not_reported, struct fixture *f)
     assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10, text), 0);
 }
 
+/* A retry that waits for replication lets the clock skip, but by less than the 100 us that make a rest. */
+TEST(loop_with_short_pause_is_reported, struct fixture *f)
+{
+    char text[STDERR_SIZE];
+
+    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10, text), 0);
+    step(f, "wait 99us");
+    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10, text), 1);
+}
+
 /* Each of the six commands is rejected, and gets a note of its own. */
 TEST(busy_loop_notice_lists_four_failed_requests, struct fixture *f)
 {
