@@ -55,6 +55,19 @@ kill "$!" || true
 wait "$!" || true
 disque jobs | grep state=outstanding
 
+# A job is added with a TTL of one week.
+disque new 3 clock=wall
+disque command A PAUSE orders out # keeps the job in its queue, so that SHOW can find it
+disque fault polled = A on GETJOB : delay 1ms # only to detect that the worker has finished adding jobs
+timeout --foreground 20 "${worker[@]}" "$DISQUE_NODES" orders tea &
+disque hits polled 1 within 20s
+kill "$!"
+wait "$!"
+id=$(disque command A QPEEK orders 1 | grep '^D-')
+remaining_s=$(disque command A SHOW "$id" | grep -x -A 1 ttl | tail -n 1)
+week_s=$((7 * 24 * 3600))
+((remaining_s > week_s - 60 && remaining_s <= week_s))
+
 # ioredis decodes replies as UTF-8 by default, which would replace these bytes.
 if [[ $language == node ]]; then
     disque command A ADDJOB binary $'\xff\xfe' 0
