@@ -68,6 +68,20 @@ remaining_s=$(disque command A SHOW "$id" | grep -x -A 1 ttl | tail -n 1)
 week_s=$((7 * 24 * 3600))
 ((remaining_s > week_s - 60 && remaining_s <= week_s))
 
+# A second SIGTERM does not interrupt a job. A pipe holds 16 pages, so a job that prints 24 runs until we read its output.
+unset PYTHONUNBUFFERED # otherwise a signal cuts Python's print short
+printf -v body '%0*d' $((24 * $(getconf PAGESIZE))) 0
+disque new 3 clock=wall
+exec 3< <(exec timeout --foreground --signal KILL 20 "${worker[@]}" "$DISQUE_NODES" orders "$body")
+read -r -N 1 first_byte <&3 # waits for the job to start
+for _ in 1 2; do
+    kill "$!"
+    sleep 0.2 # lets the worker receive this signal, because two pending signals would merge into one
+done
+[[ $first_byte$(cat <&3) == "$body" ]]
+wait "$!"
+disque drain orders within 1s
+
 # ioredis decodes replies as UTF-8 by default, which would replace these bytes.
 if [[ $language == node ]]; then
     disque command A ADDJOB binary $'\xff\xfe' 0
