@@ -49,7 +49,7 @@ export MOCKD=${scn%/*}/mockd
 # A job whose output fails is not acknowledged. SIGTERM lets the worker finish that job, unless it has already exited.
 disque new 3 clock=wall
 disque fault fetched = A on GETJOB with-job : delay 1ms # only to detect the delivery
-timeout --foreground 20 "${worker[@]}" "$DISQUE_NODES" orders tea >/dev/full &
+timeout --foreground --signal KILL 20 "${worker[@]}" "$DISQUE_NODES" orders tea >/dev/full &
 disque hits fetched 1 within 20s
 kill "$!" || true
 wait "$!" || true
@@ -59,7 +59,7 @@ disque jobs | grep state=outstanding
 disque new 3 clock=wall
 disque command A PAUSE orders out # keeps the job in its queue, so that SHOW can find it
 disque fault polled = A on GETJOB : delay 1ms # only to detect that the worker has finished adding jobs
-timeout --foreground 20 "${worker[@]}" "$DISQUE_NODES" orders tea &
+timeout --foreground --signal KILL 20 "${worker[@]}" "$DISQUE_NODES" orders tea &
 disque hits polled 1 within 20s
 kill "$!"
 wait "$!"
