@@ -3,14 +3,14 @@
 include(${SOURCE}/tests/support/run.cmake)
 
 set(dir ${BINARY}/tests/embedded)
-run("cannot configure" ${CMAKE_COMMAND} --fresh -G Ninja -S ${SOURCE}/tests/system/embedded -B ${dir} -DCMAKE_C_COMPILER=${CC})
+run("cannot configure" ${CMAKE_COMMAND} --fresh -G Ninja -S ${SOURCE}/tests/system/embedded -B ${dir})
 run("cannot build" ${CMAKE_COMMAND} --build ${dir})
 run("a program failed" ${CMAKE_CTEST_COMMAND} --test-dir ${dir} --output-on-failure --no-tests=error)
 
 # disq must be compiled against the parent project's hiredis, whose header pulls in an identifying string.
 set(dir ${BINARY}/tests/embedded_hiredis)
-set(configure ${CMAKE_COMMAND} -G Ninja -S ${SOURCE}/tests/system/embedded/own_hiredis -B ${dir} -DCMAKE_C_COMPILER=${CC})
-run("cannot configure with a late hiredis" ${configure} -DHIREDIS_IS_LATE=ON)
+set(configure ${CMAKE_COMMAND} -G Ninja -S ${SOURCE}/tests/system/embedded/own_hiredis -B ${dir})
+run("cannot configure with a late hiredis" ${configure} --fresh -DHIREDIS_IS_LATE=ON)
 if(NOT output MATCHES "before[ \n]+adding")
     message(FATAL_ERROR "expected a warning about the order of hiredis and disque-mockd:\n${output}")
 endif()

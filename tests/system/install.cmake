@@ -65,8 +65,8 @@ endif()
 
 # Packagers often give the library directory as an absolute path.
 set(packager ${BINARY}/tests/packager)
-run("cannot configure with an absolute libdir" ${CMAKE_COMMAND} -G Ninja -S ${SOURCE} -B ${packager}
-    -DCMAKE_C_COMPILER=${CC} -DMOCKD_TESTS=OFF -DCMAKE_INSTALL_PREFIX=/usr -DCMAKE_INSTALL_LIBDIR=/usr/lib64)
+run("cannot configure with an absolute libdir" ${CMAKE_COMMAND} --fresh -G Ninja -S ${SOURCE} -B ${packager}
+    -DMOCKD_TESTS=OFF -DCMAKE_INSTALL_PREFIX=/usr -DCMAKE_INSTALL_LIBDIR=/usr/lib64)
 file(STRINGS ${packager}/installed/disq.pc variables LIMIT_COUNT 3)
 if(NOT variables STREQUAL [[prefix=${pcfiledir}/../..;libdir=${prefix}/lib64;includedir=${prefix}/include]])
     message(SEND_ERROR "disq.pc in /usr/lib64/pkgconfig has the wrong directories: ${variables}")
@@ -78,7 +78,7 @@ if(NOT CXX)
 endif()
 set(ENV{PKG_CONFIG_PATH} ${libraries}/pkgconfig)
 run("cannot configure" ${CMAKE_COMMAND} -G Ninja -S ${SOURCE}/tests/system/outside -B ${project}
-    -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_C_COMPILER=${CC} -DCMAKE_CXX_COMPILER=${CXX} "-DCMAKE_EXE_LINKER_FLAGS=${LINK_FLAGS}"
+    -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_CXX_COMPILER=${CXX} "-DCMAKE_EXE_LINKER_FLAGS=${LINK_FLAGS}"
     "-DCMAKE_C_FLAGS=${FLAGS} -Wall -Wextra -Werror" "-DCMAKE_CXX_FLAGS=${FLAGS} -Wall -Wextra -Wshadow -Werror")
 run("cannot build" ${CMAKE_COMMAND} --build ${project})
 # The program and the libraries must find their dependencies through RPATH alone.
