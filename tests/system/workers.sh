@@ -20,7 +20,9 @@ python)
     worker=(/usr/bin/python3 docs/workers/worker.py)
     ;;
 node)
-    require "ioredis (npm install failed)" npm install --prefix "$dir" --prefer-offline --no-audit --no-fund ioredis@6
+    # --before ignores later releases of ioredis and its dependencies, which could break this test and block our release.
+    require "ioredis (npm install failed)" \
+        npm install --before=2026-12-31 --prefix "$dir" --prefer-offline --no-audit --no-fund ioredis@6
     export NODE_PATH=$dir/node_modules
     worker=(node docs/workers/worker.js)
     ;;
