@@ -27,8 +27,13 @@ target_link_libraries(torture PRIVATE mockd_flags $<TARGET_FILE:process_pool> $<
 target_link_options(torture PRIVATE LINKER:--wrap=disq_new)
 
 # Skip the benchmark scenarios. They repeat the same calls thousands of times, and each call would need its own runs.
-file(GLOB torture_scenarios CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/scenarios/*)
-list(FILTER torture_scenarios EXCLUDE REGEX "/(bench|scn|README.md)$")
+file(GLOB torture_scenarios CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}
+     ${PROJECT_SOURCE_DIR}/scenarios/* ${PROJECT_SOURCE_DIR}/scenarios/client/*.scn)
+list(FILTER torture_scenarios EXCLUDE REGEX "/(bench|client|scn|README.md)$")
+
+# This scenario waits for 30 days. If a fault leaves its worker without a job, the worker polls for all of that time, and the
+# run times out.
+list(REMOVE_ITEM torture_scenarios scenarios/client/work-collected-late.scn)
 
 # `make test` runs a small sample of the injections, `make test-all` a larger sample, and `make torture` all of them.
 add_test(NAME system/torture COMMAND torture --every 80 ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
