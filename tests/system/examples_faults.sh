@@ -1,9 +1,10 @@
 #!/bin/bash
 # Checks how the example programs handle faults and unusual input. Each test_ function gets a new cluster.
-# usage: examples_faults.sh MOCKD EXAMPLES
+# usage: examples_faults.sh MOCKD EXAMPLES PYTHON
 set -eo pipefail
 export MOCKD=$1
 PATH=$2:$PATH
+python=$3
 . fixtures/shell/mockd.sh
 
 # Prints the bodies of the jobs that were added, in order and separated by spaces.
@@ -31,6 +32,12 @@ test_getjob_times_out_if_job_is_unavailable() {
     disque command A PAUSE mail out bcast
     timeout 20 hello "$DISQUE_NODES" | grep -x 'no job received'
     timeout 20 events "$DISQUE_NODES" | grep -x 'no job received'
+}
+
+test_orders_runs_while_node_is_down() {
+    "$python" -c 'import redis' || { echo "skipped: redis-py is not installed"; return; }
+    disque crash C
+    timeout 20 "$python" docs/sweep/orders.py
 }
 
 test_producer_adds_jobs_while_node_is_down() {
