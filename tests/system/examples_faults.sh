@@ -58,6 +58,18 @@ test_producer_retries_after_norepl() {
     [[ $(print_bodies) == "1 2" ]]
 }
 
+test_producer_leaves_node_without_memory() {
+    disque 'fault A on ADDJOB always : error "-OOM no memory"'
+    seq 2 | timeout 20 producer "$DISQUE_NODES" q
+    [[ $(print_bodies) == "1 2" ]]
+}
+
+test_producer_leaves_node_with_full_disk() {
+    disque 'fault A on ADDJOB always : error "-MISCONF disk full"'
+    seq 2 | timeout 20 producer "$DISQUE_NODES" q
+    [[ $(print_bodies) == "1 2" ]]
+}
+
 test_producer_stops_at_permanent_error() {
     disque 'fault any on ADDJOB after 1 : error "-ERR rejected"'
     seq 3 | expect_failure 'line 2' producer "$DISQUE_NODES" q
