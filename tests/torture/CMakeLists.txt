@@ -42,6 +42,5 @@ label_test(system/torture system)
 label_test(system/torture_all system)
 mark_slow(system/torture_all)
 
-add_custom_target(torture-all COMMAND ${CMAKE_COMMAND} -E time $<TARGET_FILE:torture> ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
-                  USES_TERMINAL VERBATIM)
+add_custom_target(torture-all COMMAND torture ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} USES_TERMINAL VERBATIM)
 add_dependencies(torture-all torture)
