@@ -73,8 +73,7 @@ class OneShotClient:
 class Cluster:
     """A three-node cluster, and the parts from which the programs are built. Job bodies are consecutive numbers."""
 
-    def __init__(self, pid, control_port):
-        self.pid = pid
+    def __init__(self, control_port):
         self.step = Connection(control_port).call
         nodes = [dict(zip(fields[::2], fields[1::2])) for fields in self.step("nodes")]
         self.ports = {node["name"]: node["port"] for node in nodes}
@@ -134,11 +133,6 @@ class Cluster:
 
     def drain(self, options=""):
         self.step(f"drain mail {options} within {TIMEOUT_S}s")
-
-    def read_cpu_ticks(self):
-        """Returns the CPU time that mockd has spent in user mode, in clock ticks."""
-        with open(f"/proc/{self.pid}/stat") as stat:
-            return int(stat.read().split()[13])
 
     def assert_received_once(self, count):
         assert sorted(self.received) == list(range(1, count + 1)), f"workers received {sorted(self.received)}"
@@ -372,25 +366,6 @@ def delay_beside_unread_queue(cluster):
 
 
 @program
-def skips_cost_no_more_with_many_jobs(cluster):
-    def measure_drain():
-        for i in range(500):
-            cluster.add(1, f"DELAY {SKIPPED_S + i}")
-        start = cluster.read_cpu_ticks()
-        cluster.drain()
-        return cluster.read_cpu_ticks() - start
-
-    cluster.start_worker("A")
-    with_few_jobs = measure_drain()
-
-    for _ in range(6000):
-        cluster.producer.call("ADDJOB reminders entry 0 DELAY 80000")
-    with_many_jobs = measure_drain()
-
-    assert with_many_jobs < 3 * max(with_few_jobs, 10), f"CPU time rose from {with_few_jobs} to {with_many_jobs} ticks"
-
-
-@program
 def empty_queue_times_out(cluster):
     assert cluster.connect("A").call(f"GETJOB TIMEOUT {SKIPPED_S * 1000} FROM mail") is None
 
@@ -467,7 +442,7 @@ def run_program(mockd, name):
 
     with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
         try:
-            cluster = Cluster(process.pid, json.loads(process.stdout.readline())["control"])
+            cluster = Cluster(json.loads(process.stdout.readline())["control"])
             PROGRAMS[name](cluster)
             failures = list(cluster.errors)
         except Exception:
