@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* A workload in which `drain` skips the automatic clock to each of many delayed jobs, while BACKLOG other
- * jobs wait in the cluster. It detects code that visits every job before each skip. Only the drain is
+ * jobs are queued or delayed. It detects code that visits every job before each skip. Only the drain is
  * counted, and real time is simulated, so the count does not depend on the machine's load.
  *
  * usage: valgrind --tool=callgrind --instr-atstart=no bench-clock-skips BACKLOG */
@@ -16,6 +16,8 @@ enum {
     DELAYED_JOBS = 100,
     FIRST_DELAY_S = 300,
     BACKLOG_DELAY_S = 80000,
+    RETRY_S = 5000, /* longer than the drain, so that the timers of queued jobs are not counted */
+    BUSY_PASS_US = 100,
     REAL_LIMIT_US = 60000000, /* shorter than any delay, so that the run succeeds only if the clock skips */
 };
 
@@ -32,8 +34,11 @@ static const char *read_reply(struct loop *loop, struct mockd_conn *conn)
     int64_t real_us = loop->real_us + 1; /* the loop treats a real time of 0 as unset */
 
     while (!mockd_is_readable(conn)) {
-        require(real_us < REAL_LIMIT_US, "timed out waiting for a reply");
-        real_us = loop_run_once(loop, real_us);
+        int64_t wake_at_us = loop_run_once(loop, real_us);
+
+        /* Time must pass even if the loop stays busy, or the limit would never be reached. */
+        real_us = wake_at_us > real_us ? wake_at_us : real_us + BUSY_PASS_US;
+        require(mockd_is_readable(conn) || real_us < REAL_LIMIT_US, "timed out waiting for a reply");
     }
 
     memset(reply, 0, sizeof(reply));
@@ -46,7 +51,7 @@ static void add_job(struct loop *loop, struct mockd_conn *conn, const char *queu
 {
     char command[64];
 
-    snprintf(command, sizeof(command), "ADDJOB %s body 0 DELAY %d\r\n", queue, delay_s);
+    snprintf(command, sizeof(command), "ADDJOB %s body 0 DELAY %d RETRY %d\r\n", queue, delay_s, RETRY_S);
     send_text(conn, command);
     read_reply(loop, conn);
 }
@@ -78,8 +83,10 @@ int main(int argc, char **argv)
     struct mockd_conn *client = mockd_connect(cluster, "A");
     int backlog = atoi(argv[1]);
 
-    for (int i = 0; i < backlog; i++)
+    for (int i = 0; i < backlog / 2; i++) {
+        add_job(loop, client, "reminders", 0);
         add_job(loop, client, "reminders", BACKLOG_DELAY_S);
+    }
     for (int i = 0; i < DELAYED_JOBS; i++)
         add_job(loop, client, "mail", FIRST_DELAY_S + i);
 
