@@ -34,7 +34,7 @@ class SortedList:
         """Returns the origin with the most jobs in the window, or None if the window is empty."""
         top, top_count = None, 0
         for origin, timestamps in self.timestamps.items():
-            del timestamps[:bisect.bisect(timestamps, now - self.window)]
+            del timestamps[: bisect.bisect(timestamps, now - self.window)]
             if len(timestamps) > top_count:
                 top, top_count = origin, len(timestamps)
         return top
@@ -86,7 +86,9 @@ def call(stream, request):
 
 def main():
     name = os.environ.get("COUNTER")
-    counter = {"sorted": SortedList, "append": AppendList, "cached": CachedTop}[name](WINDOW) if name else None
+    counter = (
+        {"sorted": SortedList, "append": AppendList, "cached": CachedTop}[name](WINDOW) if name else None
+    )
     host, port = os.environ["DISQUE_NODES"].rsplit(":", 1)
 
     with socket.create_connection((host, port)) as connection, connection.makefile("rwb") as stream:

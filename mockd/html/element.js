@@ -11,4 +11,4 @@ function element(tag, properties, ...children) {
 }
 
 /* Formats a number followed by a singular or plural noun, e.g. "1 job" or "2 jobs". */
-const count = (number, noun) => `${number} ${noun}${number === 1 ? '' : 's'}`;
+const count = (number, noun) => `${number} ${noun}${number === 1 ? "" : "s"}`;

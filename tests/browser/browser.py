@@ -30,16 +30,28 @@ class Browser:
         """Starts Chromium, which reads commands from file descriptor 3 and writes responses to file descriptor 4."""
         command_read, command_write = os.pipe()
         response_read, response_write = os.pipe()
-        arguments = [shutil.which("chromium") or "chromium", "--headless=new", "--remote-debugging-pipe", "--disable-gpu",
-                     "--disable-dev-shm-usage", "--no-first-run", "--disable-background-networking",
-                     f"--user-data-dir={self.directory}/profile", "--hide-scrollbars"]
+        arguments = [
+            shutil.which("chromium") or "chromium",
+            "--headless=new",
+            "--remote-debugging-pipe",
+            "--disable-gpu",
+            "--disable-dev-shm-usage",
+            "--no-first-run",
+            "--disable-background-networking",
+            f"--user-data-dir={self.directory}/profile",
+            "--hide-scrollbars",
+        ]
         if os.getuid() == 0:
             arguments.append("--no-sandbox")  # Chromium's sandbox does not support running as root
 
         # Duplicate the pipes to descriptors 8 and 9 first, because either pipe may already be using descriptor 3 or 4.
         shell = f'exec 8<&{command_read} 9>&{response_write} && exec 3<&8 4>&9 8<&- 9>&- && exec "$0" "$@"'
-        process = subprocess.Popen(["bash", "-c", shell, *arguments], pass_fds=(command_read, response_write),
-                                   stderr=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+        process = subprocess.Popen(
+            ["bash", "-c", shell, *arguments],
+            pass_fds=(command_read, response_write),
+            stderr=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+        )
         os.close(command_read)
         os.close(response_write)
         return process, command_write, response_read
@@ -63,7 +75,7 @@ class Browser:
             message["sessionId"] = self.session
         text = json.dumps(message).encode() + b"\0"
         while text:
-            text = text[os.write(self.to_browser, text):]
+            text = text[os.write(self.to_browser, text) :]
         while True:
             response = self._read()
             if response.get("id") == self.last_id:
@@ -119,7 +131,9 @@ class Browser:
 
     def wait_for_redraw(self):
         """Waits until the next frame has been drawn, and then until any redraw that the page requested in that frame has run."""
-        self.run("window.isDrawn = false; requestAnimationFrame(() => requestAnimationFrame(() => window.isDrawn = true))")
+        self.run(
+            "window.isDrawn = false; requestAnimationFrame(() => requestAnimationFrame(() => window.isDrawn = true))"
+        )
         self.wait("window.isDrawn")
 
     def press(self, *keys):
@@ -135,15 +149,25 @@ class Browser:
         # Loading or scrolling can make the page redraw in a later frame. If that replaced the element between the
         # press and the release, the browser would not report a click.
         self.wait_for_redraw()
-        x, y = self.run(f"(({{x, y, width, height}}) => [x + width / 2, y + height / 2])({element}.getBoundingClientRect())")
+        x, y = self.run(
+            f"(({{x, y, width, height}}) => [x + width / 2, y + height / 2])({element}.getBoundingClientRect())"
+        )
         for kind in ("mousePressed", "mouseReleased"):
             self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
 
     def set_viewport(self, width, height, is_dark=False):
         """Sets the viewport size, in pixels, and the preferred color scheme."""
-        self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=width < 600)
-        self.call("Emulation.setEmulatedMedia",
-                  features=[{"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}])
+        self.call(
+            "Emulation.setDeviceMetricsOverride",
+            width=width,
+            height=height,
+            deviceScaleFactor=1,
+            mobile=width < 600,
+        )
+        self.call(
+            "Emulation.setEmulatedMedia",
+            features=[{"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}],
+        )
 
     def save_screenshot(self, path):
         self.wait_for_redraw()
@@ -172,4 +196,6 @@ class BrowserTest(unittest.TestCase):
 
     def content_width(self):
         """Returns the width of the page's content. On wide screens <main> scrolls by itself, so its overflow does not widen the document."""
-        return self.browser.run("Math.max(document.documentElement.scrollWidth, document.querySelector('main').scrollWidth)")
+        return self.browser.run(
+            "Math.max(document.documentElement.scrollWidth, document.querySelector('main').scrollWidth)"
+        )

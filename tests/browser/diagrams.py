@@ -15,7 +15,10 @@ IMAGE_DIR = pathlib.Path("docs/images")
 
 def find_names():
     """Returns the names of the diagrams that the documentation embeds. Raises an error if there are none."""
-    texts = [path.read_text(encoding="utf-8") for path in (pathlib.Path("README.md"), *pathlib.Path("docs").glob("*.md"))]
+    texts = [
+        path.read_text(encoding="utf-8")
+        for path in (pathlib.Path("README.md"), *pathlib.Path("docs").glob("*.md"))
+    ]
     names = sorted(set(re.findall(r"\]\([a-z/]*images/([a-z0-9-]+)\.svg\)", "".join(texts))))
     if not names:
         raise RuntimeError("found no links to images/NAME.svg in README.md or docs/*.md")
@@ -26,15 +29,31 @@ def render_svg(browser, scn, name):
     [scenario] = pathlib.Path("scenarios").glob(f"*/{name}.scn")
     with tempfile.TemporaryDirectory(prefix="page-") as directory:
         report = f"{directory}/report.html"
-        subprocess.run([scn, "run", "--quiet", "--html", report, scenario], stdout=subprocess.DEVNULL, check=True)
+        subprocess.run(
+            [scn, "run", "--quiet", "--html", report, scenario], stdout=subprocess.DEVNULL, check=True
+        )
         browser.open(report)
         return browser.run("page.view.chart.toSvg()") + "\n"
 
 
 def sweep(scn, report):
     """Runs a sweep on the example client from docs/sweep.md, which adds a duplicate job when a reply is lost."""
-    subprocess.run([scn, "sweep", "--quick", "--html", report, "--", "python3", "docs/sweep/shop.py", "{nodes}", "resend"],
-                   stdout=subprocess.DEVNULL, check=False)
+    subprocess.run(
+        [
+            scn,
+            "sweep",
+            "--quick",
+            "--html",
+            report,
+            "--",
+            "python3",
+            "docs/sweep/shop.py",
+            "{nodes}",
+            "resend",
+        ],
+        stdout=subprocess.DEVNULL,
+        check=False,
+    )
 
 
 def screenshot_report(browser, report, name, height):

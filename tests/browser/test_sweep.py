@@ -23,8 +23,23 @@ class SweepTest(BrowserTest):
         super().setUpClass()
         cls.directory = tempfile.TemporaryDirectory(prefix="page-")
         cls.report = os.path.join(cls.directory.name, "report.html")
-        result = subprocess.run([SCN, "sweep", "--quick", "--only", "ADDJOB,GETJOB,closed,reply-lost", "--html", cls.report, "--",
-                                 sys.executable, "docs/sweep/shop.py", "{nodes}", "resend"], stdout=subprocess.DEVNULL)
+        result = subprocess.run(
+            [
+                SCN,
+                "sweep",
+                "--quick",
+                "--only",
+                "ADDJOB,GETJOB,closed,reply-lost",
+                "--html",
+                cls.report,
+                "--",
+                sys.executable,
+                "docs/sweep/shop.py",
+                "{nodes}",
+                "resend",
+            ],
+            stdout=subprocess.DEVNULL,
+        )
         assert result.returncode == 1, result
         with open(cls.report, encoding="utf-8") as file:
             cls.page, _, data = file.read().rpartition(DATA)
@@ -57,28 +72,47 @@ class SweepTest(BrowserTest):
             for fault in sweep["faults"]:
                 index = len(sweep["trials"])
                 failed = is_failure(command, fault["name"])
-                trial = {**templates[DUPLICATE_TRIAL if failed else "#closed-at-ADDJOB-1"], "command": command, "fault": fault["name"],
-                         "address": f"#{fault['name']}-at-{command}-1", "group": index}
+                trial = {
+                    **templates[DUPLICATE_TRIAL if failed else "#closed-at-ADDJOB-1"],
+                    "command": command,
+                    "fault": fault["name"],
+                    "address": f"#{fault['name']}-at-{command}-1",
+                    "group": index,
+                }
                 sweep["trials"].append(trial)
                 sweep["failures"] += [index] if failed else []
         return sweep
 
     def texts(self, selector):
-        return self.browser.run(f"[...document.querySelectorAll({json.dumps(selector)})].map((each) => each.innerText)")
+        return self.browser.run(
+            f"[...document.querySelectorAll({json.dumps(selector)})].map((each) => each.innerText)"
+        )
 
     def assert_no_overflow(self):
-        self.assertEqual(self.browser.run("document.documentElement.scrollWidth"), self.browser.run("innerWidth"))
-        self.assertEqual(self.browser.run("""[...document.querySelectorAll('.cell, .badge, .executions, h2, button')].filter((each) =>
-            each.getBoundingClientRect().right > innerWidth).length"""), 0)
+        self.assertEqual(
+            self.browser.run("document.documentElement.scrollWidth"), self.browser.run("innerWidth")
+        )
+        self.assertEqual(
+            self.browser.run(
+                """[...document.querySelectorAll('.cell, .badge, .executions, h2, button')].filter((each) =>
+            each.getBoundingClientRect().right > innerWidth).length"""
+            ),
+            0,
+        )
 
     def test_failure_shows_cause_and_transcript(self):
         self.browser.open(self.report)
 
         self.assertEqual(self.text(".verdict"), "1 distinct failure in 1 of 4 runs")
         self.assertEqual(self.text(".detail h2"), "jobs added to queue orders: 4 instead of 3")
-        self.assertEqual(self.text(".cause"), "ADDJOB is executed, but the connection is reset before the reply. "
-                                              "The client resends the command, so it is executed twice.")
-        self.assertIn("inset", self.browser.run("getComputedStyle(document.querySelector('.cell.related')).boxShadow"))
+        self.assertEqual(
+            self.text(".cause"),
+            "ADDJOB is executed, but the connection is reset before the reply. "
+            "The client resends the command, so it is executed twice.",
+        )
+        self.assertIn(
+            "inset", self.browser.run("getComputedStyle(document.querySelector('.cell.related')).boxShadow")
+        )
         self.assertEqual(self.texts(".executions"), ["1", "2"])
         self.assertEqual(self.texts(".transcript mark"), ["tea", "tea"])
         self.assertIn("--fault 'fault any on ADDJOB : execute-then reset'", self.text(".repeat code"))
@@ -86,7 +120,9 @@ class SweepTest(BrowserTest):
     def test_rejected_command_is_not_counted_as_executed(self):
         sweep = json.loads(self.data)
         trial = next(each for each in sweep["trials"] if each["address"] == DUPLICATE_TRIAL)
-        trial["transcript"], count = re.subn("(# Hit by .*\n.*\n  )reset", r"\1-NOREPL not enough nodes", trial["transcript"])
+        trial["transcript"], count = re.subn(
+            "(# Hit by .*\n.*\n  )reset", r"\1-NOREPL not enough nodes", trial["transcript"]
+        )
         self.assertEqual(count, 1)
         self.open_sweep(sweep)
 
@@ -96,7 +132,9 @@ class SweepTest(BrowserTest):
     def test_pipelined_request_shows_its_fault(self):
         sweep = json.loads(self.data)
         trial = next(each for each in sweep["trials"] if each["address"] == DUPLICATE_TRIAL)
-        trial["transcript"], count = re.subn("(# Hit by .*\n.*\n  )reset", r"\1pipelined", trial["transcript"])
+        trial["transcript"], count = re.subn(
+            "(# Hit by .*\n.*\n  )reset", r"\1pipelined", trial["transcript"]
+        )
         self.assertEqual(count, 1)
         self.open_sweep(sweep)
 
@@ -108,7 +146,10 @@ class SweepTest(BrowserTest):
         self.browser.click('.cell[href="#closed-at-ADDJOB-1"]')
         self.browser.wait("document.querySelector('.detail h2').innerText === 'The test passed'")
         self.assertEqual(self.texts(".executions"), ["1"])
-        self.assertEqual(self.text(".cause"), "The connection closes before ADDJOB is executed. The client resends the command.")
+        self.assertEqual(
+            self.text(".cause"),
+            "The connection closes before ADDJOB is executed. The client resends the command.",
+        )
 
         self.browser.run("history.back()")
         self.browser.wait("document.querySelector('.detail h2').innerText.startsWith('jobs added')")
@@ -122,7 +163,9 @@ class SweepTest(BrowserTest):
         self.assert_no_overflow()
 
     def test_keys_navigate_failures_and_map(self):
-        self.open_sweep(self.make_trials(["ADDJOB", "GETJOB", "ACKJOB"], lambda command, fault: fault == "crash-restart"))
+        self.open_sweep(
+            self.make_trials(["ADDJOB", "GETJOB", "ACKJOB"], lambda command, fault: fault == "crash-restart")
+        )
         self.assertEqual(self.texts(".failures li b"), ["1", "2", "3"])
         address = "decodeURIComponent(location.hash)"
 
@@ -153,7 +196,9 @@ class SweepTest(BrowserTest):
 
     def test_large_map_folds_passing_rows(self):
         names = [f"COMMAND{i}" for i in range(60)]
-        size = self.open_sweep(self.make_trials(names, lambda command, fault: command == "COMMAND30" and fault == "hang"))
+        size = self.open_sweep(
+            self.make_trials(names, lambda command, fault: command == "COMMAND30" and fault == "hang")
+        )
 
         self.assertLess(size, 6e6)  # the report contains 720 trials
         self.assertEqual(len(self.texts(".map tbody tr:not([hidden])")), 3)
@@ -173,14 +218,27 @@ class SweepTest(BrowserTest):
         for trial in sweep["trials"]:
             trial["result"] = "cancelled"
         self.open_sweep(sweep)
-        self.assertEqual(self.text(".verdict"), f"No new failures in 0 runs; stopped early, {len(sweep['trials'])} cancelled")
+        self.assertEqual(
+            self.text(".verdict"),
+            f"No new failures in 0 runs; stopped early, {len(sweep['trials'])} cancelled",
+        )
         self.assertIn("The sweep was stopped", self.text(".untested"))
 
     def test_sweep_data_is_html_escaped(self):
         sweep = self.make_trials([XSS_PAYLOAD], lambda command, fault: fault == "crash-restart")
         for trial in sweep["trials"]:
-            trial.update(summary=XSS_PAYLOAD, diagnoses=XSS_PAYLOAD, outputTail=XSS_PAYLOAD, newOutput=XSS_PAYLOAD, transcript=f"A.1> {XSS_PAYLOAD}\n  {XSS_PAYLOAD}", rerunCommand=XSS_PAYLOAD, test=XSS_PAYLOAD)
-            trial["wasResent"] = False  # otherwise the transcript would be collapsed, because it contains no resend
+            trial.update(
+                summary=XSS_PAYLOAD,
+                diagnoses=XSS_PAYLOAD,
+                outputTail=XSS_PAYLOAD,
+                newOutput=XSS_PAYLOAD,
+                transcript=f"A.1> {XSS_PAYLOAD}\n  {XSS_PAYLOAD}",
+                rerunCommand=XSS_PAYLOAD,
+                test=XSS_PAYLOAD,
+            )
+            trial[
+                "wasResent"
+            ] = False  # otherwise the transcript would be collapsed, because it contains no resend
         self.open_sweep({**sweep, "test": XSS_PAYLOAD, "only": XSS_PAYLOAD})
         self.assertNotEqual(self.browser.run("document.title"), "owned")
         self.assertEqual(self.browser.run("document.querySelectorAll('img').length"), 0)

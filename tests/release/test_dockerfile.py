@@ -34,7 +34,10 @@ def shell_commands(stages, name):
         elif keyword == "WORKDIR":
             commands.append(f"cd {arguments}")
         else:
-            assert (keyword, arguments[:2]) == ("COPY", ". "), f"Dockerfile: unsupported instruction: {keyword} {arguments}"
+            assert (keyword, arguments[:2]) == (
+                "COPY",
+                ". ",
+            ), f"Dockerfile: unsupported instruction: {keyword} {arguments}"
             commands.append(f"cp -r /project/tree/. {arguments[2:]}")
     return release, commands
 
@@ -51,7 +54,9 @@ def build(stages, target):
             stage, path = re.fullmatch(r"--from=(\w+) (\S+) /", arguments).groups()
             release, commands = shell_commands(stages, stage)
             commands.append(f"cp -a {path}/. /project/{target}")
-            subprocess.run([SOURCE / "tests/release/fresh.sh", release, OUT, "\n".join(commands)], cwd=SOURCE, check=True)
+            subprocess.run(
+                [SOURCE / "tests/release/fresh.sh", release, OUT, "\n".join(commands)], cwd=SOURCE, check=True
+            )
     return directory, entry_point
 
 
@@ -67,7 +72,9 @@ def main():
         nodes = json.loads(mockd.stdout.readline())["nodes"]
         mockd.terminate()
     assert mockd.returncode == 0 and len(nodes) == 3
-    print("mockd started from the image and listened on", *(f"{node['host']}:{node['port']}" for node in nodes))
+    print(
+        "mockd started from the image and listened on", *(f"{node['host']}:{node['port']}" for node in nodes)
+    )
 
 
 main()

@@ -21,7 +21,11 @@ BATCH_SIZE = 500
 port, mode = int(sys.argv[1]), sys.argv[2]
 extra = int(sys.argv[3]) if len(sys.argv) > 3 else 0
 queue = f"orders-{uuid.uuid4()}" if mode == "random-queue" else "orders"
-options = {"retry-0": "REPLICATE 1 RETRY 0", "polling": "REPLICATE 1 RETRY 0", "replicate-1": "REPLICATE 1"}.get(mode, "")
+options = {
+    "retry-0": "REPLICATE 1 RETRY 0",
+    "polling": "REPLICATE 1 RETRY 0",
+    "replicate-1": "REPLICATE 1",
+}.get(mode, "")
 
 
 def read_reply(stream):
@@ -68,5 +72,7 @@ while jobs := call_with_retry(f"GETJOB NOHANG FROM {queue} fallback"):
     call_with_retry(f"ACKJOB {jobs[0][1]}")
 
 for _ in range(extra // BATCH_SIZE):
-    jobs = call(*[f"ADDJOB {queue} extra 0 REPLICATE 1"] * BATCH_SIZE, f"GETJOB COUNT {BATCH_SIZE} FROM {queue}")
+    jobs = call(
+        *[f"ADDJOB {queue} extra 0 REPLICATE 1"] * BATCH_SIZE, f"GETJOB COUNT {BATCH_SIZE} FROM {queue}"
+    )
     call("FASTACK " + " ".join(job[1] for job in jobs))

@@ -119,6 +119,7 @@ class Cluster:
 
     def start_worker(self, node, takes_s=0, options="", queue="mail", delay_s=0):
         """Starts a worker that acknowledges each job on the connection that fetched it."""
+
         def run():
             client = self.connect(node)
             self.fetch_forever(client, lambda job_id: finish_job(client, job_id, takes_s), options, queue)
@@ -176,8 +177,10 @@ def two_processes(cluster):
             finish_job(client, job_id, 0.2)"""
 
     cluster.add(8)
-    workers = [subprocess.Popen([sys.executable, "-Bc", script, str(cluster.ports[node])], stdout=subprocess.PIPE)
-               for node in "AB"]
+    workers = [
+        subprocess.Popen([sys.executable, "-Bc", script, str(cluster.ports[node])], stdout=subprocess.PIPE)
+        for node in "AB"
+    ]
     try:
         cluster.drain()
     finally:
@@ -438,7 +441,18 @@ def check_converged_step(cluster):
 
 def run_program(mockd, name):
     """Runs a program against a new mockd. Returns the descriptions of its failures."""
-    command = [mockd, "--nodes", "3", "--port", "0", "--control", "0", "--clock", "auto", "--exit-with-parent"]
+    command = [
+        mockd,
+        "--nodes",
+        "3",
+        "--port",
+        "0",
+        "--control",
+        "0",
+        "--clock",
+        "auto",
+        "--exit-with-parent",
+    ]
 
     with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
         try:

@@ -23,8 +23,11 @@ def find_names(header):
     text = re.sub(r"^#(?:.*\\\n)*.*", "", text, flags=re.M)
 
     tags = re.findall(r"\b(?:struct|union|enum) (\w+) *[{;]", text)
-    constants = [name for body in re.findall(r"^(?:typedef )?enum[\w ]*\{(.*?)\}", text, re.M | re.S)
-                 for name in re.findall(r"(?:^|,)\s*(\w+)", body)]
+    constants = [
+        name
+        for body in re.findall(r"^(?:typedef )?enum[\w ]*\{(.*?)\}", text, re.M | re.S)
+        for name in re.findall(r"(?:^|,)\s*(\w+)", body)
+    ]
 
     # With bodies removed, each declaration is named by the word before its parameter list, array size or semicolon.
     while re.search(r"\{[^{}]*\}", text):
@@ -33,12 +36,19 @@ def find_names(header):
     for declaration in re.sub(r"\)\s*@", ");", text).split(";"):
         if re.fullmatch(r"\s*((struct|union|enum) ?\w*\s*@?)?\s*", declaration) is None:
             others.append(re.search(r"(\w+)\)?\s*(\((?!\*)|\[|$)", declaration)[1])
-    return {"macros": set(macros), "constants": set(constants), "tags": set(tags) - FOREIGN_TYPES, "others": set(others)}
+    return {
+        "macros": set(macros),
+        "constants": set(constants),
+        "tags": set(tags) - FOREIGN_TYPES,
+        "others": set(others),
+    }
 
 
 def find_problems(header, prefix):
     names = find_names(header)
-    unprefixed = {name for kind in names.values() for name in kind if not re.match(f"{prefix}(_|$)", name, re.I)}
+    unprefixed = {
+        name for kind in names.values() for name in kind if not re.match(f"{prefix}(_|$)", name, re.I)
+    }
     return sorted(unprefixed | names["tags"] & names["others"])
 
 
@@ -53,10 +63,19 @@ class PublicNames(unittest.TestCase):
                     self.assertEqual(find_problems(path.read_text(), directory.name), [])
 
     def test_every_kind_of_name_is_checked(self):
-        for header in ("#define lab 1", "struct lab {\n int x;\n};", "struct lab;", "enum lab { DISQ_A };",
-                       "enum disq_kind {\n DISQ_A = 1,\n lab,\n};", "int lab(struct disq *client);", "typedef void lab(int rc);",
-                       "typedef void (*lab)(int rc);", "typedef struct {\n int x;\n} lab;", "extern int lab[2];",
-                       "static inline int lab(void)\n{\n if (1) { return 0; }\n}"):
+        for header in (
+            "#define lab 1",
+            "struct lab {\n int x;\n};",
+            "struct lab;",
+            "enum lab { DISQ_A };",
+            "enum disq_kind {\n DISQ_A = 1,\n lab,\n};",
+            "int lab(struct disq *client);",
+            "typedef void lab(int rc);",
+            "typedef void (*lab)(int rc);",
+            "typedef struct {\n int x;\n} lab;",
+            "extern int lab[2];",
+            "static inline int lab(void)\n{\n if (1) { return 0; }\n}",
+        ):
             with self.subTest(header):
                 self.assertEqual(find_problems(header, "disq"), ["lab"])
 
