@@ -14,7 +14,7 @@ run("scn --help failed" ${prefix}/bin/scn --help)
 if(NOT output MATCHES "/prefix/share/doc/disque-mockd/docs\n")
     message(SEND_ERROR "scn --help does not locate the installed documentation:\n${output}")
 endif()
-run("the installed documentation has dead links" ${PYTHON} ${SOURCE}/tests/system/links.py ${prefix})
+run("the installed documentation has dead links" ${PYTHON} ${SOURCE}/tests/docs/links.py ${prefix})
 file(GLOB_RECURSE library ${prefix}/libdisq.so)
 cmake_path(GET library PARENT_PATH libraries)
 

@@ -1,6 +1,9 @@
 # The torture test links copies of disq and hiredis with renamed allocator symbols, so that only their allocations are
 # counted and made to fail. This requires a static hiredis.
 if(NOT HIREDIS_STATIC)
+    add_skipped_test(system/torture system "libhiredis.a is not installed")
+    add_skipped_test(system/torture_all system "libhiredis.a is not installed")
+    mark_slow(system/torture_all)
     return()
 endif()
 
@@ -36,10 +39,10 @@ list(FILTER torture_scenarios EXCLUDE REGEX "/(bench|client|scn|README.md)$")
 list(REMOVE_ITEM torture_scenarios scenarios/client/work-collected-late.scn)
 
 # `make test` runs a small sample of the injections, `make test-all` a larger sample, and `make torture` all of them.
-add_test(NAME system/torture COMMAND torture --every 80 ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-add_test(NAME system/torture_all COMMAND torture --every 5 ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-label_test(system/torture system)
-label_test(system/torture_all system)
+add_labeled_test(system/torture system
+    COMMAND torture --every 80 ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+add_labeled_test(system/torture_all system
+    COMMAND torture --every 5 ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 mark_slow(system/torture_all)
 
 add_custom_target(torture-all COMMAND torture ${torture_scenarios} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR} USES_TERMINAL VERBATIM)

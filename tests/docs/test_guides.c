@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Runs the examples that tests/CMakeLists.txt extracts from docs/c-library.md, c-worker.md and c-tests.md. */
+/* Runs the examples that CMakeLists.txt extracts from docs/c-library.md, c-worker.md and c-tests.md. */
 #include "disq/libevent.h"
 #include "mockd/cmocka.h"
 #include "mockd/lab.h"

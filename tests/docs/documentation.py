@@ -48,8 +48,8 @@ RUN_ELSEWHERE = {
     "sudo ldconfig": "the libraries are installed in DESTDIR",
     "npm install": "make test-npm",
     "make test": "already part of make test-all",
-    "python3 docs/workers/worker.py": "runs until SIGTERM; covered by tests/system/workers.sh",
-    "./mail_worker": "runs until SIGTERM; covered by tests/system/test_guides.c",
+    "python3 docs/workers/worker.py": "runs until SIGTERM; covered by tests/docs/workers.sh",
+    "./mail_worker": "runs until SIGTERM; covered by tests/docs/test_guides.c",
 }
 SHORT_SWEEP = "--quick --only GETJOB,closed -- python3 docs/sweep/shop.py {nodes}"
 # Substitutions that fill in placeholders and shorten slow commands.
@@ -72,9 +72,9 @@ SETUP_COMMANDS = {
     "disque-server disque.conf": "touch disque.conf",
     "cmake --install build/release --prefix": "unset DESTDIR",
     "pkg-config": "export PKG_CONFIG_PATH=../installed/usr/local/lib/pkgconfig",
-    "cc test_mail.c": "cp tests/system/outside/test_mail.c .",
+    "cc test_mail.c": "cp tests/docs/test_mail.c .",
     "cc -o": "export LD_LIBRARY_PATH=../installed/usr/local/lib PKG_CONFIG_PATH=../installed/usr/local/lib/pkgconfig",
-    "cc -o test_mail": "cp tests/system/outside/test_mail.c .",
+    "cc -o test_mail": "cp tests/docs/test_mail.c .",
     "cc -o add_async": r"sed -n '/^\/\* add_async.c/,/^```/p' docs/c-library.md | sed '$d' >add_async.c",
     "cc -o mail_worker": r"sed -n '/^\/\* mail_worker.c/,/^```/p' docs/c-worker.md | sed '$d' >mail_worker.c",
 }

@@ -7,7 +7,7 @@ static struct disq *producer, *consumer;
 static struct disq_libevent *producer_adapter, *consumer_adapter;
 static struct disq_worker *worker;
 
-#include <chaos_example.h> /* extracted by tests/CMakeLists.txt */
+#include <chaos_example.h> /* extracted by CMakeLists.txt */
 
 static enum disq_outcome send_mail(void *ctx, struct disq_worker *self, const struct disq_job *job)
 {

@@ -3,7 +3,7 @@
 #include "disq/libevent.h"
 #include "mockd/cmocka.h"
 
-#include <follow_up_example.h> /* extracted by tests/CMakeLists.txt */
+#include <follow_up_example.h> /* extracted by CMakeLists.txt */
 
 static struct disq *producer, *consumer;
 static struct disq_libevent *producer_adapter, *consumer_adapter;

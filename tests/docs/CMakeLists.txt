@@ -1,0 +1,91 @@
+# ---- The pages ----
+
+add_script_test(readme)
+add_script_test(references)
+add_shell_test(manuals $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
+
+# Adds a test that runs the commands in the given documentation pages.
+function(add_documentation_test name)
+    add_labeled_test(docs/${name} system
+        COMMAND ${DEBIAN_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/documentation.py
+                ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR}/${name} $<TARGET_FILE_DIR:scn> ${ARGN})
+endfunction()
+
+file(GLOB pages CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/*.md ${PROJECT_SOURCE_DIR}/docs/*.md)
+# These pages need `make build`, so they get a separate test. The last three use the libraries that install.md installs.
+set(build_pages README.md docs/optimizing.md docs/install.md docs/c-library.md docs/c-worker.md docs/c-tests.md)
+list(REMOVE_ITEM pages ${build_pages})
+add_documentation_test(documentation ${pages})
+add_documentation_test(documentation_build ${build_pages})
+mark_slow(docs/documentation docs/documentation_build)
+set_tests_properties(docs/documentation docs/documentation_build PROPERTIES TIMEOUT 3600 COST 90) # some documented commands compile code
+
+# ---- The example programs ----
+
+add_shell_test(coverage_recipe)
+add_labeled_test(docs/example_test_shop system COMMAND disq-example-test_shop)
+add_shell_test(examples $<TARGET_FILE:mockd-server> $<TARGET_FILE_DIR:disq-example-hello>)
+add_shell_test(examples_faults $<TARGET_FILE:mockd-server> $<TARGET_FILE_DIR:disq-example-hello> ${DEBIAN_PYTHON})
+
+foreach(language python node go php ruby)
+    add_labeled_test(docs/worker_in_${language} system
+        COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/workers.sh $<TARGET_FILE:scn> ${PROJECT_BINARY_DIR}/workers ${language}
+        WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+    mark_slow(docs/worker_in_${language})
+endforeach()
+
+# Compile the examples as a user might. Our own build defines _GNU_SOURCE, which would hide a missing feature macro.
+file(GLOB examples CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/client/examples/*.c)
+list(TRANSFORM MOCKD_EVENT_INCLUDE_DIRS PREPEND -I OUTPUT_VARIABLE event_include_flags)
+add_labeled_test(docs/examples_c11 system
+    COMMAND sh -c [[$CC "$@"]] sh -std=c11 -Wall -Werror -I${disq_include_dir} -I${mockd_include_dir} ${event_include_flags}
+            -c ${examples})
+export_compiler(docs/examples_c11)
+
+# ---- The C code in the guides ----
+
+# Copies the code block of docs/PAGE that starts with the regular expression START to OUTPUT in the build directory.
+function(extract_example page start output)
+    file(READ ${PROJECT_SOURCE_DIR}/docs/${page} text)
+    string(REGEX MATCH "${start}[^`]*" example "${text}")
+    file(CONFIGURE OUTPUT ${output} CONTENT "@example@" @ONLY)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/docs/${page})
+endfunction()
+
+extract_example(c-worker.md "struct order {" follow_up_example.h)
+add_system_test(test_follow_up mockd_clock mockd disq PkgConfig::MOCKD_EVENT)
+target_include_directories(test_follow_up PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
+
+extract_example(c-library.md "static void log_event" guides/create_client.h)
+extract_example(c-library.md "static int add_reminder" guides/add_reminder.h)
+extract_example(c-library.md "static int consume" guides/consume.h)
+extract_example(c-library.md "static int add_with_retry" guides/add_with_retry.h)
+extract_example(c-library.md "/\\* add_async.c" guides/add_async.h)
+extract_example(c-library.md "enum { GIVE_UP_AFTER_US" guides/add_all.h)
+extract_example(c-library.md "static void print_origins" guides/print_origins.h)
+extract_example(c-worker.md "/\\* mail_worker.c" guides/mail_worker.h)
+extract_example(c-worker.md "static enum disq_outcome handle_slow_job" guides/handle_slow_job.h)
+extract_example(c-worker.md "static enum disq_outcome print_job" guides/create_worker.h)
+extract_example(c-worker.md "static void on_stopped" guides/run_in_loop.h)
+extract_example(c-tests.md "static void partitioned_node_rejects_job" guides/partitioned_node_rejects_job.h)
+extract_example(c-tests.md "static bool has_dead_letter" guides/wait_for_dead_letter.h)
+add_system_test(test_guides mockd_lab mockd_clock mockd disq PkgConfig::MOCKD_EVENT Threads::Threads)
+target_include_directories(test_guides PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
+
+# Test the examples in docs/c-tests.md, which run a client and a cluster in one event loop.
+add_executable(async async.c)
+target_link_libraries(async PRIVATE mockd_flags mockd_clock mockd PkgConfig::MOCKD_EVENT hiredis::hiredis)
+add_labeled_test(docs/async system COMMAND sh -c [[output=$("$0") && test "$output" = hello]] $<TARGET_FILE:async>)
+
+extract_example(c-tests.md "#include <disq/libevent.h>\n#include <mockd/cmocka.h>\n\nenum" documented_fixture.c)
+add_executable(documented_fixture ${CMAKE_CURRENT_BINARY_DIR}/documented_fixture.c)
+target_link_libraries(documented_fixture PRIVATE mockd_flags mockd_clock mockd disq PkgConfig::MOCKD_EVENT PkgConfig::CMOCKA)
+add_labeled_test(docs/documented_fixture system COMMAND documented_fixture)
+
+extract_example(c-tests.md "static void on_added\\(void \\*ctx" chaos_example.h)
+add_system_test(test_chaos_example mockd_clock mockd disq PkgConfig::MOCKD_EVENT)
+target_include_directories(test_chaos_example PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
+
+add_executable(test_mail test_mail.c) # the C test in README.md and docs/c-tests.md
+target_link_libraries(test_mail PRIVATE mockd_flags mockd_clock mockd disq PkgConfig::MOCKD_EVENT PkgConfig::CMOCKA)
+add_labeled_test(docs/test_mail system COMMAND test_mail)

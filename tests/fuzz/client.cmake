@@ -1,1 +1,0 @@
-add_fuzz_test(fuzz_client mockd_lab disq mockd)

@@ -1,0 +1,193 @@
+# ---- The daemon and the library ----
+
+# Tests that start the daemon as a separate process and connect to it over the network.
+foreach(name test_daemon test_daemon_options test_daemon_clients test_daemon_files test_daemon_load test_daemon_control test_daemon_clocks
+        test_disque_server test_web test_save test_busy_session
+        test_remote_nodes test_unknown_peers test_recorded_peers)
+    add_system_test(${name} mockd)
+    target_sources(${name} PRIVATE ../support/daemon.c)
+    target_compile_definitions(${name} PRIVATE MOCKD="$<TARGET_FILE:mockd-server>")
+    add_dependencies(${name} mockd-server)
+endforeach()
+foreach(name test_daemon_load test_unknown_peers test_busy_session)
+    mark_slow(system/${name})
+    set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL ON)
+    add_dependencies(slow-tests ${name})
+endforeach()
+target_sources(test_recorded_peers PRIVATE ../support/recording.c)
+target_compile_definitions(test_disque_server PRIVATE
+    DISQUE_SERVER="$<TARGET_FILE_DIR:mockd-server>/disque-server")
+foreach(name test_daemon_control test_disque_server test_save test_busy_session)
+    target_compile_definitions(${name} PRIVATE "SCN=\"'$<TARGET_FILE:scn>'\"") # quoted for use in shell commands
+    add_dependencies(${name} scn)
+endforeach()
+
+add_system_test(test_exact_times mockd_clock mockd PkgConfig::MOCKD_EVENT)
+add_system_test(test_waiting_steps mockd_clock mockd disq PkgConfig::MOCKD_EVENT)
+
+# Compares the logs of repeated runs of programs that share the cluster's virtual clock.
+add_system_test(test_same_seed mockd_clock mockd disq PkgConfig::MOCKD_EVENT hiredis::hiredis)
+add_labeled_test(system/test_same_seed_all system COMMAND test_same_seed --slow)
+mark_slow(system/test_same_seed_all)
+
+add_labeled_test(system/live_programs system
+    COMMAND ${DEBIAN_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/live_programs.py $<TARGET_FILE:mockd-server>)
+mark_slow(system/live_programs)
+
+add_system_test(test_locale mockd)
+
+# Test mockd/cmocka.h with cmocka's leak checks, for which cmocka 2 also requires ALLOCATION_TESTING.
+add_executable(cmocka_cases cmocka_cases.c cmocka_later.c)
+target_compile_definitions(cmocka_cases PRIVATE UNIT_TESTING ALLOCATION_TESTING)
+target_compile_options(cmocka_cases PRIVATE -Wpedantic)
+target_link_libraries(cmocka_cases PRIVATE mockd_flags mockd_clock mockd disq PkgConfig::MOCKD_EVENT PkgConfig::CMOCKA)
+add_shell_test(cmocka $<TARGET_FILE:cmocka_cases> $<TARGET_FILE:scn>)
+
+# ---- The client ----
+
+# --wrap does not apply to shared libraries, so hiredis' allocations are counted only if it can be linked statically.
+add_system_test(test_job_cost disq $<$<BOOL:${HIREDIS_STATIC}>:${HIREDIS_STATIC}> mockd)
+target_sources(test_job_cost PRIVATE ../support/daemon.c)
+target_compile_definitions(test_job_cost PRIVATE MOCKD="$<TARGET_FILE:mockd-server>")
+target_link_options(test_job_cost PRIVATE LINKER:--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free)
+add_dependencies(test_job_cost mockd-server)
+
+add_executable(test_transports test_transports.c)
+target_link_libraries(test_transports PRIVATE mockd_flags test_support mockd_clock mockd_lab mockd disq PkgConfig::MOCKD_EVENT)
+foreach(transport lab shared_clock tcp)
+    add_labeled_test(system/transport_${transport} system COMMAND test_transports)
+    set_tests_properties(system/transport_${transport} PROPERTIES ENVIRONMENT CMOCKA_TEST_FILTER=${transport}_*)
+endforeach()
+mark_slow(system/transport_tcp) # its timeouts elapse in real time
+
+# The threads test recompiles the libraries because ThreadSanitizer cannot be combined with AddressSanitizer. Check
+# that it works first, since its runtime may be missing or incompatible with the kernel.
+include(CheckCSourceRuns)
+set(CMAKE_REQUIRED_FLAGS -fsanitize=thread)
+set(CMAKE_REQUIRED_LINK_OPTIONS -no-pie) # see MOCKD_SANITIZE in the top-level CMakeLists.txt
+check_c_source_runs("int main(void) { return 0; }" HAS_THREAD_SANITIZER)
+unset(CMAKE_REQUIRED_FLAGS)
+unset(CMAKE_REQUIRED_LINK_OPTIONS)
+if(HAS_THREAD_SANITIZER)
+    set(threads_sources)
+    foreach(library disq mockd mockd_lab)
+        get_target_property(sources ${library} SOURCES)
+        get_target_property(dir ${library} SOURCE_DIR)
+        list(TRANSFORM sources PREPEND ${dir}/)
+        list(APPEND threads_sources ${sources})
+    endforeach()
+    add_executable(threads EXCLUDE_FROM_ALL threads.c ${threads_sources})
+    target_link_libraries(threads PRIVATE mockd_base_flags hiredis::hiredis PkgConfig::MOCKD_EVENT Threads::Threads)
+    target_compile_options(threads PRIVATE -fsanitize=thread -g -O1)
+    target_link_options(threads PRIVATE -fsanitize=thread -no-pie)
+    add_shell_test(threads $<TARGET_FILE:mockd-server> $<TARGET_FILE:threads>)
+    add_dependencies(slow-tests threads)
+else()
+    add_skipped_test(system/threads system "ThreadSanitizer cannot run on this system")
+endif()
+mark_slow(system/threads)
+
+# ---- scn ----
+
+add_shell_test(scn_real_cluster $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
+add_shell_test(save_redis_cli $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
+add_system_test(test_steps scn_runner)
+add_system_test(test_verdicts scn_runner)
+mark_slow_except_for_coverage(system/test_verdicts)
+add_labeled_test(system/test_verdicts_slow system COMMAND test_verdicts --slow)
+mark_slow(system/test_verdicts_slow)
+add_system_test(test_record_replay explore_generator mockd_clock mockd PkgConfig::MOCKD_EVENT)
+mark_slow(system/test_record_replay)
+add_system_test(test_sweep_faults scn_sweep)
+add_system_test(test_step_interfaces scn_runner mockd_clock mockd PkgConfig::MOCKD_EVENT)
+add_system_test(test_server_command scn_runner mockd_clock mockd PkgConfig::MOCKD_EVENT)
+add_shell_test(over_tcp $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
+
+set(instrumented $<OR:$<BOOL:${MOCKD_SANITIZE}>,$<BOOL:${MOCKD_COVERAGE}>>)
+add_script_test(scn_bench -DSCN=$<TARGET_FILE:scn> -DINSTRUMENTED=${instrumented} -DQUICK=ON)
+
+add_script_test(scn_bench_all -DSCN=${release_scn})
+set_tests_properties(system/scn_bench_all PROPERTIES SKIP_REGULAR_EXPRESSION "^skipped: " FIXTURES_REQUIRED release_scn)
+
+add_shell_test(spawn $<TARGET_FILE:scn> $<TARGET_FILE_DIR:mockd-server>/disque-server)
+
+add_shell_test(client_sweep $<TARGET_FILE:scn> ${DEBIAN_PYTHON} $<TARGET_FILE_DIR:disq-example-hello> --quick)
+add_shell_test(client_sweep_all $<TARGET_FILE:scn> ${DEBIAN_PYTHON} $<TARGET_FILE_DIR:disq-example-hello>)
+set_tests_properties(system/client_sweep system/client_sweep_all PROPERTIES COST 100) # start early, because they mostly wait
+set_tests_properties(system/client_sweep_all PROPERTIES TIMEOUT 1200) # takes over four minutes on a slow machine, even when run alone
+if(MOCKD_COVERAGE)
+    set_tests_properties(system/client_sweep_all PROPERTIES LABELS system)
+endif()
+
+# ---- Determinism and diagnoses ----
+
+add_script_test(determinism -DSCN=$<TARGET_FILE:scn> -DQUICK=ON)
+add_script_test(determinism_all -DSCN=$<TARGET_FILE:scn>)
+add_labeled_test(system/why system
+    COMMAND ${DEBIAN_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/why.py $<TARGET_FILE:scn>
+            ${PROJECT_BINARY_DIR} 3 WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+
+# Validate the `why` diagnoses by rerunning random scenarios without the reported cause. `make test-why` runs thousands more.
+add_labeled_test(system/causes system
+    COMMAND ${DEBIAN_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/causes.py $<TARGET_FILE:scn>
+            ${PROJECT_BINARY_DIR}/causes 0 150)
+
+# In `make test`, system/explore checks diagnoses and determinism instead.
+mark_slow_except_for_coverage(system/causes system/determinism)
+
+# ---- The build and the source tree ----
+
+add_shell_test(deps)
+add_shell_test(coverage_report)
+
+# Builds release_scn (see ../CMakeLists.txt).
+if(MOCKD_SANITIZE OR MOCKD_COVERAGE)
+    add_labeled_test(system/build_release_scn system
+        COMMAND ${CMAKE_CTEST_COMMAND} --build-and-test ${PROJECT_SOURCE_DIR} ${PROJECT_BINARY_DIR}/release_scn
+                --build-generator Ninja --build-target scn --build-noclean
+                --build-options --fresh -DCMAKE_BUILD_TYPE=RelWithDebInfo -DMOCKD_TESTS=OFF)
+    mark_slow(system/build_release_scn)
+    export_compiler(system/build_release_scn)
+    set_tests_properties(system/build_release_scn PROPERTIES FIXTURES_SETUP release_scn)
+endif()
+
+# Build the external test project with the same compiler and instrumentation as this project.
+if(CMAKE_C_COMPILER_ID MATCHES Clang)
+    find_program(CXX clang++)
+else()
+    find_program(CXX NAMES g++ c++)
+endif()
+if(MOCKD_SANITIZE)
+    set(instrumentation_flags -fsanitize=address,undefined)
+    set(instrumentation_link_flags -no-pie)
+elseif(MOCKD_COVERAGE)
+    set(instrumentation_flags --coverage)
+endif()
+add_script_test(install -DNM=${CMAKE_NM} -DOBJDUMP=${CMAKE_OBJDUMP} -DCXX=${CXX} -DPYTHON=${DEBIAN_PYTHON}
+                "-DFLAGS=${instrumentation_flags}" "-DLINK_FLAGS=${instrumentation_link_flags}")
+add_script_test(only_mockd)
+add_script_test(embedded)
+mark_slow(system/install system/only_mockd system/embedded)
+export_compiler(system/install system/only_mockd system/embedded)
+
+# A sanitized executable that is position-independent crashes only on some kernels, so check its type instead.
+if(MOCKD_SANITIZE)
+    add_labeled_test(system/no_pie system COMMAND ${CMAKE_READELF} --file-header $<TARGET_FILE:scn>)
+    set_tests_properties(system/no_pie PROPERTIES PASS_REGULAR_EXPRESSION " EXEC ")
+endif()
+
+# Check that the cluster core performs no I/O: it must link against libc alone and must not use any of libc's I/O functions.
+add_executable(core_standalone EXCLUDE_FROM_ALL outside/core.c)
+target_link_libraries(core_standalone PRIVATE mockd_base_flags mockd-core c gcc)
+target_link_options(core_standalone PRIVATE -nodefaultlibs)
+add_script_test(core -DPROGRAM=$<TARGET_FILE:core_standalone> -DLIBRARY=$<TARGET_FILE:mockd-core> -DNM=${CMAKE_NM})
+mark_slow(system/core)
+add_dependencies(slow-tests core_standalone)
+
+add_system_test(test_layers)
+target_sources(test_layers PRIVATE ../support/source_rules.c)
+set(objects ${CMAKE_CURRENT_BINARY_DIR}/objects)
+file(GENERATE OUTPUT ${objects} CONTENT "'$<JOIN:$<TARGET_OBJECTS:disq>;$<TARGET_OBJECTS:mockd>,'\n'>'")
+target_compile_definitions(test_layers PRIVATE "NM=\"${CMAKE_NM} -A '@${objects}'\"")
+add_dependencies(test_layers disq mockd)
+add_labeled_test(system/public_names system COMMAND ${DEBIAN_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/public_names.py)

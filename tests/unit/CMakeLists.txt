@@ -1,0 +1,132 @@
+# Adds a unit test built from NAME.c. Extra arguments are libraries to link.
+function(add_unit_test name)
+    add_executable(${name} ${name}.c)
+    target_link_libraries(${name} PRIVATE mockd_flags test_support ${ARGN})
+    add_labeled_test(unit/${name} unit COMMAND ${name})
+endfunction()
+
+# ---- The cluster ----
+
+add_unit_test(test_clock mockd)
+add_unit_test(test_bytes mockd)
+add_unit_test(test_bus mockd)
+add_unit_test(test_link_fault mockd)
+add_unit_test(test_log mockd)
+add_unit_test(test_node_name mockd)
+add_unit_test(test_reply mockd)
+add_unit_test(test_job_id mockd)
+add_unit_test(test_message mockd)
+add_unit_test(test_queue mockd)
+add_unit_test(test_node_set mockd)
+add_unit_test(test_mockd mockd)
+add_unit_test(test_cluster_options mockd)
+add_unit_test(test_mockd_events mockd)
+add_unit_test(test_why mockd)
+add_unit_test(test_cluster mockd)
+add_unit_test(test_node_action mockd)
+add_unit_test(test_step mockd)
+add_unit_test(test_step_timing mockd)
+add_unit_test(test_expect mockd)
+add_unit_test(test_jobs mockd)
+add_unit_test(test_failure_report mockd)
+add_unit_test(test_control mockd)
+add_unit_test(test_recording mockd)
+add_unit_test(test_client_fault mockd)
+add_unit_test(test_nodes_conf mockd)
+add_unit_test(test_disk mockd)
+add_unit_test(test_output_file mockd)
+add_unit_test(test_save_file mockd)
+add_unit_test(test_aof mockd)
+add_unit_test(test_command mockd)
+add_unit_test(test_config mockd)
+add_unit_test(test_job_jitter mockd)
+add_unit_test(test_membership mockd)
+add_unit_test(test_wire mockd)
+
+foreach(test test_message test_membership test_nodes_conf test_queue test_wire)
+    target_sources(${test} PRIVATE ../support/nodes.c)
+endforeach()
+
+target_sources(test_wire PRIVATE ../support/recording.c)
+set_tests_properties(unit/test_wire PROPERTIES WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+
+# ---- Connections, clocks and the daemon ----
+
+add_unit_test(test_loop mockd)
+add_unit_test(test_auto_clock mockd)
+add_unit_test(test_auto_clock_pools mockd)
+add_unit_test(test_resp mockd)
+add_unit_test(test_session mockd)
+add_unit_test(test_http mockd PkgConfig::MOCKD_EVENT_HTTP)
+target_sources(test_http PRIVATE ${PROJECT_SOURCE_DIR}/mockd/server/http.c)
+add_unit_test(test_clock_interpose mockd_clock mockd PkgConfig::MOCKD_EVENT hiredis::hiredis)
+add_unit_test(test_virtual_net mockd_clock mockd PkgConfig::MOCKD_EVENT)
+
+# Build the settings parser without the rest of the daemon. Rename print_error because cmocka defines the same symbol.
+add_library(settings STATIC ${PROJECT_SOURCE_DIR}/mockd/server/settings.c ${PROJECT_SOURCE_DIR}/mockd/server/disque_server.c)
+target_compile_definitions(settings PRIVATE print_error=print_settings_error)
+target_link_libraries(settings PRIVATE mockd mockd_flags)
+add_unit_test(test_settings settings mockd)
+add_unit_test(test_remote_links mockd_clock mockd PkgConfig::MOCKD_EVENT)
+add_unit_test(test_listener mockd PkgConfig::MOCKD_EVENT)
+add_unit_test(test_libev_conflict mockd PkgConfig::MOCKD_EVENT)
+
+# ---- The client ----
+
+add_unit_test(test_counter disq)
+add_unit_test(test_env disq)
+add_unit_test(test_disq_conn disq)
+add_unit_test(test_libevent mockd_lab PkgConfig::MOCKD_EVENT)
+
+# Scripted servers for testing the client.
+add_library(client_fixture STATIC
+    ../support/client_fixture.c
+    ../support/scripted_env.c
+    ../support/scripted_server.c
+    ../support/scripted_wire.c
+)
+target_link_libraries(client_fixture PUBLIC disq PRIVATE mockd_flags)
+
+add_unit_test(test_pool client_fixture)
+add_unit_test(test_request client_fixture)
+add_unit_test(test_disq_reply client_fixture)
+add_unit_test(test_client_scripts client_fixture)
+set_tests_properties(unit/test_client_scripts PROPERTIES WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+add_unit_test(test_disq_arguments client_fixture)
+add_unit_test(test_call client_fixture mockd_lab)
+add_unit_test(test_disq_commands client_fixture mockd_lab)
+add_unit_test(test_worker client_fixture mockd_lab)
+
+# ---- scn and the test tools ----
+
+add_unit_test(test_text scn_runner)
+add_unit_test(test_words scn_runner)
+add_unit_test(test_value scn_runner)
+add_unit_test(test_pattern scn_runner)
+add_unit_test(test_conn scn_runner)
+add_unit_test(test_scenario scn_runner)
+add_unit_test(test_run scn_runner)
+add_unit_test(test_report scn_runner)
+add_unit_test(test_html_report scn_runner scn_pages)
+add_unit_test(test_options scn_runner)
+add_unit_test(test_server_change scn_runner)
+add_unit_test(test_process_pool process_pool)
+add_unit_test(test_target_real scn_runner)
+add_unit_test(test_lab scn_runner mockd_lab)
+add_unit_test(test_serve mockd_lab PkgConfig::MOCKD_EVENT)
+add_unit_test(test_trial explore_lib)
+add_unit_test(test_oracle explore_lib)
+target_link_options(test_oracle PRIVATE -Wl,--wrap=why_explain)
+add_unit_test(test_bench scn_bench)
+target_link_options(test_bench PRIVATE -Wl,--wrap=meter_check_supported,--wrap=disq_ackjob_start)
+add_unit_test(test_interval scn_bench)
+add_unit_test(test_subprocess scn_sweep)
+target_link_options(test_subprocess PRIVATE -Wl,--wrap=sigtimedwait)
+add_unit_test(test_plan scn_sweep)
+add_unit_test(test_job_check scn_sweep)
+add_unit_test(test_verdict scn_sweep)
+add_unit_test(test_cause scn_sweep)
+add_unit_test(test_sweep_results scn_sweep)
+add_unit_test(test_sweep scn_sweep)
+target_sources(test_sweep PRIVATE ../support/sweep_fixture.c)
+target_link_options(test_sweep PRIVATE -Wl,--wrap=poll,--wrap=real_now_us,--wrap=isatty,--wrap=memcmp,--wrap=bcmp,--wrap=strcmp)
