@@ -210,7 +210,8 @@ def run_page(page):
     commands = find_commands(page)
     script = [PRELUDE]
     for index, (_, command, _) in enumerate(commands):
-        script.append(f"{{ {command}\n}} >{OUTPUT}/{index} 2>&1; echo $? >{OUTPUT}/{index}.status\n")
+        path = shlex.quote(str(OUTPUT / str(index)))
+        script.append(f"{{ {command}\n}} >{path} 2>&1; echo $? >{path}.status\n")
     (OUTPUT / "script").write_text("".join(script))
     subprocess.run(
         [
