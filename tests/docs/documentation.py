@@ -88,8 +88,9 @@ serve() {
     if [[ -n $server ]]; then
         kill "$server"
         wait "$server" || return
+        server=
     fi
-    start "$@"
+    start "$@" || return
     server=$!
 }
 start() {
