@@ -1,14 +1,24 @@
 #!/bin/sh
-# Publishes the artifacts built by `make release` to npm, a container registry or GitHub Releases. The script is idempotent,
-# so it is safe to rerun. Usage: publish.sh npm|image|release vVERSION
+# Publishes the artifacts built by `make release` to npm, a container registry or GitHub Releases. The script
+# is idempotent, so it is safe to rerun.
 set -eu
+
+case ${1-} in
+npm | image | release) ;;
+*)
+    echo "usage: publish.sh npm|image|release vVERSION" >&2
+    exit 2
+    ;;
+esac
+
 tag=$2 version=${2#v}
 notes=$("$(dirname "$0")/notes.sh" "$tag")
 cd "$(dirname "$0")/../build/release-files"
 
 case $1 in
 npm)
-    [ -n "$(npm view "disque-mockd@$version" version 2>/dev/null)" ] || npm publish "./disque-mockd-$version.tgz"
+    [ -n "$(npm view "disque-mockd@$version" version 2>/dev/null)" ] ||
+        npm publish "./disque-mockd-$version.tgz"
     ;;
 image) # $IMAGE is the image name, including the registry
     podman manifest rm mockd >/dev/null 2>&1 || true
@@ -21,11 +31,13 @@ image) # $IMAGE is the image name, including the registry
     done
     ;;
 release)
-    notes=$(printf '%s\n' "$notes" | sed "s#](docs/#]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$tag/docs/#g")
+    docs_url=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$tag/docs
+    notes=$(printf '%s\n' "$notes" | sed "s#](docs/#]($docs_url/#g")
     [ -z "${IMAGE-}" ] || notes="$notes
 
 The container image is \`$IMAGE:$version\`."
-    gh release view "$tag" >/dev/null 2>&1 || gh release create --draft --verify-tag --title "$version" --notes "$notes" "$tag"
+    gh release view "$tag" >/dev/null 2>&1 ||
+        gh release create --draft --verify-tag --title "$version" --notes "$notes" "$tag"
     gh release upload --clobber "$tag" ./*
     gh release edit --draft=false "$tag"
     ;;
