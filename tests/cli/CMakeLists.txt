@@ -1,13 +1,33 @@
-# Adds a test that runs pytest on FILE. Extra arguments are options for pytest.
+# Adds a test that runs pytest on FILE. Extra arguments are options for pytest. A test named NAME_slow is
+# marked slow, and may take 20 minutes.
 function(add_cli_test name file)
     add_labeled_test(cli/${name} system
         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run ${CMAKE_CURRENT_SOURCE_DIR}/${file}
                 --scn=$<TARGET_FILE:scn> --basetemp=${PROJECT_BINARY_DIR}/cli_${name} ${ARGN})
+    if(name MATCHES "_slow$")
+        mark_slow(cli/${name})
+        set_tests_properties(cli/${name} PROPERTIES TIMEOUT 1200)
+    endif()
 endfunction()
 
 add_cli_test(scn_command_line test_scn_command_line.py)
 mark_slow_except_for_coverage(cli/scn_command_line)
 
+add_cli_test(scn_real_cluster test_scn_real_cluster.py)
+add_cli_test(spawn test_spawn.py -m "not real_disque")
+
+set(instrumented $<OR:$<BOOL:${MOCKD_SANITIZE}>,$<BOOL:${MOCKD_COVERAGE}>>)
+add_cli_test(scn_bench test_scn_bench.py -m "not slow" --instrumented=${instrumented})
+add_cli_test(scn_bench_slow test_scn_bench.py -m slow --release-scn=${release_scn})
+set_tests_properties(cli/scn_bench_slow PROPERTIES FIXTURES_REQUIRED release_scn)
+
 add_cli_test(bench_command test_bench_command.py -m "not slow")
 add_cli_test(bench_command_slow test_bench_command.py -m slow)
-mark_slow(cli/bench_command_slow)
+
+# Test mockd/cmocka.h with cmocka's leak checks, for which cmocka 2 also requires ALLOCATION_TESTING.
+add_executable(cmocka_cases cmocka_cases.c cmocka_later.c)
+target_compile_definitions(cmocka_cases PRIVATE UNIT_TESTING ALLOCATION_TESTING)
+target_compile_options(cmocka_cases PRIVATE -Wpedantic)
+target_link_libraries(cmocka_cases
+    PRIVATE mockd_flags mockd_clock mockd disq PkgConfig::MOCKD_EVENT PkgConfig::CMOCKA)
+add_cli_test(cmocka test_cmocka.py --cmocka-cases=$<TARGET_FILE:cmocka_cases>)

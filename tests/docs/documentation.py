@@ -42,8 +42,8 @@ NOT_RUN = {
 RUN_ELSEWHERE = {
     "make demo": "tests/debian.sh; this test uses the programs in BIN instead",
     "make coverage": "tests/debian.sh",
-    "make conformance": "requires real Disque; tests/system/spawn.sh covers --spawn",
-    "scn run --spawn": "requires real Disque; tests/system/spawn.sh covers --spawn",
+    "make conformance": "requires real Disque; tests/cli/test_spawn.py covers --spawn",
+    "scn run --spawn": "requires real Disque; tests/cli/test_spawn.py covers --spawn",
     "sudo apt-get": "would modify the host's packages",
     "sudo ldconfig": "the libraries are installed in DESTDIR",
     "npm install": "make test-npm",

@@ -36,13 +36,6 @@ mark_slow(system/live_programs)
 
 add_system_test(test_locale mockd)
 
-# Test mockd/cmocka.h with cmocka's leak checks, for which cmocka 2 also requires ALLOCATION_TESTING.
-add_executable(cmocka_cases cmocka_cases.c cmocka_later.c)
-target_compile_definitions(cmocka_cases PRIVATE UNIT_TESTING ALLOCATION_TESTING)
-target_compile_options(cmocka_cases PRIVATE -Wpedantic)
-target_link_libraries(cmocka_cases PRIVATE mockd_flags mockd_clock mockd disq PkgConfig::MOCKD_EVENT PkgConfig::CMOCKA)
-add_shell_test(cmocka $<TARGET_FILE:cmocka_cases> $<TARGET_FILE:scn>)
-
 # ---- The client ----
 
 # --wrap does not apply to shared libraries, so hiredis' allocations are counted only if it can be linked statically.
@@ -89,7 +82,6 @@ mark_slow(system/threads)
 
 # ---- scn ----
 
-add_shell_test(scn_real_cluster $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
 add_shell_test(save_redis_cli $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
 add_system_test(test_steps scn_runner)
 add_system_test(test_verdicts scn_runner)
@@ -102,14 +94,6 @@ add_system_test(test_sweep_faults scn_sweep)
 add_system_test(test_step_interfaces scn_runner mockd_clock mockd PkgConfig::MOCKD_EVENT)
 add_system_test(test_server_command scn_runner mockd_clock mockd PkgConfig::MOCKD_EVENT)
 add_shell_test(over_tcp $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
-
-set(instrumented $<OR:$<BOOL:${MOCKD_SANITIZE}>,$<BOOL:${MOCKD_COVERAGE}>>)
-add_script_test(scn_bench -DSCN=$<TARGET_FILE:scn> -DINSTRUMENTED=${instrumented} -DQUICK=ON)
-
-add_script_test(scn_bench_all -DSCN=${release_scn})
-set_tests_properties(system/scn_bench_all PROPERTIES SKIP_REGULAR_EXPRESSION "^skipped: " FIXTURES_REQUIRED release_scn)
-
-add_shell_test(spawn $<TARGET_FILE:scn> $<TARGET_FILE_DIR:mockd-server>/disque-server)
 
 add_shell_test(client_sweep $<TARGET_FILE:scn> ${DEBIAN_PYTHON} $<TARGET_FILE_DIR:disq-example-hello> --quick)
 add_shell_test(client_sweep_all $<TARGET_FILE:scn> ${DEBIAN_PYTHON} $<TARGET_FILE_DIR:disq-example-hello>)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests that use mockd/cmocka.h, most of which fail on purpose. cmocka.sh checks their verdicts and output.
+/* Tests that use mockd/cmocka.h, most of which fail on purpose. test_cmocka.py checks their results.
  * Usage: cmocka_cases NAME. Runs that test, and then the tests in cmocka_later.c. */
 #include "mockd/cmocka.h"
 

@@ -1,0 +1,321 @@
+"""Tests mockd/cmocka.h by running the cases in cmocka_cases.c, most of which fail on purpose.
+
+Whatever a case's verdict, the program passes unless the case has broken the tests that run after it.
+"""
+
+import os
+import re
+import stat
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+
+CASES_SOURCE = Path(__file__).with_name("cmocka_cases.c")
+FAILURES = Path("mockd-failures")
+ANY_LOCATION = r"cmocka_cases\.c:\d+: error"
+
+
+@pytest.fixture(autouse=True)
+def working_directory(tmp_path, monkeypatch):
+    directory = tmp_path / "user's tests"  # the printed command must quote this name
+    directory.mkdir()
+    monkeypatch.chdir(directory)
+
+
+@pytest.fixture
+def cases(program, pytestconfig):
+    return program(pytestconfig.getoption("cmocka_cases"))
+
+
+def run_script(cases, *steps, case="runs_script"):
+    """Runs a case that reads its steps from the environment."""
+    return cases.passes(case, env=os.environ | {"SCRIPT": "\n".join(steps)})
+
+
+def location_of(code):
+    """Returns a pattern for cmocka's reference to the first line of cmocka_cases.c that contains `code`."""
+    source = CASES_SOURCE.read_text()
+    line = source.count("\n", 0, source.index(code)) + 1
+    return rf"[^:]*cmocka_cases\.c:{line}: error"
+
+
+def assert_matches(output, pattern):
+    """Searches the output as if it were one line, so a space in the pattern also matches a newline."""
+    assert re.search(pattern, output.replace("\n", " "))
+
+
+def assert_verdict(output, case, verdict):
+    assert_matches(output, rf"\[ *{verdict} *\] {case} ")
+
+
+def assert_saved(*names):
+    """Asserts that a scenario and a report were saved under each name, and that nothing else was."""
+    scenarios = {f"cmocka_cases.{name}.scn" for name in names}
+    reports = {f"cmocka_cases.{name}.txt" for name in names}
+    assert set(os.listdir(FAILURES)) == scenarios | reports
+
+
+class TestVerdict:
+    @pytest.mark.parametrize("case", ["lists_addresses", "may_leave_fault"])
+    def test_passing_case_prints_nothing(self, cases, case):
+        assert_matches(cases.passes(case), rf"{case} \[ +OK \] {case} ")
+        assert not FAILURES.exists()
+
+    @pytest.mark.parametrize("case", ["sends_mail", "waits_for_condition"])
+    def test_passing_case_runs_its_teardown(self, cases, case):
+        assert_matches(cases.passes(case), rf"{case} mailer stopped \[ +OK \] {case} ")
+        assert not FAILURES.exists()
+
+    def test_unfinished_fault_does_not_fail_skipped_case(self, cases):
+        assert_verdict(cases.passes("skips_with_fault"), "skips_with_fault", "SKIPPED")
+        assert not FAILURES.exists()
+
+    @pytest.mark.parametrize(
+        "case, verdict, pattern",
+        [
+            ("leaks", "FAILED", "leaked 1 block"),
+            ("fails_with_fault", "FAILED", f"no node received a request.*{ANY_LOCATION}"),
+            ("has_group_state", "ERROR", "does not support a group state"),
+            ("both_fail", "ERROR", r"gets_fresh_cluster \[ +OK"),
+        ],
+    )
+    def test_failure_without_requests_is_not_saved(self, cases, case, verdict, pattern):
+        output = cases.passes(case)
+        assert_verdict(output, case, verdict)
+        assert_matches(output, pattern)
+        assert not FAILURES.exists()
+
+    @pytest.mark.parametrize(
+        "case, pattern",
+        [
+            ("fails_before_last_event", ANY_LOCATION),
+            ("fails_after_malformed_request", ANY_LOCATION),
+            ("fails_with_long_reason", rf"drain 000.*expected all jobs.*\.\.\..*{ANY_LOCATION}"),
+        ],
+    )
+    def test_failure_after_requests_is_saved(self, cases, case, pattern):
+        output = cases.passes(case)
+        assert_verdict(output, case, "FAILED")
+        assert_matches(output, pattern)
+        assert_saved(case)
+
+    def test_chaos_without_faults_passes_with_warning(self, cases):
+        output = run_script(cases, "chaos for 1s crash=1/1h", "settle")
+        assert_matches(output, r"runs_script mockd: chaos injected no faults[^\[]*\[ +OK")
+
+    def test_chaos_with_faults_passes_silently(self, cases):
+        output = run_script(cases, "chaos for 1s crash=1/100ms", "settle")
+        assert_matches(output, r"runs_script \[ +OK")
+
+    def test_cases_made_in_loop_keep_their_own_names_and_options(self, cases):
+        # Each case is named "row NODES/MAXMEMORY", and adds a job with three replicas.
+        cases.passes("row*").assert_lines(
+            "* FAILED  ] row 1/9000000",
+            "*      OK ] row 3/9000000",
+            "* FAILED  ] row 3/1",
+            "* FAILED  ] row 1/9000000",
+        )
+        assert_saved("row_1_9000000", "row_3_1", "row_1_9000000.2")
+
+
+class TestReason:
+    """The reason for a failure comes just before its location, and reaches every output format."""
+
+    FAILED_DRAIN = "line 4: drain sms within 1s: expected .*, got 10 outstanding"
+    REASONS = {
+        "fails_step": f"{FAILED_DRAIN}.* " + location_of("drain sms"),
+        "has_invalid_step": r"\D: crsh A: expected a step.* " + location_of("crsh A"),  # has no "line N"
+        "times_out": r"has_sent_mail is still false after 1\.5 s " + location_of("1500000"),
+        "leaves_fault": "unfinished step: fault A on QLEN.* " + location_of("(leaves_fault)"),
+        "setup_fails": "setup function failed.* " + location_of("(setup_fails,"),
+        "teardown_fails": "teardown function failed.* " + location_of("(teardown_fails,"),
+        "has_invalid_options": "cannot start the cluster: .*nodes",
+    }
+
+    def test_is_printed_for_saved_failure(self, cases):
+        output = cases.passes("fails_step")
+        assert_verdict(output, "fails_step", "FAILED")
+        assert_matches(output, self.REASONS["fails_step"])
+        assert_saved("fails_step")
+
+    @pytest.mark.parametrize(
+        "case, verdict",
+        [
+            ("has_invalid_step", "FAILED"),
+            ("times_out", "FAILED"),
+            ("leaves_fault", "FAILED"),
+            ("setup_fails", "FAILED"),
+            ("teardown_fails", "FAILED"),
+            ("has_invalid_options", "ERROR"),
+        ],
+    )
+    def test_is_printed_for_unsaved_failure(self, cases, case, verdict):
+        output = cases.passes(case)
+        assert_verdict(output, case, verdict)
+        assert_matches(output, self.REASONS[case])
+        assert not FAILURES.exists()
+
+    @pytest.mark.parametrize("case", REASONS)
+    def test_reaches_xml(self, cases, monkeypatch, case):
+        monkeypatch.setenv("CMOCKA_MESSAGE_OUTPUT", "xml")
+        inside_cdata = r"<!\[CDATA\[[^\]]*"
+        assert_matches(cases.passes(case), inside_cdata + self.REASONS[case])
+
+    @pytest.mark.parametrize("case", REASONS)
+    def test_reaches_tap(self, cases, monkeypatch, case):
+        monkeypatch.setenv("CMOCKA_MESSAGE_OUTPUT", "tap")
+        assert_matches(cases.passes(case), f"not ok 1 - {case} .*{self.REASONS[case]}")
+
+
+def get_xml_failure(cases, step):
+    """Runs a step, given as bytes, and returns its failure message as an XML parser reads it."""
+    variables = {"SCRIPT": step, "CMOCKA_MESSAGE_OUTPUT": "xml", "CMOCKA_XML_FILE": "result.xml"}
+    cases.passes("runs_script", env=os.environ | variables)
+
+    # The later tests append a document of their own.
+    document, end_tag, _ = Path("result.xml").read_bytes().partition(b"</testsuites>")
+    return ElementTree.fromstring(document + end_tag).findtext(".//failure")
+
+
+class TestXmlEscaping:
+    def test_end_of_cdata_is_escaped(self, cases):
+        message = get_xml_failure(cases, b'expect A ADDJOB feed "<![CDATA[hi]]>" 0')
+        assert r'CDATA[hi\x5d]>" 0: expected' in message
+
+    def test_invalid_characters_are_escaped(self, cases):
+        invalid = (
+            b"\x1f"  # a control character
+            b"\xff"  # a byte that UTF-8 never uses
+            b"\xc0\x80"  # an overlong encoding
+            b"\xed\xa0\x80"  # a surrogate
+            b"\xef\xbf\xbe\xef\xbf\xbf"  # U+FFFE and U+FFFF, which XML forbids
+            b"\xf4\x90\x80\x80"  # one beyond the last code point
+            b"\xe2\x82"  # a truncated character
+        )
+        escaped = "".join(rf"\x{byte:02x}" for byte in invalid)
+        assert f"crash a{escaped}z: " in get_xml_failure(cases, b"crash a" + invalid + b"z")
+
+    def test_valid_characters_are_kept(self, cases):
+        # These have one to four bytes. The escaped ones are the last valid characters of their lengths.
+        step = "crash a\x7fЖ€\ufffd📦\U0010ffff"
+        assert f"{step}: " in get_xml_failure(cases, step.encode())
+
+    # Each letter shifts the limits by one byte within a euro sign, which has three. Control characters grow
+    # when they are escaped, so that the whole message is truncated as well as the step and the reason.
+    @pytest.mark.parametrize("letters, controls", [(0, 0), (1, 0), (2, 0), (0, 70), (1, 70)])
+    def test_long_message_is_cut_between_characters(self, cases, letters, controls):
+        step = "crash " + "x" * letters + "\x01" * controls + "€" * 200
+        message = get_xml_failure(cases, step.encode())
+
+        assert_matches(message, ANY_LOCATION)
+        assert r"\xe2" not in message  # the first byte of a euro sign
+
+
+class TestSavedFailure:
+    REPORT = FAILURES / "cmocka_cases.fails_step.txt"
+    SCENARIO = FAILURES / "cmocka_cases.fails_step.scn"
+    MAX_SUMMARY_LINES = 11
+
+    def test_short_summary_precedes_teardown_and_reason(self, cases):
+        summary, after_teardown = cases.passes("fails_step").split("\nmailer stopped\n")
+        assert_matches(summary, '"sms": 10 added, 10 outstanding leftover D-.* scn run ')
+        assert len(summary.splitlines()) <= self.MAX_SUMMARY_LINES
+        assert "got 10 outstanding" in after_teardown
+
+    def test_summary_has_absolute_paths(self, cases):
+        output = cases.passes("fails_step")
+        assert output.count(os.path.abspath(self.REPORT)) == 1
+        assert output.count(os.path.abspath(self.SCENARIO)) == 1
+
+    def test_report_has_queues_scenario_and_events(self, cases):
+        cases.passes("fails_step")
+        assert_matches(self.REPORT.read_text("utf-8"), '^queue "sms".*# Recorded by mockd.* C frozen')
+
+    def test_printed_command_draws_diagram(self, cases, program, scn, monkeypatch):
+        [command] = re.findall("\ndiagram: (.*)", cases.passes("fails_step"))
+        monkeypatch.setenv("PATH", str(scn.path.parent), prepend=":")
+        program("sh").passes("-c", command)
+        assert Path("report.html").stat().st_size > 0
+
+    def test_title_of_passing_replay_says_that_test_failed(self, cases, scn):
+        cases.passes("fails_step")
+        assert "fails_step.scn  Replay of a FAILED test" in scn.passes("run", self.SCENARIO)
+
+    @pytest.mark.parametrize("step", ["drain", "settle"])
+    def test_newline_in_queue_name_does_not_break_replay(self, cases, scn, step):
+        # The reason, which names the queue, becomes a one-line comment in the scenario.
+        output = run_script(cases, r'produce A queue="mail\n"', "wait 1s", f"{step} within 1s")
+        assert_matches(output, r'in queue "mail\\n" (\(on A\)|is)')
+        scn.passes("run", FAILURES / "cmocka_cases.runs_script.scn")
+
+    def test_existing_files_are_replaced_rather_than_written_to(self, cases):
+        target = Path("target").absolute()
+        target.write_text("mine")
+        FAILURES.mkdir()
+        self.REPORT.symlink_to(target)
+        self.SCENARIO.hardlink_to(target)
+
+        cases.passes("fails_step", umask=0o027)
+
+        assert target.read_text() == "mine"
+        for path in (self.REPORT, self.SCENARIO):
+            assert stat.filemode(path.lstat().st_mode) == "-rw-r-----"
+            assert path.lstat().st_nlink == 1
+
+    def test_temporary_file_of_another_process_is_kept(self, cases):
+        FAILURES.mkdir()
+        temporary = Path(f"{self.SCENARIO}.0.tmp")
+        temporary.write_text("mine")
+
+        cases.passes("fails_step")
+
+        assert temporary.read_text() == "mine"
+        assert self.SCENARIO.exists()
+
+    def test_failed_save_leaves_no_temporary_file(self, cases):
+        self.REPORT.mkdir(parents=True)  # a file cannot replace a directory
+        self.SCENARIO.touch()
+        assert_matches(cases.passes("fails_step"), "cannot save.*got 10 outstanding")
+        assert_saved("fails_step")
+
+    def test_report_is_printed_if_directory_cannot_be_created(self, cases):
+        FAILURES.touch()
+        report = "leftover D-.*# Recorded by mockd.* C frozen"
+        assert_matches(cases.passes("fails_step"), f"{report}.*cannot save.*got 10 outstanding")
+
+
+class TestFailureInCallback:
+    @pytest.fixture(autouse=True)
+    def allow_leaks(self, monkeypatch):
+        """An assertion in a callback abandons the calls that are in progress, along with their memory."""
+        monkeypatch.setenv("ASAN_OPTIONS", os.environ["ASAN_OPTIONS"] + ":detect_leaks=0")
+
+    def test_failure_in_job_handler_is_saved(self, cases):
+        output = cases.passes("fails_in_handler")
+        assert_verdict(output, "fails_in_handler", "FAILED")
+        assert_matches(output, 'queue "mail": 1 added.*mailer stopped.*spam')
+        assert_saved("fails_in_handler")
+
+    @pytest.mark.parametrize("case", ["fails_in_timer", "fails_in_done"])
+    def test_failure_in_event_loop_is_located(self, cases, case):
+        output = cases.passes(case)
+        assert_verdict(output, case, "FAILED")
+        assert_matches(output, f"no node received a request.*{ANY_LOCATION}")
+        assert not FAILURES.exists()
+
+    @pytest.mark.parametrize("case", ["fails_in_on_event", "fails_in_last_event"])
+    def test_failure_in_on_event_is_located(self, cases, case):
+        output = cases.passes(case)
+        assert_verdict(output, case, "FAILED")
+        assert_matches(output, location_of("strstr(line, text)"))
+        assert not FAILURES.exists()
+
+    def test_timer_cannot_run_blocking_step(self, cases):
+        # A step that cannot run is invalid, so no expected value comes between the reason and cmocka's tag.
+        output = run_script(cases, "settle", case="runs_script_in_timer")
+        assert_matches(output, r": settle: cannot run a blocking step from an event callback \[")
+
+    def test_on_event_cannot_run_any_step(self, cases):
+        output = run_script(cases, "# comment", "heal", case="runs_script_in_on_event")
+        assert ": line 2: heal: cannot run a step" in output
