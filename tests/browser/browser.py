@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Controls headless Chromium through the DevTools protocol over a pipe, using only the Python standard library."""
+"""Controls headless Chromium through the DevTools protocol over a pipe, using only the standard library."""
+import atexit
 import base64
+import functools
 import json
 import os
 import shutil
@@ -8,26 +10,42 @@ import subprocess
 import tempfile
 import time
 import unittest
+from pathlib import Path
+from types import SimpleNamespace
 
 TIMEOUT_S = 120  # generous timeout, because the machine may be heavily loaded
+MOBILE_WIDTH_MAX = 599
+PROBES = Path(__file__).with_name("probes.js")
+
+
+def query(selector):
+    """Returns a JavaScript expression for the first element that matches `selector`."""
+    return f"document.querySelector({json.dumps(selector)})"
+
+
+def query_all(selector):
+    """Returns a JavaScript expression for an array of all the elements that match `selector`."""
+    return f"[...document.querySelectorAll({json.dumps(selector)})]"
 
 
 class Browser:
-    """A Chromium process with a single tab. `errors` collects the page's console errors and uncaught exceptions."""
+    """A Chromium process with a single tab."""
 
     def __init__(self):
-        self.errors = []
+        self.errors = []  # the page's console errors and uncaught exceptions
         self.directory = tempfile.mkdtemp(prefix="page-")
         self.last_id = 0
         self.buffer = b""
         self.process, self.to_browser, self.from_browser = self._start()
+
         target = self.call("Target.createTarget", url="about:blank")["targetId"]
         self.session = self.call("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
         for domain in ("Page", "Runtime", "Log"):
             self.call(f"{domain}.enable")
+        self.call("Page.addScriptToEvaluateOnNewDocument", source=PROBES.read_text(encoding="utf-8"))
 
     def _start(self):
-        """Starts Chromium, which reads commands from file descriptor 3 and writes responses to file descriptor 4."""
+        """Starts Chromium, which reads commands from file descriptor 3 and writes responses to 4."""
         command_read, command_write = os.pipe()
         response_read, response_write = os.pipe()
         arguments = [
@@ -44,7 +62,7 @@ class Browser:
         if os.getuid() == 0:
             arguments.append("--no-sandbox")  # Chromium's sandbox does not support running as root
 
-        # Duplicate the pipes to descriptors 8 and 9 first, because either pipe may already be using descriptor 3 or 4.
+        # Duplicate the pipes to descriptors 8 and 9 first, because either may already be using 3 or 4.
         shell = f'exec 8<&{command_read} 9>&{response_write} && exec 3<&8 4>&9 8<&- 9>&- && exec "$0" "$@"'
         process = subprocess.Popen(
             ["bash", "-c", shell, *arguments],
@@ -69,19 +87,27 @@ class Browser:
         self.close()
 
     def call(self, method, **params):
+        """Sends a DevTools command and returns its result."""
         self.last_id += 1
         message = {"id": self.last_id, "method": method, "params": params}
         if not method.startswith("Target."):
             message["sessionId"] = self.session
-        text = json.dumps(message).encode() + b"\0"
-        while text:
-            text = text[os.write(self.to_browser, text) :]
-        while True:
+        self._write(message)
+
+        # Skip events, which have no ID.
+        response = self._read()
+        while response.get("id") != self.last_id:
             response = self._read()
-            if response.get("id") == self.last_id:
-                if "error" in response:
-                    raise RuntimeError(f"{method}: {response['error']['message']}")
-                return response["result"]
+
+        if "error" in response:
+            raise RuntimeError(f"{method}: {response['error']['message']}")
+        return response["result"]
+
+    def _write(self, message):
+        unsent = json.dumps(message).encode() + b"\0"
+        while unsent:
+            written = os.write(self.to_browser, unsent)
+            unsent = unsent[written:]
 
     def _read(self):
         while b"\0" not in self.buffer:
@@ -107,6 +133,7 @@ class Browser:
         self.open_url(f"file://{os.path.abspath(path)}")
 
     def open_url(self, url):
+        # Mark the current page, which also reports that it is complete until the new one replaces it.
         self.run("window.isOld = true")
         self.call("Page.navigate", url=url)
         self.wait("window.isOld === undefined && document.readyState === 'complete'")
@@ -117,6 +144,13 @@ class Browser:
         if "exceptionDetails" in response:
             raise RuntimeError(response["exceptionDetails"].get("exception", {}).get("description", script))
         return response["result"].get("value")
+
+    def probe(self, name, *arguments):
+        """Calls a function in probes.js and returns its result."""
+        return self.run(f"probes.{name}(...{json.dumps(arguments)})")
+
+    def wait_for_probe(self, name, *arguments):
+        self.wait_for(lambda: self.probe(name, *arguments), f"{name}{arguments}")
 
     def wait(self, condition):
         """Polls until the JavaScript expression `condition` is true."""
@@ -130,10 +164,9 @@ class Browser:
             time.sleep(0.02)
 
     def wait_for_redraw(self):
-        """Waits until the next frame has been drawn, and then until any redraw that the page requested in that frame has run."""
-        self.run(
-            "window.isDrawn = false; requestAnimationFrame(() => requestAnimationFrame(() => window.isDrawn = true))"
-        )
+        """Waits for two frames, because the page may request a redraw during the first."""
+        self.run("window.isDrawn = false")
+        self.run("requestAnimationFrame(() => requestAnimationFrame(() => window.isDrawn = true))")
         self.wait("window.isDrawn")
 
     def press(self, *keys):
@@ -141,17 +174,21 @@ class Browser:
             for kind in ("keyDown", "keyUp"):
                 self.call("Input.dispatchKeyEvent", type=kind, key=key, code=key)
 
-    def click(self, selector):
-        """Sends a mouse click to the center of the element. If another element covers that point, it receives the click instead."""
-        element = f"document.querySelector({json.dumps(selector)})"
-        self.run(f"{element}.scrollIntoView({{block: 'center'}})")
+    def box(self, selector):
+        """Returns the element's rectangle in the viewport: left, right, top, bottom, width and height."""
+        return SimpleNamespace(**self.run(f"{query(selector)}.getBoundingClientRect().toJSON()"))
 
-        # Loading or scrolling can make the page redraw in a later frame. If that replaced the element between the
-        # press and the release, the browser would not report a click.
+    def click(self, selector):
+        """Clicks the center of the element. Any element that covers that point receives the click instead."""
+        self.run(f"{query(selector)}.scrollIntoView({{block: 'center'}})")
+
+        # Loading or scrolling can make the page redraw in a later frame. If that replaced the element between
+        # the press and the release, the browser would not report a click.
         self.wait_for_redraw()
-        x, y = self.run(
-            f"(({{x, y, width, height}}) => [x + width / 2, y + height / 2])({element}.getBoundingClientRect())"
-        )
+
+        box = self.box(selector)
+        x = box.left + box.width / 2
+        y = box.top + box.height / 2
         for kind in ("mousePressed", "mouseReleased"):
             self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
 
@@ -162,7 +199,7 @@ class Browser:
             width=width,
             height=height,
             deviceScaleFactor=1,
-            mobile=width < 600,
+            mobile=width <= MOBILE_WIDTH_MAX,
         )
         self.call(
             "Emulation.setEmulatedMedia",
@@ -175,27 +212,65 @@ class Browser:
             file.write(base64.b64decode(self.call("Page.captureScreenshot", format="png")["data"]))
 
 
+@functools.cache
+def get_shared_browser():
+    browser = Browser()
+    atexit.register(browser.close)
+    return browser
+
+
 class BrowserTest(unittest.TestCase):
     """Base class for tests that share one browser. A test fails if its page logs a console error."""
 
-    @classmethod
-    def setUpClass(cls):
-        cls.browser = Browser()
-        cls.browser.set_viewport(1400, 900)
-
-    @classmethod
-    def tearDownClass(cls):
-        cls.browser.close()
+    def setUp(self):
+        self.browser = get_shared_browser()
+        self.browser.set_viewport(1400, 900)
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="page-")))
 
     def tearDown(self):
         errors, self.browser.errors = self.browser.errors, []
         self.assertEqual(errors, [])
 
+    def get(self, selector, member):
+        """Evaluates `member`, such as "scrollTop" or "getBBox().x", on the first matching element."""
+        return self.browser.run(f"{query(selector)}.{member}")
+
+    def get_all(self, selector, member):
+        return self.browser.run(f"{query_all(selector)}.map((each) => each.{member})")
+
     def text(self, selector):
-        return self.browser.run(f"document.querySelector({json.dumps(selector)}).innerText")
+        return self.get(selector, "innerText")
+
+    def texts(self, selector):
+        return self.get_all(selector, "innerText")
+
+    def count(self, selector):
+        return self.browser.run(f"{query_all(selector)}.length")
+
+    def style(self, selector, name):
+        return self.browser.run(f"getComputedStyle({query(selector)}).{name}")
+
+    def boxes(self, selector):
+        """Like Browser.box(), but for every matching element."""
+        return [SimpleNamespace(**box) for box in self.get_all(selector, "getBoundingClientRect().toJSON()")]
+
+    def wait_for_element(self, selector):
+        self.browser.wait(f"{query(selector)} !== null")
+
+    def focus(self, selector):
+        self.browser.run(f"{query(selector)}.focus()")
+
+    def activate(self, selector, label=""):
+        """Calls click() on the first match whose text contains `label`, without waiting for a redraw."""
+        has_label = f"(each) => each.textContent.includes({json.dumps(label)})"
+        self.browser.run(f"{query_all(selector)}.find({has_label}).click()")
+
+    def set_value(self, selector, value):
+        """Changes an <input> or <select>, and fires the events that a user's change would."""
+        self.browser.run(f"{query(selector)}.value = {json.dumps(value)}")
+        for event in ("input", "change"):
+            self.browser.run(f"{query(selector)}.dispatchEvent(new Event('{event}'))")
 
     def content_width(self):
-        """Returns the width of the page's content. On wide screens <main> scrolls by itself, so its overflow does not widen the document."""
-        return self.browser.run(
-            "Math.max(document.documentElement.scrollWidth, document.querySelector('main').scrollWidth)"
-        )
+        # On wide screens <main> scrolls by itself, so its overflow does not widen the document.
+        return max(self.get_all("html, main", "scrollWidth"))

@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: MIT
 """Generates the images for README.md and docs/. Usage: diagrams.py SCN, from the source root.
 
-docs/images/NAME.svg is the diagram exported from the HTML report for scenarios/TOPIC/NAME.scn. sweep.png is a screenshot of a sweep report."""
+docs/images/NAME.svg is the diagram exported from the HTML report for scenarios/TOPIC/NAME.scn.
+sweep.png is a screenshot of a sweep report.
+"""
 import pathlib
 import re
 import subprocess
@@ -11,18 +13,17 @@ import tempfile
 from browser import Browser
 
 IMAGE_DIR = pathlib.Path("docs/images")
+DIAGRAM_LINK = re.compile(r"\]\([a-z/]*images/(?P<name>[a-z0-9-]+)\.svg\)")
 
 
 def find_names():
     """Returns the names of the diagrams that the documentation embeds. Raises an error if there are none."""
-    texts = [
-        path.read_text(encoding="utf-8")
-        for path in (pathlib.Path("README.md"), *pathlib.Path("docs").glob("*.md"))
-    ]
-    names = sorted(set(re.findall(r"\]\([a-z/]*images/([a-z0-9-]+)\.svg\)", "".join(texts))))
+    names = set()
+    for page in (pathlib.Path("README.md"), *pathlib.Path("docs").glob("*.md")):
+        names.update(DIAGRAM_LINK.findall(page.read_text(encoding="utf-8")))
     if not names:
         raise RuntimeError("found no links to images/NAME.svg in README.md or docs/*.md")
-    return names
+    return sorted(names)
 
 
 def render_svg(browser, scn, name):
@@ -33,47 +34,31 @@ def render_svg(browser, scn, name):
             [scn, "run", "--quiet", "--html", report, scenario], stdout=subprocess.DEVNULL, check=True
         )
         browser.open(report)
-        return browser.run("page.view.chart.toSvg()") + "\n"
+        return browser.probe("exportSvg") + "\n"
 
 
-def sweep(scn, report):
-    """Runs a sweep on the example client from docs/sweep.md, which adds a duplicate job when a reply is lost."""
-    subprocess.run(
-        [
-            scn,
-            "sweep",
-            "--quick",
-            "--html",
-            report,
-            "--",
-            "python3",
-            "docs/sweep/shop.py",
-            "{nodes}",
-            "resend",
-        ],
-        stdout=subprocess.DEVNULL,
-        check=False,
-    )
+def save_sweep_screenshot(browser, scn):
+    """Sweeps the example client from docs/sweep.md, which adds a duplicate job when a reply is lost."""
+    client = ["python3", "docs/sweep/shop.py", "{nodes}", "resend"]
+    with tempfile.TemporaryDirectory(prefix="page-") as directory:
+        report = f"{directory}/report.html"
+        subprocess.run([scn, "sweep", "--quick", "--html", report, "--", *client], stdout=subprocess.DEVNULL)
+        browser.set_viewport(1280, 640)
+        browser.open(report)
+        browser.save_screenshot(IMAGE_DIR / "sweep.png")
 
 
-def screenshot_report(browser, report, name, height):
-    browser.set_viewport(1280, height)
-    browser.open(report)
-    browser.save_screenshot(IMAGE_DIR / f"{name}.png")
-
-
-def main():
+def main(scn):
     names = find_names()
     IMAGE_DIR.mkdir(exist_ok=True)
     for path in IMAGE_DIR.glob("*.svg"):
         path.unlink()
+
     with Browser() as browser:
         for name in names:
-            (IMAGE_DIR / f"{name}.svg").write_text(render_svg(browser, sys.argv[1], name), encoding="utf-8")
-        with tempfile.TemporaryDirectory(prefix="page-") as directory:
-            sweep(sys.argv[1], f"{directory}/report.html")
-            screenshot_report(browser, f"{directory}/report.html", "sweep", 640)
+            (IMAGE_DIR / f"{name}.svg").write_text(render_svg(browser, scn, name), encoding="utf-8")
+        save_sweep_screenshot(browser, scn)
 
 
 if __name__ == "__main__":
-    main()
+    main(sys.argv[1])

@@ -7,98 +7,91 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from pathlib import Path
 
-from browser import BrowserTest
+from browser import BrowserTest, query
 
 SCN = os.path.abspath(sys.argv.pop(1))
-DATA = '<script type="application/json" class="run-data">'
+DATA_TAG = '<script type="application/json" class="run-data">'
 XSS_PAYLOAD = "<img src=x onerror=document.title='owned'></script><script>document.title='owned'</script><!--"
 DUPLICATE_TRIAL = "#reply-lost-at-ADDJOB-1"
+PASSED_TRIAL = "#closed-at-ADDJOB-1"
+PHONE_SIZE = (390, 844)
+
+# In a transcript, a comment and the request precede the outcome of a request that triggered a fault.
+INJECTED_RESET = re.compile(r"(?P<request># Hit by .*\n.*\n)  reset")
 
 
 class SweepTest(BrowserTest):
     @classmethod
     def setUpClass(cls):
         """Runs a sweep on a client that resends ADDJOB when it receives no reply."""
-        super().setUpClass()
-        cls.directory = tempfile.TemporaryDirectory(prefix="page-")
-        cls.report = os.path.join(cls.directory.name, "report.html")
-        result = subprocess.run(
-            [
-                SCN,
-                "sweep",
-                "--quick",
-                "--only",
-                "ADDJOB,GETJOB,closed,reply-lost",
-                "--html",
-                cls.report,
-                "--",
-                sys.executable,
-                "docs/sweep/shop.py",
-                "{nodes}",
-                "resend",
-            ],
-            stdout=subprocess.DEVNULL,
-        )
+        directory = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="page-"))
+        cls.report = Path(directory, "report.html")
+
+        options = ["--quick", "--only", "ADDJOB,GETJOB,closed,reply-lost", "--html", cls.report]
+        client = [sys.executable, "docs/sweep/shop.py", "{nodes}", "resend"]
+        result = subprocess.run([SCN, "sweep", *options, "--", *client], stdout=subprocess.DEVNULL)
         assert result.returncode == 1, result
-        with open(cls.report, encoding="utf-8") as file:
-            cls.page, _, data = file.read().rpartition(DATA)
+
+        cls.page, _, data = cls.report.read_text(encoding="utf-8").rpartition(DATA_TAG)
         cls.data = data.removesuffix("</script>\n")
 
-    @classmethod
-    def tearDownClass(cls):
-        super().tearDownClass()
-        cls.directory.cleanup()
-
     def setUp(self):
+        super().setUp()
         self.browser.set_viewport(1440, 900)
 
     def open_sweep(self, sweep):
         """Opens a copy of the report that contains the results in `sweep`. Returns the file size in bytes."""
-        path = os.path.join(self.directory.name, "other.html")
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(self.page + DATA + json.dumps(sweep).replace("<", "\\u003c") + "</script>\n")
+        data = json.dumps(sweep).replace("<", "\\u003c")
+        path = self.directory / "report.html"
+        path.write_text(f"{self.page}{DATA_TAG}{data}</script>\n", encoding="utf-8")
         self.browser.open(path)
-        return os.path.getsize(path)
+        return path.stat().st_size
+
+    def open_with_outcome(self, outcome):
+        """Opens a copy of the report in which `outcome` replaces the reset that caused the duplicate job."""
+        sweep = json.loads(self.data)
+        trial = next(each for each in sweep["trials"] if each["address"] == DUPLICATE_TRIAL)
+        trial["transcript"], count = INJECTED_RESET.subn(rf"\g<request>  {outcome}", trial["transcript"])
+        self.assertEqual(count, 1)
+        self.open_sweep(sweep)
 
     def make_trials(self, commands, is_failure=lambda command, fault: False):
-        """Returns synthetic sweep results with one trial for each combination of fault and command, modeled on the real trials."""
+        """Returns synthetic results with a copy of a real trial for each combination of fault and command."""
         sweep = json.loads(self.data)
         templates = {trial["address"]: trial for trial in sweep["trials"]}
         sweep["trials"] = []
         sweep["failures"] = []
         sweep["commands"] = [{"name": command, "sent": 2, "hit": 1} for command in commands]
+
         for command in commands:
             for fault in sweep["faults"]:
                 index = len(sweep["trials"])
                 failed = is_failure(command, fault["name"])
                 trial = {
-                    **templates[DUPLICATE_TRIAL if failed else "#closed-at-ADDJOB-1"],
+                    **templates[DUPLICATE_TRIAL if failed else PASSED_TRIAL],
                     "command": command,
                     "fault": fault["name"],
                     "address": f"#{fault['name']}-at-{command}-1",
                     "group": index,
                 }
                 sweep["trials"].append(trial)
-                sweep["failures"] += [index] if failed else []
+                if failed:
+                    sweep["failures"].append(index)
         return sweep
 
-    def texts(self, selector):
-        return self.browser.run(
-            f"[...document.querySelectorAll({json.dumps(selector)})].map((each) => each.innerText)"
-        )
+    def wait_for_address(self, address):
+        self.browser.wait(f"decodeURIComponent(location.hash) === {json.dumps(address)}")
+
+    def wait_until_visible(self, selector):
+        self.browser.wait(f"{query(selector)}.checkVisibility()")
 
     def assert_no_overflow(self):
-        self.assertEqual(
-            self.browser.run("document.documentElement.scrollWidth"), self.browser.run("innerWidth")
-        )
-        self.assertEqual(
-            self.browser.run(
-                """[...document.querySelectorAll('.cell, .badge, .executions, h2, button')].filter((each) =>
-            each.getBoundingClientRect().right > innerWidth).length"""
-            ),
-            0,
-        )
+        width = self.browser.run("innerWidth")
+        self.assertEqual(self.get("html", "scrollWidth"), width)
+        for box in self.boxes(".cell, .badge, .executions, h2, button"):
+            self.assertLessEqual(box.right, width)
 
     def test_failure_shows_cause_and_transcript(self):
         self.browser.open(self.report)
@@ -110,40 +103,26 @@ class SweepTest(BrowserTest):
             "ADDJOB is executed, but the connection is reset before the reply. "
             "The client resends the command, so it is executed twice.",
         )
-        self.assertIn(
-            "inset", self.browser.run("getComputedStyle(document.querySelector('.cell.related')).boxShadow")
-        )
+        self.assertIn("inset", self.style(".cell.related", "boxShadow"))
         self.assertEqual(self.texts(".executions"), ["1", "2"])
         self.assertEqual(self.texts(".transcript mark"), ["tea", "tea"])
         self.assertIn("--fault 'fault any on ADDJOB : execute-then reset'", self.text(".repeat code"))
 
     def test_rejected_command_is_not_counted_as_executed(self):
-        sweep = json.loads(self.data)
-        trial = next(each for each in sweep["trials"] if each["address"] == DUPLICATE_TRIAL)
-        trial["transcript"], count = re.subn(
-            "(# Hit by .*\n.*\n  )reset", r"\1-NOREPL not enough nodes", trial["transcript"]
-        )
-        self.assertEqual(count, 1)
-        self.open_sweep(sweep)
+        self.open_with_outcome("-NOREPL not enough nodes")
 
         self.assertEqual(self.texts(".executions"), ["1"])
         self.assertIn("-NOREPL not enough nodes", self.text(".transcript .error"))
 
     def test_pipelined_request_shows_its_fault(self):
-        sweep = json.loads(self.data)
-        trial = next(each for each in sweep["trials"] if each["address"] == DUPLICATE_TRIAL)
-        trial["transcript"], count = re.subn(
-            "(# Hit by .*\n.*\n  )reset", r"\1pipelined", trial["transcript"]
-        )
-        self.assertEqual(count, 1)
-        self.open_sweep(sweep)
+        self.open_with_outcome("pipelined")
 
         self.assertEqual(self.texts(".transcript .fault"), ["reply-lost"])
         self.assertNotIn("pipelined", self.text(".transcript"))
 
     def test_passed_trial_supports_back_navigation(self):
         self.browser.open(self.report)
-        self.browser.click('.cell[href="#closed-at-ADDJOB-1"]')
+        self.browser.click(f'.cell[href="{PASSED_TRIAL}"]')
         self.browser.wait("document.querySelector('.detail h2').innerText === 'The test passed'")
         self.assertEqual(self.texts(".executions"), ["1"])
         self.assertEqual(
@@ -156,9 +135,9 @@ class SweepTest(BrowserTest):
 
     def test_transcript_gap_expands_on_click(self):
         self.browser.open(self.report)
-        shown = len(self.texts(".transcript .request"))
+        shown = self.count(".transcript .request")
         self.browser.click(".transcript .gap button")
-        self.assertGreater(len(self.texts(".transcript .request")), shown)
+        self.assertGreater(self.count(".transcript .request"), shown)
         self.assertEqual(self.texts(".transcript .gap button"), [])
         self.assert_no_overflow()
 
@@ -167,32 +146,31 @@ class SweepTest(BrowserTest):
             self.make_trials(["ADDJOB", "GETJOB", "ACKJOB"], lambda command, fault: fault == "crash-restart")
         )
         self.assertEqual(self.texts(".failures li b"), ["1", "2", "3"])
-        address = "decodeURIComponent(location.hash)"
 
         self.browser.press("n")
-        self.browser.wait(f"{address} === '#crash-restart-at-GETJOB-1'")
+        self.wait_for_address("#crash-restart-at-GETJOB-1")
         self.browser.press("p", "p")
-        self.browser.wait(f"{address} === '#crash-restart-at-ACKJOB-1'")
+        self.wait_for_address("#crash-restart-at-ACKJOB-1")
+
         self.browser.click('.cell[href="#crash-restart-at-ACKJOB-1"]')
         self.browser.press("ArrowUp", "ArrowRight")
-        self.browser.wait(f"{address} === '#partition-at-GETJOB-1'")
+        self.wait_for_address("#partition-at-GETJOB-1")
         self.assertEqual(self.browser.run("document.activeElement.hash"), "#partition-at-GETJOB-1")
         self.browser.press("ArrowDown", "ArrowLeft")
-        self.browser.wait(f"{address} === '#crash-restart-at-ACKJOB-1'")
+        self.wait_for_address("#crash-restart-at-ACKJOB-1")
 
     def test_mobile_layout_shows_one_pane(self):
-        is_visible = "document.querySelector('{}').checkVisibility()"
-        self.browser.set_viewport(390, 844, True)
+        self.browser.set_viewport(*PHONE_SIZE, is_dark=True)
         self.browser.open(self.report)
         self.assert_no_overflow()
-        self.assertFalse(self.browser.run(is_visible.format(".detail")))
+        self.assertFalse(self.get(".detail", "checkVisibility()"))
 
         self.browser.click(".failures a")
-        self.browser.wait(is_visible.format(".detail"))
+        self.wait_until_visible(".detail")
         self.assert_no_overflow()
-        self.assertFalse(self.browser.run(is_visible.format(".overview")))
+        self.assertFalse(self.get(".overview", "checkVisibility()"))
         self.browser.click(".back")
-        self.browser.wait(is_visible.format(".overview"))
+        self.wait_until_visible(".overview")
 
     def test_large_map_folds_passing_rows(self):
         names = [f"COMMAND{i}" for i in range(60)]
@@ -201,10 +179,11 @@ class SweepTest(BrowserTest):
         )
 
         self.assertLess(size, 6e6)  # the report contains 720 trials
-        self.assertEqual(len(self.texts(".map tbody tr:not([hidden])")), 3)
+        self.assertEqual(self.count(".map tbody tr:not([hidden])"), 3)  # the failure between two folds
         self.browser.click(".folded button")
-        self.assertEqual(len(self.texts(".map tbody tr:not([hidden])")), 33)
-        self.browser.set_viewport(390, 844)
+        self.assertEqual(self.count(".map tbody tr:not([hidden])"), 3 + names.index("COMMAND30"))
+
+        self.browser.set_viewport(*PHONE_SIZE)
         self.assert_no_overflow()
 
     def test_clean_sweep_reports_no_failures(self):
@@ -235,13 +214,12 @@ class SweepTest(BrowserTest):
                 transcript=f"A.1> {XSS_PAYLOAD}\n  {XSS_PAYLOAD}",
                 rerunCommand=XSS_PAYLOAD,
                 test=XSS_PAYLOAD,
+                wasResent=False,  # otherwise the transcript, which contains no resend, would be collapsed
             )
-            trial[
-                "wasResent"
-            ] = False  # otherwise the transcript would be collapsed, because it contains no resend
         self.open_sweep({**sweep, "test": XSS_PAYLOAD, "only": XSS_PAYLOAD})
+
         self.assertNotEqual(self.browser.run("document.title"), "owned")
-        self.assertEqual(self.browser.run("document.querySelectorAll('img').length"), 0)
+        self.assertEqual(self.count("img"), 0)
         self.assertEqual(self.text(".detail h2"), XSS_PAYLOAD)
         self.assertEqual(self.text(".transcript .reply"), XSS_PAYLOAD)
 

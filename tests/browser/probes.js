@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: MIT */
+/* Functions that the tests call with Browser.probe(), which are injected into every page. The tests access a
+ * page's internals only through this file. */
+{
+    const getLog = () => page.view.log;
+    const getChart = () => page.view.chart;
+    const getPane = () => getChart().panes[0];
+    const describeColumn = ({ x, left }) => ({ x, left });
+
+    let refreshCount = 0;
+
+    window.probes = {
+        /* ---- Runs ---- */
+
+        showList: () => page.showList(),
+        showRun: (run) => page.showRun(run),
+        getRun: () => page.view.run,
+        isShowingRun: (number) => page.view?.run === page.runs[number - 1],
+        openFile: (name, text) => page.openFile(new File([text], name)),
+
+        /* ---- The log ---- */
+
+        countEvents: () => getLog().events.length,
+        hasEvent: (text) => getLog().events.some((event) => event.text === text),
+        getJobId: (number) => getLog().jobs[number - 1].id,
+        getJobNames: (eventIndex) => getLog().events[eventIndex].jobs.map((job) => job.name),
+        dropOldestEvents: (count) => getLog().dropOldest(count),
+
+        /* Returns the name of the node for an event reference from a `why events` line. */
+        findEventNode: (reference) => findEvent(getLog(), reference)?.node.name,
+
+        /* ---- The diagram ---- */
+
+        countRows: () => getPane().placement.rows.length,
+        getDiagramWidth: () => getPane().diagram.width,
+        getNodeColumn: (name) => describeColumn(getPane().diagram.columns.get(getLog().node(name))),
+        getFollowedJobId: () => getChart().followed.id,
+        isSelectionVisible: () => getChart().isVisible(getPane(), getChart().selected),
+        exportSvg: () => getChart().toSvg(),
+
+        /* Selects the first event whose log line contains `text`. */
+        selectEvent(text) {
+            const event = getLog().events.find((each) => each.text.includes(text));
+
+            if (event === undefined) {
+                throw new Error(`no event contains "${text}"`);
+            }
+            getChart().select(getPane(), event);
+        },
+
+        /* ---- Diagnoses ---- */
+
+        getAdvice: (topic) => adviceFor(topic),
+
+        /* Describes the events that the page shows for each diagnosis of each run. */
+        traceAllDiagnoses() {
+            const traces = [];
+
+            for (const run of page.runs) {
+                const log = parseLog(run);
+
+                for (const diagnosis of log.diagnoses) {
+                    const { events, decisive } = traceDiagnosis(log, diagnosis);
+
+                    traces.push({
+                        path: run.path,
+                        diagnosis: diagnosis.text.replace(JOB_ID, ""),
+                        events: [...events].map((event) => explain(log, event)).join(" "),
+                        hasDecisiveEvent: events.has(decisive),
+                    });
+                }
+            }
+            return traces;
+        },
+
+        /* ---- Live updates ---- */
+
+        /* Appends all the chunks before any of the page's timers can fire. */
+        append(...chunks) {
+            for (const chunk of chunks) {
+                page.append(chunk);
+            }
+        },
+
+        flush: () => page.view.flush(),
+        isFlushed: () => page.view.pendingText === "",
+        hasReceived: (text) => page.view.pendingText.includes(text) || probes.hasEvent(text),
+
+        limitEvents(count) {
+            page.view.eventsMax = count;
+        },
+
+        startCountingRefreshes() {
+            const refresh = page.view.refresh.bind(page.view);
+
+            page.view.refresh = () => {
+                refreshCount++;
+                refresh();
+            };
+        },
+
+        countRefreshes: () => refreshCount,
+    };
+}
