@@ -3,6 +3,7 @@
 #include "disq/libevent.h"
 #include "mockd/cmocka.h"
 #include "mockd/lab.h"
+#include "tests/support/test.h"
 
 #include <fcntl.h>
 #include <pthread.h>
@@ -22,7 +23,6 @@ static void sleep_seconds_in_lab(int64_t seconds)
 #define sleep  sleep_seconds_in_lab
 #define usleep sleep_in_lab
 
-#include <guides/add_all.h>
 #include <guides/add_reminder.h>
 #include <guides/add_with_retry.h>
 #include <guides/consume.h>
@@ -33,6 +33,8 @@ static void sleep_seconds_in_lab(int64_t seconds)
 #include <guides/print_origins.h>
 #include <guides/run_in_loop.h>
 #include <guides/wait_for_dead_letter.h>
+
+#include <guides/add_all.h> /* must follow add_with_retry.h */
 
 #define main add_async_main
 #include <guides/add_async.h>
@@ -46,7 +48,6 @@ static void sleep_seconds_in_lab(int64_t seconds)
 
 enum {
     MAX_SLEEPS = 1000, /* ends an example that would retry forever */
-    MAX_PENDING = 20,
     BATCH_SIZE = 500,
 };
 
@@ -71,8 +72,7 @@ static void run_steps(const char *script)
 static int open_lab(void **state)
 {
     lab = mockd_lab_new(&(struct mockd_options){.nodes = 3, .track_jobs = true, .record = true});
-    client = disq_new(&(struct disq_options){
-        .nodes = "A", .env = &lab->env, .max_pending = MAX_PENDING, .count_origins = true});
+    client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env, .count_origins = true});
     sleeps = 0;
     processed = 0;
     return 0;
@@ -202,7 +202,7 @@ static void add_all_resends_jobs_in_flight_after_reset(void **state)
 {
     run_steps("fault any on ADDJOB after 10 : reset");
     assert_int_equal(add_batch(), 0);
-    assert_int_equal(sleeps, 1);
+    assert_int_equal(sleeps, 0);
     assert_batch_is_delivered();
 }
 
@@ -219,26 +219,81 @@ static void add_all_leaves_node_with_full_disk(void **state)
     assert_int_equal(add_batch(), 0);
 }
 
+static void add_all_sends_jobs_beyond_max_pending(void **state)
+{
+    disq_free(client);
+    client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env, .max_pending = 20});
+
+    assert_int_equal(add_batch(), 0);
+    run_steps("expect any ADDJOB ... x500");
+    assert_batch_is_delivered();
+}
+
 static void add_all_stops_at_permanent_error(void **state)
 {
+    /* Reject the first job, and also its resend, which follows the first chunk. */
     run_steps("fault A on ADDJOB : error \"-ERR rejected\"");
+    run_steps("fault A on ADDJOB after 100 : error \"-ERR rejected\"");
     assert_int_equal(add_batch(), DISQ_SERVER_ERROR);
+    run_steps("expect any ADDJOB mail 0 ... x2");
 
     /* Only the calls that were in flight behind the first one succeed. */
     for (int i = 0; i < BATCH_SIZE; i++)
-        assert_int_equal(was_added[i], i > 0 && i < MAX_PENDING);
+        assert_int_equal(was_added[i], i > 0 && i < MAX_CHUNK_JOBS);
 }
 
-/* The peers ignore the replicas, so each pending ADDJOB in turn waits 5 s for its timeout. */
-static void add_all_gives_up_after_a_minute(void **state)
+static void add_all_limits_chunk_to_100_jobs(void **state)
+{
+    run_steps("fault A on ADDJOB always : error \"-ERR rejected\"");
+    assert_int_equal(add_batch(), DISQ_SERVER_ERROR);
+    run_steps("expect any ADDJOB ... x101"); /* one chunk, and the resend of its first job */
+}
+
+static void add_all_limits_chunk_to_one_megabyte(void **state)
+{
+    enum { BODY_SIZE = 1000 * 1000 / 4 };
+    static char body[BODY_SIZE + 1];
+    const char *bodies[] = {body, body, body, body, body, body};
+
+    memset(body, 'x', BODY_SIZE);
+    run_steps("fault A on ADDJOB always : error \"-ERR rejected\"");
+    assert_int_equal(add_all(client, bodies, ARRAY_LEN(bodies), was_added), DISQ_SERVER_ERROR);
+    run_steps("expect any ADDJOB ... x5"); /* a chunk of four jobs, and the resend of the first */
+}
+
+static int64_t seconds_since(int64_t start_us)
+{
+    return (disq_now_us(client) - start_us) / 1000000;
+}
+
+static void add_all_gives_up_after_60_seconds_of_errors(void **state)
 {
     int64_t start_us = disq_now_us(client);
-    int64_t elapsed_s;
+
+    run_steps("fault any on ADDJOB always : error \"-NOREPL too few nodes\"");
+    assert_int_equal(add_batch(), DISQ_NOREPL);
+    assert_int_equal(seconds_since(start_us), 60);
+}
+
+/* The peers ignore the replicas, so each ADDJOB in turn waits for its timeout. The chunk is canceled after
+ * 30 s, and add_with_retry then tries for 60 s. Each notices its deadline only when a call fails. */
+static void add_all_gives_up_after_90_seconds_of_timeouts(void **state)
+{
+    enum { ADDJOB_TIMEOUT_S = 5 };
+    int64_t start_us = disq_now_us(client);
 
     run_steps("link *->* loss=100% only=REPLJOB");
     assert_int_equal(add_batch(), DISQ_NOREPL);
-    elapsed_s = (disq_now_us(client) - start_us) / 1000000;
-    assert_true(elapsed_s >= 60 && elapsed_s <= 60 + 5);
+    assert_true(seconds_since(start_us) >= 90);
+    assert_true(seconds_since(start_us) <= 90 + 2 * ADDJOB_TIMEOUT_S);
+}
+
+/* Each job takes a round trip of 400 ms, so a chunk takes 40 s and outlasts its deadline. */
+static void add_all_does_not_cancel_slow_healthy_chunk(void **state)
+{
+    run_steps("link *->* delay=200ms");
+    assert_int_equal(add_batch(), 0);
+    run_steps("expect any ADDJOB ... x500");
 }
 
 /* Each job takes a round trip of 200 ms, so the reset comes after 80 s. */
@@ -260,7 +315,7 @@ static void print_origins_shows_count(void **state)
 
     print_origins(client, out);
     fclose(out);
-    assert_non_null(strstr(text, " 3 "));
+    assert_contains(text, " 3 ");
 }
 
 static enum disq_outcome handle_one_slow_job(void *ctx, struct disq_worker *worker,
@@ -426,8 +481,13 @@ int main(void)
         lab_test(add_all_resends_jobs_in_flight_after_reset),
         lab_test(add_all_resends_only_failed_job),
         lab_test(add_all_leaves_node_with_full_disk),
+        lab_test(add_all_sends_jobs_beyond_max_pending),
         lab_test(add_all_stops_at_permanent_error),
-        lab_test(add_all_gives_up_after_a_minute),
+        lab_test(add_all_limits_chunk_to_100_jobs),
+        lab_test(add_all_limits_chunk_to_one_megabyte),
+        lab_test(add_all_gives_up_after_60_seconds_of_errors),
+        lab_test(add_all_gives_up_after_90_seconds_of_timeouts),
+        lab_test(add_all_does_not_cancel_slow_healthy_chunk),
         lab_test(add_all_resends_late_in_long_batch),
         lab_test(print_origins_shows_count),
         lab_test(slow_job_is_not_requeued),
