@@ -48,6 +48,24 @@ static void order_is_retried_until_invoice_is_added(void **state)
     assert_int_equal(mockd_server_count_outstanding(f->server, "invoices", "tea"), 1);
 }
 
+static void orders_drain_if_node_is_out_of_memory(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_assert_step(f, "fault A on ADDJOB queue=invoices always : error \"-OOM no memory\"");
+    mockd_assert_step(f, "produce A queue=orders count=3\ndrain orders added=3 within 1m");
+    assert_int_equal(mockd_server_count_outstanding(f->server, "invoices", NULL), 3);
+}
+
+static void orders_drain_if_disk_is_full(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_assert_step(f, "fault A on ADDJOB queue=invoices always : error \"-MISCONF disk full\"");
+    mockd_assert_step(f, "produce A queue=orders count=3\ndrain orders added=3 within 1m");
+    assert_int_equal(mockd_server_count_outstanding(f->server, "invoices", NULL), 3);
+}
+
 /* With the default RETRY, the replica would be queued only after five minutes. */
 static void invoice_is_delivered_soon_after_crash(void **state)
 {
@@ -77,6 +95,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         mockd_unit_test(order_is_retried_until_invoice_is_added, .setup = start_service,
                         .teardown = stop_service),
+        mockd_unit_test(orders_drain_if_node_is_out_of_memory, .setup = start_service,
+                        .teardown = stop_service),
+        mockd_unit_test(orders_drain_if_disk_is_full, .setup = start_service, .teardown = stop_service),
         mockd_unit_test(invoice_is_delivered_soon_after_crash, .setup = start_service,
                         .teardown = stop_service),
         mockd_unit_test(orders_stay_outstanding_while_producer_is_blocked, .setup = start_service,
