@@ -14,6 +14,7 @@ endif()
 foreach(symbol ${symbols})
     string(REPLACE " U " "" symbol "${symbol}")
     string(REGEX REPLACE "^__(.+)_chk$" "\\1" symbol "${symbol}") # _FORTIFY_SOURCE turns read into __read_chk
+    string(REGEX REPLACE "^__isoc[0-9]+_" "" symbol "${symbol}") # glibc turns scanf into __isoc99_scanf
     if(NOT defined MATCHES " ${symbol}\n" AND NOT symbol MATCHES "^(${pure})$")
         message(SEND_ERROR "the core library references the forbidden symbol ${symbol}")
     endif()
