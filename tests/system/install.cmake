@@ -73,7 +73,7 @@ if(NOT variables STREQUAL [[prefix=${pcfiledir}/../..;libdir=${prefix}/lib64;inc
 endif()
 
 if(NOT CXX)
-    message(STATUS "skipping the external project because there is no C++ compiler")
+    message("skipped: the external project, because a C++ compiler is not installed")
     return()
 endif()
 set(ENV{PKG_CONFIG_PATH} ${libraries}/pkgconfig)
