@@ -16,14 +16,12 @@ WINDOW_S = 0.1
 
 def main():
     now = [0.0]
-    time.time = functools.partial(
-        now.__getitem__, 0
-    )  # unlike a lambda, this runs in C, as the real function does
+    # Unlike a lambda, a partial runs in C, as the real function does.
+    time.time = functools.partial(now.__getitem__, 0)
 
     host, port = os.environ["DISQUE_NODES"].rsplit(":", 1)
-    client = Disque(
-        host, int(port), record_job_origin=os.environ.get("COUNT") == "1", job_origin_ttl_secs=WINDOW_S
-    )
+    is_counting = os.environ.get("COUNT") == "1"
+    client = Disque(host, int(port), record_job_origin=is_counting, job_origin_ttl_secs=WINDOW_S)
 
     for _ in range(int(sys.argv[1])):
         now[0] += TICK_S

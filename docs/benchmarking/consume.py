@@ -85,10 +85,9 @@ def call(stream, request):
 
 
 def main():
+    counter_types = {"sorted": SortedList, "append": AppendList, "cached": CachedTop}
     name = os.environ.get("COUNTER")
-    counter = (
-        {"sorted": SortedList, "append": AppendList, "cached": CachedTop}[name](WINDOW) if name else None
-    )
+    counter = counter_types[name](WINDOW) if name else None
     host, port = os.environ["DISQUE_NODES"].rsplit(":", 1)
 
     with socket.create_connection((host, port)) as connection, connection.makefile("rwb") as stream:

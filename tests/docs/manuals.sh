@@ -11,7 +11,7 @@ list_options() {
 
 # usage: check PROGRAM MAN_PAGE [COMMAND]
 check() {
-    help=$("$1" ${3:-} --help)
+    help=$("$1" ${3:+"$3"} --help)
     if printf '%s\n' "$help" | grep -v '^  /' | grep -E '.{81}'; then
         echo "the --help lines above exceed 80 columns"
         exit 1

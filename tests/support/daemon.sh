@@ -1,5 +1,6 @@
 # Source this file to run a daemon from a test script. `start_daemon PROGRAM NODES [OPTION...]` listens on ephemeral ports
 # and sets $addresses to a comma-separated HOST:PORT list. `stop_daemon` fails unless the daemon exits cleanly.
+# shellcheck shell=sh
 
 dir=$(mktemp -d)
 daemon=

@@ -1,5 +1,6 @@
 # Source this file to get `install_debian RELEASE DIR`, which bootstraps a Debian release into DIR from the host's apt
 # mirror. Requires root.
+# shellcheck shell=sh
 
 install_debian() {
     scripts/deps debootstrap

@@ -14,7 +14,7 @@ b=${addresses#*,}
 } | redis-cli -p "${b#*:}" >"$dir/b" &
 other=$!
 {
-    echo 'ADDJOB mail "Order 1017 \x00 \"urgent\"" 5000 RETRY 1'
+    printf '%s\n' 'ADDJOB mail "Order 1017 \x00 \"urgent\"" 5000 RETRY 1'
     echo 'GETJOB TIMEOUT 100 FROM other'
 } | redis-cli -p "${a#*:}" >"$dir/a"
 wait "$other"
