@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Example consumer for `scn bench`. Usage: consume.py JOBS
 
-Fetches and acknowledges JOBS jobs. If COUNTER is "sorted", "append" or "cached", it also counts their origins.
+Fetches and acknowledges JOBS jobs. If COUNTER is "sorted", "append" or "cached", also counts their origins.
 
 >>> for counter in SortedList(window=3), AppendList(window=3), CachedTop(window=3):
 ...     for now, origin in enumerate("AAABB"):
