@@ -31,3 +31,12 @@ target_compile_options(cmocka_cases PRIVATE -Wpedantic)
 target_link_libraries(cmocka_cases
     PRIVATE mockd_flags mockd_clock mockd disq PkgConfig::MOCKD_EVENT PkgConfig::CMOCKA)
 add_cli_test(cmocka test_cmocka.py --cmocka-cases=$<TARGET_FILE:cmocka_cases>)
+
+add_cli_test(client_sweep test_client_sweep.py -m "not slow")
+add_cli_test(client_sweep_slow test_client_sweep.py -m slow
+             --example-worker=$<TARGET_FILE:disq-example-worker>)
+if(MOCKD_COVERAGE) # `make coverage` skips tests with the `slow` label, but needs this one
+    set_tests_properties(cli/client_sweep_slow PROPERTIES LABELS system)
+endif()
+# A high cost starts the sweeps early. They mostly wait, so other tests can use the CPU meanwhile.
+set_tests_properties(cli/client_sweep cli/client_sweep_slow PROPERTIES COST 100)

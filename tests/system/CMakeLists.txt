@@ -95,14 +95,6 @@ add_system_test(test_step_interfaces scn_runner mockd_clock mockd PkgConfig::MOC
 add_system_test(test_server_command scn_runner mockd_clock mockd PkgConfig::MOCKD_EVENT)
 add_shell_test(over_tcp $<TARGET_FILE:mockd-server> $<TARGET_FILE:scn>)
 
-add_shell_test(client_sweep $<TARGET_FILE:scn> ${DEBIAN_PYTHON} $<TARGET_FILE_DIR:disq-example-hello> --quick)
-add_shell_test(client_sweep_all $<TARGET_FILE:scn> ${DEBIAN_PYTHON} $<TARGET_FILE_DIR:disq-example-hello>)
-set_tests_properties(system/client_sweep system/client_sweep_all PROPERTIES COST 100) # start early, because they mostly wait
-set_tests_properties(system/client_sweep_all PROPERTIES TIMEOUT 1200) # takes over four minutes on a slow machine, even when run alone
-if(MOCKD_COVERAGE)
-    set_tests_properties(system/client_sweep_all PROPERTIES LABELS system)
-endif()
-
 # ---- Determinism and diagnoses ----
 
 add_script_test(determinism -DSCN=$<TARGET_FILE:scn> -DQUICK=ON)

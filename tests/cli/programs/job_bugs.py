@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A client that always exits with status 0, so that only the job comparison of `scn sweep` can find its bugs.
+"""A client that does not notice its own bugs, so that only the job comparison of `scn sweep` can find them.
 
 usage: job_bugs.py PORT MODE [EXTRA], where EXTRA is a number of additional jobs to process at the end
     drop           ignore a failed ADDJOB
