@@ -1,81 +1,101 @@
 /* SPDX-License-Identifier: MIT */
-/* Selects the events to show for a diagnosis: the events that it cites and their causes. The diagram collapses all other events. */
+/* Selects the events to show for a diagnosis: the events that it cites and their causes. The diagram
+ * collapses all other events. */
 
-/* Looks up an event reference from a `why events` line. "1700000005.001000+2" is the third event with that timestamp. */
+const NODE_ANOMALY = /^\S+ (down|frozen|skew)\b/;
+
+const isDuplicateOrLost = ({ kind }) => kind === "duplicate" || kind === "lost";
+
+/* Returns the trace of a diagnosis: the sets of events and jobs behind it, and the decisive event, which is
+ * undefined if none of the cited events is in the log. */
+function traceDiagnosis(log, diagnosis) {
+    const cited = diagnosis.eventRefs.map((ref) => findEvent(log, ref)).filter(Boolean);
+    const decisive = cited.find(isAnomaly) ?? last(cited);
+    const events = withCauses(log, cited).filter((event) => event === decisive || !isCoveredByReply(event));
+    const jobs = diagnosis.job ? [diagnosis.job] : cited.flatMap((event) => event.jobs);
+
+    return { diagnosis, decisive, events: new Set(events), jobs: new Set(jobs) };
+}
+
+/* Looks up a cited event. "1700000005.001000+2" is the third event with that timestamp. */
 function findEvent(log, ref) {
     const [seconds, micros, nth = 0] = ref.split(/[.+]/);
-    const us = Number(seconds) * 1e6 + Number(micros);
+    const us = parseTimestamp(seconds, micros);
 
     return log.events.find((event) => event.us === us && event.nth === Number(nth));
 }
 
 /* Returns true if the event indicates a fault or an error. */
-const isAnomaly = (event) =>
-    ["lost", "held", "late"].includes(event.outcome) ||
-    ["fault", "waits", "refused", "failed:"].includes(event.word) ||
-    isError(event) ||
-    (event.kind === "node" && /^\S+ (down|frozen|skew)\b/.test(event.text));
-
-/* Returns true if a job state change is redundant because the reply to the triggering command contains the job's ID. */
-const isCoveredByReply = ({ kind, jobs, request }) =>
-    kind === "job" && request?.reply?.text.includes(jobs[0].id) === true;
-
-/* Returns the direct causes of an event. A message or a timer-driven state change is traced back to the creation of the
- * node's replica. A client command on a newly imported job is also traced back to the import. */
-function causesOf(log, { index, kind, jobs, node, message, request, reply, fault, cause }) {
-    const replicaEventOn = (holder) =>
-        log.events[
-            log.replicas.findLast(
-                (replica) => replica.node === holder && jobs.includes(replica.job) && replica.begin < index,
-            )?.begin
-        ];
-
-    if (message !== undefined) {
-        return [log.events[message.sent], replicaEventOn(message.from)];
+function isAnomaly(event) {
+    if (event.message !== undefined) {
+        return ["lost", "held", "late"].includes(event.outcome);
     }
-    if (kind !== "job") {
-        return [request, fault, jobs.some((job) => reply?.text.includes(job.id)) ? reply : undefined];
+    if (event.client !== undefined) {
+        return ["fault", "waits", "refused", "failed:"].includes(event.word) || isError(event);
     }
-    if (cause.message !== undefined) {
-        return [log.events[cause.message.sent]];
-    }
-    const before = log.events.findLast(
-        (each) => each.index < index && each.kind === "job" && each.node === node && each.jobs[0] === jobs[0],
-    );
-
-    return request === undefined
-        ? [replicaEventOn(node)]
-        : [request, before?.cause.verb === "YOURJOBS" ? before : undefined];
+    return event.kind === "node" && NODE_ANOMALY.test(event.text);
 }
 
-/* Returns the events and jobs behind a diagnosis. `decisive` is the first cited anomaly, or else the last cited event. */
-function traceDiagnosis(log, diagnosis) {
-    const cited = diagnosis.eventRefs
-        .map((ref) => findEvent(log, ref))
-        .filter((event) => event !== undefined);
-    const events = new Set();
-    const next = [...cited];
+/* A job's state change is redundant if the reply to the triggering command contains the job's ID. */
+function isCoveredByReply(event) {
+    return event.kind === "job" && namesAnyJob(event.request?.reply, event.jobs);
+}
 
-    while (next.length > 0) {
-        const event = next.pop();
+function namesAnyJob(reply, jobs) {
+    return reply !== undefined && jobs.some((job) => reply.text.includes(job.id));
+}
 
-        if (!event || events.has(event)) {
-            continue;
-        }
-        events.add(event);
-        next.push(...causesOf(log, event));
-    }
-    const decisive = cited.find(isAnomaly) ?? last(cited);
+/* Returns the events together with their direct and indirect causes. */
+function withCauses(log, events) {
+    const found = new Set();
+    const pending = [...events];
 
-    for (const event of events) {
-        if (event !== decisive && isCoveredByReply(event)) {
-            events.delete(event);
+    while (pending.length > 0) {
+        const event = pending.pop();
+
+        if (!found.has(event)) {
+            found.add(event);
+            pending.push(...causesOf(log, event));
         }
     }
-    return {
-        diagnosis,
-        events,
-        decisive,
-        jobs: new Set(diagnosis.job ? [diagnosis.job] : cited.flatMap((event) => event.jobs)),
-    };
+    return [...found];
+}
+
+/* Returns the direct causes of an event, omitting any that do not exist or are missing from the log. */
+function causesOf(log, event) {
+    const { message, trigger } = event;
+    const causes = [event.request, event.fault];
+
+    if (message !== undefined) {
+        causes.push(log.events[message.sent], findReplicaCreation(log, message.from, event));
+    } else if (trigger?.message !== undefined) {
+        causes.push(log.events[trigger.message.sent]);
+    } else if (trigger?.client !== undefined) {
+        causes.push(findPrecedingImport(log, event));
+    } else if (trigger !== undefined) {
+        /* A timer changed the job's state, which was possible because the node had a replica. */
+        causes.push(findReplicaCreation(log, event.node, event));
+    } else if (namesAnyJob(event.reply, event.jobs)) {
+        /* The reply stands in for the state changes that isCoveredByReply hides. */
+        causes.push(event.reply);
+    }
+    return causes.filter(Boolean);
+}
+
+/* Returns the last event before `event` that gave the node a replica of one of its jobs. */
+function findReplicaCreation(log, node, event) {
+    const replica = log.replicas.findLast(
+        (each) => each.node === node && event.jobs.includes(each.job) && each.begin < event.index,
+    );
+
+    return replica === undefined ? undefined : log.events[replica.begin];
+}
+
+/* Returns the job's previous state change on the same node, provided that it was an import. */
+function findPrecedingImport(log, event) {
+    const [job] = event.jobs;
+    const changes = log.history(job).filter((each) => each.kind === "job" && each.node === event.node);
+    const previous = changes.findLast((each) => each.index < event.index);
+
+    return previous?.trigger.verb === "YOURJOBS" ? previous : undefined;
 }

@@ -10,5 +10,19 @@ function element(tag, properties, ...children) {
     return node;
 }
 
+const button = (text, onclick) => element("button", { type: "button", textContent: text, onclick });
+const option = (value, text) => element("option", { value, textContent: text });
+
+/* Creates a link that calls onClick() instead of navigating. */
+function link(text, onClick) {
+    const anchor = element("a", { href: "", textContent: text });
+
+    anchor.onclick = (event) => {
+        event.preventDefault();
+        onClick();
+    };
+    return anchor;
+}
+
 /* Formats a number followed by a singular or plural noun, e.g. "1 job" or "2 jobs". */
 const count = (number, noun) => `${number} ${noun}${number === 1 ? "" : "s"}`;

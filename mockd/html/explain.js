@@ -1,245 +1,172 @@
 /* SPDX-License-Identifier: MIT */
-/* Generates a one-sentence description of each event and its cause. */
+/* Generates a one-sentence description of each event and its cause. The tables have a null prototype
+ * because their keys are looked up with words from an untrusted log. */
 
-const MICROSECONDS = { d: 86400e6, h: 3600e6, min: 60e6 };
-
-/* Formats a duration in the same style as scn, for example "1 h 2 min 3.5 s". */
-function formatDuration(us) {
-    const parts = [];
-
-    for (const [unit, size] of Object.entries(MICROSECONDS)) {
-        if (us >= size) {
-            parts.push(`${Math.floor(us / size)} ${unit}`);
-        }
-        us %= size;
-    }
-    if (us > 0 || parts.length === 0) {
-        parts.push(us > 0 && us < 1e6 && parts.length === 0 ? `${us / 1e3} ms` : `${us / 1e6} s`);
-    }
-    return parts.join(" ");
-}
-
-/* Formats a duration with one unit and three significant digits, for example "1.09 s", so that it fits in a diagram's time column. */
-function formatRoundedDuration(us) {
-    const [unit, size] = Object.entries({ ...MICROSECONDS, s: 1e6 }).find(([, each]) => us >= each) ?? [
-        "ms",
-        1e3,
-    ];
-
-    return `${Number((us / size).toPrecision(3))} ${unit}`;
-}
-
-/* ---- Replies ---- */
-
-/* Parses the RESP reply that starts at text[at]. The event log writes each CRLF in a reply as a space. Returns
- * [formatted value, end offset], or null if the reply is truncated or has an unsupported type. */
-function parseReply(text, at) {
-    const end = (text.indexOf(" ", at) + text.length + 1) % (text.length + 1);
-    const line = text.slice(at + 1, end);
-
-    if ("+-".includes(text[at])) {
-        // a top-level status or error reply may contain spaces
-        return at === 0 ? [text.slice(text[0] === "+" ? 1 : 0), text.length] : [line, end];
-    }
-    if (text[at] === ":") {
-        return [line, end];
-    }
-    if (line === "-1") {
-        return ["nil", end];
-    }
-    if (text[at] === "$") {
-        return parseBulk(text, end + 1, Number(line));
-    }
-    return text[at] === "*" ? parseArray(text, end, Number(line)) : null;
-}
-
-function parseBulk(text, begin, size) {
-    let at = begin;
-
-    for (let i = 0; i < size; i++) {
-        at += text.startsWith("\\x", at) ? 4 : 1;
-    }
-    return at <= text.length && (at === text.length || text[at] === " ")
-        ? [`"${text.slice(begin, at)}"`, at]
-        : null;
-}
-
-function parseArray(text, at, count) {
-    const values = [];
-
-    for (let i = 0; i < count; i++) {
-        const value = parseReply(text, at + 1);
-
-        if (value === null) {
-            return null;
-        }
-        values.push(value[0]);
-        at = value[1];
-    }
-    return [`[${values.join(", ")}]`, at];
-}
-
-/* Formats a reply in scenario syntax, replacing job IDs with short names such as "job 1". */
-function formatReply(log, event) {
-    const text = event.text.slice(event.text.indexOf(" < ") + 3);
-
-    return log.shorten(
-        (parseReply(text, 0)?.[0] ?? text).replace(new RegExp(`"(${JOB_ID.source})"`, "g"), "$1"),
-    );
-}
-
-/* Formats a request, quoting only the arguments that require it. */
-function formatRequest(log, event) {
-    const text = event.text.slice(event.text.indexOf(" > ") + 3);
-
-    return log.shorten(
-        text.replace(/"((?:[^"\\]|\\.)*)"/g, (quoted, plain) => (/^[^\s\\]+$/.test(plain) ? plain : quoted)),
-    );
-}
+/* Replaces each {NAME} in the template with values.NAME. */
+const fillTemplate = (template, values) => template.replace(/\{(\w+)\}/g, (_match, name) => values[name]);
 
 /* ---- Messages ---- */
 
-/* Returns the name of the message's job, or the number of jobs if there is not exactly one. */
-function formatJobs({ jobs }) {
-    return jobs.length === 1 ? jobs[0].name : `${jobs.length} jobs`;
-}
-
-const queueName = ({ text }) => /"(.*)"/.exec(text)?.[1] ?? "a queue";
-
-/* Short description of each cluster bus message type. */
-const MESSAGES = {
+const MESSAGE_MEANINGS = {
     __proto__: null,
-    PING: () => "heartbeat request",
-    PONG: () => "heartbeat reply",
-    MEET: () => "request to join the cluster",
-    FAIL: () => "a node has failed",
-    REPLJOB: (message) => `store a replica of ${formatJobs(message)}`,
-    GOTJOB: (message) => `${formatJobs(message)} was stored`,
-    ENQUEUE: (message) => `queue ${formatJobs(message)}`,
-    QUEUED: (message) => `${formatJobs(message)} was queued`,
-    WILLQUEUE: (message) => `${formatJobs(message)} is about to be queued`,
-    WORKING: (message) => `a worker is still processing ${formatJobs(message)}`,
-    SETACK: (message) => `mark ${formatJobs(message)} as acknowledged`,
-    GOTACK: (message) => `${formatJobs(message)} was marked as acknowledged`,
-    DELJOB: (message) => `delete ${formatJobs(message)}`,
-    NEEDJOBS: (message) => `request for jobs from queue ${queueName(message)}`,
-    YOURJOBS: (message) => `import ${formatJobs(message)}`,
-    PAUSE: (message) => `pause or resume queue ${queueName(message)}`,
+    PING: "heartbeat request",
+    PONG: "heartbeat reply",
+    MEET: "request to join the cluster",
+    FAIL: "a node has failed",
+    REPLJOB: "store a replica of {jobs}",
+    GOTJOB: "{jobs} was stored",
+    ENQUEUE: "queue {jobs}",
+    QUEUED: "{jobs} was queued",
+    WILLQUEUE: "{jobs} is about to be queued",
+    WORKING: "a worker is still processing {jobs}",
+    SETACK: "mark {jobs} as acknowledged",
+    GOTACK: "{jobs} was marked as acknowledged",
+    DELJOB: "delete {jobs}",
+    NEEDJOBS: "request for jobs from queue {queue}",
+    YOURJOBS: "import {jobs}",
+    PAUSE: "pause or resume queue {queue}",
 };
 
 const LOSS_REASONS = {
     __proto__: null,
-    down: (message) => `${message.to.name} was down`,
-    closed: () => "the connection was closed",
-    unknown: (message) => `${message.from.name} is unknown to ${message.to.name}`,
+    down: "{to} was down",
+    closed: "the connection was closed",
+    unknown: "{from} is unknown to {to}",
 };
-
-/* Returns the reason that a message was lost, blocked or delayed. A fault is identified by the text of its step. */
-function describeFault(log, event) {
-    const number = /^fault (\d+)$/.exec(event.cause)?.[1];
-
-    return log.faults.get(number)?.text ?? LOSS_REASONS[event.cause]?.(event.message) ?? event.cause;
-}
-
-/* Returns the message type followed by its jobs, for example "SETACK for job 1". */
-const messageName = (message) =>
-    message.type + (message.jobs.length > 0 ? ` for ${formatJobs(message)}` : "");
-const messageRoute = (message) => `${messageName(message)} from ${message.from.name} to ${message.to.name}`;
 
 const MESSAGE_EVENTS = {
     __proto__: null,
-    sent: (log, { message }) =>
-        `${message.from.name} sent ${message.type} to ${message.to.name}: ${MESSAGES[message.type]?.(message) ?? message.text}.`,
-    arrived: (log, { message }) =>
-        `${message.to.name} received ${messageName(message)} from ${message.from.name}.`,
-    lost: (log, event) => `${messageRoute(event.message)} was lost (${describeFault(log, event)}).`,
-    held: (log, event) => `${messageRoute(event.message)} was blocked (${describeFault(log, event)}).`,
-    late: (log, event) => `${messageRoute(event.message)} was delayed (${describeFault(log, event)}).`,
-    released: (log, { message }) => `${messageRoute(message)} was released.`,
+    sent: "{from} sent {type} to {to}: {meaning}.",
+    arrived: "{to} received {name} from {from}.",
+    lost: "{name} from {from} to {to} was lost ({reason}).",
+    held: "{name} from {from} to {to} was blocked ({reason}).",
+    late: "{name} from {from} to {to} was delayed ({reason}).",
+    released: "{name} from {from} to {to} was released.",
 };
+
+function explainMessage(log, { message, outcome, cause = "" }) {
+    const { type, text, jobs } = message;
+    const values = {
+        type,
+        from: message.from.name,
+        to: message.to.name,
+        jobs: jobs.length === 1 ? jobs[0].name : `${jobs.length} jobs`,
+        queue: matchGroups(/"(?<name>.*)"/, text).name ?? "a queue",
+    };
+    const name = jobs.length > 0 ? `${type} for ${values.jobs}` : type;
+    const meaning = type in MESSAGE_MEANINGS ? fillTemplate(MESSAGE_MEANINGS[type], values) : text;
+    const reason = cause in LOSS_REASONS ? fillTemplate(LOSS_REASONS[cause], values) : faultStep(log, cause);
+
+    return fillTemplate(MESSAGE_EVENTS[outcome], { ...values, name, meaning, reason });
+}
+
+/* Returns the step of the fault that `text` ends with, as in "fault 1", or else the text itself. */
+function faultStep(log, text) {
+    const { number } = matchGroups(/fault (?<number>\d+)$/, text);
+
+    return log.faults.get(number)?.text ?? text;
+}
 
 /* ---- Jobs ---- */
 
-const clientName = ({ cause }) => cause.client?.name ?? "a client";
-const senderName = ({ cause }) => cause.message?.from.name ?? "another node";
-const retryTime = ({ retry }) => (retry === null ? "the retry time" : `RETRY ${retry} s`);
-
-/* Descriptions of job state changes, keyed by "STATE CAUSE". A key that contains only a state is the fallback for all
- * other causes. Duplicate deliveries and lost jobs are explained separately, by the diagnoses at the end of the log. */
+/* Descriptions of job state changes, keyed by "STATE TRIGGER". A key that contains only a state is the
+ * fallback for all other triggers. Duplicate deliveries and lost jobs are explained separately, by the
+ * diagnoses at the end of the log. */
 const JOB_EVENTS = {
     __proto__: null,
-    "wait-repl": (node, job, event) =>
-        `${clientName(event)} added ${job.name}, and ${node} started replicating it.`,
-    active: (node, job, event) => `${node} ${event.isNew ? "stored" : "dequeued"} ${job.name}.`,
-    "active ADDJOB": (node, job, event) => `${clientName(event)} added ${job.name} on ${node}.`,
-    "active REPLJOB": (node, job, event) =>
-        `${node} stored a replica of ${job.name} from ${senderName(event)}.`,
-    "active GOTJOB": (node, job, event) =>
-        `${node} finished replicating ${job.name} when ${senderName(event)} confirmed.`,
-    "active GETJOB": (node, job, event) => `${node} dequeued ${job.name} for ${clientName(event)}.`,
-    "active ACKJOB": (node, job) => `${node} dequeued ${job.name}.`,
-    "active NEEDJOBS": (node, job, event) =>
-        `${node} exported ${job.name} to ${senderName(event)}, which requested jobs.`,
-    "active YOURJOBS": (node, job, event) => `${node} imported ${job.name} from ${senderName(event)}.`,
-    "active QUEUED": (node, job, event) =>
-        `${node} dequeued ${job.name} because ${senderName(event)} also queued it.`,
-    "active WORKING": (node, job, event) =>
-        `${node} dequeued ${job.name} because ${senderName(event)} sent WORKING.`,
-    "active DEQUEUE": (node, job, event) =>
-        `${clientName(event)} removed ${job.name} from the queue on ${node}.`,
-    "active TTL": (node, job) => `${node} dequeued ${job.name} because its TTL expired.`,
-    "active appendonly": (node, job) => `${node} loaded ${job.name} from its append-only file.`,
-    queued: (node, job) => `${node} queued ${job.name}.`,
-    "queued YOURJOBS": (node, job, event) =>
-        `${node} queued ${job.name} after importing it from ${senderName(event)}.`,
-    "queued ENQUEUE": (node, job, event) =>
-        `${node} queued ${job.name} because ${event.cause.client?.name ?? senderName(event)} sent ENQUEUE.`,
-    "queued NACK": (node, job, event) =>
-        `${node} requeued ${job.name} because ${clientName(event)} sent NACK.`,
-    "queued DELAY": (node, job) => `${node} queued ${job.name} because its DELAY elapsed.`,
-    "queued RETRY": (node, job) => `${node} queued ${job.name} because ${retryTime(job)} elapsed.`,
-    acked: (node, job) => `${node} marked ${job.name} as acknowledged.`,
-    "acked ACKJOB": (node, job, event) => `${clientName(event)} acknowledged ${job.name} on ${node}.`,
-    "acked SETACK": (node, job, event) =>
-        `${node} learned from ${senderName(event)} that ${job.name} was acknowledged.`,
-    gone: (node, job) => `${node} deleted ${job.name}.`,
-    "gone ACKJOB": (node, job, event) =>
-        `${node} deleted ${job.name} because ${clientName(event)} acknowledged it.`,
-    "gone FASTACK": (node, job, event) =>
-        `${node} deleted ${job.name} because ${clientName(event)} sent FASTACK.`,
-    "gone DELJOB": (node, job, event) =>
-        `${node} deleted ${job.name} because ${event.cause.client?.name ?? senderName(event)} sent DELJOB.`,
-    "gone GOTACK": (node, job) => `${node} deleted ${job.name} because it was acknowledged.`,
-    "gone GC": (node, job) => `${node} deleted ${job.name} because it was acknowledged.`,
-    "gone TTL": (node, job) => `${node} deleted ${job.name} because its TTL expired.`,
-    "gone TIMEOUT": (node, job) => `${node} deleted ${job.name} because replication timed out.`,
-    "gone NEEDJOBS": (node, job, event) =>
-        `${node} exported ${job.name} to ${senderName(event)} without keeping a replica.`,
-    "gone maxmemory": (node, job) => `${node} evicted ${job.name} to free memory.`,
+    "wait-repl": "{client} added {job}, and {node} started replicating it.",
+    active: "{node} {storedOrDequeued} {job}.",
+    "active ADDJOB": "{client} added {job} on {node}.",
+    "active REPLJOB": "{node} stored a replica of {job} from {peer}.",
+    "active GOTJOB": "{node} finished replicating {job} when {peer} confirmed.",
+    "active GETJOB": "{node} dequeued {job} for {client}.",
+    "active ACKJOB": "{node} dequeued {job}.",
+    "active NEEDJOBS": "{node} exported {job} to {peer}, which requested jobs.",
+    "active YOURJOBS": "{node} imported {job} from {peer}.",
+    "active QUEUED": "{node} dequeued {job} because {peer} also queued it.",
+    "active WORKING": "{node} dequeued {job} because {peer} sent WORKING.",
+    "active DEQUEUE": "{client} removed {job} from the queue on {node}.",
+    "active TTL": "{node} dequeued {job} because its TTL expired.",
+    "active appendonly": "{node} loaded {job} from its append-only file.",
+    queued: "{node} queued {job}.",
+    "queued YOURJOBS": "{node} queued {job} after importing it from {peer}.",
+    "queued ENQUEUE": "{node} queued {job} because {sender} sent ENQUEUE.",
+    "queued NACK": "{node} requeued {job} because {client} sent NACK.",
+    "queued DELAY": "{node} queued {job} because its DELAY elapsed.",
+    "queued RETRY": "{node} queued {job} because {retry} elapsed.",
+    acked: "{node} marked {job} as acknowledged.",
+    "acked ACKJOB": "{client} acknowledged {job} on {node}.",
+    "acked SETACK": "{node} learned from {peer} that {job} was acknowledged.",
+    gone: "{node} deleted {job}.",
+    "gone ACKJOB": "{node} deleted {job} because {client} acknowledged it.",
+    "gone FASTACK": "{node} deleted {job} because {client} sent FASTACK.",
+    "gone DELJOB": "{node} deleted {job} because {sender} sent DELJOB.",
+    "gone GOTACK": "{node} deleted {job} because it was acknowledged.",
+    "gone GC": "{node} deleted {job} because it was acknowledged.",
+    "gone TTL": "{node} deleted {job} because its TTL expired.",
+    "gone TIMEOUT": "{node} deleted {job} because replication timed out.",
+    "gone NEEDJOBS": "{node} exported {job} to {peer} without keeping a replica.",
+    "gone maxmemory": "{node} evicted {job} to free memory.",
 };
 
-/* ---- All events ---- */
+function explainJob(log, { node, jobs, state, trigger, isNew, text }) {
+    const template = JOB_EVENTS[`${state} ${trigger.verb}`] ?? JOB_EVENTS[state];
 
-const CLIENT_EVENTS = {
-    __proto__: null,
-    ">": (log, event) => `${event.client.name} sent: ${formatRequest(log, event)}`,
-    "<": (log, event) =>
-        event.mayBeDiscarded
-            ? `${event.node.name} wrote a reply for ${event.client.name}: ${formatReply(log, event)}`
-            : `${event.client.name} received: ${formatReply(log, event)}`,
-    connected: (log, event) => `${event.client.name} connected.`,
-    closed: (log, event) =>
-        `${event.client.name} was disconnected${event.isUnanswered ? " before receiving a reply" : ""}.`,
-    reset: (log, event) => `${event.client.name}'s connection was reset.`,
-    released: (log, event) => `The delayed reply to ${event.client.name} was released.`,
-    waits: (log, event) => `${event.client.name} sent a command that ${event.node.name} cannot read yet.`,
-    refused: (log, event) => `${event.client.name} could not connect to ${event.node.name}.`,
-    fault: (log, event) =>
-        `${event.request ? formatRequest(log, event.request).split(" ", 1)[0] : "A command"} from ${
-            event.client.name
-        } triggered a fault (${log.faults.get(/(\d+)$/.exec(event.text)?.[1])?.text ?? event.text}).`,
-    is: (log, event) => `${event.text.replace(/ is .*/, "")} was renamed to ${event.client.name}.`,
-};
+    if (template === undefined) {
+        return log.shorten(text);
+    }
+    const [job] = jobs;
+    const peer = trigger.message?.from.name ?? "another node";
+
+    return fillTemplate(template, {
+        node: node.name,
+        job: job.name,
+        peer,
+        client: trigger.client?.name ?? "a client",
+        sender: trigger.client?.name ?? peer,
+        retry: job.retrySeconds === undefined ? "the retry time" : `RETRY ${job.retrySeconds} s`,
+        storedOrDequeued: isNew ? "stored" : "dequeued",
+    });
+}
+
+/* ---- Clients ---- */
+
+function explainClient(log, event) {
+    const client = event.client.name;
+    const node = event.node.name;
+
+    switch (event.word) {
+        case ">":
+            return `${client} sent: ${formatRequest(log, event)}`;
+        case "<":
+            return event.mayBeDiscarded
+                ? `${node} wrote a reply for ${client}: ${formatReply(log, event)}`
+                : `${client} received: ${formatReply(log, event)}`;
+        case "connected":
+            return `${client} connected.`;
+        case "closed":
+            return `${client} was disconnected${event.isUnanswered ? " before receiving a reply" : ""}.`;
+        case "reset":
+            return `${client}'s connection was reset.`;
+        case "released":
+            return `The delayed reply to ${client} was released.`;
+        case "waits":
+            return `${client} sent a command that ${node} cannot read yet.`;
+        case "refused":
+            return `${client} could not connect to ${node}.`;
+        case "fault": {
+            const command = event.request ? firstWord(formatRequest(log, event.request)) : "A command";
+
+            return `${command} from ${client} triggered a fault (${faultStep(log, event.text)}).`;
+        }
+        case "is":
+            return `${firstWord(event.text)} was renamed to ${client}.`;
+        default:
+            return event.text;
+    }
+}
+
+/* ---- Nodes ---- */
 
 const NODE_DESCRIPTIONS = {
     __proto__: null,
@@ -261,39 +188,44 @@ const PEER_DESCRIPTIONS = {
     forgotten: "forgot node",
 };
 
+/* Explains a line such as "A down", "A skew 1000", "A link B lost" or "A node B fail". */
 function explainNode(event) {
-    const words = event.text.split(" ");
+    const [node, verb, argument, peerState] = event.text.split(" ");
 
-    if (words[1] in NODE_DESCRIPTIONS) {
-        return `${event.node.name} ${NODE_DESCRIPTIONS[words[1]]}`;
+    switch (verb) {
+        case "skew":
+            return `${node}'s clock is now ${describeSkew(Number(argument))}.`;
+        case "link":
+            return `${node} lost its connection to ${argument}.`;
+        case "node":
+            return `${node} ${PEER_DESCRIPTIONS[peerState] ?? peerState} ${argument}.`;
+        default:
+            return verb in NODE_DESCRIPTIONS ? `${node} ${NODE_DESCRIPTIONS[verb]}` : event.text;
     }
-    if (words[1] === "skew") {
-        return `${event.node.name}'s clock is now ${
-            words[2] === "0"
-                ? "correct"
-                : `${formatDuration(Math.abs(words[2]))} ${words[2] > 0 ? "ahead" : "behind"}`
-        }.`;
-    }
-    if (words[1] === "link") {
-        return `${event.node.name} lost its connection to ${words[2]}.`;
-    }
-    if (words[1] === "node") {
-        return `${event.node.name} ${PEER_DESCRIPTIONS[words[3]] ?? words[3]} ${words[2]}.`;
-    }
-    return event.text;
 }
 
-function explainStep(log, event) {
-    const [, number, rest] = /^fault (\d+) begins (.*)$/.exec(event.text) ?? [];
+function describeSkew(us) {
+    if (us === 0) {
+        return "correct";
+    }
+    return us > 0 ? `${formatDuration(us)} ahead` : `${formatDuration(-us)} behind`;
+}
 
-    if (number !== undefined) {
-        return `Started: ${rest}`;
+/* ---- All events ---- */
+
+function explainStep(log, event) {
+    const { step } = matchGroups(/^fault \d+ begins (?<step>.*)$/, event.text);
+
+    if (step !== undefined) {
+        return `Started: ${step}`;
     }
     if (event.ended !== undefined) {
         return `Ended: ${event.ended.text}`;
     }
     if (event.text.startsWith("cluster ")) {
-        return `The cluster started with ${count(Number(event.text.slice(8)), "node")}.`;
+        const nodeCount = Number(textAfter(event.text, "cluster "));
+
+        return `The cluster started with ${count(nodeCount, "node")}.`;
     }
     return log
         .shorten(event.text)
@@ -305,18 +237,18 @@ function explainStep(log, event) {
 /* Returns a human-readable sentence that describes the event. */
 function explain(log, event) {
     if (event.kind === "job") {
-        const describe = JOB_EVENTS[`${event.state} ${event.cause.verb}`] ?? JOB_EVENTS[event.state];
-
-        return describe?.(event.node.name, event.jobs[0], event) ?? log.shorten(event.text);
+        return explainJob(log, event);
     }
     if (event.message !== undefined) {
-        return MESSAGE_EVENTS[event.outcome]?.(log, event) ?? event.text;
+        return event.outcome in MESSAGE_EVENTS ? explainMessage(log, event) : event.text;
     }
     if (event.client !== undefined) {
-        return CLIENT_EVENTS[event.word]?.(log, event) ?? event.text;
+        return explainClient(log, event);
     }
     if (event.kind === "queue") {
-        return `${event.node.name} ${event.text.endsWith(" made") ? "created" : "deleted"} queue ${event.queue}.`;
+        const change = event.text.endsWith(" made") ? "created" : "deleted";
+
+        return `${event.node.name} ${change} queue ${event.queue}.`;
     }
     if (event.node !== undefined) {
         return explainNode(event);

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* The web UI served by `mockd --web`. It streams the running cluster's event log to page.js for rendering and adds buttons for common
- * steps. Each of those buttons sends a step that the user could also type. */
+/* The web UI served by `mockd --web`. It streams the running cluster's event log to page.js for rendering
+ * and adds buttons for common steps. Each of those buttons sends a step that the user could also type. */
 
 const EVENTS_MAX = 20000; // maximum number of events kept, because longer logs render slowly
 const RECONNECT_DELAY_MS = 500;
 const DIAGNOSIS_INTERVAL_MS = 1000; // minimum interval between `why` queries
 const NODES_MAX = 50; // maximum number of nodes that get a control panel
 
-/* Sends a step to mockd and returns the reply in scenario notation, e.g. +OK, -ERR …, 3, "text" or [1, 2]. */
+/* Sends a step and returns the reply in scenario notation, e.g. +OK, -ERR …, 3, "text" or [1, 2]. */
 async function sendStep(step) {
     const response = await fetch("step", {
         method: "POST",
@@ -18,7 +18,10 @@ async function sendStep(step) {
     return response.text();
 }
 
-/* Parses an array reply as JSON, which matches scenario notation except for rare escapes. Returns undefined if parsing fails. */
+const isStepError = (reply) => reply.startsWith("-");
+
+/* Parses an array reply as JSON, which matches scenario notation except for rare escapes. Returns
+ * undefined if parsing fails. */
 function parseList(reply) {
     try {
         return reply.startsWith("[") ? JSON.parse(reply) : undefined;
@@ -27,219 +30,260 @@ function parseList(reply) {
     }
 }
 
-/* Converts alternating keys and values to an object, e.g. ["name", "A", "port", 7711] to {name: "A", port: 7711}. */
+/* Converts a list such as ["name", "A", "port", 7711] to {name: "A", port: 7711}. */
 function pairsToObject(list) {
-    return Object.fromEntries(list.flatMap((key, i) => (i % 2 === 0 ? [[key, list[i + 1]]] : [])));
+    const object = {};
+
+    for (let i = 0; i < list.length; i += 2) {
+        object[list[i]] = list[i + 1];
+    }
+    return object;
 }
 
 /* Formats a reply for display. Arrays are shown with one element per line. */
 function formatStepReply(reply) {
-    return (
-        parseList(reply)
-            ?.map((each) => `\n${Array.isArray(each) ? each.join(" ") : each}`)
-            .join("") ?? reply.replace(/^\+/, "")
-    );
+    const list = parseList(reply);
+
+    if (list === undefined) {
+        return reply.replace(/^\+/, "");
+    }
+    const lines = list.map((item) => (Array.isArray(item) ? item.join(" ") : item));
+
+    return lines.map((line) => `\n${line}`).join("");
 }
 
-class NodePanel {
-    constructor(cluster, { name, host, port, state }) {
-        const others = () => cluster.names.filter((other) => other !== name).join(" ");
-        const step = (text, buildStep) => button(text, () => cluster.run(buildStep()));
-
-        this.name = name;
-        this.initialState = state;
-        this.crash = step("Crash", () => `${this.isDown ? "restart" : "crash"} ${name}`);
-        this.freeze = step("Freeze", () => `${this.isFrozen ? "thaw" : "freeze"} ${name}`);
-        this.upOnlyButtons = [
-            step("Add job", () => `produce ${name} queue=mail count=1`),
-            step("Get job", () => `consume ${name} queue=mail count=1`),
-            this.freeze,
-        ];
-        this.state = element("div", { className: "node-state" });
-        this.root = element(
-            "li",
-            {},
-            element("b", { textContent: name }),
-            element("span", { className: "facts", textContent: ` ${host}:${port}` }),
-            element(
-                "p",
-                { className: "steps" },
-                ...this.upOnlyButtons,
-                this.crash,
-                ...(cluster.names.length > 1
-                    ? [step("Isolate", () => `partition ${name} | ${others()}`)]
-                    : []),
-            ),
-            this.state,
-        );
-    }
-
-    show(view) {
-        const { log } = view;
-        const node = log.node(this.name);
-        const has = (kind) => node.incidents.get(kind)?.end === Infinity;
-
-        if (this.initialState !== "up" && !node.incidents.has(this.initialState)) {
-            // the node went down or froze before the oldest event that mockd retains
-            startIncident(log, log.events[0], node, this.initialState);
-        }
-
-        const parts = describeNode(log, node, log.events.length - 1, (job) => view.follow(log, job));
-
-        this.isDown = has("down");
-        this.isFrozen = has("frozen");
-        this.crash.textContent = this.isDown ? "Restart" : "Crash";
-        this.freeze.textContent = this.isFrozen ? "Thaw" : "Freeze";
-        for (const each of this.upOnlyButtons) {
-            each.disabled = this.isDown;
-        }
-        if (this.state.textContent !== parts.map((part) => part.textContent).join("")) {
-            this.state.replaceChildren(...parts); // update only when the text changes, so that a button is not replaced mid-click
-        }
-    }
-}
-
-class Cluster {
-    constructor() {
-        const root = document.getElementById("steps");
+/* The controls in web.html, which run a step and show its reply. */
+class StepBar {
+    constructor(root) {
         const find = (selector) => root.querySelector(selector);
-        const link = () => `${find(".from").value}->${find(".to").value}`;
-        const step = (text, buildStep) => button(text, () => this.run(buildStep()));
+        const route = () => `${this.fromSelect.value}->${this.toSelect.value}`;
 
-        this.names = [];
-        this.output = find("output");
-        this.linkSelects = [find(".from"), find(".to")];
+        this.fromSelect = find(".from");
+        this.toSelect = find(".to");
+        this.usages = find("#usages");
         this.clock = find(".clock");
-        this.pause = button("Pause", () => this.togglePause());
-        this.output.onclick = () => this.showOutput("", "");
-        document.ondrop = (event) => event.preventDefault(); // prevent a dropped file from replacing the live log
+        this.output = find("output");
+
         find("form").onsubmit = (event) => {
             event.preventDefault();
             this.run(find(".step").value);
         };
         find(".links").append(
-            step("Hold", () => `hold ${link()}`),
-            step("Release", () => `release ${link()}`),
-            step("Drop", () => `link ${link()} loss=100%`),
-            step("Heal all", () => "heal"),
+            button("Hold", () => this.run(`hold ${route()}`)),
+            button("Release", () => this.run(`release ${route()}`)),
+            button("Drop", () => this.run(`link ${route()} loss=100%`)),
+            button("Heal all", () => this.run("heal")),
         );
-        document.querySelector(".top").append(this.pause);
-        this.clock.append(step("Advance clock", () => `advance ${find(".duration").value}`));
+        this.clock.append(button("Advance clock", () => this.run(`advance ${find(".duration").value}`)));
+        this.output.onclick = () => this.showOutput("");
+    }
+
+    /* Adapts the controls to a new cluster. */
+    async reset(nodeNames) {
+        for (const select of [this.fromSelect, this.toSelect]) {
+            select.replaceChildren(option("*", "any node"), ...nodeNames.map((name) => option(name, name)));
+        }
+        const usages = parseList(await sendStep("help"));
+
+        this.usages.replaceChildren(...usages.map((usage) => option(usage)));
+
+        /* A cluster that runs on the wall clock rejects this step. */
+        this.clock.hidden = isStepError(await sendStep("advance 0s"));
     }
 
     async run(step) {
-        this.showOutput(`${step} …`, "");
+        this.showOutput(`${step} …`);
         try {
             const reply = await sendStep(step);
-            const isError = reply.startsWith("-");
 
-            this.showOutput(
-                isError ? reply.replace(/^-(ERR|FAILED) /, "") : `${step}: ${formatStepReply(reply)}`,
-                isError ? "failed" : "",
-            );
+            if (isStepError(reply)) {
+                this.showOutput(reply.replace(/^-(ERR|FAILED) /, ""), "failed");
+            } else {
+                this.showOutput(`${step}: ${formatStepReply(reply)}`);
+            }
         } catch {
             this.showOutput("Cannot connect to mockd.", "failed");
         }
     }
 
-    showOutput(text, result) {
+    showOutput(text, className = "") {
         this.output.textContent = text;
-        this.output.className = `${result} ${text.includes("\n") ? "long" : ""}`;
+        this.output.className = `${className} ${text.includes("\n") ? "long" : ""}`;
     }
+}
 
-    /* ---- Events ---- */
+/* A node's address, buttons and current state. The buttons call run(step). */
+class NodePanel {
+    constructor({ name, host, port, state }, allNames, run) {
+        this.name = name;
+        this.initialState = state; // when the page connected
+        this.isDown = false;
+        this.isFrozen = false;
 
-    /* Resets the view to an empty log and builds the controls for the current cluster. */
-    async reset() {
-        const nodes = parseList(await sendStep("nodes")).map(pairsToObject);
-
-        this.names = nodes.map(({ name }) => name);
-        this.panels = nodes.slice(0, NODES_MAX).map((node) => new NodePanel(this, node));
-        for (const select of this.linkSelects) {
-            select.replaceChildren(option("*", "any node"), ...this.names.map((name) => option(name, name)));
-        }
-        document
-            .getElementById("usages")
-            .replaceChildren(...parseList(await sendStep("help")).map((usage) => option(usage)));
-        this.clock.hidden = (await sendStep("advance 0s")).startsWith("-"); // the wall clock cannot be advanced manually
-        page.showRun({ title: "Nodes", log: "" });
-        page.view.find(".story").append(
-            element(
-                "p",
-                {
-                    className: "facts",
-                    textContent: "Connect a client to any address below, for example: ",
-                },
-                element("code", { textContent: `redis-cli -p ${nodes[0].port} ADDJOB mail hello 0` }),
-            ),
-            element("ul", { className: "nodes" }, ...this.panels.map((panel) => panel.root)),
+        this.crashButton = button("Crash", () => run(`${this.isDown ? "restart" : "crash"} ${name}`));
+        this.freezeButton = button("Freeze", () => run(`${this.isFrozen ? "thaw" : "freeze"} ${name}`));
+        this.upOnlyButtons = [
+            button("Add job", () => run(`produce ${name} queue=mail count=1`)),
+            button("Get job", () => run(`consume ${name} queue=mail count=1`)),
+            this.freezeButton,
+        ];
+        this.stateBox = element("div", { className: "node-state" });
+        this.root = element(
+            "li",
+            {},
+            element("b", {}, name),
+            element("span", { className: "facts" }, ` ${host}:${port}`),
+            this.drawButtons(allNames, run),
+            this.stateBox,
         );
-        page.view.eventsMax = EVENTS_MAX;
-        page.view.onFlush = () => {
-            this.panels.forEach((panel) => panel.show(page.view));
-            this.diagnosisTimer ??= setTimeout(() => this.refreshDiagnoses(), DIAGNOSIS_INTERVAL_MS);
-            if (page.view.chart.selected === undefined) {
-                page.selectEventFromHash();
-            }
-        };
     }
 
-    /* Streams events to the page until the cluster is replaced or the connection is lost. */
-    async streamEvents() {
-        const events = (await fetch("events")).body.pipeThrough(new TextDecoderStream()).getReader();
+    drawButtons(allNames, run) {
+        const row = element("p", { className: "steps" }, ...this.upOnlyButtons, this.crashButton);
+        const others = allNames.filter((name) => name !== this.name);
 
-        await this.reset();
-        this.showPauseState();
-        for (let part = await events.read(); !part.done; part = await events.read()) {
-            page.append(part.value);
+        if (others.length > 0) {
+            row.append(button("Isolate", () => run(`partition ${this.name} | ${others.join(" ")}`)));
         }
+        return row;
+    }
+
+    /* Shows the node's state after the latest event. */
+    update(view) {
+        const { log } = view;
+        const node = log.node(this.name);
+
+        /* The node may have gone down or frozen before the oldest event that mockd retains. */
+        if (this.initialState !== "up") {
+            log.assumeOutage(node, this.initialState);
+        }
+        this.isDown = log.hasOngoingOutage(node, "down");
+        this.isFrozen = log.hasOngoingOutage(node, "frozen");
+
+        this.crashButton.textContent = this.isDown ? "Restart" : "Crash";
+        this.freezeButton.textContent = this.isFrozen ? "Thaw" : "Freeze";
+        for (const each of this.upOnlyButtons) {
+            each.disabled = this.isDown;
+        }
+
+        const paragraphs = drawNodeState(log, node, log.events.length - 1, (job) => view.follow(log, job));
+        const text = paragraphs.map((paragraph) => paragraph.textContent).join("");
+
+        /* Skip needless redraws, which could replace a button mid-click. */
+        if (text !== this.stateBox.textContent) {
+            this.stateBox.replaceChildren(...paragraphs);
+        }
+    }
+}
+
+/* Keeps the page up to date with the running cluster. */
+class LiveCluster {
+    constructor() {
+        this.stepBar = new StepBar(document.getElementById("steps"));
+        this.pauseButton = button("Pause", () => this.togglePause());
+        this.panels = [];
+        this.diagnosisTimer = undefined; // set while a `why` query is scheduled or in progress
+        this.shownWhyReply = undefined;
+
+        document.querySelector(".top").append(this.pauseButton);
+        document.ondrop = (event) => event.preventDefault(); // a dropped file must not replace the live log
     }
 
     async streamForever() {
         for (;;) {
-            await this.streamEvents().catch(() =>
-                page.setSummary("Lost the connection to mockd. Reconnecting…"),
-            );
-            history.replaceState(null, "", location.pathname); // clear the fragment, which refers to an event in the old cluster
-            await new Promise((done) => setTimeout(done, RECONNECT_DELAY_MS));
+            try {
+                await this.streamEvents();
+            } catch {
+                page.setSummary("Lost the connection to mockd. Reconnecting…");
+            }
+
+            /* Clear the URL fragment, which refers to an event in the old cluster. */
+            history.replaceState(null, "", location.pathname);
+            await new Promise((resolve) => setTimeout(resolve, RECONNECT_DELAY_MS));
         }
     }
 
-    /* Refreshes the diagnoses of duplicate and lost jobs. Leftover jobs are omitted because a client may still fetch them. */
+    /* Streams events to the page until the cluster is replaced or the connection is lost. */
+    async streamEvents() {
+        const response = await fetch("events");
+        const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+
+        await this.reset();
+        for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+            page.append(chunk.value);
+        }
+    }
+
+    /* Resets the view to an empty log and builds the controls for the current cluster. */
+    async reset() {
+        const nodes = parseList(await sendStep("nodes")).map(pairsToObject);
+        const names = nodes.map(({ name }) => name);
+        const run = (step) => this.stepBar.run(step);
+        const hint = "Connect a client to any address below, for example: ";
+        const example = `redis-cli -p ${nodes[0].port} ADDJOB mail hello 0`;
+
+        await this.stepBar.reset(names);
+        this.panels = nodes.slice(0, NODES_MAX).map((node) => new NodePanel(node, names, run));
+        this.shownWhyReply = undefined;
+
+        page.showRun({ title: "Nodes", log: "" });
+        page.view.addToSummary(
+            element("p", { className: "facts" }, hint, element("code", {}, example)),
+            element("ul", { className: "nodes" }, ...this.panels.map((panel) => panel.root)),
+        );
+        page.view.feed.limitEvents(EVENTS_MAX);
+        page.view.feed.addFlushListener(() => this.onNewEvents());
+        this.showPauseState();
+    }
+
+    onNewEvents() {
+        for (const panel of this.panels) {
+            panel.update(page.view);
+        }
+        this.diagnosisTimer ??= setTimeout(() => this.refreshDiagnoses(), DIAGNOSIS_INTERVAL_MS);
+
+        /* The event that the URL refers to may have just arrived. */
+        if (!page.view.hasSelection()) {
+            page.selectEventFromHash();
+        }
+    }
+
+    /* Lists the duplicate and lost jobs. Leftover jobs are omitted because a client may still fetch them. */
     async refreshDiagnoses() {
         const { view } = page;
-        const reply = await sendStep("why events").catch(() => "");
+        const reply = await sendStep("why events").catch(() => ""); // streamForever reports a lost connection
+        const wasReset = view !== page.view;
 
         this.diagnosisTimer = undefined;
-        if (reply === view.why) {
-            // skip the redraw to avoid replacing a link mid-click
+
+        /* Skip needless redraws, which could replace a link mid-click. */
+        if (wasReset || reply === this.shownWhyReply) {
             return;
         }
-        view.why = reply;
-        view.log.diagnoses = [];
+        const diagnoses = [];
+
         for (const line of parseList(reply) ?? []) {
-            view.log.parseDiagnosis(line);
+            parseWhyLine(view.log, diagnoses, line);
         }
-        view.log.diagnoses = view.log.diagnoses.filter(({ kind }) => ["duplicate", "lost"].includes(kind));
-        view.listDiagnoses();
+        view.replaceDiagnoses(diagnoses.filter(isDuplicateOrLost));
+        this.shownWhyReply = reply;
     }
 
-    /* Pauses or resumes the display. Events that arrive while it is paused are buffered and shown on resume. */
+    /* Events that arrive while the display is paused are buffered and shown on resume. */
     togglePause() {
-        page.view.isPaused = !page.view.isPaused;
+        page.view.feed.togglePause();
         this.showPauseState();
     }
 
     showPauseState() {
-        const { isPaused } = page.view;
-
-        this.pause.textContent = isPaused ? "Resume" : "Pause";
-        page.setSummary(
-            isPaused
-                ? "Paused. The cluster is still running."
-                : "Live. Add a job or crash a node to see how the cluster responds.",
-        );
+        if (page.view.feed.isPaused) {
+            this.pauseButton.textContent = "Resume";
+            page.setSummary("Paused. The cluster is still running.");
+        } else {
+            this.pauseButton.textContent = "Pause";
+            page.setSummary("Live. Add a job or crash a node to see how the cluster responds.");
+        }
     }
 }
 
-document.addEventListener("DOMContentLoaded", () => new Cluster().streamForever());
+document.addEventListener("DOMContentLoaded", () => new LiveCluster().streamForever());

@@ -82,13 +82,10 @@
             }
         },
 
-        flush: () => page.view.flush(),
-        isFlushed: () => page.view.pendingText === "",
-        hasReceived: (text) => page.view.pendingText.includes(text) || probes.hasEvent(text),
-
-        limitEvents(count) {
-            page.view.eventsMax = count;
-        },
+        flush: () => page.view.feed.flush(),
+        isFlushed: () => page.view.feed.pendingText === "",
+        hasReceived: (text) => page.view.feed.pendingText.includes(text) || probes.hasEvent(text),
+        limitEvents: (count) => page.view.feed.limitEvents(count),
 
         startCountingRefreshes() {
             const refresh = page.view.refresh.bind(page.view);

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: MIT */
+/* The list above the chart, which shows client notes and the causes of duplicate, lost and leftover jobs. */
+
+const VERDICTS = { __proto__: null, duplicate: "delivered twice", lost: "lost", leftover: "left over" };
+const LISTED_CAUSES_MAX = 100;
+const JOBS_PER_CAUSE_MAX = 12;
+
+/* Matches "A", "A.worker" or "1.5". A name includes its comma, so that lists of any length vanish. */
+const NAME_OR_NUMBER = /(, )?\b[A-Z]{1,2}\b(\.\w+)?|\d+(\.\d+)?/g;
+
+const inQueue = (queue) => (queue === undefined ? "" : ` in queue ${queue}`);
+
+/* Returns a key that is the same for diagnoses whose text differs only in job IDs, names and numbers. */
+function diagnosisKey({ kind, queue, text }) {
+    return `${kind} ${queue} ${text.replace(JOB_ID, "").replace(NAME_OR_NUMBER, "")}`;
+}
+
+function groupByCause(diagnoses) {
+    const groups = new Map();
+
+    for (const diagnosis of diagnoses) {
+        const key = diagnosisKey(diagnosis);
+
+        if (!groups.has(key)) {
+            groups.set(key, []);
+        }
+        groups.get(key).push(diagnosis);
+    }
+    return [...groups.values()];
+}
+
+/* Compares by value, because the web UI reloads the diagnoses. Only their text distinguishes notes. */
+function isSameDiagnosis(a, b) {
+    if (a.kind !== b.kind) {
+        return false;
+    }
+    return a.kind === "note" ? a.text === b.text : a.job === b.job;
+}
+
+class DiagnosisList {
+    /* Calls onChoose(diagnosis) when the user clicks a diagnosis. */
+    constructor(root, log, onChoose) {
+        this.root = root;
+        this.log = log;
+        this.onChoose = onChoose;
+        this.entries = []; // {group, item}: diagnoses with the same cause, and their list item
+    }
+
+    draw() {
+        const notes = this.log.diagnoses.filter(({ kind }) => kind === "note");
+        const causes = groupByCause(this.log.diagnoses.filter(({ kind }) => kind !== "note"));
+        const groups = [...notes.map((note) => [note]), ...causes.slice(0, LISTED_CAUSES_MAX)];
+        const omitted = causes.length - LISTED_CAUSES_MAX;
+
+        this.entries = groups.map((group) => ({ group, item: this.drawItem(group) }));
+        this.root.replaceChildren(...this.entries.map(({ item }) => item));
+        if (omitted > 0) {
+            this.root.append(element("li", {}, `and ${count(omitted, "other cause")}`));
+        }
+    }
+
+    drawItem(group) {
+        const item = element("li", {}, this.drawHeading(group));
+        const advice = adviceFor(group[0].topic).map((text) => element("p", {}, text));
+
+        if (group.length > 1) {
+            for (const diagnosis of group.slice(0, JOBS_PER_CAUSE_MAX)) {
+                const choose = () => this.onChoose(diagnosis);
+
+                item.append(" ", jobLink(diagnosis.job, choose));
+            }
+        }
+        if (group.length > JOBS_PER_CAUSE_MAX) {
+            item.append(` and ${group.length - JOBS_PER_CAUSE_MAX} more`);
+        }
+        if (advice.length > 0) {
+            item.append(element("details", {}, element("summary", {}, "What to do"), ...advice));
+        }
+        return item;
+    }
+
+    /* The first diagnosis represents its group. */
+    drawHeading(group) {
+        const { kind, job, queue, text } = group[0];
+        const heading = link("", () => this.onChoose(group[0]));
+
+        if (group.length > 1) {
+            const verdict = `${group.length} jobs${inQueue(queue)} were ${VERDICTS[kind]}`;
+            const isSameText = group.every((each) => each.text === text);
+
+            heading.append(element("strong", {}, verdict), isSameText ? ": " : `, for example ${job.name}: `);
+        } else if (kind !== "note") {
+            const verdict = `Job ${job.number}${inQueue(queue)} was ${VERDICTS[kind]}`;
+
+            heading.append(element("strong", {}, verdict), ": ");
+        }
+        heading.append(`${this.log.shorten(text)}.`);
+        return heading;
+    }
+
+    /* Highlights the item that contains the diagnosis, or no item if `diagnosis` is undefined. */
+    highlight(diagnosis) {
+        const isMatch = (each) => diagnosis !== undefined && isSameDiagnosis(each, diagnosis);
+        const item = this.entries.find(({ group }) => group.some(isMatch))?.item;
+        const previous = this.root.querySelector(".shown");
+
+        if (item !== previous) {
+            previous?.classList.remove("shown");
+            item?.classList.add("shown");
+            item?.scrollIntoView({ block: "nearest" });
+        }
+    }
+}

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: MIT */
+/* Formats durations, requests and replies as scn does. */
+
+/* ---- Durations ---- */
+
+const MILLISECOND_US = 1000;
+const SECOND_US = 1000 * MILLISECOND_US;
+const LONG_UNITS_US = { d: 86400 * SECOND_US, h: 3600 * SECOND_US, min: 60 * SECOND_US }; // largest first
+
+/* Formats a duration exactly, for example "250 ms" or "1 h 2 min 3.5 s". */
+function formatDuration(us) {
+    if (us > 0 && us < SECOND_US) {
+        return `${us / MILLISECOND_US} ms`;
+    }
+    const parts = [];
+    let restUs = us;
+
+    for (const [unit, unitUs] of Object.entries(LONG_UNITS_US)) {
+        if (restUs >= unitUs) {
+            parts.push(`${Math.floor(restUs / unitUs)} ${unit}`);
+        }
+        restUs %= unitUs;
+    }
+    if (restUs > 0 || parts.length === 0) {
+        parts.push(`${restUs / SECOND_US} s`);
+    }
+    return parts.join(" ");
+}
+
+/* Formats a duration with one unit and three significant digits, for example "1.09 s", so that it fits in a
+ * diagram's time column. */
+function formatRoundedDuration(us) {
+    const unitsUs = { ...LONG_UNITS_US, s: SECOND_US, ms: MILLISECOND_US };
+    const unit = Object.keys(unitsUs).find((each) => us >= unitsUs[each]) ?? "ms";
+    const rounded = Number((us / unitsUs[unit]).toPrecision(3));
+
+    return `${rounded} ${unit}`;
+}
+
+/* ---- Requests and replies ---- */
+
+const QUOTED_ARGUMENT = /"((?:[^"\\]|\\.)*)"/g;
+const QUOTED_JOB_ID = new RegExp(`"(${JOB_ID.source})"`, "g");
+const BARE_WORD = /^[^\s\\]+$/;
+
+const textAfter = (text, separator) => text.slice(text.indexOf(separator) + separator.length);
+
+/* Formats a request, quoting only the arguments that require it. */
+function formatRequest(log, event) {
+    const unquote = (quoted, contents) => (BARE_WORD.test(contents) ? contents : quoted);
+
+    return log.shorten(textAfter(event.text, " > ").replace(QUOTED_ARGUMENT, unquote));
+}
+
+/* Formats a reply in scenario syntax, replacing job IDs with short names such as "job 1". */
+function formatReply(log, event) {
+    const reply = formatResp(textAfter(event.text, " < "));
+
+    return log.shorten(reply.replace(QUOTED_JOB_ID, "$1"));
+}
+
+function formatResp(resp) {
+    /* A status or error reply may contain spaces, which parseResp would take for the end of its line. */
+    if (resp.startsWith("+")) {
+        return resp.slice(1);
+    }
+    if (resp.startsWith("-")) {
+        return resp;
+    }
+    return parseResp(resp, 0)?.text ?? resp;
+}
+
+/* Parses the RESP value at offset `begin`. The event log writes each CRLF in a reply as a space. Returns the
+ * formatted `text` and the `end` offset, or undefined if the value is truncated or of an unsupported type. */
+function parseResp(resp, begin) {
+    const space = resp.indexOf(" ", begin);
+    const lineEnd = space < 0 ? resp.length : space;
+    const type = resp[begin];
+    const line = resp.slice(begin + 1, lineEnd);
+
+    if (["+", "-", ":"].includes(type)) {
+        return { text: line, end: lineEnd };
+    }
+    if (line === "-1") {
+        return { text: "nil", end: lineEnd };
+    }
+    if (type === "$") {
+        return parseBulk(resp, lineEnd, Number(line));
+    }
+    return type === "*" ? parseArray(resp, lineEnd, Number(line)) : undefined;
+}
+
+function parseBulk(resp, headerEnd, sizeBytes) {
+    const begin = headerEnd + 1;
+    let end = begin;
+
+    for (let i = 0; i < sizeBytes; i++) {
+        end += resp.startsWith("\\x", end) ? "\\xHH".length : 1; // unprintable bytes are escaped
+    }
+    const isComplete = end === resp.length || resp[end] === " ";
+
+    return isComplete ? { text: `"${resp.slice(begin, end)}"`, end } : undefined;
+}
+
+function parseArray(resp, headerEnd, length) {
+    const texts = [];
+    let end = headerEnd;
+
+    for (let i = 0; i < length; i++) {
+        const value = parseResp(resp, end + 1);
+
+        if (value === undefined) {
+            return undefined;
+        }
+        texts.push(value.text);
+        end = value.end;
+    }
+    return { text: `[${texts.join(", ")}]`, end };
+}

@@ -1,0 +1,491 @@
+/* SPDX-License-Identifier: MIT */
+/* Parses the text of an event log into a Log. See mockd/mockd.h for the grammar.
+ *
+ * A line consists of a timestamp, a subject such as "A", "A.worker" or "A->B", and a detail. The subject
+ * selects the function that parses the detail and fills in the LogEvent. A log may be truncated anywhere, so
+ * a line may be incomplete or refer to an event that is missing. */
+
+/* Returns the named groups of a match, or an empty object if the text does not match. */
+const matchGroups = (pattern, text) => pattern.exec(text)?.groups ?? {};
+const firstWord = (text) => text.split(" ", 1)[0];
+const parseTimestamp = (seconds, micros) => Number(seconds) * SECOND_US + Number(micros);
+
+/* Splits a log file into runs at the "# PATH" header that `scn run --log` writes before each run. */
+function splitLog(text) {
+    const [beforeHeaders, ...pathsAndLogs] = text.split(/^# (.*)$/m);
+    const runs = [];
+
+    if (beforeHeaders.trim() !== "") {
+        runs.push({ path: "", log: beforeHeaders });
+    }
+    for (let i = 0; i < pathsAndLogs.length; i += 2) {
+        runs.push({ path: pathsAndLogs[i], log: pathsAndLogs[i + 1].slice("\n".length) });
+    }
+    return runs;
+}
+
+/* Returns the Log of a run, with a mark after the last event if the run failed. */
+function parseLog(run) {
+    const log = new Log();
+
+    for (const line of (run.log ?? "").split("\n")) {
+        parseLine(log, line);
+    }
+    if (run.result === "failed" && log.events.length > 0) {
+        const text = `Line ${run.noticed ?? run.line} failed here`;
+
+        log.marks.push({ index: log.events.length, text, className: "failed" });
+    }
+    return log;
+}
+
+/* ---- Lines ---- */
+
+const LOG_LINE = /^(?<seconds>\d+)\.(?<micros>\d{6}) (?<text>(?<subject>\S+) ?(?<detail>.*))$/;
+const GAP_LINE = /^# \d+ /; // "# 12 events are missing here"
+const STEP_SUBJECTS = ["cluster", "fault", "step", "chaos", "failed"];
+const ROUTE_SUBJECT = /^(?<from>\S+)(?<arrow>->|=>)(?<to>\S+)$/; // remote nodes are named HOST:PORT
+const NODE_SUBJECT = /^[A-Z]+$/;
+const CLIENT_SUBJECT = /^[A-Z]+\./;
+
+function parseLine(log, line) {
+    const fields = matchGroups(LOG_LINE, line);
+
+    if (fields.subject === "why") {
+        parseWhyLine(log, log.diagnoses, fields.detail);
+    } else if (fields.subject !== undefined) {
+        parseEvent(log, fields);
+    } else if (GAP_LINE.test(line)) {
+        const text = line.slice("# ".length);
+
+        log.marks.push({ index: log.events.length, text, className: "failed", isGap: true });
+    } else if (line !== "" && !line.startsWith("#")) {
+        log.skipped++;
+    }
+}
+
+function parseEvent(log, { seconds, micros, text, subject, detail }) {
+    const us = parseTimestamp(seconds, micros);
+    const nth = countEventsAt(log, us);
+    const event = { index: log.events.length, us, nth, text, kind: "other", jobs: [] };
+
+    log.startUs ??= us;
+    log.events.push(event);
+
+    if (STEP_SUBJECTS.includes(subject)) {
+        parseStep(log, event, subject, detail);
+    } else if (ROUTE_SUBJECT.test(subject)) {
+        parseMessage(log, event, subject, detail);
+    } else if (NODE_SUBJECT.test(subject)) {
+        parseNode(log, event, log.node(subject), detail);
+    } else if (CLIENT_SUBJECT.test(subject)) {
+        parseClient(log, event, log.client(subject), detail);
+    }
+
+    for (const job of event.jobs) {
+        job.eventIndices.push(event.index);
+    }
+}
+
+/* Returns the number of events so far with this timestamp, or undefined if a gap may hide some of them. */
+function countEventsAt(log, us) {
+    const previous = last(log.events);
+    const mark = last(log.marks);
+
+    if (mark?.isGap && mark.index === log.events.length) {
+        return undefined;
+    }
+    if (previous?.us !== us) {
+        return 0;
+    }
+    return previous.nth === undefined ? undefined : previous.nth + 1;
+}
+
+/* ---- Diagnoses ---- */
+
+/* These match 'lost ID in queue "q": TEXT' and "events TIME TIME+2 advice=TOPIC". */
+const DIAGNOSIS = /^(?<kind>\S+) (?<subject>\S+)(?: in queue (?<queue>"(?:[^"\\]|\\.)*"))?: (?<text>.*)$/;
+const CITATION = /^events (?<refs>.*?)(?: advice=(?<topic>\S+))?$/;
+
+/* Parses a `why` line, which either adds to `diagnoses` or cites the events of the previous diagnosis.
+ * A diagnosis has these fields:
+ *
+ *     kind          "duplicate", "lost", "leftover" or "note"
+ *     job, queue    absent from a note, which is about a client
+ *     text          the explanation
+ *     eventRefs     the cited events (see findEvent)
+ *     topic         selects the advice, if any */
+function parseWhyLine(log, diagnoses, line) {
+    const { refs, topic } = matchGroups(CITATION, line);
+
+    if (refs !== undefined) {
+        const diagnosis = last(diagnoses); // may be missing from a truncated log
+
+        if (diagnosis !== undefined) {
+            diagnosis.eventRefs = refs.split(" ");
+            diagnosis.topic = topic;
+        }
+        return;
+    }
+    const { kind, subject, queue, text } = matchGroups(DIAGNOSIS, line);
+
+    if (kind === "note") {
+        diagnoses.push({ kind, text: `${subject}: ${text}`, eventRefs: [] });
+    } else if (kind !== undefined) {
+        diagnoses.push({ kind, job: log.job(subject), queue, text, eventRefs: [] });
+    }
+}
+
+/* ---- Steps and faults ---- */
+
+const NODE_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
+const FAULT_CHANGE = /^(?<number>\d+)(?: (?:begins|ends) ?(?<step>.*))?$/; // "1 begins hold A->B", "1 ends"
+const BACKGROUND_STEP = /^(produce|consume|chaos)\b/; // logged as a fault, but impairs no specific node
+const STEP_PREFIX = /^\S+ (\S+ = )?/; // the step's verb and optional "NAME ="
+const CLIENT_ARGUMENT = /^[A-Z]+\.[^=]+$/;
+
+function parseStep(log, event, subject, detail) {
+    event.kind = "step";
+    if (subject === "fault") {
+        parseFault(log, event, detail);
+    } else if (subject === "cluster") {
+        const nodeCount = Number(detail);
+
+        /* Create all nodes now, so that their columns are in alphabetical order. */
+        for (let i = 0; i < nodeCount; i++) {
+            log.node(nodeName(i));
+        }
+    }
+}
+
+/* Returns mockd's name for the node with this zero-based index: "A" to "Z", then "AA" and so on. */
+function nodeName(index) {
+    const base = NODE_LETTERS.length;
+    const prefix = index < base ? "" : nodeName(Math.floor(index / base) - 1);
+
+    return prefix + NODE_LETTERS[index % base];
+}
+
+/* Starts or ends a fault. Only the line that starts it includes its step. */
+function parseFault(log, event, detail) {
+    const { number, step } = matchGroups(FAULT_CHANGE, detail);
+
+    if (step) {
+        const participants = BACKGROUND_STEP.test(step) ? [] : parseParticipants(log, step);
+        const sides = step.startsWith("partition ") ? parseSides(log, step) : undefined;
+        const fault = { what: "fault", text: step, participants, sides, begin: event.index, end: Infinity };
+
+        log.faults.set(number, fault);
+        log.incidents.push(fault);
+    } else if (log.faults.has(number)) {
+        event.ended = log.faults.get(number);
+        event.ended.end = event.index;
+    }
+}
+
+/* Returns the nodes on each side of a partition, sorted so that "A | B" and "B | A" get the same colors. */
+function parseSides(log, step) {
+    const sides = step.split("|").map((side) => parseParticipants(log, side));
+    const firstNodeIndex = (side) => log.nodes.findIndex((node) => side.includes(node));
+
+    return sides.sort((a, b) => firstNodeIndex(a) - firstNodeIndex(b));
+}
+
+/* Returns the nodes and clients named by a step such as "hold A->B" or "fault A.worker on ACKJOB : close". */
+function parseParticipants(log, step) {
+    const [beforeAction] = step.split(" : ");
+    const words = beforeAction.replace(STEP_PREFIX, "").split(/ |<->|->/);
+    const participants = new Set();
+
+    for (const word of words) {
+        if (word === "on") {
+            break;
+        }
+        if (word === "any" || word === "*") {
+            return [...log.nodes];
+        }
+        if (log.nodesByName.has(word)) {
+            participants.add(log.node(word));
+        } else if (CLIENT_ARGUMENT.test(word)) {
+            participants.add(log.client(word));
+        }
+    }
+    return [...participants];
+}
+
+/* ---- Nodes and queues ---- */
+
+const QUEUE_CHANGE = /^queue (?<name>.*) (?<change>made|dropped)$/;
+
+/* Keyed by the first word of the detail. The null prototype keeps words such as "toString" from matching. */
+const NODE_PARSERS = {
+    __proto__: null,
+    down: parseNodeDown,
+    up: (log, { node, index }) => log.endOutage(node, "down", index),
+    frozen: (log, { node, index }) => log.startOutage(node, "frozen", index),
+    thawed: (log, { node, index }) => log.endOutage(node, "frozen", index),
+    refuses: (log, { node, index }) => log.startOutage(node, "refusing", index),
+    accepts: (log, { node, index }) => log.endOutage(node, "refusing", index),
+    queue: parseQueue,
+    job: parseJob,
+};
+
+function parseNode(log, event, node, detail) {
+    const parseDetail = NODE_PARSERS[firstWord(detail)];
+
+    event.kind = "node";
+    event.node = node;
+    parseDetail?.(log, event, detail);
+}
+
+/* A node that goes down loses its replicas and queues, so the event involves every job that it stored. */
+function parseNodeDown(log, event) {
+    const { node, index } = event;
+
+    log.startOutage(node, "down", index);
+    event.jobs = [...node.replicas.keys()];
+    for (const span of [...node.replicas.values(), ...node.queues.values()]) {
+        span.end = index;
+    }
+    node.replicas.clear();
+    node.queues.clear();
+}
+
+function parseQueue(log, event, detail) {
+    const { node, index } = event;
+    const { name, change } = matchGroups(QUEUE_CHANGE, detail);
+
+    event.kind = "queue";
+    event.queue = name ?? detail; // an incomplete line is shown as it is
+
+    /* "made" also ends an existing queue, because a gap may hide the line that dropped it. */
+    if (node.queues.has(name)) {
+        node.queues.get(name).end = index;
+        node.queues.delete(name);
+    }
+    if (change === "made") {
+        const queue = { name, node, begin: index, end: Infinity };
+
+        node.queues.set(name, queue);
+        log.queues.push(queue);
+    }
+}
+
+/* ---- Jobs ---- */
+
+/* Matches 'job ID queued in "q" by CAUSE'. A truncated queue name is followed by "...". */
+const JOB_CHANGE =
+    /^job (?<id>\S+) (?<state>\S+)(?: in (?<queue>"(?:[^"\\]|\\.)*"(?:\.{3})?))?(?: by (?<cause>.*))?$/;
+const CLIENT_TRIGGER = /^(?<client>[A-Z]+\.\S+) (?<command>.*)$/;
+const MESSAGE_TRIGGER = /^(?<type>[A-Z]+) #(?<number>\d+)$/;
+const RETRY_OPTION = / "RETRY" "(?<seconds>\d+)"/i;
+
+function parseJob(log, event, detail) {
+    const { id, state, queue, cause = "" } = matchGroups(JOB_CHANGE, detail);
+
+    if (id === undefined) {
+        return;
+    }
+    const job = log.job(id);
+
+    event.kind = "job";
+    event.jobs = [job];
+    event.state = state;
+    event.isNew = !event.node.replicas.has(job);
+    event.trigger = parseTrigger(log, cause);
+    event.request = event.trigger.client?.request;
+
+    job.queue ??= queue;
+    if (event.trigger.verb === "ADDJOB" && event.request !== undefined) {
+        job.retrySeconds ??= matchGroups(RETRY_OPTION, event.request.text).seconds;
+    }
+    linkTrigger(log, job, event);
+    updateReplica(log, job, event);
+}
+
+/* Returns {verb, client} for "A.worker GETJOB", {verb, message} for "SETACK #7", or {verb} for "TTL". */
+function parseTrigger(log, text) {
+    const { client, command } = matchGroups(CLIENT_TRIGGER, text);
+
+    if (client !== undefined) {
+        return { verb: command.toUpperCase(), client: log.client(client) };
+    }
+    const { type, number } = matchGroups(MESSAGE_TRIGGER, text);
+
+    if (type !== undefined) {
+        return { verb: type, message: log.messages.get(number) };
+    }
+    return { verb: text };
+}
+
+/* Adds the request or message that changed a job to the job's history. Its own line may not name the job:
+ * ADDJOB is logged before the job has an ID, and YOURJOBS names only the last job in its batch. */
+function linkTrigger(log, job, { request, trigger }) {
+    const { verb, message } = trigger;
+
+    if (request !== undefined) {
+        log.linkEvent(job, request);
+        log.linkEvent(job, request.fault);
+    }
+    if (message !== undefined) {
+        for (const index of message.eventIndices) {
+            log.linkEvent(job, log.events[index]);
+        }
+        if (verb === "YOURJOBS" && !message.jobs.includes(job)) {
+            message.jobs.push(job);
+        }
+    }
+}
+
+function updateReplica(log, job, { node, state, index }) {
+    let replica = node.replicas.get(job);
+
+    if (state === "gone") {
+        if (replica !== undefined) {
+            replica.end = index;
+            node.replicas.delete(job);
+        }
+        return;
+    }
+    if (replica === undefined) {
+        replica = { job, node, begin: index, end: Infinity, states: [] };
+        node.replicas.set(job, replica);
+        log.replicas.push(replica);
+    }
+    replica.states.push({ state, begin: index });
+}
+
+/* ---- Messages, e.g. "A->B SETACK ID #7" and then "A=>B SETACK ID #7" or "A->B lost #7 by down" ---- */
+
+const GOSSIP_TYPES = ["PING", "PONG", "MEET", "FAIL"];
+const MESSAGE_TYPE = /^[A-Z]/; // types are in upper case, unlike outcomes such as "lost"
+const MESSAGE_NUMBER = /#(?<number>\d+)/;
+const MESSAGE_SUFFIX = / #\d+.*/;
+const MESSAGE_CAUSE = / by (?<cause>.*)$/;
+
+function parseMessage(log, event, subject, detail) {
+    const route = matchGroups(ROUTE_SUBJECT, subject);
+    const from = log.node(route.from);
+    const to = log.node(route.to);
+    const message = findOrAddMessage(log, from, to, detail);
+    const hasArrived = route.arrow === "=>";
+
+    event.kind = GOSSIP_TYPES.includes(message.type) ? "gossip" : "message";
+    event.node = hasArrived ? to : from;
+    event.message = message;
+    event.jobs = [...message.jobs];
+    if (hasArrived) {
+        event.outcome = "arrived";
+    } else if (MESSAGE_TYPE.test(detail)) {
+        event.outcome = "sent";
+    } else {
+        event.outcome = firstWord(detail);
+        event.cause = matchGroups(MESSAGE_CAUSE, detail).cause ?? "";
+    }
+
+    message.eventIndices.push(event.index);
+    if (event.outcome === "sent") {
+        message.sent = event.index;
+    } else if (hasArrived || event.outcome === "lost") {
+        message.ends.push(event);
+    } else {
+        message.delays.push(event);
+    }
+}
+
+/* Any line can introduce a message, because it may have been sent before the start of the log. */
+function findOrAddMessage(log, from, to, detail) {
+    const { number = "?" } = matchGroups(MESSAGE_NUMBER, detail);
+
+    if (!log.messages.has(number)) {
+        const text = detail.replace(MESSAGE_SUFFIX, "");
+
+        log.messages.set(number, {
+            from,
+            to,
+            type: firstWord(detail),
+            text,
+            jobs: log.jobsIn(text),
+            sent: NOT_IN_LOG, // index of the "sent" event
+            ends: [], // "arrived" and "lost" events
+            delays: [], // "held", "late" and "released" events
+            eventIndices: [],
+        });
+    }
+    return log.messages.get(number);
+}
+
+/* ---- Clients ---- */
+
+function parseClient(log, event, client, detail) {
+    event.kind = "client";
+    event.node = client.node;
+    event.client = client;
+    event.word = firstWord(detail);
+    client.begin = Math.min(client.begin, event.index);
+    client.end = event.index;
+
+    if (event.word === ">") {
+        event.jobs = log.jobsIn(detail);
+        client.request = event;
+        client.isWaiting = true;
+    } else if (event.word === "<") {
+        recordReply(event, log.jobsIn(detail));
+    } else if (event.word === "is") {
+        log.renameClient(client, detail.slice("is ".length));
+    } else {
+        recordConnectionChange(log, event);
+    }
+}
+
+/* A reply also involves the jobs of its request. The reply to ACKJOB, for example, is only a count. */
+function recordReply(event, jobs) {
+    const { request } = event.client;
+    const requestJobs = request?.jobs ?? [];
+
+    event.jobs = [...new Set([...jobs, ...requestJobs])];
+    event.client.isWaiting = false;
+    if (request !== undefined) {
+        event.request = request;
+        request.reply = event;
+    }
+}
+
+/* Only routine changes get the kind "connection", because the page hides that kind by default. */
+function recordConnectionChange(log, event) {
+    const { client, word } = event;
+
+    if (client.isWaiting) {
+        event.request = client.request;
+        event.jobs = [...client.request.jobs];
+    }
+
+    if (word === "connected") {
+        event.kind = "connection";
+    } else if (word === "closed") {
+        event.isUnanswered = client.isWaiting;
+        event.kind = event.isUnanswered ? "client" : "connection";
+        client.isWaiting = false;
+    } else if (word === "reset") {
+        markDiscardableReplies(log, event);
+        client.isWaiting = false;
+    } else if (word === "fault" && client.isWaiting) {
+        client.request.fault = event;
+    }
+}
+
+/* A reset discards unsent replies. The log shows when a reply was written but not when it was sent, so any
+ * reply on this connection from the same instant may be among them. */
+function markDiscardableReplies(log, reset) {
+    for (let i = reset.index - 1; i >= 0 && log.events[i].us === reset.us; i--) {
+        const event = log.events[i];
+
+        if (event.client !== reset.client) {
+            continue;
+        }
+        if (event.word === "connected") {
+            break;
+        }
+        event.mayBeDiscarded = event.word === "<";
+    }
+}

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: MIT */
+/* The searchable list of the runs in a report, with the failures first. */
+
+const DIAGNOSES_PER_RUN_MAX = 3;
+const GOT_CHARS_MAX = 80;
+const WHY_LINES = /^\S+ why (?<detail>.*)$/gm;
+
+function drawRunList(root, runs) {
+    const search = root.querySelector(".find");
+    const onlyFailed = root.querySelector(".only-failed");
+    const entries = runs.map((run, i) => ({
+        row: drawRunRow(run, i + 1),
+        hasFailed: run.result === "failed",
+        searchText: `${run.path} ${run.title ?? ""}`.toLowerCase(),
+    }));
+    const failures = entries.filter((entry) => entry.hasFailed);
+    const others = entries.filter((entry) => !entry.hasFailed);
+
+    function applyFilters() {
+        for (const { row, hasFailed, searchText } of entries) {
+            const isExcluded = onlyFailed.checked && !hasFailed;
+
+            row.hidden = isExcluded || !searchText.includes(search.value.toLowerCase());
+        }
+    }
+
+    search.oninput = applyFilters;
+    onlyFailed.onchange = applyFilters;
+    root.querySelector(".list tbody").append(...failures.concat(others).map(({ row }) => row));
+}
+
+function drawRunRow(run, number) {
+    const name = element("a", { href: `#${number}` }, runName(run));
+    const path = element("div", { className: "path", textContent: run.title ? run.path : "" });
+    const about = element("td", {}, name, path);
+    const clusterTime = run.cluster_us === undefined ? "" : formatClusterTime(run.cluster_us);
+    const realTime = run.real_us === undefined ? "" : `${(run.real_us / SECOND_US).toFixed(2)} s`;
+    const times = [clusterTime, realTime].map((text) => element("td", { className: "number" }, text));
+
+    if (run.result === "failed") {
+        for (const reason of [summarizeFailure(run), ...summarizeDiagnoses(run.log ?? "")]) {
+            about.append(element("div", { className: "reason" }, reason));
+        }
+    }
+    return element("tr", {}, drawResult("td", run.result), about, ...times);
+}
+
+function summarizeFailure({ line, why, expected = "no error", got }) {
+    const prefix = line ? `line ${line}: ` : "";
+
+    if (why !== undefined) {
+        return prefix + why;
+    }
+    if (got === undefined) {
+        return `${prefix}expected ${expected}`;
+    }
+    return `${prefix}expected ${expected}, got ${truncate(got, GOT_CHARS_MAX)}`;
+}
+
+/* Returns a sentence for each of the first few different diagnoses. Parsing every log in a report would be
+ * slow, so this reads only the `why` lines and cannot refer to jobs by number. */
+function summarizeDiagnoses(logText) {
+    const sentences = new Map();
+
+    for (const line of logText.matchAll(WHY_LINES)) {
+        const diagnosis = DIAGNOSIS.exec(line.groups.detail)?.groups;
+
+        if (diagnosis === undefined || sentences.has(diagnosisKey(diagnosis))) {
+            continue;
+        }
+        if (sentences.size === DIAGNOSES_PER_RUN_MAX) {
+            return [...sentences.values(), "Open the scenario for more diagnoses."];
+        }
+        const { kind, subject, queue, text } = diagnosis;
+        const heading = kind === "note" ? subject : `A job${inQueue(queue)} was ${VERDICTS[kind]}`;
+
+        sentences.set(diagnosisKey(diagnosis), `${heading}: ${text}.`);
+    }
+    return [...sentences.values()];
+}
+
+/* Returns a summary such as "3 scenarios, 1 failed, 2 passed". */
+function summarizeResults(runs) {
+    const parts = [count(runs.length, "scenario")];
+
+    for (const result of ["failed", "passed", "skipped"]) {
+        const total = runs.filter((run) => run.result === result).length;
+
+        if (total > 0) {
+            parts.push(`${total} ${result}`);
+        }
+    }
+    return parts.join(", ");
+}

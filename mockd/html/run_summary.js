@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: MIT */
+/* The summary beside the chart: a run's title and result, the reason that it failed, and its scenario. */
+
+const RESULT_LABELS = { __proto__: null, passed: "✓ passed", failed: "✗ failed", skipped: "– skipped" };
+
+const runName = (run) => run.title || run.path || "";
+const formatClusterTime = (us) => formatDuration(Math.round(us / MILLISECOND_US) * MILLISECOND_US);
+
+function drawResult(tag, result) {
+    return element(tag, { className: `result ${result}` }, RESULT_LABELS[result] ?? "");
+}
+
+function jobLink(job, onClick) {
+    return element("span", { className: "job-name", title: job.id }, link(job.name, onClick));
+}
+
+/* linkJobs(text) splits text into strings and links to the jobs that it mentions. */
+function drawRunSummary(root, run, linkJobs) {
+    const heading = root.querySelector("h2");
+
+    if (run.result) {
+        heading.append(drawResult("span", run.result));
+    }
+    heading.append(runName(run) || "Cluster");
+    root.querySelector(".facts").textContent = listFacts(run).join(" · ");
+    drawFailure(root.querySelector(".failure"), run, linkJobs);
+    drawScenario(root.querySelector(".scenario"), run, linkJobs);
+}
+
+function listFacts(run) {
+    const facts = [];
+
+    /* Without a title, the path is already in the heading. */
+    if (run.title && run.path !== "") {
+        facts.push(run.path);
+    }
+    if (run.cluster_us !== undefined) {
+        facts.push(`${formatClusterTime(run.cluster_us)} of cluster time`);
+    }
+    if (run.seed !== undefined) {
+        facts.push(`seed ${run.seed}`);
+    }
+    return facts;
+}
+
+function drawFailure(section, run, linkJobs) {
+    const hasFailed = run.result === "failed";
+    const list = element("dl", {});
+    const fields = [
+        [`Line ${run.line}`, run.source?.split("\n")[run.line - 1]],
+        ["Expected", run.expected],
+        ["Got", run.got],
+        ["Difference", run.difference],
+        ["Reason", run.why],
+        ["Notes", run.notes],
+        ["Reproduce", hasFailed ? run.command : undefined],
+    ];
+
+    for (const [label, text] of fields) {
+        if (text) {
+            list.append(element("dt", {}, label), element("dd", {}, ...linkJobs(text)));
+        }
+    }
+    section.classList.toggle("failed", hasFailed);
+    if (list.hasChildNodes()) {
+        section.append(list);
+    }
+}
+
+function drawScenario(section, run, linkJobs) {
+    const { source = "", line: failedLine } = run;
+    const lines = source.replace(/\n$/, "").split("\n");
+    const listing = section.querySelector("pre");
+
+    for (const [i, line] of lines.entries()) {
+        const failedClass = i + 1 === failedLine ? "failed" : "";
+        const commentClass = line.startsWith("#") ? "comment" : "";
+        const className = `line ${failedClass} ${commentClass}`;
+
+        listing.append(element("span", { className }, ...linkJobs(`${line}\n`)));
+    }
+    section.hidden = source === "";
+    section.open = window.innerWidth > 900; // the breakpoint for narrow screens in page.css
+    listing.querySelector(".failed")?.scrollIntoView({ block: "center" });
+}

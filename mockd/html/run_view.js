@@ -1,0 +1,267 @@
+/* SPDX-License-Identifier: MIT */
+/* The view of one run, which connects the chart to the panels around it. The chart shows everything, one job,
+ * the trace of a diagnosis, or two runs side by side. Whatever changes that choice, a filter or the log calls
+ * refresh() afterward. */
+
+const VARIABLE_OR_JOB_ID = new RegExp(`(\\$\\w+|${JOB_ID.source})`); // captured, so that split keeps it
+const MARK_CONTEXT_PX = 100; // space to leave above a mark when scrolling to it
+const DOWNLOAD_TIMEOUT_MS = 10000;
+
+class RunView {
+    constructor(root, run, otherRuns, hidden) {
+        this.root = root;
+        this.run = run;
+        this.log = parseLog(run);
+        this.hidden = hidden; // the set of hidden event kinds
+        this.trace = undefined; // of the open diagnosis (see traceDiagnosis)
+        this.comparison = undefined; // set while a second run is shown
+        this.onSelect = () => {}; // called with each event of this run that is selected
+
+        this.chart = this.createChart();
+        this.filterBar = new FilterBar(this.find(".tools"), this.hidden, () => this.refresh());
+        this.details = new DetailsPanel(this.find(".details"), this);
+        this.diagnosisList = new DiagnosisList(this.find(".why"), this.log, (diagnosis) => {
+            this.showDiagnosis(diagnosis);
+            this.find(".scene").scrollIntoView({ block: "nearest" }); // it is out of view on narrow screens
+        });
+        this.feed = new LogFeed(this.log, this.chart, () => this.showLog());
+
+        initCompareMenu(this.find(".compare"), otherRuns, (log) => this.compareWith(log));
+        this.find(".save").onclick = () => this.saveSvg();
+        this.drawInitialView();
+    }
+
+    find(selector) {
+        return this.root.querySelector(selector);
+    }
+
+    createChart() {
+        const chart = new Chart(this.find(".chart"), (log, event) => this.showEvent(log, event));
+        const isLive = this.run.log === "";
+
+        chart.isAtEnd = isLive || this.run.result === "failed"; // the latest events matter most
+        chart.onWidthChange = () => this.refresh();
+        chart.onFollow = () => {
+            this.trace = undefined;
+            this.refresh();
+        };
+        chart.onUnfold = (events) => {
+            for (const event of events) {
+                this.trace.events.add(event);
+            }
+            this.refresh();
+        };
+        return chart;
+    }
+
+    drawInitialView() {
+        const diagnosis = chooseInitialDiagnosis(this.run, this.log.diagnoses);
+
+        drawRunSummary(this.find(".about"), this.run, (text) => this.linkJobs(text));
+        this.showLog();
+        this.details.showHint();
+        this.diagnosisList.draw();
+        this.find(".why").classList.toggle("passed", this.run.result === "passed");
+        if (diagnosis !== undefined) {
+            this.showDiagnosis(diagnosis);
+        }
+    }
+
+    /* Splits text into strings and links. A link replaces a job ID, and follows a variable that holds one. */
+    linkJobs(text) {
+        return text.split(VARIABLE_OR_JOB_ID).flatMap((part) => {
+            const isVariable = part.startsWith("$");
+            const job = this.log.jobsById.get(isVariable ? this.run[part] : part);
+
+            if (job === undefined) {
+                return [part];
+            }
+            const name = jobLink(job, () => this.jumpToJob(job));
+
+            return isVariable ? [part, " ", name] : [name];
+        });
+    }
+
+    addToSummary(...elements) {
+        this.find(".story").append(...elements);
+    }
+
+    replaceDiagnoses(diagnoses) {
+        this.log.diagnoses = diagnoses;
+        this.diagnosisList.draw();
+        this.diagnosisList.highlight(this.trace?.diagnosis);
+    }
+
+    /* Downloads the diagram, for example as "crash.svg" if the scenario is "jobs/crash.scn". */
+    saveSvg() {
+        const fileName = last((this.run.path || "cluster").split("/"));
+        const stem = fileName.replace(/\.\w+$/, "");
+        const url = URL.createObjectURL(new Blob([this.chart.toSvg()], { type: "image/svg+xml" }));
+
+        element("a", { href: url, download: `${stem}.svg` }).click();
+        setTimeout(() => URL.revokeObjectURL(url), DOWNLOAD_TIMEOUT_MS);
+    }
+
+    /* ---- Navigation ---- */
+
+    /* Selects an event of this run or of the compared run. Does nothing if `event` is undefined. */
+    select(log, event) {
+        if (event !== undefined) {
+            const pane = this.chart.panes.find((each) => each.log === log);
+
+            this.chart.select(pane, event);
+        }
+    }
+
+    hasSelection() {
+        return this.chart.selected !== undefined;
+    }
+
+    showEvent(log, event) {
+        this.details.show(log, event);
+        if (log === this.log) {
+            this.onSelect(event);
+        }
+    }
+
+    /* Follows the job, or no job if it is undefined, without changing the selection. */
+    follow(log, job) {
+        this.chart.follow(job);
+        if (this.hasSelection()) {
+            this.showEvent(log, this.chart.selected);
+        }
+    }
+
+    /* Follows the job and selects its last delivery, lost message or crash, or else its last event. */
+    jumpToJob(job) {
+        const events = this.log.history(job).filter(isHistoryEvent);
+        const keyEvent = events.findLast((event) => keyEventType(event) !== undefined);
+
+        this.chart.follow(job);
+        this.select(this.log, keyEvent ?? last(events));
+    }
+
+    /* Shows only the events behind a diagnosis. If the log does not identify them or two runs are being
+     * compared, follows the job instead. */
+    showDiagnosis(diagnosis) {
+        const trace = traceDiagnosis(this.log, diagnosis);
+
+        if (trace.decisive !== undefined && this.comparison === undefined) {
+            this.trace = trace;
+            this.chart.followed = diagnosis.job; // chart.follow would close the trace
+            this.refresh();
+            this.select(this.log, trace.decisive);
+        } else if (diagnosis.job !== undefined) {
+            this.jumpToJob(diagnosis.job);
+        }
+    }
+
+    /* Shows another log beside this one, or ends the comparison if `other` is undefined. */
+    compareWith(other) {
+        const isComparing = other !== undefined;
+
+        this.comparison?.removeMarks();
+        this.comparison = isComparing ? new Comparison(this.log, other) : undefined;
+        this.root.classList.toggle("compares", isComparing);
+        this.refresh();
+
+        const mark = last(this.log.marks); // the first difference, if the runs diverge
+
+        if (isComparing && mark !== undefined) {
+            const { placement } = this.chart.panes[0];
+
+            this.chart.scrollTo(placement.tops[mark.index] - MARK_CONTEXT_PX);
+        }
+    }
+
+    /* ---- Redrawing ---- */
+
+    showLog() {
+        this.filterBar.updateOptions(this.log);
+        this.refresh();
+    }
+
+    /* Recomputes the layout using the current filters and redraws the chart. */
+    refresh() {
+        const focus = this.currentFocus();
+        const filter = buildFilter(this.log, this.filterBar.readSettings(), focus);
+
+        this.chart.show(this.comparison?.logs ?? [this.log], filter);
+        this.drawStatus(focus);
+        this.diagnosisList.highlight(this.trace?.diagnosis);
+    }
+
+    /* Returns the jobs and the trace, if any, to which the chart is restricted. */
+    currentFocus() {
+        const { followed } = this.chart;
+
+        /* A comparison fades the other jobs instead of hiding them. */
+        if (this.comparison !== undefined) {
+            return {};
+        }
+        if (this.trace !== undefined) {
+            return { jobs: this.trace.jobs, trace: this.trace };
+        }
+        return followed === undefined ? {} : { jobs: new Set([followed]) };
+    }
+
+    /* Draws the line above the chart, which says what is not shown and offers to widen the focus. */
+    drawStatus(focus) {
+        const status = this.find(".note");
+        const job = this.chart.followed;
+
+        status.replaceChildren(...this.listOmissions().map((sentence) => `${sentence} `));
+        if (this.comparison !== undefined) {
+            status.append(`${this.comparison.describe()} `);
+        }
+        if (focus.trace !== undefined && job !== undefined) {
+            const showJob = link(`Show all events for ${job.name}`, () => this.chart.follow(job));
+
+            status.append(showJob, " ");
+        }
+        if (focus.jobs !== undefined) {
+            status.append(link("Show everything", () => this.chart.follow(undefined)));
+        }
+    }
+
+    listOmissions() {
+        const { panes, layout } = this.chart;
+        const eventCount = this.log.events.length;
+        const rowCount = panes[0].placement.rows.length;
+        const overflows = panes.flatMap((pane) => pane.diagram.overflows);
+        const hiddenBarCount = overflows.reduce((sum, overflow) => sum + overflow.count, 0);
+        const sentences = [];
+
+        if (eventCount === 0) {
+            sentences.push(explainEmptyLog(this.run));
+        } else if (rowCount < eventCount) {
+            sentences.push(`Showing ${rowCount} of ${count(eventCount, "event")}.`);
+        }
+        if (hiddenBarCount > 0) {
+            sentences.push(`Not enough room for ${count(hiddenBarCount, "job bar")}.`);
+            sentences.push("Filter by job or queue to see more.");
+        }
+        if (layout.height > PRINTED_MAX) {
+            sentences.push(`Saved and printed diagrams are limited to ${PRINTED_MAX / ROW} rows.`);
+        }
+        if (this.log.skipped > 0) {
+            sentences.push(`${count(this.log.skipped, "line")} could not be parsed.`);
+        }
+        return sentences;
+    }
+}
+
+function explainEmptyLog(run) {
+    if (run.result !== undefined && !run.log) {
+        return "No events were recorded because this run did not use an in-process cluster.";
+    }
+    return "This log contains no events.";
+}
+
+/* Returns the most relevant diagnosis, if any. Notes and leftover jobs are normal in a passing run. */
+function chooseInitialDiagnosis(run, diagnoses) {
+    const isInUnexpectedReply = ({ job }) => job !== undefined && run.got?.includes(job.id);
+    const fallback = run.result === "failed" ? diagnoses[0] : undefined;
+
+    return diagnoses.find(isInUnexpectedReply) ?? diagnoses.find(isDuplicateOrLost) ?? fallback;
+}
