@@ -1,28 +1,38 @@
 # SPDX-License-Identifier: MIT
-"""Runs the commands shown in the documentation. usage: documentation.py SOURCE DIR BIN PAGE...
+"""Runs the commands shown in the documentation.
 
-BIN contains the built programs, and DIR is a scratch directory. Each page runs in a separate shell, with private network and PID
-namespaces, in a copy of the source tree whose path contains a space to expose quoting bugs. Each indented block must be one of:
+usage: documentation.py SOURCE DIR BIN PAGE...
+
+BIN contains the built programs, and DIR is a scratch directory. Each page runs in a separate shell, with
+private network and PID namespaces, in a copy of the source tree. Each indented block must be one of:
 
 - `$ COMMAND` followed by its output, where `...` matches any number of lines;
 - commands, one per line, which must succeed;
 - a scenario, which must pass;
 - steps, which mockd's control port must accept;
-- a block listed in NOT_RUN.
+- a block listed in SKIPPED_BLOCKS.
 """
+
 import os
 import re
 import shlex
 import shutil
 import subprocess
 import sys
+from dataclasses import dataclass
 from pathlib import Path
 
 SOURCE, DIR, BIN = (Path(argument).resolve() for argument in sys.argv[1:4])
-TREE, OUTPUT = DIR / "a tree", DIR / "output"
+PAGES = sys.argv[4:]
+TREE = DIR / "a tree"  # the space exposes quoting bugs
+OUTPUT = DIR / "output"
+PRELUDE = Path(__file__).with_name("documentation_prelude.sh")
+SKIP_STATUS = 77
 
-# Maps the prefix of each skipped block to the reason for skipping it.
-NOT_RUN = {
+# ---- Exceptions, in the order in which they apply ----
+
+# A block that starts with one of these prefixes is skipped entirely, for the given reason.
+SKIPPED_BLOCKS = {
     "     0.000 s  A>": "sample output",
     "✗ ": "sample output",
     "pip install": "covered by tests/fixtures",
@@ -38,8 +48,33 @@ NOT_RUN = {
     "go mod edit": "tests/fixtures runs it",
     "client w nodes=": "requires an existing job",
 }
-# Maps the prefix of each skipped command to the reason, which is usually the test that covers it.
-RUN_ELSEWHERE = {
+
+SHORT_SWEEP = "--quick --only GETJOB,closed -- python3 docs/sweep/shop.py {nodes}"
+SHORT_WORKER_SWEEP = '--quick --only GETJOB -- docs/sweep/worker.sh "$BIN/../examples/worker"'
+
+# Text to replace anywhere in a command.
+SUBSTITUTIONS = {
+    # Install in DESTDIR, which needs no privileges.
+    "sudo cmake": "cmake",
+    # Fill in placeholders.
+    "-- COMMAND": SHORT_SWEEP,
+    "-- pytest tests/test_shop.py::test_orders": SHORT_SWEEP,
+    "FILE.scn": "scenarios/requeue/job-survives-node-crash.scn",
+    "/etc/disque.conf": "disque.conf",
+    # Shorten slow commands.
+    "-- bash docs/sweep/add_and_work.sh python3 docs/workers/worker.py": SHORT_SWEEP,
+    "-- bash docs/sweep/worker.sh ./worker": SHORT_WORKER_SWEEP,
+    "--budget 10m": "--budget 1s",
+    "1..5000000": "1..20",
+    "5000001..10000000": "21..40",
+    # Use the interpreter that has python3-redis.
+    "python3 docs/sweep/orders.py": f"{sys.executable} docs/sweep/orders.py",
+    "python3 docs/workers/worker.py localhost": f"{sys.executable} docs/workers/worker.py localhost",
+}
+
+# In a block of commands, one that starts with one of these prefixes is skipped. The reason is usually the
+# test that covers it.
+SKIPPED_COMMANDS = {
     "make demo": "tests/debian.sh; this test uses the programs in BIN instead",
     "make coverage": "tests/debian.sh",
     "make conformance": "requires real Disque; tests/cli/test_spawn.py covers --spawn",
@@ -51,220 +86,286 @@ RUN_ELSEWHERE = {
     "python3 docs/workers/worker.py": "runs until SIGTERM; covered by tests/docs/workers.sh",
     "./mail_worker": "runs until SIGTERM; covered by tests/docs/test_guides.c",
 }
-SHORT_SWEEP = "--quick --only GETJOB,closed -- python3 docs/sweep/shop.py {nodes}"
-# Substitutions that fill in placeholders and shorten slow commands.
-SUBSTITUTIONS = {
-    "sudo cmake": "cmake",
-    "-- COMMAND": SHORT_SWEEP,
-    "-- pytest tests/test_shop.py::test_orders": SHORT_SWEEP,
-    "-- bash docs/sweep/add_and_work.sh python3 docs/workers/worker.py": SHORT_SWEEP,
-    "-- bash docs/sweep/worker.sh ./worker": '--quick --only GETJOB -- docs/sweep/worker.sh "$BIN/../examples/worker"',
-    "python3 docs/sweep/orders.py": f"{sys.executable} docs/sweep/orders.py",  # the interpreter that has python3-redis
-    "python3 docs/workers/worker.py localhost": f"{sys.executable} docs/workers/worker.py localhost",
-    "FILE.scn": "scenarios/requeue/job-survives-node-crash.scn",
-    "/etc/disque.conf": "disque.conf",
-    "--budget 10m": "--budget 1s",
-    "1..5000000": "1..20",
-    "5000001..10000000": "21..40",
-}
-# Maps a command prefix to a setup command that must run first.
+
+INSTALLED_LIB = "../installed/usr/local/lib"  # under the prelude's DESTDIR
+USE_INSTALLED_LIB = f"export LD_LIBRARY_PATH={INSTALLED_LIB} PKG_CONFIG_PATH={INSTALLED_LIB}/pkgconfig"
+COPY_TEST_MAIL = "cp tests/docs/test_mail.c ."
+
+
+def save_example(page, name):
+    """Returns a command that saves the code block that starts with `/* NAME`, without its closing fence."""
+    return rf"sed -n '/^\/\* {name}/,/^```/p' {page} | sed '$d' >{name}"
+
+
+# In a block of commands, one that starts with one of these prefixes needs the given commands to run first.
 SETUP_COMMANDS = {
-    "disque-server disque.conf": "touch disque.conf",
-    "cmake --install build/release --prefix": "unset DESTDIR",
-    "pkg-config": "export PKG_CONFIG_PATH=../installed/usr/local/lib/pkgconfig",
-    "cc test_mail.c": "cp tests/docs/test_mail.c .",
-    "cc -o": "export LD_LIBRARY_PATH=../installed/usr/local/lib PKG_CONFIG_PATH=../installed/usr/local/lib/pkgconfig",
-    "cc -o test_mail": "cp tests/docs/test_mail.c .",
-    "cc -o add_async": r"sed -n '/^\/\* add_async.c/,/^```/p' docs/c-library.md | sed '$d' >add_async.c",
-    "cc -o mail_worker": r"sed -n '/^\/\* mail_worker.c/,/^```/p' docs/c-worker.md | sed '$d' >mail_worker.c",
+    "disque-server disque.conf": ["touch disque.conf"],
+    "cmake --install build/release --prefix": ["unset DESTDIR"],
+    "pkg-config": [f"export PKG_CONFIG_PATH={INSTALLED_LIB}/pkgconfig"],
+    "cc test_mail.c": [COPY_TEST_MAIL],
+    "cc -o hello": [USE_INSTALLED_LIB],
+    "cc -o test_mail": [USE_INSTALLED_LIB, COPY_TEST_MAIL],
+    "cc -o add_async": [USE_INSTALLED_LIB, save_example("docs/c-library.md", "add_async.c")],
+    "cc -o mail_worker": [USE_INSTALLED_LIB, save_example("docs/c-worker.md", "mail_worker.c")],
 }
 
-# A foreground server runs until the next one starts, whereas a server started with `&` keeps running. Steps are sent to port 6710.
-PRELUDE = r"""
-shopt -s lastpipe  # a subshell could not wait for the previous server to release its ports and files
-ip link set lo up
-export PATH="$BIN:$PATH" DESTDIR="$PWD/../installed"
-serve() {
-    if [[ -n $server ]]; then
-        kill "$server"
-        wait "$server" || return
-        server=
-    fi
-    start "$@" || return
-    server=$!
-}
-start() {
-    exec {ready}< <(exec "$@" --ready-fd 3 3>&1 >/dev/null)
-    read -r -t 60 -u "$ready"
-}
-start "$BIN/mockd" --port 6711 --control 6710 --clock auto
-mockd() { serve "$BIN/mockd" "$@"; }
-disque-server() { serve "$BIN/disque-server" "$@"; }
-redis-cli() { command redis-cli --no-raw "$@"; }
-"""
+# ---- Finding a page's commands ----
+
+FENCED_BLOCK = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
+INDENT = "    "
+# An indented block follows a blank line, and may contain single blank lines.
+INDENTED_BLOCK = re.compile(rf"(?<=\n\n)(?:{INDENT}.*\n|\n(?={INDENT}))+")
+PROMPT = re.compile(r"^\$ ", re.MULTILINE)
+BACKGROUND_SERVER = re.compile(r"(?P<command>(?:mockd|disque-server) .*) &$")
+SEND_STEP = "redis-cli -p 6710"  # the control port of the prelude's server
 
 
-def copy_tree():
-    """Copies changed source files into TREE, so that make builds incrementally, and removes top-level files left by earlier runs."""
-    files = subprocess.run(
-        ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
-        cwd=SOURCE,
-        check=True,
-        stdout=subprocess.PIPE,
-        text=True,
-    ).stdout.split("\0")[:-1]
-    subprocess.run(
-        [
-            "find",
-            TREE,
-            "-mindepth",
-            "1",
-            "-maxdepth",
-            "1",
-            "!",
-            "-name",
-            "build",
-            *(word for name in {file.split("/")[0] for file in files} for word in ("!", "-name", name)),
-            "-exec",
-            "rm",
-            "-r",
-            "{}",
-            "+",
-        ],
-        check=True,
-    )
-    for file in files:
-        old, new = SOURCE / file, TREE / file
-        if old.is_file() and not (new.is_file() and new.read_bytes() == old.read_bytes()):
-            new.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(old, new)
+@dataclass
+class Block:
+    line_number: int
+    lines: list[str]  # without their indentation
+
+
+@dataclass
+class Command:
+    block: Block
+    text: str
+    expected_output: str | None = None  # None if the command only has to succeed
 
 
 def find_blocks(text):
-    """Yields (line number, lines) for each indented block that is not inside a code fence."""
-    text = re.sub(
-        r"^```.*?^```$", lambda fence: re.sub("^", "|", fence[0], flags=re.M), text, flags=re.M | re.S
-    )
-    for block in re.finditer(r"(?<=\n\n)(?:    .*\n|\n(?=    ))+", text):
-        yield text.count("\n", 0, block.start()) + 1, [line[4:] for line in block[0].splitlines()]
+    """Yields each indented block that is not inside a code fence."""
+    fenced_ranges = [range(*fence.span()) for fence in FENCED_BLOCK.finditer(text)]
+    for match in INDENTED_BLOCK.finditer(text):
+        if any(match.start() in fenced for fenced in fenced_ranges):
+            continue
+        line_number = text.count("\n", 0, match.start()) + 1
+        yield Block(line_number, [line.removeprefix(INDENT) for line in match.group().splitlines()])
 
 
-def replace(line):
+def adapt_command(text):
     for old, new in SUBSTITUTIONS.items():
-        line = line.replace(old, new)
-    return re.sub(
-        r"^((?:mockd|disque-server) .*) &$", r'start "$BIN"/\1', line
-    )  # wait for a background server to be ready before the next command
+        text = text.replace(old, new)
+
+    # Unlike `&`, the prelude's `start` waits until the server is ready for the next command.
+    server = BACKGROUND_SERVER.match(text)
+    if server:
+        return 'start "$BIN"/' + server["command"]
+    return text
 
 
-def is_command(line):
-    word = line.split()[0]
-    return word == "export" or "/" in word or (BIN / word).exists() or shutil.which(word) is not None
+def parse_session(block):
+    _, *exchanges = PROMPT.split("\n".join(block.lines))
+    for exchange in exchanges:
+        text, _, output = exchange.partition("\n")
+        yield Command(block, adapt_command(text), expected_output=output)
 
 
-def parse_block(lines):
-    """Yields (command, expected output) pairs. The expected output is None if the command only has to succeed."""
-    if lines[0].startswith("$ "):
-        for part in re.split(r"^\$ ", "\n".join(lines), flags=re.M)[1:]:
-            command, _, output = part.partition("\n")
-            yield replace(command), output
-    elif re.match("#|cluster", lines[0]):
-        if (
-            len(lines) == 1
-        ):  # an example of cluster options needs a step, because scn fails a scenario that has none
-            lines = [*lines, "wait 1ms"]
-        yield "cat >crash.scn <<'END'\n%s\nEND\nscn run crash.scn" % "\n".join(lines), None
-    elif is_command(lines[0]):
-        for line in map(replace, lines):
-            yield from ((setup, None) for prefix, setup in SETUP_COMMANDS.items() if line.startswith(prefix))
-            if not line.startswith(tuple(RUN_ELSEWHERE)):
-                yield line, None
-    else:
-        yield "redis-cli -p 6710 new 3", None
-        for line in lines:
-            yield "redis-cli -p 6710 %s" % shlex.quote(line.partition("  #")[0]), None
+def parse_scenario(block):
+    scenario = "\n".join(block.lines)
+    # A single line only shows cluster options, and scn fails a scenario that has no steps.
+    if len(block.lines) == 1:
+        scenario += "\nwait 1ms"
+    yield Command(block, f"cat >crash.scn <<'END'\n{scenario}\nEND\nscn run crash.scn")
 
 
-def has_expected_output(output, expected):
-    for pattern in (r"D-[0-9a-f]{8}-[\w+/]{24}-[0-9a-f]{4}", r"[\d.]+ s of real time"):
-        output, expected = re.sub(pattern, "...", output), re.sub(pattern, "...", expected)
-    pattern = "".join(
-        r"(.*\n)*" if line == "..." else re.escape(line) + r"\s*\n" for line in expected.splitlines()
-    )
-    return re.fullmatch(pattern, output) is not None
+def find_setup(text):
+    for prefix, setup in SETUP_COMMANDS.items():
+        if text.startswith(prefix):
+            return setup
+    return []
+
+
+def parse_shell_commands(block):
+    for line in block.lines:
+        text = adapt_command(line)
+        if text.startswith(tuple(SKIPPED_COMMANDS)):
+            continue
+        for setup in find_setup(text):
+            yield Command(block, setup)
+        yield Command(block, text)
+
+
+def parse_steps(block):
+    # Start with a new cluster, so that earlier blocks cannot affect this one.
+    yield Command(block, f"{SEND_STEP} new 3")
+    for line in block.lines:
+        step, _, _comment = line.partition("  #")
+        yield Command(block, f"{SEND_STEP} {shlex.quote(step)}")
+
+
+def is_shell_command(line):
+    program = line.split()[0]
+    # A path need not exist yet, because an earlier command may build it.
+    if program == "export" or "/" in program:
+        return True
+    return (BIN / program).exists() or shutil.which(program) is not None
+
+
+def parse_block(block):
+    """Returns the block's commands. An indented block has no language tag, so its first line decides."""
+    first_line = block.lines[0]
+    if first_line.startswith(tuple(SKIPPED_BLOCKS)):
+        return []
+    if first_line.startswith("$ "):
+        return parse_session(block)
+    if first_line.startswith(("#", "cluster")):
+        return parse_scenario(block)
+    if is_shell_command(first_line):
+        return parse_shell_commands(block)
+    # An unrecognized block cannot pass silently, because mockd rejects unknown steps.
+    return parse_steps(block)
 
 
 def find_commands(page):
-    """Returns a (line number, command, expected output) tuple for each command to run."""
-    return [
-        (number, *command)
-        for number, lines in find_blocks((SOURCE / page).read_text())
-        if not lines[0].startswith(tuple(NOT_RUN))
-        for command in parse_block(lines)
-    ]
+    commands = []
+    for block in find_blocks((SOURCE / page).read_text()):
+        commands.extend(parse_block(block))
+    return commands
 
 
-def run_page(page):
-    """Runs the commands on a page and returns the number of failures."""
+# ---- Running the commands ----
+
+# The network namespace lets a page use fixed ports, and the PID namespace kills the servers that it leaves.
+UNSHARE = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
+
+
+@dataclass
+class Result:
+    status: int
+    output: str  # both stdout and stderr
+
+
+def list_source_files():
+    command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+    names = subprocess.check_output(command, cwd=SOURCE, text=True).split("\0")
+    return [Path(name) for name in names if (SOURCE / name).is_file()]
+
+
+def remove_leftovers(source_files):
+    """Removes what earlier runs created at the top of TREE, except the build directory."""
+    kept_names = {"build"} | {file.parts[0] for file in source_files}
+    for path in TREE.iterdir():
+        if path.name in kept_names:
+            continue
+        if path.is_dir() and not path.is_symlink():
+            shutil.rmtree(path)
+        else:
+            path.unlink()
+
+
+def update_tree():
+    source_files = list_source_files()
+    TREE.mkdir(parents=True, exist_ok=True)
+    remove_leftovers(source_files)
+
+    for file in source_files:
+        original = SOURCE / file
+        copy = TREE / file
+        # An unchanged file keeps its timestamp, so that make builds incrementally.
+        if not copy.is_file() or copy.read_bytes() != original.read_bytes():
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(original, copy)
+
+
+def format_script(commands):
+    """Returns a script that saves the output of command N in OUTPUT/N, and its status in OUTPUT/N.status."""
+    script = PRELUDE.read_text()
+    for index, command in enumerate(commands):
+        path = shlex.quote(str(OUTPUT / str(index)))
+        # The closing brace needs its own line, because the command may end with a comment.
+        group = "{ " + command.text + "\n}"
+        script += f"{group} >{path} 2>&1; echo $? >{path}.status\n"
+    return script
+
+
+def read_result(index):
+    status = int((OUTPUT / f"{index}.status").read_text())
+    return Result(status, output=(OUTPUT / str(index)).read_text())
+
+
+def run_commands(commands):
+    """Runs the commands in one shell, and returns their results."""
     shutil.rmtree(OUTPUT, ignore_errors=True)
     OUTPUT.mkdir()
-    commands = find_commands(page)
-    script = [PRELUDE]
-    for index, (_, command, _) in enumerate(commands):
-        path = shlex.quote(str(OUTPUT / str(index)))
-        script.append(f"{{ {command}\n}} >{path} 2>&1; echo $? >{path}.status\n")
-    (OUTPUT / "script").write_text("".join(script))
-    subprocess.run(
-        [
-            "unshare",
-            "--map-root-user",
-            "--net",
-            "--pid",
-            "--fork",
-            "--kill-child",
-            "--mount-proc",
-            "bash",
-            OUTPUT / "script",
-        ],
-        cwd=TREE,
-        env={**os.environ, "BIN": str(BIN)},
-        stdin=subprocess.DEVNULL,
-        check=False,
-    )
-    failures = 0
-    for index, (number, command, expected) in enumerate(commands):
-        output, status = (OUTPUT / str(index)).read_text(), (OUTPUT / f"{index}.status").read_text().strip()
-        if expected is None:
-            has_passed = status == "0" and not re.search(r"^\(error\)", output, re.M)
+    script = OUTPUT / "script"
+    script.write_text(format_script(commands))
+
+    env = {**os.environ, "BIN": str(BIN)}
+    subprocess.run([*UNSHARE, "bash", script], cwd=TREE, env=env, stdin=subprocess.DEVNULL, check=False)
+    return [read_result(index) for index in range(len(commands))]
+
+
+# ---- Checking the results ----
+
+JOB_ID = r"D-[0-9a-f]{8}-[\w+/]{24}-[0-9a-f]{4}"
+REAL_TIME = r"[\d.]+ s of real time"
+VARYING_TEXT = re.compile(f"{JOB_ID}|{REAL_TIME}")
+ERROR_REPLY = re.compile(r"^\(error\)", re.MULTILINE)
+
+
+def has_expected_output(output, expected):
+    """Ignores trailing whitespace and text that varies between runs. The line `...` matches any lines."""
+    output = VARYING_TEXT.sub("...", output)
+    expected = VARYING_TEXT.sub("...", expected)
+
+    pattern = ""
+    for line in expected.splitlines():
+        if line == "...":
+            pattern += r"(.*\n)*"
         else:
-            has_passed = has_expected_output(output, expected)
-        if not has_passed:
-            print(f"{page}:{number}: {command}\nexited with status {status} and printed:\n{output}\n")
-            failures += 1
-    if commands:
-        print(f"{page}: {len(commands)} commands, {failures} failed")
-    return failures
+            pattern += re.escape(line) + r"\s*\n"
+    return re.fullmatch(pattern, output) is not None
+
+
+def has_passed(command, result):
+    # A page may show the output of a command that fails, so the status does not matter here.
+    if command.expected_output is not None:
+        return has_expected_output(result.output, command.expected_output)
+    # redis-cli exits with 0 even after an error reply.
+    return result.status == 0 and not ERROR_REPLY.search(result.output)
+
+
+def check_page(page):
+    """Runs the commands on a page, prints the failures and returns their number."""
+    commands = find_commands(page)
+    failure_count = 0
+    for command, result in zip(commands, run_commands(commands)):
+        if not has_passed(command, result):
+            print(f"{page}:{command.block.line_number}: {command.text}")
+            print(f"exited with status {result.status} and printed:\n{result.output}\n")
+            failure_count += 1
+
+    print(f"{page}: {len(commands)} commands, {failure_count} failed")
+    return failure_count
+
+
+def can_run(command):
+    if shutil.which(command[0]) is None:
+        return False
+    return subprocess.run(command, stdout=subprocess.DEVNULL).returncode == 0
 
 
 def main():
-    needed = (
+    prerequisites = [
         ["redis-cli", "--version"],
         ["ip", "-V"],
         ["git", "-C", SOURCE, "rev-parse"],
         ["unshare", "--map-root-user", "--net", "true"],
-    )
-    for command in needed:
-        if (
-            shutil.which(command[0]) is None
-            or subprocess.run(command, stdout=subprocess.DEVNULL).returncode != 0
-        ):
+    ]
+    for command in prerequisites:
+        if not can_run(command):
             print("skipped: cannot run", *command)
-            return 77
-    if not any(map(find_commands, sys.argv[4:])):
-        return "the pages contain no commands"
-    TREE.mkdir(parents=True, exist_ok=True)
-    copy_tree()
-    return min(1, sum(map(run_page, sys.argv[4:])))
+            return SKIP_STATUS
+
+    pages = [page for page in PAGES if find_commands(page)]
+    if not pages:
+        sys.exit("the pages contain no commands")
+
+    update_tree()
+    failure_count = sum(check_page(page) for page in pages)
+    return 1 if failure_count else 0
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())
