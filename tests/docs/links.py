@@ -1,24 +1,32 @@
 # SPDX-License-Identifier: MIT
-"""Checks that every relative link in the Markdown pages under a directory leads to an existing file and heading, and that
-every scenario that a page names is present. Usage: links.py DIR"""
+"""Checks the Markdown pages under a directory for dead links.
+
+usage: links.py DIR
+
+Each relative link must lead to an existing file and heading, and each scenario that a page names must exist.
+"""
+
 import re
 import sys
 from pathlib import Path
 
-
-def strip_code(text):
-    return re.sub(r"^```.*?^```$|`[^`\n]*`", "", text, flags=re.M | re.S)
+CODE = re.compile(r"^```.*?^```$|`[^`\n]*`", re.MULTILINE | re.DOTALL)  # fenced or inline
+HEADING = re.compile(r"^#+ (?P<title>.*)", re.MULTILINE)
+PUNCTUATION = re.compile(r"[^\w\- ]")
+RELATIVE_LINK = re.compile(r"\]\((?![a-z]+:)(?P<target>[^)\s]+)\)")  # has no scheme, such as https:
+SCENARIO_PATH = re.compile(r"(?<![\w/])scenarios/[\w-]+/[\w/-]+\.scn")
 
 
 def find_anchors(page):
     """Returns the anchors that GitHub generates for the page's headings."""
-    headings = re.findall(r"^#+ (.*)", page.read_text(), re.M)
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
+    titles = HEADING.findall(page.read_text())
+    return {PUNCTUATION.sub("", title.lower()).replace(" ", "-") for title in titles}
 
 
 def find_dead_links(page):
     text = page.read_text()
-    for link in re.findall(r"\]\((?![a-z]+:)([^)\s]+)\)", strip_code(text)):
+    prose = CODE.sub("", text)
+    for link in RELATIVE_LINK.findall(prose):
         path, _, anchor = link.partition("#")
         target = page.parent / path if path else page
         if not target.exists() or (anchor and anchor not in find_anchors(target)):
@@ -26,18 +34,22 @@ def find_dead_links(page):
 
     # Commands name scenarios relative to the parent of docs/.
     if page.parent.name == "docs":
-        for path in re.findall(r"(?<![\w/])scenarios/[\w-]+/[\w/-]+\.scn", text):
+        for path in SCENARIO_PATH.findall(text):
             if not (page.parent.parent / path).exists():
                 yield path
 
 
-def main():
-    pages = sorted(Path(sys.argv[1]).rglob("*.md"))
+def main(directory):
+    pages = sorted(directory.rglob("*.md"))
     if not pages:
-        sys.exit(f"links.py: no Markdown pages in {sys.argv[1]}")
-    errors = [f"{page}: dead link: {link}" for page in pages for link in find_dead_links(page)]
+        sys.exit(f"links.py: no Markdown pages in {directory}")
+
+    errors = []
+    for page in pages:
+        errors += [f"{page}: dead link: {link}" for link in find_dead_links(page)]
     if errors:
         sys.exit("\n".join(errors))
 
 
-main()
+if __name__ == "__main__":
+    main(Path(sys.argv[1]))

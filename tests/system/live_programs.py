@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Tests that the automatic clock does not break programs that are correct on a real cluster, and that it skips long waits.
+"""Tests that the automatic clock skips long waits, but breaks no program that is correct on a real cluster.
 
 usage: live_programs.py MOCKD [PROGRAM ...]
 
-The programs spend most of their time asleep, so they all run at once, each against its own mockd. To tolerate a loaded
-machine, every pause is several seconds shorter than the limit that it must stay within.
+The programs spend most of their time asleep, so they all run at once, each against its own mockd. To tolerate
+a loaded machine, every pause is several seconds shorter than the limit that it must stay within.
 """
+
 import json
 import socket
 import subprocess
@@ -14,18 +15,21 @@ import threading
 import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 LONG_PAUSE_S = 7  # longer than the idle timeout, which is 5 seconds
 TIMEOUT_S = 90  # real time allowed for any one wait
 SKIPPED_S = 300  # a wait that exceeds TIMEOUT_S unless the clock skips it
+CRLF = "\r\n"
 
-PROGRAMS = {}
+PROGRAMS = {}  # the functions marked with @program, by name
 
 
 class Connection:
     """A blocking connection to a node or to the control port."""
 
     def __init__(self, port):
+        # Outlast a step that waits for TIMEOUT_S, so that its own error is reported.
         self.socket = socket.create_connection(("127.0.0.1", port), TIMEOUT_S + 10)
         self.stream = self.socket.makefile("rb")
 
@@ -38,7 +42,7 @@ class Connection:
 
     def call(self, command):
         """Sends an inline command and returns the reply. An error reply fails the program."""
-        self.socket.sendall(f"{command}\r\n".encode())
+        self.socket.sendall((command + CRLF).encode())
         return self.read_reply(command)
 
     def read_reply(self, command):
@@ -46,7 +50,8 @@ class Connection:
         if not line:
             raise ConnectionError(f"{command}: connection closed")
 
-        kind, text = line[0], line[1:-2]
+        kind = line[0]
+        text = line[1:].removesuffix(CRLF)
         assert kind != "-", f"{command}: {text}"
         if kind == "+":
             return text
@@ -56,7 +61,8 @@ class Connection:
             return None
         if kind == "*":
             return [self.read_reply(command) for _ in range(int(text))]
-        return self.stream.read(int(text) + 2)[:-2].decode()
+        bulk_string = self.stream.read(int(text) + len(CRLF)).decode()
+        return bulk_string.removesuffix(CRLF)
 
 
 class OneShotClient:
@@ -71,10 +77,11 @@ class OneShotClient:
 
 
 class Cluster:
-    """A three-node cluster, and the parts from which the programs are built. Job bodies are consecutive numbers."""
+    """A three-node cluster, and the building blocks of the programs. Job bodies are consecutive numbers."""
 
     def __init__(self, control_port):
         self.step = Connection(control_port).call
+        # Each node is an array of alternating field names and values.
         nodes = [dict(zip(fields[::2], fields[1::2])) for fields in self.step("nodes")]
         self.ports = {node["name"]: node["port"] for node in nodes}
         self.producer = self.connect("A")  # stays open while idle, like a pooled connection
@@ -95,11 +102,11 @@ class Cluster:
             job_id = self.producer.call(f"ADDJOB mail {self.added} 0 {options}")
         return job_id
 
-    def start_thread(self, function, *args, delay_s=0):
+    def start_thread(self, function, *args, delay_s=0, **kwargs):
         def run():
             time.sleep(delay_s)
             try:
-                function(*args)
+                function(*args, **kwargs)
             except ConnectionError:
                 pass  # the node has crashed, or the program has ended
             except Exception:
@@ -164,29 +171,35 @@ def two_workers(cluster):
     cluster.assert_processed_once(20)
 
 
+WORKER_SCRIPT = """
+import sys
+from live_programs import Connection, finish_job
+
+client = Connection(int(sys.argv[1]))
+while True:
+    [[_, job_id, body]] = client.call("GETJOB FROM mail")
+    print(body, flush=True)
+    finish_job(client, job_id, takes_s=0.2)
+"""
+
+
+def start_worker_process(port):
+    """Starts a worker that prints the body of each job. It runs in this directory to import this module."""
+    command = [sys.executable, "-B", "-c", WORKER_SCRIPT, str(port)]
+    return subprocess.Popen(command, cwd=Path(__file__).parent, stdout=subprocess.PIPE)
+
+
 @program
 def two_processes(cluster):
-    script = f"""if True:
-        import sys
-        sys.path.insert(0, {sys.path[0]!r})
-        from live_programs import Connection, finish_job
-        client = Connection(int(sys.argv[1]))
-        while True:
-            [[_, job_id, body]] = client.call("GETJOB FROM mail")
-            print(body, flush=True)
-            finish_job(client, job_id, 0.2)"""
-
     cluster.add(8)
-    workers = [
-        subprocess.Popen([sys.executable, "-Bc", script, str(cluster.ports[node])], stdout=subprocess.PIPE)
-        for node in "AB"
-    ]
+    workers = [start_worker_process(cluster.ports[node]) for node in "AB"]
     try:
         cluster.drain()
     finally:
         for worker in workers:
             worker.kill()
-            cluster.received.extend(map(int, worker.communicate()[0].split()))
+            output, _ = worker.communicate()
+            cluster.received += [int(body) for body in output.split()]
     cluster.assert_received_once(8)
 
 
@@ -242,7 +255,7 @@ def heartbeats_outlast_retry(cluster):
 @program
 def handlers_in_thread_pool(cluster):
     def handle(job_id):
-        cluster.start_thread(finish_job, cluster.one_shot("A"), job_id, 0.5)
+        cluster.start_thread(finish_job, cluster.one_shot("A"), job_id, takes_s=0.5)
 
     cluster.add(4, "RETRY 20")
     cluster.start_thread(cluster.fetch_forever, cluster.connect("A"), handle)
@@ -251,21 +264,27 @@ def handlers_in_thread_pool(cluster):
 
 @program
 def backlog_behind_prefetcher(cluster):
-    def handle(job_id):
-        cluster.start_thread(finish_job, cluster.connect("A"), job_id, len(cluster.received))
+    """All jobs are fetched at once, and one finishes each second until the idle timeout has passed."""
+    job_count = LONG_PAUSE_S
 
-    cluster.add(LONG_PAUSE_S)
+    def handle(job_id):
+        cluster.start_thread(finish_job, cluster.connect("A"), job_id, takes_s=len(cluster.received))
+
+    cluster.add(job_count)
     cluster.start_thread(cluster.fetch_forever, cluster.connect("A"), handle)
-    cluster.assert_processed_once(LONG_PAUSE_S)
+    cluster.assert_processed_once(job_count)
 
 
 @program
 def connection_per_command(cluster):
     client = cluster.one_shot("A")
 
+    def handle(job_id):
+        finish_job(client, job_id, takes_s=0.5)
+
     cluster.add()
     for _ in range(2):
-        cluster.start_thread(cluster.fetch_forever, client, lambda job_id: finish_job(client, job_id, 0.5))
+        cluster.start_thread(cluster.fetch_forever, client, handle)
     cluster.assert_processed_once(1)
 
 
@@ -273,7 +292,7 @@ def connection_per_command(cluster):
 def node_crashes_during_job(cluster):
     def handle(job_id):
         cluster.start_worker("B")
-        finish_job(cluster.one_shot("B"), job_id, 1)
+        finish_job(cluster.one_shot("B"), job_id, takes_s=1)
 
     cluster.add()
     cluster.start_thread(cluster.fetch_forever, cluster.connect("A"), handle)
@@ -331,7 +350,7 @@ def polls_with_nohang(cluster):
 @program
 def sleeps_past_ttl(cluster):
     cluster.add(1, "TTL 1 RETRY 0 REPLICATE 1")
-    time.sleep(3.5)
+    time.sleep(3.5)  # the TTL, plus a margin for a loaded machine
     assert cluster.producer.call("QLEN mail") == 0, "the job did not expire"
 
 
@@ -386,11 +405,12 @@ def handler_fails(cluster):
     client = cluster.connect("B")
 
     def handle(job_id):
-        if len(cluster.received) > 1:
+        is_redelivery = len(cluster.received) > 1
+        if is_redelivery:
             client.call(f"ACKJOB {job_id}")
 
     cluster.add(1, f"RETRY {SKIPPED_S}")
-    cluster.start_thread(cluster.fetch_forever, client, handle, "TIMEOUT 1000")
+    cluster.start_thread(cluster.fetch_forever, client, handle, options="TIMEOUT 1000")
     cluster.drain()
     assert cluster.received == [1, 1], f"the worker received {cluster.received}"
 
@@ -439,22 +459,13 @@ def check_converged_step(cluster):
     cluster.step(f"check converged within {2 * SKIPPED_S}s")
 
 
+# ---- Running the programs ----
+
+
 def run_program(mockd, name):
     """Runs a program against a new mockd. Returns the descriptions of its failures."""
-    command = [
-        mockd,
-        "--nodes",
-        "3",
-        "--port",
-        "0",
-        "--control",
-        "0",
-        "--clock",
-        "auto",
-        "--exit-with-parent",
-    ]
-
-    with subprocess.Popen(command, stdout=subprocess.PIPE) as process:
+    options = ["--nodes", "3", "--port", "0", "--control", "0", "--clock", "auto", "--exit-with-parent"]
+    with subprocess.Popen([mockd, *options], stdout=subprocess.PIPE) as process:
         try:
             cluster = Cluster(json.loads(process.stdout.readline())["control"])
             PROGRAMS[name](cluster)

@@ -1,55 +1,83 @@
 # SPDX-License-Identifier: MIT
-"""Checks that every name defined by a public header starts with its library's prefix, and that no function hides a type in
-C++. install.cmake checks that the libraries export only what these headers declare."""
+"""Checks the names that the public headers define.
+
+Every name must start with its library's prefix, and no function may hide a type in C++. install.cmake checks
+that the libraries export only what these headers declare.
+"""
+
 import re
 import unittest
+from dataclasses import dataclass
 from pathlib import Path
 
 SOURCE = Path(__file__).resolve().parents[2]
 FOREIGN_TYPES = {"event_base", "sockaddr"}  # declared so that a header need not include their definitions
 
+CPLUSPLUS_SECTION = re.compile(r"#ifdef __cplusplus\n.*?#endif", re.DOTALL)
+COMMENT_OR_STRING = re.compile(r'/\*.*?\*/|"(?:\\.|[^"\\\n])*"', re.DOTALL)
+ATTRIBUTE = re.compile(r"__attribute__\(\(.*\)\)")
+DIRECTIVE = re.compile(r"^#(?:.*\\\n)*.*", re.MULTILINE)  # with its continuation lines
+INNERMOST_BODY = re.compile(r"\{[^{}]*\}")
 
-def strip(header):
-    """Removes comments, string literals, attributes and the braces of extern "C"."""
-    header = re.sub(r"#ifdef __cplusplus\n.*?#endif", "", header, flags=re.S)
-    header = re.sub(r'/\*.*?\*/|"(?:\\.|[^"\\\n])*"', "", header, flags=re.S)
-    return re.sub(r"__attribute__\(\(.*\)\)", "", header)
+MACRO = re.compile(r"^#define (?P<name>\w+)", re.MULTILINE)
+TAG = re.compile(r"\b(?:struct|union|enum) (?P<name>\w+) *[{;]")
+ENUM = re.compile(r"^(?:typedef )?enum[\w ]*\{(?P<body>.*?)\}", re.MULTILINE | re.DOTALL)
+ENUM_CONSTANT = re.compile(r"(?:^|,)\s*(?P<name>\w+)")
+TYPE_ONLY = re.compile(r"(?:struct|union|enum) ?\w*\s*@?")  # @ stands for the body
+DECLARATOR = re.compile(
+    r"""
+    (?P<name>\w+) \)? \s*  # a function pointer's name is in parentheses
+    (?: \((?!\*)           # a parameter list, as opposed to (*name)
+      | \[                 # an array size
+      | $ )
+    """,
+    re.VERBOSE,
+)
+
+
+@dataclass
+class Names:
+    macros: set[str]
+    constants: set[str]
+    tags: set[str]  # of structs, unions and enums
+    declared: set[str]  # functions, variables and typedefs
+
+
+def split_declarations(code):
+    """Returns the file-scope declarations, with each type's body replaced by @."""
+    while INNERMOST_BODY.search(code):
+        code = INNERMOST_BODY.sub("@", code)
+    # No semicolon follows the body of an inline function, so turn the definition into a prototype.
+    code = re.sub(r"\)\s*@", ");", code)
+    return [part.strip() for part in code.split(";") if part.strip()]
 
 
 def find_names(header):
-    """Returns the macros, enum constants, type tags and other file-scope names in a header, as a set for each kind."""
-    text = strip(header)
-    macros = re.findall(r"^#define (\w+)", text, re.M)
-    text = re.sub(r"^#(?:.*\\\n)*.*", "", text, flags=re.M)
+    for ignored in CPLUSPLUS_SECTION, COMMENT_OR_STRING, ATTRIBUTE:
+        header = ignored.sub("", header)
+    macros = set(MACRO.findall(header))
 
-    tags = re.findall(r"\b(?:struct|union|enum) (\w+) *[{;]", text)
-    constants = [
-        name
-        for body in re.findall(r"^(?:typedef )?enum[\w ]*\{(.*?)\}", text, re.M | re.S)
-        for name in re.findall(r"(?:^|,)\s*(\w+)", body)
-    ]
+    code = DIRECTIVE.sub("", header)
+    tags = set(TAG.findall(code)) - FOREIGN_TYPES
 
-    # With bodies removed, each declaration is named by the word before its parameter list, array size or semicolon.
-    while re.search(r"\{[^{}]*\}", text):
-        text = re.sub(r"\{[^{}]*\}", "@", text)
-    others = []
-    for declaration in re.sub(r"\)\s*@", ");", text).split(";"):
-        if re.fullmatch(r"\s*((struct|union|enum) ?\w*\s*@?)?\s*", declaration) is None:
-            others.append(re.search(r"(\w+)\)?\s*(\((?!\*)|\[|$)", declaration)[1])
-    return {
-        "macros": set(macros),
-        "constants": set(constants),
-        "tags": set(tags) - FOREIGN_TYPES,
-        "others": set(others),
-    }
+    constants = set()
+    for body in ENUM.findall(code):
+        constants.update(ENUM_CONSTANT.findall(body))
+
+    declared = set()
+    for declaration in split_declarations(code):
+        if not TYPE_ONLY.fullmatch(declaration):
+            declared.add(DECLARATOR.search(declaration)["name"])
+    return Names(macros, constants, tags, declared)
 
 
 def find_problems(header, prefix):
+    """Returns the names that lack the prefix or hide a type."""
     names = find_names(header)
-    unprefixed = {
-        name for kind in names.values() for name in kind if not re.match(f"{prefix}(_|$)", name, re.I)
-    }
-    return sorted(unprefixed | names["tags"] & names["others"])
+    all_names = names.macros | names.constants | names.tags | names.declared
+    unprefixed = {name for name in all_names if not re.match(f"{prefix}(_|$)", name, re.IGNORECASE)}
+    hidden_types = names.tags & names.declared
+    return sorted(unprefixed | hidden_types)
 
 
 class PublicNames(unittest.TestCase):
@@ -59,7 +87,7 @@ class PublicNames(unittest.TestCase):
             self.assertGreater(len(headers), 0)
             for path in headers:
                 with self.subTest(path.name):
-                    self.assertGreater(len(find_names(path.read_text())["others"]), 0)
+                    self.assertGreater(len(find_names(path.read_text()).declared), 0)
                     self.assertEqual(find_problems(path.read_text(), directory.name), [])
 
     def test_every_kind_of_name_is_checked(self):
@@ -83,4 +111,5 @@ class PublicNames(unittest.TestCase):
         self.assertEqual(find_problems("struct disq_show;\nint disq_show(void);", "disq"), ["disq_show"])
 
 
-unittest.main()
+if __name__ == "__main__":
+    unittest.main()
