@@ -140,6 +140,7 @@ class TestRealMeasurement:
         output = scn.passes(f"bench --transport {transport} --profile {profile}", long_path)
 
         assert output.replace(long_path, "jobs.scn") == baseline
+        assert Path(profile).read_bytes().startswith(b"# callgrind format\n")
         assert b"disq_process" in Path(profile).read_bytes()
 
     def test_compare_reports_instructions_and_cluster_time(self, scn):

@@ -71,7 +71,8 @@ class TestRun:
 
     def test_target_that_never_replies_is_rejected(self, scn, cluster):
         cluster.process.send_signal(signal.SIGSTOP)  # the kernel still accepts connections
-        assert "Disque node: no reply" in scn.fails(f"run --target {cluster.addresses}", PASSING_SCENARIO)
+        output = scn.fails(f"run --target {cluster.addresses}", PASSING_SCENARIO, stderr=DEVNULL)
+        assert "Disque node: no reply" in output
 
 
 class TestCleanup:
@@ -131,7 +132,7 @@ class TestExistingJobs:
         cluster.query("GETJOB FROM theirs")
 
     def test_cluster_with_jobs_is_rejected(self, scn, cluster, two_jobs):
-        output = scn.fails(f"run --target {cluster.addresses}", SCENARIOS)
+        output = scn.fails(f"run --target {cluster.addresses}", SCENARIOS, stderr=DEVNULL)
         output.assert_lines("* 2 jobs*--delete-jobs*", "0 passed, 1 failed")
         assert cluster.count_jobs() == 2
 
