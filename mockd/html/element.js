@@ -26,3 +26,20 @@ function link(text, onClick) {
 
 /* Formats a number followed by a singular or plural noun, e.g. "1 job" or "2 jobs". */
 const count = (number, noun) => `${number} ${noun}${number === 1 ? "" : "s"}`;
+
+const unique = (list) => [...new Set(list)];
+
+/* Joins up to `max` items with commas, adding an ellipsis if there are more. */
+function listFirst(items, max) {
+    const listed = items.slice(0, max).join(", ");
+
+    return items.length > max ? `${listed} …` : listed;
+}
+
+const isBrowserShortcut = ({ ctrlKey, metaKey, altKey }) => ctrlKey || metaKey || altKey;
+const isWideScreen = () => window.innerWidth > 900; // the breakpoint in page.css
+
+const MILLISECOND_US = 1000;
+const SECOND_US = 1000 * MILLISECOND_US;
+const MINUTE_US = 60 * SECOND_US;
+const HOUR_US = 60 * MINUTE_US;

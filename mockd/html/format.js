@@ -3,9 +3,7 @@
 
 /* ---- Durations ---- */
 
-const MILLISECOND_US = 1000;
-const SECOND_US = 1000 * MILLISECOND_US;
-const LONG_UNITS_US = { d: 86400 * SECOND_US, h: 3600 * SECOND_US, min: 60 * SECOND_US }; // largest first
+const LONG_UNITS_US = { d: 24 * HOUR_US, h: HOUR_US, min: MINUTE_US }; // largest first
 
 /* Formats a duration exactly, for example "250 ms" or "1 h 2 min 3.5 s". */
 function formatDuration(us) {

@@ -1,133 +1,143 @@
 /* SPDX-License-Identifier: MIT */
-/* The result map: a table in which each cell shows a result as a color, a symbol and a label, and links to the corresponding run. */
+/* The result map: a table in which each cell shows a result as a color, a symbol and a label, and links to
+ * the corresponding run. */
 
-const COLLAPSE_MIN_ROWS = 24; // minimum number of rows at which consecutive passing rows are collapsed
-const ROTATE_MIN_COLUMNS = 10; // minimum number of columns at which headers are rotated on narrow screens
+const COLLAPSE_MIN_ROWS = 24; // in a map of this size, consecutive passing rows are collapsed
+const COLLAPSE_MIN_GROUP = 3; // fewer consecutive rows are not worth replacing with a button
+const ROTATE_MIN_COLUMNS = 10; // in a map of this size, headers are rotated on narrow screens
+const ARROW_KEYS = {
+    ArrowUp: { dx: 0, dy: -1 },
+    ArrowDown: { dx: 0, dy: 1 },
+    ArrowLeft: { dx: -1, dy: 0 },
+    ArrowRight: { dx: 1, dy: 0 },
+};
+
+/* Converts a result name to a single CSS class name, e.g. "added twice" to "added-twice". */
+const resultClass = (result) => result.replaceAll(" ", "-");
 
 /* Renders the result map into `table`.
  *
- *     columns    [{name, title}]
- *     rows       [{name, cells, note, isClean}], with one cell per column; isClean is true if the row has no failures,
- *                and the note appears in the last column
+ *     columns    [{name, description}]
+ *     rows       [{name, cells, note, isClean}], with one cell per column; isClean is true if the row has no
+ *                failures, and the note appears in the last column
  *     onMove     called with the newly focused link when the user presses an arrow key
  *
- * A cell is undefined or {result, sign, text, title, address, number}, where `number` is its failure number. `number` is optional. */
+ * A cell is undefined or {result, sign, text, title, address, failureNumber}. The last field is optional. */
 function drawMap(table, columns, rows, onMove) {
-    const canCollapse = rows.length >= COLLAPSE_MIN_ROWS;
-    const groups = []; // each group is a single row or a sequence of passing rows
+    const nameChars = Math.max(...rows.map((row) => row.name.length));
+    const body = element("tbody", {});
+
+    for (const group of groupCleanRows(rows)) {
+        if (rows.length >= COLLAPSE_MIN_ROWS && group.length >= COLLAPSE_MIN_GROUP) {
+            body.append(...drawCollapsedRows(group, columns.length));
+        } else {
+            body.append(...group.map(drawRow));
+        }
+    }
+
+    table.style = `--name: ${nameChars}ch; --columns: ${columns.length}`;
+    table.classList.toggle("many-columns", columns.length >= ROTATE_MIN_COLUMNS);
+    table.replaceChildren(drawMapHead(columns), body);
+    table.onkeydown = (event) => handleMapKey(event, onMove);
+}
+
+/* Groups consecutive clean rows. Every other row forms a group by itself. */
+function groupCleanRows(rows) {
+    const groups = [];
+    let wasClean = false;
 
     for (const row of rows) {
-        if (canCollapse && row.isClean && groups.at(-1)?.[0].isClean) {
+        if (row.isClean && wasClean) {
             groups.at(-1).push(row);
         } else {
             groups.push([row]);
         }
+        wasClean = row.isClean;
     }
-    table.style = `--name: ${Math.max(...rows.map((row) => row.name.length))}ch; --columns: ${columns.length}`;
-    table.classList.toggle("many-columns", columns.length >= ROTATE_MIN_COLUMNS);
-    table.replaceChildren(
-        element(
-            "thead",
-            {},
-            element(
-                "tr",
-                {},
-                element("th", {}),
-                ...columns.map(({ name, title }) =>
-                    element("th", { scope: "col", title }, element("span", { textContent: name })),
-                ),
-                element("th", {
-                    className: "note",
-                    title: "Number of requests that had a fault injected",
-                    textContent: "tested",
-                }),
-            ),
-        ),
-        element(
-            "tbody",
-            {},
-            ...groups.flatMap((group) =>
-                group.length > 2 ? collapseRows(group, columns.length) : group.map(drawRow),
-            ),
-        ),
+    return groups;
+}
+
+function drawMapHead(columns) {
+    const corner = element("th", {});
+    const headings = columns.map(({ name, description }) =>
+        element("th", { scope: "col", title: description }, element("span", {}, name)),
     );
-    table.onkeydown = (event) => handleMapKey(event, onMove);
+    const title = "Number of requests that had a fault injected";
+    const note = element("th", { className: "note", title }, "tested");
+
+    return element("thead", {}, element("tr", {}, corner, ...headings, note));
 }
 
 function drawRow({ name, cells, note }) {
-    return element(
-        "tr",
-        {},
-        element("th", { scope: "row", title: name, textContent: name }),
-        ...cells.map(drawCell),
-        element("td", { className: "note", textContent: note }),
-    );
+    const heading = element("th", { scope: "row", title: name }, name);
+
+    return element("tr", {}, heading, ...cells.map(drawCell), element("td", { className: "note" }, note));
 }
 
 function drawCell(cell) {
     if (cell === undefined) {
         return element("td", {});
     }
-    const { result, sign, text, title, address, number } = cell;
+    const { result, sign, text, title, address, failureNumber } = cell;
+    const link = element("a", { className: `cell ${resultClass(result)}`, title, href: address });
 
-    return element(
-        "td",
-        {},
-        element(
-            "a",
-            { className: `cell ${resultClass(result)}`, title, href: address },
-            element("i", { textContent: sign }),
-            element("span", { textContent: text }),
-            ...(number ? [element("b", { textContent: number })] : []),
-        ),
-    );
+    link.append(element("i", {}, sign), element("span", {}, text));
+    if (failureNumber !== undefined) {
+        link.append(element("b", {}, failureNumber));
+    }
+    return element("td", {}, link);
 }
 
-/* Converts a result name to a single CSS class name, e.g. "added twice" to "added-twice". */
-const resultClass = (result) => result.replaceAll(" ", "-");
-
-function collapseRows(group, width) {
+/* Returns a row with a button, followed by the hidden rows that the button reveals. */
+function drawCollapsedRows(group, columnCount) {
     const rows = group.map(drawRow);
-    const toggle = element(
-        "button",
-        {
-            type: "button",
-            ariaExpanded: "false",
-            onclick: () => {
-                rows.forEach((row) => (row.hidden = !row.hidden));
-                toggle.ariaExpanded = String(!rows[0].hidden);
-            },
-        },
-        element("b", { textContent: `✓ ${rows.length} ok` }),
-        ` ${group.map((row) => row.name).join(", ")}`,
-    );
+    const names = group.map((row) => row.name).join(", ");
+    const total = element("b", {}, `✓ ${rows.length} ok`);
+    const toggle = element("button", { type: "button" }, total, ` ${names}`);
+    const cell = element("td", { colSpan: columnCount + 1 }, toggle); // also spans the row headings
 
-    rows.forEach((row) => (row.hidden = true));
-    return [element("tr", { className: "folded" }, element("td", { colSpan: width + 1 }, toggle)), ...rows];
+    function setExpanded(isExpanded) {
+        toggle.ariaExpanded = String(isExpanded);
+        for (const row of rows) {
+            row.hidden = !isExpanded;
+        }
+    }
+
+    setExpanded(false);
+    toggle.onclick = () => setExpanded(toggle.ariaExpanded === "false");
+    return [element("tr", { className: "folded" }, cell), ...rows];
 }
 
 /* Moves the focus to the nearest nonempty cell in the direction of the arrow key. */
 function handleMapKey(event, onMove) {
-    const [dy, dx] =
-        { ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRight: [0, 1] }[event.key] ?? [];
+    const direction = ARROW_KEYS[event.key];
     const cell = event.target.closest(".cell")?.parentNode;
-    const rows = [...event.currentTarget.tBodies[0].rows].filter((row) => !row.hidden);
 
-    if (cell === undefined || dy === undefined) {
+    if (direction === undefined || cell === undefined) {
         return;
     }
+    const link = findNextLink(cell, direction);
+
     event.preventDefault();
-    for (
-        let y = rows.indexOf(cell.parentNode) + dy, x = cell.cellIndex + dx;
-        rows[y]?.cells[x];
-        y += dy, x += dx
-    ) {
+    if (link !== null) {
+        link.focus();
+        onMove(link);
+    }
+}
+
+function findNextLink(cell, { dx, dy }) {
+    const rows = [...cell.closest("tbody").rows].filter((row) => !row.hidden);
+    let x = cell.cellIndex + dx;
+    let y = rows.indexOf(cell.parentNode) + dy;
+
+    while (rows[y]?.cells[x] !== undefined) {
         const link = rows[y].cells[x].querySelector(".cell");
 
         if (link !== null) {
-            link.focus();
-            onMove(link);
-            return;
+            return link;
         }
+        x += dx;
+        y += dy;
     }
+    return null;
 }

@@ -80,6 +80,6 @@ function drawScenario(section, run, linkJobs) {
         listing.append(element("span", { className }, ...linkJobs(`${line}\n`)));
     }
     section.hidden = source === "";
-    section.open = window.innerWidth > 900; // the breakpoint for narrow screens in page.css
+    section.open = isWideScreen();
     listing.querySelector(".failed")?.scrollIntoView({ block: "center" });
 }

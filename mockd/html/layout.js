@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: MIT */
+/* The vertical layout of a diagram, in pixels. Time runs downward but is not to scale: all rows have the same
+ * height, and a long idle period becomes one labeled band. */
+
+const ROW = 20; // row height
+const IDLE_ROW = 26;
+const IDLE_US = 100000; // shortest pause that counts as an idle period
+const INSTANT_GAP = 4; // separates rows with different timestamps
+const FOLDED_MIN = 5;
+const REPEATED_MAX = 50; // maximum number of distinct events in a repeating sequence
+const GETJOB_REQUEST = / > "getjob"/i;
+const NULL_REPLY = " < *-1";
+const ERROR_REPLY = " < -";
+
+/* Assigns events to rows. Repeated messages and repeated empty GETJOB polls are merged into one row with a
+ * count. Consecutive folded events share one row, which is omitted if there are fewer than FOLDED_MIN. */
+class Rows {
+    constructor(events, isFolded = () => false) {
+        this.events = [];
+        this.folds = new Map(); // maps the first event of a folded row to all events in that row
+        this.counts = new Map(); // maps a row's event to its number of occurrences, if greater than one
+        this.candidates = []; // recent messages and polls that the next event might repeat
+        this.isRepeating = false;
+
+        for (const event of events) {
+            if (isFolded(event)) {
+                this.fold(event);
+            } else {
+                this.add(event);
+            }
+        }
+        this.events = this.events.filter((event) => !this.isShortFold(event));
+    }
+
+    isShortFold(event) {
+        return this.folds.has(event) && this.folds.get(event).length < FOLDED_MIN;
+    }
+
+    fold(event) {
+        const fold = this.folds.get(last(this.events));
+
+        if (fold !== undefined) {
+            fold.push(event);
+            return;
+        }
+        this.candidates = [];
+        this.events.push(event);
+        this.folds.set(event, [event]);
+    }
+
+    add(event) {
+        const canRepeat = event.message !== undefined || isPoll(event);
+        const original = canRepeat ? this.candidates.find((each) => isRepeat(each, event)) : undefined;
+
+        if (original !== undefined) {
+            this.counts.set(original, (this.counts.get(original) ?? 1) + 1);
+            this.isRepeating = true;
+            return;
+        }
+
+        /* Merging across an event that interrupts the sequence would misrepresent the order. */
+        if (!canRepeat || this.isRepeating || this.candidates.length === REPEATED_MAX) {
+            this.candidates = [];
+        }
+        if (canRepeat) {
+            this.candidates.push(event);
+        }
+        this.isRepeating = false;
+        this.events.push(event);
+    }
+
+    /* Returns a prefix such as "20 × " for a repeated event, or an empty string. */
+    repeatPrefix(event) {
+        return this.counts.has(event) ? `${this.counts.get(event)} × ` : "";
+    }
+}
+
+const isRequest = (event) => event.word === ">";
+const isReply = (event) => event.word === "<";
+const isError = (event) => isReply(event) && event.text.includes(ERROR_REPLY);
+
+/* Returns true if the event is the request or reply of a GETJOB that has not returned any jobs. */
+function isPoll(event) {
+    if (event.kind !== "client") {
+        return false;
+    }
+    const request = isRequest(event) ? event : event.request;
+    const reply = isRequest(event) ? event.reply : event;
+
+    if (!request || !GETJOB_REQUEST.test(request.text)) {
+        return false;
+    }
+    return reply === undefined || reply.text.endsWith(NULL_REPLY);
+}
+
+function isRepeat(earlier, event) {
+    if (earlier.message === undefined || event.message === undefined) {
+        return earlier.text === event.text;
+    }
+
+    /* The text of a message event includes a serial number, so compare its parts instead. */
+    if (earlier.outcome !== event.outcome || earlier.cause !== event.cause) {
+        return false;
+    }
+    return isEquivalentMessage(earlier.message, event.message);
+}
+
+function isEquivalentMessage(a, b) {
+    const hasSameRoute = a.from === b.from && a.to === b.to;
+    const hasSameFate = a.ends[0]?.outcome === b.ends[0]?.outcome;
+
+    return a.text === b.text && hasSameRoute && hasSameFate;
+}
+
+/* The vertical positions of one log's events. `isRow` and `tops` are indexed by event, and the extra entry
+ * in `tops` is the bottom of the diagram. */
+class Placement {
+    constructor(log, rows) {
+        this.log = log;
+        this.rows = rows.events;
+        this.folds = rows.folds;
+        this.repeatPrefix = (event) => rows.repeatPrefix(event);
+        this.isRow = new Uint8Array(log.events.length);
+        this.tops = new Float64Array(log.events.length + 1);
+        this.next = 0; // index of the first event that has not been placed
+
+        for (const event of this.rows) {
+            this.isRow[event.index] = 1;
+        }
+    }
+
+    nextUs() {
+        return this.log.events[this.next]?.us ?? Infinity;
+    }
+
+    /* Returns true if placeInstant would add a row for this timestamp. */
+    hasRowAt(us) {
+        for (let i = this.next; this.log.events[i]?.us === us; i++) {
+            if (this.isRow[i]) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    /* Stacks the next events with timestamp `us` downward from `top`. Returns their bottom edge. */
+    placeInstant(us, top) {
+        let y = top;
+
+        while (this.nextUs() === us) {
+            if (this.log.marks.some((mark) => mark.index === this.next)) {
+                y += ROW;
+            }
+            this.tops[this.next] = y;
+            if (this.isRow[this.next]) {
+                y += ROW;
+            }
+            this.next++;
+        }
+        return y;
+    }
+
+    /* Returns the index of the first row whose bottom edge is below `y`, using binary search. */
+    rowAt(y) {
+        let low = 0;
+        let high = this.rows.length;
+
+        while (low < high) {
+            const middle = Math.floor((low + high) / 2);
+
+            if (this.tops[this.rows[middle].index] + ROW > y) {
+                high = middle;
+            } else {
+                low = middle + 1;
+            }
+        }
+        return low;
+    }
+
+    rowsBetween(top, bottom) {
+        return this.rows.slice(this.rowAt(top), this.rowAt(bottom) + 1);
+    }
+
+    /* A marker has its own row above its event, unless it follows the last event. */
+    markTop({ index }) {
+        return index < this.log.events.length ? this.tops[index] - ROW : this.tops[index];
+    }
+}
+
+/* Computes the vertical position of every event in one or two logs. When two logs are compared, equal
+ * timestamps are aligned. Returns {height, idlePeriods: [{top, us}], placements}. */
+function layOut(logs, isShown, isFolded) {
+    const placements = logs.map((log) => new Placement(log, new Rows(log.events.filter(isShown), isFolded)));
+    const findNextUs = () => Math.min(...placements.map((placement) => placement.nextUs()));
+    const idlePeriods = [];
+    let height = 0;
+    let lastRowUs = null;
+
+    for (let us = findNextUs(); us !== Infinity; us = findNextUs()) {
+        if (placements.some((placement) => placement.hasRowAt(us))) {
+            if (lastRowUs !== null && us - lastRowUs >= IDLE_US) {
+                idlePeriods.push({ top: height, us: us - lastRowUs });
+                height += IDLE_ROW;
+            } else if (lastRowUs !== null) {
+                height += INSTANT_GAP;
+            }
+            lastRowUs = us;
+        }
+
+        const top = height;
+
+        for (const placement of placements) {
+            height = Math.max(height, placement.placeInstant(us, top));
+        }
+    }
+
+    for (const { log, tops } of placements) {
+        tops[log.events.length] = height;
+    }
+    return { height, idlePeriods, placements };
+}

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: MIT */
+/* The entry point and navigation of the sweep report. The URL fragment selects the trial, so links can be
+ * shared and the Back button works. */
+
+class SweepPage {
+    constructor(sweep) {
+        this.sweep = sweep;
+        this.overviewScrollY = 0; // restored when the user returns from the details on a small screen
+
+        showOverview(sweep);
+        this.applyHash();
+        window.onhashchange = () => this.applyHash();
+        document.onkeydown = (press) => this.onKey(press);
+    }
+
+    onKey(press) {
+        if (isBrowserShortcut(press)) {
+            return;
+        }
+        if (press.key === "n") {
+            this.stepToFailure(1);
+        } else if (press.key === "p") {
+            this.stepToFailure(-1);
+        }
+    }
+
+    /* Shows the next failure if `offset` is 1, or the previous one if it is -1. Wraps around at both ends. */
+    stepToFailure(offset) {
+        const { failures } = this.sweep;
+
+        if (failures.length === 0) {
+            return;
+        }
+        const current = this.sweep.failureOf(this.findChosenTrial()) ?? failures[0];
+        const index = (failures.indexOf(current) + offset + failures.length) % failures.length;
+
+        location.hash = failures[index].first.address;
+    }
+
+    findChosenTrial() {
+        return this.sweep.trials.find((trial) => trial.address === decodeURIComponent(location.hash));
+    }
+
+    applyHash() {
+        const chosen = this.findChosenTrial();
+        const trial = chosen ?? this.sweep.failures[0]?.first ?? this.sweep.trials[0];
+
+        /* On a small screen, the details of a chosen trial replace the overview. */
+        if (!document.body.classList.contains("shows-detail")) {
+            this.overviewScrollY = window.scrollY;
+        }
+        document.body.classList.toggle("shows-detail", chosen !== undefined);
+        window.scrollTo(0, chosen === undefined ? this.overviewScrollY : 0);
+
+        this.showDetails(trial);
+        this.highlightLinks(trial);
+    }
+
+    showDetails(trial) {
+        const details = find(".detail");
+
+        details.replaceChildren(this.drawNavigation(trial), ...drawTrial(this.sweep, trial));
+        details.scrollTop = 0;
+
+        /* Tests usually report errors at the end of their output. */
+        const output = find(".printed");
+
+        output?.scrollTo(0, output.scrollHeight);
+    }
+
+    drawNavigation(trial) {
+        const failure = this.sweep.failureOf(trial);
+        const total = this.sweep.failures.length;
+        const back = element("a", { className: "back", href: "#" }, "← All runs");
+        const navigation = element("p", { className: "navigation" }, back);
+        const drawButton = (text, title, offset) =>
+            element("button", { type: "button", title, onclick: () => this.stepToFailure(offset) }, text);
+
+        if (failure !== undefined && total > 1) {
+            navigation.append(
+                `Failure ${failure.number} of ${total}`,
+                drawButton("‹", "Previous failure (p)", -1),
+                drawButton("›", "Next failure (n)", 1),
+            );
+        }
+        return navigation;
+    }
+
+    highlightLinks(trial) {
+        const related = this.sweep.failureOf(trial)?.trials ?? [trial];
+        const relatedAddresses = related.map((each) => each.address);
+
+        for (const link of document.querySelectorAll(".cell, .failures a")) {
+            const address = link.getAttribute("href");
+            const isCurrent = address === trial.address;
+            const isTabStop = isCurrent || !link.matches(".cell"); // the arrow keys reach the other cells
+
+            link.classList.toggle("related", relatedAddresses.includes(address));
+            link.ariaCurrent = String(isCurrent);
+            link.tabIndex = isTabStop ? 0 : -1;
+        }
+    }
+}
+
+document.addEventListener("DOMContentLoaded", () => {
+    const data = JSON.parse(find("script.run-data").textContent);
+
+    new SweepPage(new Sweep(data));
+});
