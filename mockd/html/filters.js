@@ -46,9 +46,9 @@ class FilterBar {
 
     /* Adds the log's new jobs, queues and nodes to the dropdowns. */
     updateOptions(log) {
-        const queueNames = new Set(log.jobs.map((job) => job.queue).filter(Boolean));
+        const queueNames = unique(log.jobs.map((job) => job.queue).filter(Boolean));
         const jobs = log.jobs.map(({ id, name }) => ({ value: id, text: name }));
-        const queues = [...queueNames].map((name) => ({ value: name, text: name }));
+        const queues = queueNames.map((name) => ({ value: name, text: name }));
         const nodes = log.nodes.map(({ name }) => ({ value: name, text: name }));
 
         addNewOptions(this.job, [{ value: ANY, text: "All jobs" }, ...jobs]);

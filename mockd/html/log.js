@@ -132,7 +132,7 @@ class Log {
 
     /* Returns the distinct jobs whose IDs appear in `text`. */
     jobsIn(text) {
-        return [...new Set(text.match(JOB_ID))].map((id) => this.job(id));
+        return unique(text.match(JOB_ID) ?? []).map((id) => this.job(id));
     }
 
     /* Replaces each job ID in `text` with the job's short name, such as "job 1". */
@@ -150,7 +150,9 @@ class Log {
 
     /* Returns all events that involve the job, in chronological order. */
     history(job) {
-        return [...new Set(job.eventIndices)].sort((a, b) => a - b).map((index) => this.events[index]);
+        return unique(job.eventIndices)
+            .sort((a, b) => a - b)
+            .map((index) => this.events[index]);
     }
 
     /* ---- Incidents ---- */

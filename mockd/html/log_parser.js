@@ -443,7 +443,7 @@ function recordReply(event, jobs) {
     const { request } = event.client;
     const requestJobs = request?.jobs ?? [];
 
-    event.jobs = [...new Set([...jobs, ...requestJobs])];
+    event.jobs = unique([...jobs, ...requestJobs]);
     event.client.isWaiting = false;
     if (request !== undefined) {
         event.request = request;
