@@ -1,4 +1,5 @@
-# Reports test results, counter overhead and coverage as described in docs/ci.md. The full test suite is in full.yml.
+# Lints and tests every change, and reports test results, counter overhead and coverage as described in docs/ci.md. The full
+# test suite is in full.yml.
 name: ci
 on: [push, pull_request]
 
@@ -29,6 +30,24 @@ jobs:
         with:
           check_name: tests (${{ matrix.compiler }})
           report_paths: build/dev/tests.xml
+
+  check:
+    name: make ${{ matrix.target }}
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [lint, test-packages, bench]
+    runs-on: ubuntu-24.04
+    container:
+      image: debian:bookworm
+      options: --privileged --init # the tests create namespaces and check that processes have exited
+    timeout-minutes: 60
+    steps:
+      - run: apt-get update && apt-get install --yes git make
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$PWD"
+      - run: make deps
+      - run: make ${{ matrix.target }}
 
   # The README's commands, as an ordinary user on the current Debian release, which has newer versions of gcc, hiredis and lcov.
   readme:
