@@ -126,7 +126,7 @@ function handleMapKey(event, onMove) {
 }
 
 function findNextLink(cell, { dx, dy }) {
-    const rows = [...cell.closest("tbody").rows].filter((row) => !row.hidden);
+    const rows = [...cell.closest("tbody").querySelectorAll("tr:not([hidden], .folded)")];
     let x = cell.cellIndex + dx;
     let y = rows.indexOf(cell.parentNode) + dy;
 

@@ -159,6 +159,25 @@ class SweepTest(BrowserTest):
         self.browser.press("ArrowDown", "ArrowLeft")
         self.wait_for_address("#crash-restart-at-ACKJOB-1")
 
+    def open_map_with_fold(self):
+        """Opens a map in which the rows between C2 and C11 are folded, and focuses a cell of C2."""
+        commands = [f"C{i}" for i in range(24)]  # COLLAPSE_MIN_ROWS in map.js
+        self.open_sweep(self.make_trials(commands, lambda command, fault: command in ("C2", "C11")))
+        self.focus('.cell[href="#hang-at-C2-1"]')
+
+    def test_arrow_key_skips_collapsed_fold(self):
+        self.open_map_with_fold()
+        self.browser.press("ArrowDown")
+
+        self.assertEqual(self.browser.run("document.activeElement.hash"), "#hang-at-C11-1")
+
+    def test_arrow_key_enters_expanded_fold(self):
+        self.open_map_with_fold()
+        self.activate(".folded button")
+        self.browser.press("ArrowDown")
+
+        self.assertEqual(self.browser.run("document.activeElement.hash"), "#hang-at-C3-1")
+
     def test_mobile_layout_shows_one_pane(self):
         self.browser.set_viewport(*PHONE_SIZE, is_dark=True)
         self.browser.open(self.report)
