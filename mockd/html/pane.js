@@ -143,9 +143,12 @@ function formatClock(us) {
 
         return (us / SECOND_US).toFixed(isWholeMs ? 3 : 6);
     }
-    const hours = Math.floor(us / HOUR_US);
-    const minutes = Math.floor((us % HOUR_US) / MINUTE_US);
-    const seconds = (us % MINUTE_US) / SECOND_US;
+
+    /* Round before splitting, so that 59.9996 seconds carry into the minutes. */
+    const roundedUs = Math.round(us / MILLISECOND_US) * MILLISECOND_US;
+    const hours = Math.floor(roundedUs / HOUR_US);
+    const minutes = Math.floor((roundedUs % HOUR_US) / MINUTE_US);
+    const seconds = (roundedUs % MINUTE_US) / SECOND_US;
     const paddedSeconds = seconds.toFixed(3).padStart("00.000".length, "0");
 
     if (hours === 0) {
