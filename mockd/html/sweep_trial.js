@@ -106,8 +106,12 @@ function drawCommand(text) {
     copy.onclick = async () => {
         /* Select the text too, because some browsers do not let local files write to the clipboard. */
         getSelection().selectAllChildren(code);
-        await navigator.clipboard?.writeText(text);
-        copy.textContent = navigator.clipboard ? "Copied" : "Selected";
+        try {
+            await navigator.clipboard.writeText(text);
+            copy.textContent = "Copied";
+        } catch {
+            copy.textContent = "Selected"; // the clipboard is unavailable, or permission was denied
+        }
     };
     return element("div", { className: "repeat" }, code, copy);
 }

@@ -141,6 +141,16 @@ class SweepTest(BrowserTest):
         self.assertEqual(self.texts(".transcript .gap button"), [])
         self.assert_no_overflow()
 
+    def test_copy_selects_command_if_clipboard_is_denied(self):
+        self.browser.open(self.report)
+        self.browser.call("Browser.setPermission", permission={"name": "clipboard-write"}, setting="denied")
+        self.addCleanup(self.browser.call, "Browser.resetPermissions")
+
+        self.browser.run(f"{query('.repeat button')}.onclick()")  # unlike a click, this awaits the handler
+
+        self.assertEqual(self.text(".repeat button"), "Selected")
+        self.assertEqual(self.browser.run("getSelection().toString()"), self.text(".repeat code"))
+
     def test_keys_navigate_failures_and_map(self):
         self.open_sweep(
             self.make_trials(["ADDJOB", "GETJOB", "ACKJOB"], lambda command, fault: fault == "crash-restart")
