@@ -120,6 +120,27 @@ class SweepTest(BrowserTest):
         self.assertEqual(self.texts(".transcript .fault"), ["reply-lost"])
         self.assertNotIn("pipelined", self.text(".transcript"))
 
+    def open_with_body(self, argument, string):
+        """Replaces the duplicate job's body with `argument` in requests and with `string` in replies."""
+        sweep = json.loads(self.data)
+        for trial in sweep["trials"]:
+            trial["transcript"] = trial["transcript"].replace('"tea"', string).replace("tea", argument)
+        self.open_sweep(sweep)
+
+    def test_body_is_highlighted_only_as_whole_string(self):
+        self.open_with_body("1", '"1"')  # also occurs in $job1 and in the reply to each ACKJOB
+
+        replies = self.get_all(".transcript span:has(> mark)", "innerHTML")
+        self.assertEqual(len(replies), 2)  # the job and its duplicate
+        for reply in replies:
+            self.assertIn('"<mark>1</mark>"', reply)
+
+    def test_quoted_body_is_highlighted(self):
+        body = r'"a 12\" pot"'
+        self.open_with_body(body, body)
+
+        self.assertEqual(self.texts(".transcript mark"), [body, body])
+
     def test_passed_trial_supports_back_navigation(self):
         self.browser.open(self.report)
         self.browser.click(f'.cell[href="{PASSED_TRIAL}"]')
