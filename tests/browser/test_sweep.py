@@ -16,6 +16,7 @@ DATA_TAG = '<script type="application/json" class="run-data">'
 XSS_PAYLOAD = "<img src=x onerror=document.title='owned'></script><script>document.title='owned'</script><!--"
 DUPLICATE_TRIAL = "#reply-lost-at-ADDJOB-1"
 PASSED_TRIAL = "#closed-at-ADDJOB-1"
+LONG_BODY = "a pot of tea, " * 50
 PHONE_SIZE = (390, 844)
 
 # In a transcript, a comment and the request precede the outcome of a request that triggered a fault.
@@ -140,6 +141,30 @@ class SweepTest(BrowserTest):
         self.open_with_body(body, body)
 
         self.assertEqual(self.texts(".transcript mark"), [body, body])
+
+    def open_with_long_body(self, request_start, reply_start):
+        """Ends each line at the duplicate job's body, of which only the given start remains."""
+        sweep = json.loads(self.data)
+        for trial in sweep["trials"]:
+            transcript = re.sub(" tea .*", f' "{request_start}...', trial["transcript"])
+            trial["transcript"] = re.sub('"tea".*', f'"{reply_start}...', transcript)
+        self.open_sweep(sweep)
+
+    def test_body_truncated_earlier_in_reply_is_highlighted(self):
+        self.open_with_long_body(f"{LONG_BODY}milk", LONG_BODY)
+        self.assertEqual(self.texts(".transcript mark"), 2 * [f'"{LONG_BODY}...'])
+
+    def test_body_truncated_earlier_in_request_is_highlighted(self):
+        self.open_with_long_body(LONG_BODY, f"{LONG_BODY}milk")
+        self.assertEqual(self.texts(".transcript mark"), 2 * [f'"{LONG_BODY}milk...'])
+
+    def test_different_truncated_body_is_not_highlighted(self):
+        self.open_with_long_body(f"{LONG_BODY}milk", f"{LONG_BODY}lemon")
+        self.assertEqual(self.texts(".transcript mark"), [])
+
+    def test_first_words_of_body_are_not_highlighted(self):
+        self.open_with_long_body(LONG_BODY, "a pot")
+        self.assertEqual(self.texts(".transcript mark"), [])
 
     def test_passed_trial_supports_back_navigation(self):
         self.browser.open(self.report)
