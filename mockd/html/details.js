@@ -22,7 +22,8 @@ class DetailsPanel {
     show(log, event) {
         /* A crash involves all jobs on its node, so it has no job of its own. */
         const ownJob = event.kind === "node" ? undefined : event.jobs[0];
-        const job = this.view.chart.followed ?? ownJob;
+        const { followed } = this.view.chart; // may belong to the other run in a comparison
+        const job = log.jobs.includes(followed) ? followed : ownJob;
 
         this.root.replaceChildren(
             element("h3", {}, explain(log, event)),
