@@ -1,4 +1,4 @@
-"""Tests `scn bench SCENARIO`. tests/unit/test_bench.c covers the arithmetic."""
+"""Tests `scn bench SCENARIO`. tests/unit/scn/test_bench.c covers the arithmetic."""
 
 import os
 import re

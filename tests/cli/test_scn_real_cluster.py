@@ -1,6 +1,6 @@
 """Tests that `scn run --target` runs scenarios on an existing cluster and cleans up afterward.
 
-mockd stands in for real Disque. tests/unit/test_target_real.c covers the error cases.
+mockd stands in for real Disque. tests/unit/scn/test_target_real.c covers the error cases.
 """
 
 import json
