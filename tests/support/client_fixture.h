@@ -5,10 +5,8 @@
 /* Fixture for client tests. It provides a cluster of three scripted nodes (a:1, b:1 and c:1) and a client
  * whose events are recorded. */
 
+#include "tests/support/durations.h"
 #include "tests/support/scripted_env.h"
-
-#define SECONDS      INT64_C(1000000)
-#define MILLISECONDS INT64_C(1000)
 
 struct client_fixture {
     struct scripted *net;

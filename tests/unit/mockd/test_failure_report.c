@@ -59,15 +59,6 @@ static const char *get_report(struct fixture *f)
     return f->report.data;
 }
 
-static int count_occurrences(const char *text, const char *part)
-{
-    int count = 0;
-
-    for (const char *at = strstr(text, part); at != NULL; at = strstr(at + 1, part))
-        count++;
-    return count;
-}
-
 TEST(lost_jobs_come_first_and_omissions_are_counted, struct fixture *f)
 {
     run_steps(f, "produce A queue=left count=30 replicate=1\n"

@@ -94,7 +94,7 @@ static const char *finish_report(struct fixture *f)
     return f->content.data;
 }
 
-static int count_occurrences(const struct fixture *f, const char *needle)
+static int count_in_report(const struct fixture *f, const char *needle)
 {
     const char *at = f->content.data, *end = at + f->content.size;
     int found = 0;
@@ -115,8 +115,8 @@ TEST(markup_is_escaped_in_all_fields, struct fixture *f)
     content = finish_report(f);
 
     /* The only tags are those of two script elements, one for the result and one for the end marker. */
-    assert_int_equal(count_occurrences(f, "<"), 4);
-    assert_int_equal(count_occurrences(f, "</script>\n"), 2);
+    assert_int_equal(count_in_report(f, "<"), 4);
+    assert_int_equal(count_in_report(f, "</script>\n"), 2);
     assert_contains(content, "\"path\": \"\\u003c/script>\\u003cb>.scn\"");
     assert_contains(content, "\"why\": \"\\u003c!--\\u003cscript>\"");
 }
