@@ -47,6 +47,19 @@ bool choose_percent(struct choices *choices, unsigned percent)
     return choose(choices, 100) >= 100 - percent;
 }
 
+size_t choose_weighted(struct choices *choices, const unsigned *weights, size_t count)
+{
+    unsigned total = 0;
+    size_t index = 0;
+
+    for (size_t i = 0; i < count; i++)
+        total += weights[i];
+
+    for (unsigned roll = choose(choices, total); roll >= weights[index]; index++)
+        roll -= weights[index];
+    return index;
+}
+
 bool choose_step(struct choices *choices, unsigned bound)
 {
     size_t begin = choices->position;
@@ -68,7 +81,8 @@ size_t count_lines(const struct buffer *text)
     size_t count = 0;
 
     for (size_t i = 0; i < text->size; i++)
-        count += text->data[i] == '\n';
+        if (text->data[i] == '\n')
+            count++;
     return count;
 }
 
@@ -109,36 +123,39 @@ static bool remove_steps(struct shrinker *shrinker, size_t size)
     bool changed = false;
 
     for (size_t end = choices->span_count; end >= size; end--) {
-        if (end <= choices->span_count) {
-            size_t from = choices->spans[end - size].begin;
+        /* A successful removal regenerates the scenario, which may leave fewer than `end` steps. */
+        if (end > choices->span_count)
+            continue;
 
-            changed |= try_candidate(shrinker,
-                                     copy_without_range(choices, from, choices->spans[end - 1].end - from));
-        }
+        struct span removed = {choices->spans[end - size].begin, choices->spans[end - 1].end};
+
+        if (try_candidate(shrinker, copy_without_range(choices, removed.begin, removed.end - removed.begin)))
+            changed = true;
     }
     return changed;
 }
 
-static bool reduce_values(struct shrinker *shrinker)
+/* Tries smaller values for one choice, smallest first. Returns true if one was accepted. */
+static bool reduce_value(struct shrinker *shrinker, size_t index)
 {
-    bool changed = false;
+    uint32_t value = shrinker->choices->list[index];
 
-    for (size_t i = 0; i < shrinker->choices->count; i++) {
-        uint32_t number = shrinker->choices->list[i], smaller[] = {0, number / 2, number - 1};
-        bool reduced = false;
+    if (value == 0)
+        return false;
 
-        for (size_t j = 0; j < ARRAY_LEN(smaller) && number > 0 && !reduced; j++) {
-            struct choices candidate;
+    const uint32_t smaller[] = {0, value / 2, value - 1};
 
-            if (j > 0 && smaller[j] == smaller[j - 1])
-                continue;
-            candidate = copy_without_range(shrinker->choices, 0, 0);
-            candidate.list[i] = smaller[j];
-            reduced = try_candidate(shrinker, candidate);
-        }
-        changed |= reduced;
+    for (size_t i = 0; i < ARRAY_LEN(smaller); i++) {
+        if (i > 0 && smaller[i] == smaller[i - 1])
+            continue;
+
+        struct choices candidate = copy_without_range(shrinker->choices, 0, 0);
+
+        candidate.list[index] = smaller[i];
+        if (try_candidate(shrinker, candidate))
+            return true;
     }
-    return changed;
+    return false;
 }
 
 void shrink(struct choices *choices, shrink_predicate_fn *predicate, void *ctx)
@@ -150,6 +167,7 @@ void shrink(struct choices *choices, shrink_predicate_fn *predicate, void *ctx)
         changed = false;
         for (size_t size = choices->span_count; size > 0; size /= 2)
             changed |= remove_steps(&shrinker, size);
-        changed |= reduce_values(&shrinker);
+        for (size_t i = 0; i < choices->count; i++)
+            changed |= reduce_value(&shrinker, i);
     } while (changed && shrinker.attempts < MAX_ATTEMPTS);
 }

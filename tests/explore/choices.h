@@ -37,6 +37,9 @@ unsigned choose(struct choices *choices, unsigned bound);
 /* Returns true with a probability of `percent` percent. */
 bool choose_percent(struct choices *choices, unsigned percent);
 
+/* Returns an index into `weights`, with a probability proportional to its weight. */
+size_t choose_weighted(struct choices *choices, const unsigned *weights, size_t count);
+
 /* Returns true if another step should be generated, or false with probability 1/bound. The choices made
  * between this call and the next are recorded as the new step's span. */
 bool choose_step(struct choices *choices, unsigned bound);

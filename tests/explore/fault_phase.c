@@ -64,8 +64,10 @@ static const char *const workloads[] = {
     "consume %A queue=stress",
 };
 
-/* Each row contains a step that takes a node out of service and the step that restores the node. */
-static const char *const outages[][2] = {
+static const struct outage {
+    const char *start;    /* step that takes a node out of service */
+    const char *recovery; /* step that restores it */
+} outages[] = {
     {"crash", "restart"},
     {"stop", "restart"},
     {"freeze", "thaw"},
@@ -102,68 +104,138 @@ static bool may_lose_acks(const struct fault_phase *phase, const char *format)
     return is_any_leaving && (strstr(format, "ACKJOB") != NULL || strstr(format, "ackjob") != NULL);
 }
 
-/* Expands a step template and emits it. Emits nothing if a required node or job is unavailable. */
-static void emit_template(struct fault_phase *phase, const char *format, bool has_reply)
+static bool can_emit(const struct fault_phase *phase, const char *format, bool has_healthy_node)
+{
+    if (strstr(format, "%a") != NULL && phase->gen->nodes == 1)
+        return false;
+    if (strstr(format, "%W") != NULL && !has_healthy_node)
+        return false;
+    if (strstr(format, "%j") != NULL && phase->gen->job_count == 0)
+        return false;
+    return !may_lose_acks(phase, format);
+}
+
+/* Expands a step template into `line`. Returns false if the step cannot run in the current state. */
+static bool expand_template(struct fault_phase *phase, const char *format, struct buffer *line)
 {
     struct generator *gen = phase->gen;
-    struct choices *choices = gen->choices;
-    struct buffer line = {0};
-    int node = (int)choose(choices, (unsigned)gen->nodes);
-    int healthy = choose_healthy_node(phase), other_healthy = choose_healthy_node(phase);
-    const int nodes[] = {node, (node + 1) % gen->nodes, healthy, other_healthy};
-    bool can_emit = !may_lose_acks(phase, format) && (gen->nodes > 1 || strstr(format, "%a") == NULL) &&
-                    (healthy >= 0 || strstr(format, "%W") == NULL) &&
-                    (gen->job_count > 0 || strstr(format, "%j") == NULL);
+    int node = (int)choose(gen->choices, (unsigned)gen->nodes);
+    int healthy = choose_healthy_node(phase);
+    int other_healthy = choose_healthy_node(phase);
 
-    for (const char *p = format; *p != '\0'; p++) {
-        static const char kinds[] = "AaWw";
-        const char *kind;
+    for (const char *at = format; *at != '\0'; at++) {
+        if (*at != '%') {
+            buffer_add_char(line, *at);
+            continue;
+        }
 
-        if (*p != '%' || *++p == '%')
-            buffer_add_char(&line, *p);
-        else if ((kind = strchr(kinds, *p)) != NULL)
-            buffer_add_char(&line, GENERATOR_NODE(nodes[kind - kinds]));
-        else if (*p == 't')
-            buffer_printf(&line, "%ums", 1 + choose(choices, 200));
-        else
-            buffer_printf(&line, "%u", 1 + choose(choices, *p == 'j' ? (unsigned)gen->job_count : 5));
+        at++;
+        switch (*at) {
+        case '%':
+            buffer_add_char(line, '%');
+            break;
+        case 'A':
+            buffer_add_char(line, GENERATOR_NODE(node));
+            break;
+        case 'a':
+            buffer_add_char(line, GENERATOR_NODE((node + 1) % gen->nodes));
+            break;
+        case 'W':
+            buffer_add_char(line, GENERATOR_NODE(healthy));
+            break;
+        case 'w':
+            buffer_add_char(line, GENERATOR_NODE(other_healthy));
+            break;
+        case 't':
+            buffer_printf(line, "%ums", 1 + choose(gen->choices, 200));
+            break;
+        case 'j':
+            buffer_printf(line, "%u", 1 + choose(gen->choices, (unsigned)gen->job_count));
+            break;
+        case 'n':
+            buffer_printf(line, "%u", 1 + choose(gen->choices, 5));
+            break;
+        }
     }
-    if (can_emit && !phase->has_client && strchr("wf", format[0]) != NULL) {
-        generator_emit(gen, "client w nodes=A");
+    return can_emit(phase, format, healthy >= 0);
+}
+
+/* Expands a step template and emits it. Returns false, and emits nothing, if the step cannot run. */
+static bool emit_template(struct fault_phase *phase, const char *format)
+{
+    bool uses_client = strstr(format, "w: ") != NULL || strstr(format, "fault w ") != NULL;
+    struct buffer line = {0};
+
+    if (strcasestr(format, "addjob") != NULL || strstr(format, "produce") != NULL)
+        phase->has_jobs = true;
+    if (!expand_template(phase, format, &line)) {
+        buffer_fini(&line);
+        return false;
+    }
+
+    if (uses_client && !phase->has_client) {
+        generator_emit(phase->gen, "client w nodes=A");
         phase->has_client = true;
     }
-    if (can_emit)
-        generator_emit(gen, "%s%s", line.data, has_reply ? "\n  _" : "");
-    phase->has_jobs |= strstr(format, "ADDJOB") != NULL || strstr(format, "addjob") != NULL ||
-                       strstr(format, "produce") != NULL;
+    generator_emit(phase->gen, "%s", line.data);
     buffer_fini(&line);
+    return true;
+}
+
+/* Takes a random node out of service, or restores it. */
+static void toggle_outage(struct fault_phase *phase)
+{
+    struct generator *gen = phase->gen;
+    const struct outage *outage = &outages[choose(gen->choices, ARRAY_LEN(outages))];
+    unsigned node = choose(gen->choices, (unsigned)gen->nodes);
+
+    if (phase->recovery[node] == NULL) {
+        generator_emit(gen, "%s %c", outage->start, GENERATOR_NODE(node));
+        phase->recovery[node] = outage->recovery;
+    } else {
+        generator_emit(gen, "%s %c", phase->recovery[node], GENERATOR_NODE(node));
+        phase->recovery[node] = NULL;
+    }
+}
+
+static void toggle_leaving(struct fault_phase *phase)
+{
+    int node = choose_healthy_node(phase);
+
+    if (node < 0)
+        return;
+    phase->is_leaving[node] = !phase->is_leaving[node];
+    generator_emit(phase->gen, "%c> CLUSTER LEAVING %s", GENERATOR_NODE(node),
+                   phase->is_leaving[node] ? "yes" : "no");
 }
 
 static void emit_random_step(struct fault_phase *phase)
 {
-    struct generator *gen = phase->gen;
-    struct choices *choices = gen->choices;
-    unsigned action = choose(choices, 20), kind;
-    int node;
+    enum { COMMAND, WAIT, OUTAGE, FAULT, WORKLOAD, LEAVING };
+    static const unsigned weights[] = {
+        [COMMAND] = 8, [WAIT] = 3, [OUTAGE] = 3, [FAULT] = 3, [WORKLOAD] = 2, [LEAVING] = 1};
+    struct choices *choices = phase->gen->choices;
 
-    if (action < 8) {
-        emit_template(phase, commands[choose(choices, ARRAY_LEN(commands))], true);
-    } else if (action < 11) {
-        generator_wait(gen, INT64_C(1) << choose(choices, 14));
-    } else if (action < 14) { /* take a node out of service, or restore it */
-        kind = choose(choices, ARRAY_LEN(outages));
-        node = (int)choose(choices, (unsigned)gen->nodes);
-        generator_emit(gen, "%s %c", phase->recovery[node] != NULL ? phase->recovery[node] : outages[kind][0],
-                       GENERATOR_NODE(node));
-        phase->recovery[node] = phase->recovery[node] != NULL ? NULL : outages[kind][1];
-    } else if (action < 17) {
-        emit_template(phase, faults[choose(choices, ARRAY_LEN(faults))], false);
-    } else if (action < 19) {
-        emit_template(phase, workloads[choose(choices, ARRAY_LEN(workloads))], false);
-    } else if ((node = choose_healthy_node(phase)) >= 0) {
-        phase->is_leaving[node] = !phase->is_leaving[node];
-        generator_emit(gen, "%c> CLUSTER LEAVING %s", GENERATOR_NODE(node),
-                       phase->is_leaving[node] ? "yes" : "no");
+    switch (choose_weighted(choices, weights, ARRAY_LEN(weights))) {
+    case COMMAND:
+        if (emit_template(phase, commands[choose(choices, ARRAY_LEN(commands))]))
+            generator_emit(phase->gen, "  _"); /* accept any reply */
+        break;
+    case WAIT:
+        generator_wait(phase->gen, INT64_C(1) << choose(choices, 14)); /* 1 ms to 8 s */
+        break;
+    case OUTAGE:
+        toggle_outage(phase);
+        break;
+    case FAULT:
+        emit_template(phase, faults[choose(choices, ARRAY_LEN(faults))]);
+        break;
+    case WORKLOAD:
+        emit_template(phase, workloads[choose(choices, ARRAY_LEN(workloads))]);
+        break;
+    case LEAVING:
+        toggle_leaving(phase);
+        break;
     }
 }
 
@@ -211,7 +283,7 @@ void generator_emit_fault_phase(struct generator *gen)
     while (choose_step(gen->choices, 12))
         emit_random_step(&phase);
     if (choose_percent(gen->choices, 30)) /* a forward clock jump makes timers fire early */
-        emit_template(&phase, "skew %W +%ns", false);
+        emit_template(&phase, "skew %W +%ns");
     emit_recovery(&phase);
     gen->had_fault_phase = true;
 }

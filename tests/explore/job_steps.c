@@ -5,22 +5,35 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <sys/param.h>
 
 enum {
     BLOCKED_HOPS = 2,        /* duration of a `blocked` check, in link delays */
+    COMMAND_HOPS = 3,        /* a round trip between nodes and a margin, in link delays */
     PROPAGATION_HOPS = 5,    /* time for a change to reach all nodes, in link delays */
     WILLQUEUE_LEAD_MS = 500, /* interval between WILLQUEUE and the requeue that it announces */
     EXPIRY_EARLY_MS = 1000,  /* maximum time by which a job may expire before its TTL */
     EXPIRY_LATE_MS = 3000,
+    DEFAULT_REPLICAS = 3,
     FETCH_TIMEOUT_MS = 50000, /* time within which a blocked client receives a job held by any node */
 };
 
-static int64_t max_ms(int64_t a, int64_t b)
+/* ---- Job model ---- */
+
+static bool is_live(const struct generator_job *job)
 {
-    return a > b ? a : b;
+    return job->location == LOCATION_KNOWN || job->location == LOCATION_UNKNOWN;
 }
 
-/* ---- Job model ---- */
+static bool is_queued_on(const struct generator_job *job, int node)
+{
+    return job->location == LOCATION_KNOWN && job->queued_node == node;
+}
+
+static bool is_queued_elsewhere(const struct generator_job *job, int node)
+{
+    return job->location == LOCATION_KNOWN && job->queued_node >= 0 && job->queued_node != node;
+}
 
 static int64_t tolerance_ms(const struct generator *gen, const struct generator_job *job)
 {
@@ -50,37 +63,45 @@ static void model_timer_expiry(const struct generator *gen, struct generator_job
         return;
     }
     job->queued_node = job->home;
-    job->deliveries += !job->is_delayed;
+    if (!job->is_delayed)
+        job->deliveries++;
     job->is_delayed = false;
     restart_retry(gen, job, job->due_from_ms, job->due_to_ms);
 }
 
 static void update_model(const struct generator *gen, struct generator_job *job)
 {
-    if (job->location <= LOCATION_UNKNOWN && job->ttl_ms > 0 &&
-        gen->now_ms >= job->created_ms + job->ttl_ms + EXPIRY_LATE_MS)
+    if (is_live(job) && job->ttl_ms > 0 && gen->now_ms >= job->created_ms + job->ttl_ms + EXPIRY_LATE_MS)
         job->location = LOCATION_DELETED;
     if (job->location == LOCATION_KNOWN && job->queued_node < 0 && gen->now_ms >= job->due_to_ms)
         model_timer_expiry(gen, job);
 }
 
+/* Records that the job's retry timer may expire at any time within one retry period from now. */
+static void forget_retry_time(const struct generator *gen, struct generator_job *job)
+{
+    restart_retry(gen, job, gen->now_ms, gen->now_ms);
+    job->due_from_ms = gen->now_ms;
+}
+
 /* Models the removal of a job from its queue. The retry timer may have restarted while the job was queued. */
 static void model_dequeue(const struct generator *gen, struct generator_job *job)
 {
-    int64_t now_ms = gen->now_ms;
-
     job->queued_node = -1;
-    if (job->is_replicated && now_ms >= job->due_from_ms - WILLQUEUE_LEAD_MS) {
-        restart_retry(gen, job, now_ms, now_ms);
-        job->due_from_ms = now_ms;
+
+    /* Once a holder may have sent WILLQUEUE, the replies can restart timers at times that we do not model. */
+    if (job->is_replicated && gen->now_ms >= job->due_from_ms - WILLQUEUE_LEAD_MS) {
+        forget_retry_time(gen, job);
         return;
     }
-    while (now_ms >= job->due_to_ms)
+
+    /* The timer restarted each time that it expired while the job was queued. */
+    while (gen->now_ms >= job->due_to_ms)
         restart_retry(gen, job, job->due_from_ms, job->due_to_ms);
-    if (now_ms >= job->due_from_ms) {
-        restart_retry(gen, job, now_ms, now_ms);
-        job->due_from_ms = now_ms;
-    }
+
+    /* Because of jitter, the timer may have just restarted or be about to expire. */
+    if (gen->now_ms >= job->due_from_ms)
+        forget_retry_time(gen, job);
 }
 
 /* Returns true if the job's state is known and will not change during one round trip between nodes. */
@@ -90,32 +111,45 @@ static bool is_predictable(const struct generator *gen, const struct generator_j
 
     if (job->location == LOCATION_DELETED)
         return true;
-    return job->location == LOCATION_KNOWN && !may_have_expired &&
-           (job->queued_node >= 0 || gen->now_ms + 3 * gen->link_ms < job->due_from_ms);
+    if (job->location != LOCATION_KNOWN || may_have_expired)
+        return false;
+    return job->queued_node >= 0 || gen->now_ms + COMMAND_HOPS * gen->link_ms < job->due_from_ms;
 }
 
 /* ---- Commands ---- */
 
-/* Emits a command whose argument is `prefix` followed by the job number. The command is sometimes sent
- * through a disq client. That is only done on the node that created the job, since disq might reroute it to
- * that node. */
-static void emit_command(struct generator *gen, const struct generator_job *job, int node, const char *name,
-                         const char *prefix)
+/* Returns the name of the node's disq client, which it declares on first use. */
+static char ensure_client(struct generator *gen, int node)
 {
-    char client = (char)('a' + node), call[20];
-    size_t size = 0;
+    char client = (char)('a' + node);
 
-    if (!choose_percent(gen->choices, 20) || node != job->home || gen->had_fault_phase) {
-        generator_emit(gen, "%c> %s %s%d", GENERATOR_NODE(node), name, prefix, job->number);
-        return;
-    }
     if (!gen->has_client[node])
         generator_emit(gen, "client %c nodes=%c", client, GENERATOR_NODE(node));
     gen->has_client[node] = true;
-    for (; name[size] != '\0'; size++)
-        call[size] = (char)tolower((unsigned char)name[size]);
-    call[size] = '\0';
-    generator_emit(gen, "%c: %s %s%d", client, call, prefix, job->number);
+    return client;
+}
+
+/* Emits a command whose argument is `prefix` followed by the job number, sometimes as a call to disq. */
+static void emit_command(struct generator *gen, const struct generator_job *job, int node, const char *name,
+                         const char *prefix)
+{
+    bool wants_client = choose_percent(gen->choices, 20);
+
+    /* disq may reroute a command to the node that created the job, and may switch nodes after a fault. */
+    bool would_reach_node = node == job->home && !gen->had_fault_phase;
+
+    if (!wants_client || !would_reach_node) {
+        generator_emit(gen, "%c> %s %s%d", GENERATOR_NODE(node), name, prefix, job->number);
+        return;
+    }
+
+    char client = ensure_client(gen, node);
+    struct buffer call = {0};
+
+    for (size_t i = 0; name[i] != '\0'; i++)
+        buffer_add_char(&call, (char)tolower((unsigned char)name[i]));
+    generator_emit(gen, "%c: %s %s%d", client, call.data, prefix, job->number);
+    buffer_fini(&call);
 }
 
 static bool has_replica(const struct generator_job *job, int node)
@@ -123,24 +157,49 @@ static bool has_replica(const struct generator_job *job, int node)
     return job->location == LOCATION_KNOWN && (job->is_replicated || job->home == node);
 }
 
-static void emit_addjob(struct generator *gen, int node)
+/* Adds a job with random options to the model. */
+static struct generator_job *choose_new_job(struct generator *gen, int node)
 {
     struct choices *choices = gen->choices;
-    struct generator_job *job = &gen->jobs[gen->job_count];
-    int default_replicas = gen->nodes < 3 ? gen->nodes : 3;
+    struct generator_job *job = &gen->jobs[gen->job_count++];
+
+    *job = (struct generator_job){.number = gen->job_count, .home = node, .changed_by = node};
+    job->is_replicated = choose(choices, 2) == 1 && gen->nodes > 1;
+    job->retry_ms = 1000 * (1 + choose(choices, 10));
+
+    /* The TTL is at least 3 s, because it must exceed the delay. */
+    if (choose_percent(choices, 20))
+        job->ttl_ms = 1000 * (3 + choose(choices, 30));
+    if (choose_percent(choices, 20))
+        job->delay_ms = 1000 * (1 + choose(choices, 2));
+    return job;
+}
+
+static void model_addjob(struct generator *gen, struct generator_job *job)
+{
+    job->created_ms = gen->now_ms;
+    if (job->is_replicated)
+        gen->now_ms += 2 * gen->link_ms; /* the replication round trip */
+
+    if (job->delay_ms > 0) {
+        job->is_delayed = true;
+        job->queued_node = -1;
+        job->due_from_ms = job->created_ms + job->delay_ms;
+        job->due_to_ms = job->due_from_ms;
+    } else {
+        job->queued_node = job->home;
+        restart_retry(gen, job, job->created_ms, gen->now_ms);
+    }
+}
+
+static void emit_addjob(struct generator *gen, int node)
+{
+    struct generator_job *job = choose_new_job(gen, node);
+    int replicas = job->is_replicated ? gen->nodes : 1;
     struct buffer options = {0};
 
-    *job =
-        (struct generator_job){.number = ++gen->job_count,
-                               .home = node,
-                               .queued_node = node,
-                               .changed_by = node,
-                               .is_replicated = choose(choices, 2) == 1 && gen->nodes > 1,
-                               .retry_ms = 1000 * (1 + choose(choices, 10)),
-                               .ttl_ms = choose_percent(choices, 20) ? 1000 * (3 + choose(choices, 30)) : 0};
-    job->delay_ms = choose_percent(choices, 20) ? 1000 * (1 + choose(choices, 2)) : 0;
-    if ((job->is_replicated ? gen->nodes : 1) != default_replicas)
-        buffer_printf(&options, " REPLICATE %d", job->is_replicated ? gen->nodes : 1);
+    if (replicas != MIN(gen->nodes, DEFAULT_REPLICAS))
+        buffer_printf(&options, " REPLICATE %d", replicas);
     if (job->ttl_ms > 0)
         buffer_printf(&options, " TTL %" PRId64, job->ttl_ms / 1000);
     if (job->delay_ms > 0)
@@ -148,21 +207,14 @@ static void emit_addjob(struct generator *gen, int node)
     generator_emit(gen, "%c> ADDJOB q%d body 0 RETRY %" PRId64 "%s\n  $job%d", GENERATOR_NODE(node),
                    job->number, job->retry_ms / 1000, buffer_bytes(&options).data, job->number);
     buffer_fini(&options);
-    job->created_ms = gen->now_ms;
-    if (job->is_replicated)
-        gen->now_ms += 2 * gen->link_ms;
-    restart_retry(gen, job, job->created_ms, gen->now_ms);
-    if (job->delay_ms > 0) {
-        job->is_delayed = true;
-        job->queued_node = -1;
-        job->due_from_ms = job->due_to_ms = job->created_ms + job->delay_ms;
-    }
+
+    model_addjob(gen, job);
 }
 
 static void emit_qlen(struct generator *gen, struct generator_job *job, int node, const char *name)
 {
     emit_command(gen, job, node, name, "q");
-    generator_emit(gen, "  %d", job->location == LOCATION_KNOWN && job->queued_node == node);
+    generator_emit(gen, "  %d", is_queued_on(job, node));
 }
 
 static void emit_show(struct generator *gen, struct generator_job *job, int node, const char *name)
@@ -178,10 +230,10 @@ static void emit_show(struct generator *gen, struct generator_job *job, int node
 /* Emits GETJOB NOHANG. If the queue is empty, the command makes the node request jobs from its peers. */
 static void emit_getjob(struct generator *gen, struct generator_job *job, int node, const char *name)
 {
-    if (job->location == LOCATION_KNOWN && job->queued_node >= 0 && job->queued_node != node)
+    if (is_queued_elsewhere(job, node))
         return;
     generator_emit(gen, "%c> GETJOB NOHANG WITHCOUNTERS FROM q%d", GENERATOR_NODE(node), job->number);
-    if (job->location == LOCATION_KNOWN && job->queued_node == node) {
+    if (is_queued_on(job, node)) {
         generator_emit(gen, "  [[\"q%d\", $job%d, \"body\", \"nacks\", %d, \"additional-deliveries\", %d]]",
                        job->number, job->number, job->nacks, job->deliveries);
         model_dequeue(gen, job);
@@ -198,9 +250,9 @@ static void emit_requeue(struct generator *gen, struct generator_job *job, int n
     int *counter = strcmp(name, "NACK") == 0 ? &job->nacks : &job->deliveries;
     bool can_queue = has_replica(job, node) && job->queued_node < 0;
 
-    if (job->location == LOCATION_KNOWN &&
-        (job->is_delayed || (job->queued_node >= 0 && job->queued_node != node)))
+    if (job->location == LOCATION_KNOWN && (job->is_delayed || is_queued_elsewhere(job, node)))
         return;
+
     emit_command(gen, job, node, name, "$job");
     generator_emit(gen, "  %d", can_queue);
     if (!can_queue)
@@ -213,7 +265,7 @@ static void emit_requeue(struct generator *gen, struct generator_job *job, int n
 
 static void emit_dequeue(struct generator *gen, struct generator_job *job, int node, const char *name)
 {
-    bool is_queued = job->location == LOCATION_KNOWN && job->queued_node == node;
+    bool is_queued = is_queued_on(job, node);
 
     emit_command(gen, job, node, name, "$job");
     generator_emit(gen, "  %d", is_queued);
@@ -223,17 +275,21 @@ static void emit_dequeue(struct generator *gen, struct generator_job *job, int n
 
 static void emit_working(struct generator *gen, struct generator_job *job, int node, const char *name)
 {
-    if (job->location == LOCATION_KNOWN &&
-        (job->is_delayed ||
-         (job->ttl_ms > 0 && gen->now_ms - job->created_ms > (job->ttl_ms - EXPIRY_EARLY_MS) / 2)))
+    /* WORKING fails once half of the TTL has passed. */
+    int64_t age_ms = gen->now_ms - job->created_ms;
+    bool may_be_too_late = job->ttl_ms > 0 && age_ms > (job->ttl_ms - EXPIRY_EARLY_MS) / 2;
+
+    if (job->location == LOCATION_KNOWN && (job->is_delayed || may_be_too_late))
         return;
+
     generator_emit(gen, "%c> WORKING $job%d", GENERATOR_NODE(node), job->number);
     if (!has_replica(job, node)) {
         generator_emit(gen, "  -NOJOB");
         return;
     }
     generator_emit(gen, "  %" PRId64, job->retry_ms / 1000);
-    if (job->queued_node >= 0 && job->queued_node != node && job->is_replicated)
+
+    if (is_queued_elsewhere(job, node) && job->is_replicated)
         job->location = LOCATION_UNTRACKED; /* an in-flight QUEUED could undo a subsequent NACK (§8.6) */
     job->queued_node = -1;
     restart_retry(gen, job, gen->now_ms, gen->now_ms);
@@ -257,9 +313,10 @@ static void emit_pause(struct generator *gen, struct generator_job *job, int nod
     generator_emit(gen, "%c> ADDJOB q%d another 0 REPLICATE 1\n  -PAUSED", GENERATOR_NODE(node), job->number);
     generator_emit(gen, "%c> PAUSE q%d none\n  +none", GENERATOR_NODE(node), job->number);
     record_change(gen, job, -1);
-    if (job->location == LOCATION_KNOWN && job->queued_node >= 0 && job->queued_node != node)
-        job->location =
-            LOCATION_UNTRACKED; /* GETJOB may import the job, and its ACK may then be lost (S-05) */
+
+    /* GETJOB may import the job, and its ACK may then be lost (S-05). */
+    if (is_queued_elsewhere(job, node))
+        job->location = LOCATION_UNTRACKED;
 }
 
 /* Fetches a job of unknown location with a blocking GETJOB, which takes an unpredictable amount of time.
@@ -273,7 +330,7 @@ static void emit_blocking_fetch(struct generator *gen, struct generator_job *job
     for (int i = 0; i < gen->job_count; i++) {
         struct generator_job *other = &gen->jobs[i];
 
-        if (other->location <= LOCATION_UNKNOWN)
+        if (is_live(other))
             other->location = other->ttl_ms > 0 ? LOCATION_UNTRACKED : LOCATION_UNKNOWN;
     }
     job->location = LOCATION_DELETED;
@@ -307,10 +364,12 @@ static void emit_blocked_addjob(struct generator *gen, int node)
 static void emit_blocked_getjob(struct generator *gen, struct generator_job *job, int node, const char *name)
 {
     int64_t blocked_ms = BLOCKED_HOPS * gen->link_ms;
+    bool is_in_progress = has_replica(job, node) && !job->is_delayed && job->queued_node < 0;
+    bool may_requeue_first = gen->now_ms + 2 * COMMAND_HOPS * gen->link_ms >= job->due_from_ms;
 
-    if (!has_replica(job, node) || job->is_delayed || job->queued_node >= 0 ||
-        gen->now_ms + 6 * gen->link_ms >= job->due_from_ms)
+    if (!is_in_progress || may_requeue_first)
         return;
+
     generator_emit(gen, "%c.waiting> GETJOB FROM q%d\n  blocked", GENERATOR_NODE(node), job->number);
     gen->now_ms += blocked_ms;
     generator_emit(gen, "%c> NACK $job%d\n  1", GENERATOR_NODE(node), job->number);
@@ -324,8 +383,10 @@ static void emit_blocked_getjob(struct generator *gen, struct generator_job *job
 /* Emits steps that check that jobs are delivered in the order in which they were added. */
 static void emit_batch(struct generator *gen, int node)
 {
-    int count = 2 + (int)choose(gen->choices, 3), queue = ++gen->batch_count;
-    struct buffer jobs = {0}, ids = {0};
+    int count = 2 + (int)choose(gen->choices, 3);
+    int queue = ++gen->batch_count;
+    struct buffer jobs = {0};
+    struct buffer ids = {0};
 
     for (int i = 1; i <= count; i++) {
         generator_emit(gen, "%c> ADDJOB batch%d %d 0 REPLICATE 1\n  $batch%d_%d", GENERATOR_NODE(node), queue,
@@ -352,7 +413,7 @@ static void emit_restart(struct generator *gen)
         struct generator_job *job = &gen->jobs[i];
 
         update_model(gen, job);
-        if (!gen->has_aof && job->location <= LOCATION_UNKNOWN)
+        if (!gen->has_aof && is_live(job))
             job->location = LOCATION_DELETED;
         if (job->location != LOCATION_KNOWN)
             continue;
@@ -370,61 +431,101 @@ static void advance_clock(struct generator *gen, const struct generator_job *job
 {
     const int64_t times_ms[] = {
         job->due_to_ms,
-        job->due_from_ms - 3 * gen->link_ms - 1,
+        job->due_from_ms - COMMAND_HOPS * gen->link_ms - 1,
         job->created_ms + job->ttl_ms - EXPIRY_EARLY_MS - 1,
         job->created_ms + job->ttl_ms + EXPIRY_LATE_MS,
     };
     unsigned index = choose(gen->choices, ARRAY_LEN(times_ms) + 1);
 
     if (index < ARRAY_LEN(times_ms))
-        generator_wait(gen, max_ms(times_ms[index] - gen->now_ms, 0));
+        generator_wait(gen, MAX(times_ms[index] - gen->now_ms, 0));
     else
         generator_wait(gen, INT64_C(1) << choose(gen->choices, 15));
 }
 
-/* Emits commands[action] for a random job, or advances the clock if `action` is past the end of the table. */
-static void emit_job_action(struct generator *gen, unsigned action, int node)
+enum action_kind {
+    ACTION_ADDJOB,
+    ACTION_BLOCKED_ADDJOB,
+    ACTION_BATCH,
+    ACTION_RESTART,
+    ACTION_COMMAND,
+    ACTION_WAIT,
+};
+
+/* Reordering or merging rows changes the scenario that each seed generates. */
+static const struct action {
+    unsigned weight;
+    enum action_kind kind;
+
+    /* The command for an existing job. The ADDJOB actions fall back to it when the model is full. */
+    void (*emit)(struct generator *gen, struct generator_job *job, int node, const char *name);
+    const char *name;
+} actions[] = {
+    {1, ACTION_ADDJOB, emit_qlen, "QLEN"},
+    {1, ACTION_BATCH, NULL, NULL},
+    {1, ACTION_RESTART, NULL, NULL},
+    {1, ACTION_BLOCKED_ADDJOB, emit_qlen, "QLEN"},
+    {1, ACTION_ADDJOB, emit_qlen, "QLEN"},
+    {1, ACTION_COMMAND, emit_qlen, "QLEN"},
+    {1, ACTION_COMMAND, emit_show, "SHOW"},
+    {3, ACTION_COMMAND, emit_getjob, "GETJOB"},
+    {2, ACTION_COMMAND, emit_requeue, "NACK"},
+    {1, ACTION_COMMAND, emit_requeue, "ENQUEUE"},
+    {1, ACTION_COMMAND, emit_dequeue, "DEQUEUE"},
+    {1, ACTION_COMMAND, emit_working, "WORKING"},
+    {1, ACTION_COMMAND, emit_ack, "ACKJOB"},
+    {1, ACTION_COMMAND, emit_ack, "FASTACK"},
+    {1, ACTION_COMMAND, emit_pause, "PAUSE"},
+    {1, ACTION_COMMAND, emit_blocked_getjob, "NACK"},
+    {5, ACTION_WAIT, NULL, NULL},
+};
+
+static const struct action *choose_action(struct choices *choices)
 {
-    static const struct {
-        void (*emit)(struct generator *gen, struct generator_job *job, int node, const char *name);
-        const char *name;
-    } commands[] = {
-        {emit_qlen, "QLEN"},       {emit_show, "SHOW"},           {emit_getjob, "GETJOB"},
-        {emit_getjob, "GETJOB"},   {emit_getjob, "GETJOB"},       {emit_requeue, "NACK"},
-        {emit_requeue, "NACK"},    {emit_requeue, "ENQUEUE"},     {emit_dequeue, "DEQUEUE"},
-        {emit_working, "WORKING"}, {emit_ack, "ACKJOB"},          {emit_ack, "FASTACK"},
-        {emit_pause, "PAUSE"},     {emit_blocked_getjob, "NACK"},
-    };
+    unsigned weights[ARRAY_LEN(actions)];
+
+    for (size_t i = 0; i < ARRAY_LEN(actions); i++)
+        weights[i] = actions[i].weight;
+    return &actions[choose_weighted(choices, weights, ARRAY_LEN(weights))];
+}
+
+/* Applies an action to a random existing job. */
+static void emit_job_action(struct generator *gen, const struct action *action, int node)
+{
     struct generator_job *job = &gen->jobs[choose(gen->choices, (unsigned)gen->job_count)];
 
     update_model(gen, job);
-    if (action >= ARRAY_LEN(commands)) {
+    if (action->kind == ACTION_WAIT) {
         advance_clock(gen, job);
         return;
     }
+
+    /* Wait for the latest change to reach this node. One of the job's timers may expire in the meantime. */
     if (node != job->changed_by && gen->now_ms < job->synced_at_ms)
         generator_wait(gen, job->synced_at_ms - gen->now_ms);
     update_model(gen, job);
+
     if (is_predictable(gen, job))
-        commands[action].emit(gen, job, node, commands[action].name);
+        action->emit(gen, job, node, action->name);
     else if (job->location == LOCATION_UNKNOWN && job->ttl_ms == 0)
         emit_blocking_fetch(gen, job, node);
 }
 
 void generator_emit_job_step(struct generator *gen)
 {
-    unsigned action = choose(gen->choices, 24);
+    const struct action *action = choose_action(gen->choices);
     int node = (int)choose(gen->choices, (unsigned)gen->nodes);
     bool has_room = gen->job_count < GENERATOR_JOBS_MAX;
+    bool adds_job = action->kind == ACTION_ADDJOB || action->kind == ACTION_BLOCKED_ADDJOB;
 
-    if (action == 1)
+    if (action->kind == ACTION_BATCH)
         emit_batch(gen, node);
-    else if (action == 2)
+    else if (action->kind == ACTION_RESTART)
         emit_restart(gen);
-    else if (action == 3 && gen->nodes > 1 && has_room)
+    else if (action->kind == ACTION_BLOCKED_ADDJOB && gen->nodes > 1 && has_room)
         emit_blocked_addjob(gen, node);
-    else if (gen->job_count == 0 || (action <= 4 && has_room))
+    else if (gen->job_count == 0 || (adds_job && has_room))
         emit_addjob(gen, node);
     else
-        emit_job_action(gen, action <= 4 ? 0 : action - 5, node);
+        emit_job_action(gen, action, node);
 }

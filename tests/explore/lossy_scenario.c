@@ -190,23 +190,37 @@ static void emit_close(struct lossy_scenario *scenario, unsigned conn)
 
 static void emit_random_step(struct lossy_scenario *scenario)
 {
+    enum { REQUEST, DISRUPTION, ACTIVITY, CLOSE, CANCEL, LINK_FAULT };
+    static const unsigned weights[] = {
+        [REQUEST] = 8, [DISRUPTION] = 4, [ACTIVITY] = 3, [CLOSE] = 2, [CANCEL] = 1, [LINK_FAULT] = 2};
     struct choices *choices = scenario->choices;
-    unsigned action = choose(choices, 20);
+    size_t action = choose_weighted(choices, weights, ARRAY_LEN(weights));
 
-    if (action < 8) {
+    if (action == CANCEL && scenario->activity_count == 0)
+        action = LINK_FAULT;
+
+    switch (action) {
+    case REQUEST:
         emit_template(scenario, CHOOSE_FROM(scenario, requests));
         buffer_add_text(scenario->out, "  later\n");
-    } else if (action < 12) {
+        break;
+    case DISRUPTION:
         emit_template(scenario, CHOOSE_FROM(scenario, disruptions));
-    } else if (action < 15) {
+        break;
+    case ACTIVITY:
         expand_with_name(scenario, CHOOSE_FROM(scenario, activities));
         buffer_add_char(scenario->out, '\n');
-    } else if (action < 17) {
+        break;
+    case CLOSE:
         emit_close(scenario, choose(choices, scenario->nodes * CONNS_PER_NODE));
-    } else if (action < 18 && scenario->activity_count > 0) {
+        break;
+    case CANCEL:
         buffer_printf(scenario->out, "cancel a%u\n", 1 + choose(choices, scenario->activity_count));
-    } else if (scenario->nodes > 1) {
-        emit_link_fault(scenario);
+        break;
+    case LINK_FAULT:
+        if (scenario->nodes > 1)
+            emit_link_fault(scenario);
+        break;
     }
 }
 

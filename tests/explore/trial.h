@@ -13,9 +13,9 @@
 
 /* The result of running a scenario. All strings are empty if the scenario passed. */
 struct scenario_result {
-    char name[48]; /* short identifier used in file names, such as "job-lost" */
+    char name[48]; /* short identifier used in file names, such as "job-vanished" */
 
-    /* One-line description, such as "A job was lost." Failures with the same title are assumed to have the
+    /* One-line description, such as "A job vanished." Failures with the same title are assumed to have the
      * same cause, for example the same failed assertion. */
     char title[240];
 
@@ -28,7 +28,8 @@ struct scenario_result {
  * limit for each run, or 0 for no limit. */
 void trial_run(const struct buffer *scenario, int64_t timeout_us, struct scenario_result *result);
 
-/* Like trial_run, but uses a child process so that crashes and hangs are also reported as failures. */
+/* Like trial_run, but uses a child process so that crashes and hangs are also reported as failures.
+ * Exits if the process cannot be started. */
 void trial_run_isolated(const struct buffer *scenario, struct scenario_result *result);
 
 #endif
