@@ -2,8 +2,8 @@
 #ifndef TESTS_SUPPORT_CAPTURE_H
 #define TESTS_SUPPORT_CAPTURE_H
 
-/* Captures what the test process writes to stderr. Avoid assertions while a capture is active, because their
- * messages would be captured too. */
+/* Captures what the test process writes to stderr or stdout. Avoid assertions while a capture is active,
+ * because their messages would be captured too. */
 
 #include "tests/support/test.h"
 
@@ -12,25 +12,32 @@
 
 struct capture {
     FILE *file;
-    int saved_fd; /* the original stderr */
+    FILE *stream;
+    int saved_fd; /* the stream's original destination */
 };
 
-static inline struct capture capture_start(void)
+static inline struct capture capture_start_on(FILE *stream)
 {
-    struct capture capture = {.file = tmpfile(), .saved_fd = dup(STDERR_FILENO)};
+    struct capture capture = {.file = tmpfile(), .stream = stream, .saved_fd = dup(fileno(stream))};
 
     assert_non_null(capture.file);
-    dup2(fileno(capture.file), STDERR_FILENO);
+    fflush(stream);
+    dup2(fileno(capture.file), fileno(stream));
     return capture;
 }
 
-/* Restores stderr and stores the captured text, which must fit. Returns the number of lines in `text`. */
+static inline struct capture capture_start(void)
+{
+    return capture_start_on(stderr);
+}
+
+/* Restores the stream and stores the captured text, which must fit. Returns the number of lines in `text`. */
 static inline int capture_stop(struct capture *capture, char *text, size_t text_size)
 {
-    int lines = 0;
     size_t size;
 
-    dup2(capture->saved_fd, STDERR_FILENO);
+    fflush(capture->stream);
+    dup2(capture->saved_fd, fileno(capture->stream));
     close(capture->saved_fd);
 
     rewind(capture->file);
@@ -38,11 +45,7 @@ static inline int capture_stop(struct capture *capture, char *text, size_t text_
     fclose(capture->file);
     assert_in_range(size, 0, text_size - 1);
     text[size] = '\0';
-
-    for (const char *next = text; *next != '\0'; next++)
-        if (*next == '\n')
-            lines++;
-    return lines;
+    return count_occurrences(text, "\n");
 }
 
 #endif

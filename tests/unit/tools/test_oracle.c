@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests that each of the oracle's rules can fail. A row runs a scenario with one job, and then replaces what
- * the ledger, `why` or the clients say about that job. */
+/* Tests that each of the oracle's rules can fail. Each test runs a scenario with one job, and then replaces
+ * what the ledger, `why` or the clients say about that job. */
 #include "mockd/cluster/cluster.h"
 #include "mockd/cluster/ledger.h"
 #include "mockd/why/why.h"
@@ -8,19 +8,28 @@
 #include "tests/explore/oracle.h"
 #include "tests/support/test.h"
 
-#define ADD      "A> ADDJOB mail x 0 RETRY 5\n  $job\n"
-#define ADD_ONCE "A> ADDJOB mail x 0 RETRY 0\n  $job\n"
-#define FETCH    "A.w> GETJOB FROM mail\n"
+#define ADD                 "A> ADDJOB mail x 0 RETRY 5\n  $job\n"
+#define ADD_ONCE            "A> ADDJOB mail x 0 RETRY 0\n  $job\n"
+#define FETCH               "A.w> GETJOB FROM mail\n"
+#define ADD_WITH_LOST_REPLY "fault A : truncate 9\nA> ADDJOB mail x 0\n  closed\n"
 
-struct row {
-    const char *steps;
+#define NO_VIOLATION ""
+
+/* What the ledger and `why` are made to say about the job. */
+struct claim {
     enum ledger_state state;
     const char *kind; /* of the diagnosis, or NULL if there is none */
     const char *diagnosis;
-    const char *violation; /* or "" */
 };
 
-static const struct row *current_row; /* or NULL to use the real `why` */
+static const struct claim outstanding = {.state = LEDGER_OUTSTANDING};
+static const struct claim completed = {.state = LEDGER_COMPLETED};
+static const struct claim deleted = {.state = LEDGER_DELETED};
+static const struct claim not_added = {.state = LEDGER_NOT_ADDED};
+static const struct claim lost = {.state = LEDGER_LOST, .kind = "lost", .diagnosis = "some reason"};
+
+/* This is global because why_explain takes no context argument. If it is NULL, the real `why` runs. */
+static const struct claim *current_claim;
 
 static struct ledger_job *get_job(const struct mockd *cluster)
 {
@@ -31,12 +40,12 @@ __typeof__(why_explain) __real_why_explain, __wrap_why_explain; /* NOLINT(bugpro
 
 bool __wrap_why_explain(const struct mockd *cluster, struct bytes id, struct buffer *out)
 {
-    if (current_row == NULL)
+    if (current_claim == NULL)
         return __real_why_explain(cluster, id, out);
 
-    if (current_row->kind != NULL) {
-        buffer_printf(out, "%s %.*s: %s\n", current_row->kind, BYTES_ARG(job_id_bytes(&get_job(cluster)->id)),
-                      current_row->diagnosis);
+    if (current_claim->kind != NULL) {
+        buffer_printf(out, "%s %.*s: %s\n", current_claim->kind,
+                      BYTES_ARG(job_id_bytes(&get_job(cluster)->id)), current_claim->diagnosis);
     }
     return true;
 }
@@ -66,8 +75,8 @@ static void watch_steps(struct watched_run *watched, const char *steps,
     assert_true(run_scenario(&watched->run, watched->scenario, watched->target));
 }
 
-/* Frees the run, and returns the name of the rule that it violates if its job is in `state`, or "". */
-static const char *judge_run(struct watched_run *watched, enum ledger_state state)
+/* Ends the run, and returns the name of the rule that it violates if its job is in `state`. */
+static const char *finish_run(struct watched_run *watched, enum ledger_state state)
 {
     struct ledger_job *job = get_job(watched->target->mock);
     enum ledger_state true_state = job->state;
@@ -82,59 +91,119 @@ static const char *judge_run(struct watched_run *watched, enum ledger_state stat
     target_free(watched->target);
     scenario_free(watched->scenario);
     buffer_fini(&watched->text);
-    return violation.name != NULL ? violation.name : "";
+    return violation.name != NULL ? violation.name : NO_VIOLATION;
 }
 
-static const char *run_row(const struct row *row, void (*on_step)(struct run *run, const struct step *step))
+/* Runs the steps, and returns the name of the rule that `claim` violates. */
+static const char *judge(const char *steps, struct claim claim)
 {
     struct watched_run watched;
+    const char *violation;
 
-    current_row = row;
-    watch_steps(&watched, row->steps, on_step);
-    return judge_run(&watched, row->state);
+    watch_steps(&watched, steps, NULL);
+    current_claim = &claim;
+    violation = finish_run(&watched, claim.state);
+    current_claim = NULL;
+    return violation;
 }
 
-TEST_NO_FIXTURE(rules_accept_only_what_clients_observed)
+TEST_NO_FIXTURE(job_is_completed_only_if_acknowledged)
 {
-    /* clang-format off */
-    static const struct row rows[] = {
-        {ADD FETCH "A> ACKJOB $job\n", LEDGER_COMPLETED, NULL, NULL, ""},
-        {ADD FETCH "A> ACKJOB $job\n", LEDGER_LOST, "lost", "x", "done-but-lost"},
-        {ADD FETCH "A> FASTACK $job\n", LEDGER_LOST, "lost", "x", "done-but-lost"},
-        {ADD FETCH "fault A : error -ERR\nA> ACKJOB $job\n  -ERR\n", LEDGER_LOST, "lost", "x", ""},
-        {ADD FETCH, LEDGER_COMPLETED, NULL, NULL, "falsely-completed"},
+    assert_string_equal(judge(ADD FETCH "A> ACKJOB $job\n", completed), NO_VIOLATION);
+    assert_string_equal(judge(ADD FETCH, completed), "falsely-completed");
+}
 
-        /* A job is received if the whole reply arrives, whoever the client is. */
-        {ADD_ONCE FETCH, LEDGER_COMPLETED, NULL, NULL, ""},
-        {ADD_ONCE FETCH, LEDGER_LOST, "lost", "x", "done-but-lost"},
-        {ADD_ONCE "consume A queue=mail ack=no\nsettle\n", LEDGER_COMPLETED, NULL, NULL, ""},
-        {ADD_ONCE "client w\nw: getjob mail\n", LEDGER_COMPLETED, NULL, NULL, ""},
-        {ADD_ONCE "A> QPEEK mail 1\n", LEDGER_COMPLETED, NULL, NULL, "falsely-completed"},
-        {ADD_ONCE "fault A : truncate 70\n" FETCH "  closed\n", LEDGER_COMPLETED, NULL, NULL, "falsely-completed"},
-        {ADD_ONCE "freeze A for 1s\n" FETCH "  later\nA.w close\nwait 2s\n", LEDGER_COMPLETED, NULL, NULL, "falsely-completed"},
+TEST_NO_FIXTURE(completed_job_cannot_be_lost)
+{
+    assert_string_equal(judge(ADD FETCH "A> ACKJOB $job\n", lost), "done-but-lost");
+    assert_string_equal(judge(ADD FETCH "A> FASTACK $job\n", lost), "done-but-lost");
+    assert_string_equal(judge(ADD_ONCE FETCH, lost), "done-but-lost");
+}
 
-        {ADD, LEDGER_NOT_ADDED, NULL, NULL, "falsely-not-added"},
-        {"produce A queue=mail\nwait 1s\n", LEDGER_NOT_ADDED, NULL, NULL, "falsely-not-added"},
-        {"fault A : truncate 9\nA> ADDJOB mail x 0\n  closed\n", LEDGER_NOT_ADDED, NULL, NULL, ""},
-        {"fault A : truncate 9\nA> ADDJOB mail x 0\n  closed\n", LEDGER_LOST, "lost", "x", "unseen-but-lost"},
-        {ADD "A> DELJOB $job\n", LEDGER_DELETED, NULL, NULL, ""},
-        {ADD "A> DEQUEUE $job\n", LEDGER_DELETED, NULL, NULL, "falsely-deleted"},
-        {ADD "A> SHOW D-00000000-000000000000000000000000-0001\n", LEDGER_OUTSTANDING, NULL, NULL, "not-one-state"},
+TEST_NO_FIXTURE(job_can_be_lost_after_failed_acknowledgment)
+{
+    assert_string_equal(judge(ADD FETCH "fault A : error -ERR\nA> ACKJOB $job\n  -ERR\n", lost),
+                        NO_VIOLATION);
+}
 
-        {ADD, LEDGER_LOST, NULL, NULL, "loss-unexplained"},
-        {ADD, LEDGER_LOST, "lost", "", "loss-unexplained"},
-        {ADD, LEDGER_LOST, "leftover", "x", "loss-unexplained"},
-        {ADD, LEDGER_OUTSTANDING, "lost", "x", "falsely-called-lost"},
-        {ADD FETCH, LEDGER_OUTSTANDING, "leftover", "A.w.7 received a batch and took 1 s", ""},
-        {ADD FETCH, LEDGER_OUTSTANDING, "leftover", "A.v received the job", "wrong-blame"},
-        {ADD FETCH, LEDGER_OUTSTANDING, "duplicate", "x; then B.w did not acknowledge it", "wrong-blame"},
-        {ADD FETCH, LEDGER_OUTSTANDING, "duplicate", "0 s delivered to A.w, 1 s queued", ""},
-        {ADD FETCH, LEDGER_OUTSTANDING, "duplicate", "0 s delivered to A.1, 1 s queued", "wrong-blame"},
-    };
-    /* clang-format on */
+TEST_NO_FIXTURE(delivery_to_any_kind_of_client_completes_at_most_once_job)
+{
+    assert_string_equal(judge(ADD_ONCE FETCH, completed), NO_VIOLATION);
+    assert_string_equal(judge(ADD_ONCE "consume A queue=mail ack=no\nsettle\n", completed), NO_VIOLATION);
+    assert_string_equal(judge(ADD_ONCE "client w\nw: getjob mail\n", completed), NO_VIOLATION);
+}
 
-    FOR_EACH_ROW (i, rows)
-        assert_string_equal(run_row(&rows[i], NULL), rows[i].violation);
+TEST_NO_FIXTURE(at_most_once_job_is_not_completed_without_whole_getjob_reply)
+{
+    const char *peeked = ADD_ONCE "A> QPEEK mail 1\n";
+    const char *truncated = ADD_ONCE "fault A : truncate 70\n" FETCH "  closed\n";
+    const char *abandoned = ADD_ONCE "freeze A for 1s\n" FETCH "  later\nA.w close\nwait 2s\n";
+
+    assert_string_equal(judge(peeked, completed), "falsely-completed");
+    assert_string_equal(judge(truncated, completed), "falsely-completed");
+    assert_string_equal(judge(abandoned, completed), "falsely-completed");
+}
+
+TEST_NO_FIXTURE(job_counts_as_not_added_only_if_no_client_saw_its_id)
+{
+    assert_string_equal(judge(ADD_WITH_LOST_REPLY, not_added), NO_VIOLATION);
+    assert_string_equal(judge(ADD, not_added), "falsely-not-added");
+    assert_string_equal(judge("produce A queue=mail\nwait 1s\n", not_added), "falsely-not-added");
+}
+
+TEST_NO_FIXTURE(job_that_no_client_saw_cannot_be_lost)
+{
+    assert_string_equal(judge(ADD_WITH_LOST_REPLY, lost), "unseen-but-lost");
+}
+
+TEST_NO_FIXTURE(job_counts_as_deleted_only_after_deljob)
+{
+    assert_string_equal(judge(ADD "A> DELJOB $job\n", deleted), NO_VIOLATION);
+    assert_string_equal(judge(ADD "A> DEQUEUE $job\n", deleted), "falsely-deleted");
+}
+
+TEST_NO_FIXTURE(job_that_client_mentions_must_be_in_ledger)
+{
+    const char *steps = ADD "A> SHOW D-00000000-000000000000000000000000-0001\n";
+
+    assert_string_equal(judge(steps, outstanding), "not-one-state");
+}
+
+TEST_NO_FIXTURE(lost_job_must_be_diagnosed_as_lost)
+{
+    const struct claim no_diagnosis = {.state = LEDGER_LOST};
+    const struct claim no_reason = {.state = LEDGER_LOST, .kind = "lost", .diagnosis = ""};
+    const struct claim other_kind = {.state = LEDGER_LOST, .kind = "leftover", .diagnosis = "some reason"};
+
+    assert_string_equal(judge(ADD, no_diagnosis), "loss-unexplained");
+    assert_string_equal(judge(ADD, no_reason), "loss-unexplained");
+    assert_string_equal(judge(ADD, other_kind), "loss-unexplained");
+}
+
+/* Judges a diagnosis of an outstanding job that only A.w has received. */
+static const char *judge_diagnosis(const char *kind, const char *diagnosis)
+{
+    return judge(ADD FETCH, (struct claim){LEDGER_OUTSTANDING, kind, diagnosis});
+}
+
+TEST_NO_FIXTURE(outstanding_job_must_not_be_diagnosed_as_lost)
+{
+    const struct claim claim = {.state = LEDGER_OUTSTANDING, .kind = "lost", .diagnosis = "some reason"};
+
+    assert_string_equal(judge(ADD, claim), "falsely-called-lost");
+}
+
+TEST_NO_FIXTURE(diagnosis_may_blame_client_that_received_job)
+{
+    assert_string_equal(judge_diagnosis("leftover", "A.w.7 received a batch and took 1 s"), NO_VIOLATION);
+    assert_string_equal(judge_diagnosis("duplicate", "0 s delivered to A.w, 1 s queued"), NO_VIOLATION);
+}
+
+TEST_NO_FIXTURE(diagnosis_must_not_blame_other_client)
+{
+    assert_string_equal(judge_diagnosis("leftover", "A.v received the job"), "wrong-blame");
+    assert_string_equal(judge_diagnosis("duplicate", "x; then B.w did not acknowledge it"), "wrong-blame");
+    assert_string_equal(judge_diagnosis("duplicate", "0 s delivered to A.1, 1 s queued"), "wrong-blame");
 }
 
 /* The oracle recognizes blame by its wording, so it must be tested against what `why` really writes. */
@@ -151,19 +220,18 @@ TEST_NO_FIXTURE(every_diagnosis_that_blames_a_client_is_recognized)
         ADD FETCH "skew A +1s\n" FETCH,
     };
 
-    current_row = NULL;
     FOR_EACH_ROW (i, rows) {
         struct watched_run watched;
         struct observed_job *seen;
 
         watch_steps(&watched, rows[i], NULL);
-        assert_string_equal(judge_run(&watched, get_job(watched.target->mock)->state), "");
+        assert_string_equal(finish_run(&watched, get_job(watched.target->mock)->state), NO_VIOLATION);
 
         /* The same diagnosis is wrong if no client received the job. */
         watch_steps(&watched, rows[i], NULL);
         seen = container_of(watched.oracle.history.jobs.next, struct observed_job, in_list);
         seen->receivers.size = 0;
-        assert_string_equal(judge_run(&watched, get_job(watched.target->mock)->state), "wrong-blame");
+        assert_string_equal(finish_run(&watched, get_job(watched.target->mock)->state), "wrong-blame");
     }
 }
 
@@ -181,15 +249,20 @@ static void lose_job_during_wait(struct run *run, const struct step *step)
         list_append(&job->queue->lost_jobs, &job->in_lost);
 }
 
+TEST_NO_FIXTURE(delivered_job_can_be_lost_later)
+{
+    struct watched_run watched;
+
+    watch_steps(&watched, ADD FETCH "wait 1s\nA> PING\n", lose_job_during_wait);
+    assert_string_equal(finish_run(&watched, LEDGER_OUTSTANDING), NO_VIOLATION);
+}
+
 TEST_NO_FIXTURE(lost_job_must_not_be_delivered_later)
 {
-    static const struct row rows[] = {
-        {ADD FETCH "wait 1s\nA> PING\n", LEDGER_OUTSTANDING, NULL, NULL, ""},
-        {ADD "wait 1s\n" FETCH, LEDGER_OUTSTANDING, NULL, NULL, "lost-then-delivered"},
-    };
+    struct watched_run watched;
 
-    FOR_EACH_ROW (i, rows)
-        assert_string_equal(run_row(&rows[i], lose_job_during_wait), rows[i].violation);
+    watch_steps(&watched, ADD "wait 1s\n" FETCH, lose_job_during_wait);
+    assert_string_equal(finish_run(&watched, LEDGER_OUTSTANDING), "lost-then-delivered");
 }
 
 RUN_TESTS

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/subprocess.h"
+#include "tests/support/capture.h"
 #include "tests/support/process_pool.h"
 #include "tests/support/test.h"
 
@@ -13,8 +14,9 @@ enum { MAX_TASKS = 20 };
 /* State shared between the test and the worker processes. */
 struct tally {
     int run_counts[MAX_TASKS]; /* run count for each task, indexed by task number modulo MAX_TASKS */
-    uint64_t failing, crashing;
-    uint64_t failed; /* sum of the task numbers passed to on_failure */
+    uint64_t failing;          /* number of the task that returns false */
+    uint64_t crashing;         /* number of the task that kills its worker */
+    uint64_t failed;           /* sum of the task numbers passed to on_failure */
     uint64_t progress;
 };
 
@@ -65,15 +67,18 @@ static struct process_pool make_pool(struct tally *tally, uint64_t count)
 /* A worker that fails is replaced, even if it is the only worker in the pool. */
 TEST(each_task_runs_once_despite_failures, struct tally *tally)
 {
+    enum { FIRST = 3, LAST = 12, TASK_COUNT = LAST - FIRST + 1 };
+
     for (uint64_t count = 1; count <= 3; count++) {
         const struct process_pool pool = make_pool(tally, count);
 
-        *tally = (struct tally){.failing = 5, .crashing = 12};
-        assert_int_equal(process_pool_run(&pool, 3, 12), 10);
+        *tally = (struct tally){.failing = 5, .crashing = LAST};
+        assert_int_equal(process_pool_run(&pool, FIRST, LAST), TASK_COUNT);
+
         for (int i = 0; i < MAX_TASKS; i++)
-            assert_int_equal(tally->run_counts[i], i >= 3 && i <= 12);
-        assert_int_equal(tally->failed, 5 + 12);
-        assert_int_equal(tally->progress, 10);
+            assert_int_equal(tally->run_counts[i], i >= FIRST && i <= LAST ? 1 : 0);
+        assert_int_equal(tally->failed, tally->failing + tally->crashing);
+        assert_int_equal(tally->progress, TASK_COUNT);
     }
 }
 
@@ -84,7 +89,7 @@ TEST(task_range_can_end_at_uint64_max, struct tally *tally)
     assert_int_equal(process_pool_run(&pool, UINT64_MAX - 1, UINT64_MAX), 2);
 }
 
-TEST(stops_at_first_failure_or_deadline, struct tally *tally)
+TEST(stops_at_first_failure, struct tally *tally)
 {
     struct process_pool pool = make_pool(tally, 1);
 
@@ -92,6 +97,12 @@ TEST(stops_at_first_failure_or_deadline, struct tally *tally)
     pool.stop_on_failure = true;
     assert_int_equal(process_pool_run(&pool, 1, 1000), 5);
     assert_int_equal(tally->failed, 5);
+}
+
+TEST(starts_no_task_after_deadline, struct tally *tally)
+{
+    struct process_pool pool = make_pool(tally, 1);
+
     pool.deadline_us = 1; /* a deadline in the past */
     assert_int_equal(process_pool_run(&pool, 1, 1000), 0);
 }
@@ -102,31 +113,37 @@ static bool noisy_task(void *ctx, uint64_t number)
     return number != 2;
 }
 
-/* Output buffered before the fork must appear only once, and the workers' stderr must be discarded. */
-TEST(workers_produce_no_output)
+TEST(stderr_of_workers_is_discarded, struct tally *tally)
 {
-    struct process_pool pool = make_pool(*state, 2);
-    int out = dup(STDOUT_FILENO), err = dup(STDERR_FILENO);
-    FILE *output = tmpfile();
-    char text[20] = "";
-    int64_t started;
+    struct process_pool pool = make_pool(tally, 2);
+    char output[BUFSIZ];
 
     pool.run_task = noisy_task;
-    fflush(stdout);
-    dup2(fileno(output), STDOUT_FILENO);
-    dup2(fileno(output), STDERR_FILENO);
-    printf("once ");
-    started = process_pool_run(&pool, 1, 3);
-    fflush(stdout);
-    dup2(out, STDOUT_FILENO);
-    dup2(err, STDERR_FILENO);
-    close(out);
-    close(err);
+
+    struct capture capture = capture_start();
+    int64_t started = process_pool_run(&pool, 1, 3);
+
+    capture_stop(&capture, output, sizeof(output));
     assert_int_equal(started, 3);
-    rewind(output);
-    assert_non_null(fgets(text, sizeof(text), output));
-    assert_string_equal(text, "once ");
-    fclose(output);
+    assert_string_equal(output, "");
+}
+
+/* A forked worker inherits the parent's buffers, and would write their contents again when it exits. */
+TEST(workers_do_not_repeat_buffered_output, struct tally *tally)
+{
+    struct process_pool pool = make_pool(tally, 2);
+    char output[BUFSIZ];
+
+    tally->failing = 2;
+
+    struct capture capture = capture_start_on(stdout);
+
+    printf("once");
+    process_pool_run(&pool, 1, 3);
+    capture_stop(&capture, output, sizeof(output));
+
+    assert_int_equal(tally->progress, 3);
+    assert_string_equal(output, "once");
 }
 
 RUN_TESTS
