@@ -6,11 +6,10 @@
 #include "mockd/base/value.h"
 #include "mockd/command/command.h"
 #include "mockd/mockd.h"
+#include "tests/fuzz/fuzz.h"
+#include "tests/support/durations.h"
 
-#include <stdlib.h>
 #include <strings.h>
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum {
     NODES = 3,
@@ -108,7 +107,9 @@ static const char *const dictionary[] = {
 };
 
 /* Durations by which a step can advance the clock, in microseconds. */
-static const int64_t durations_us[] = {0, 999, 1000, 50000, 100000, 1000000, 10000000, 61000000, 3600000000};
+static const int64_t durations_us[] = {
+    0,           1 * MILLISECONDS - 1, 1 * MILLISECONDS, 50 * MILLISECONDS, 100 * MILLISECONDS,
+    1 * SECONDS, 10 * SECONDS,         61 * SECONDS,     1 * HOURS};
 
 struct program {
     const uint8_t *at;
@@ -123,12 +124,6 @@ struct fuzz_state {
     size_t id_count;
     bool may_be_paused; /* whether a client may have sent a PAUSE or SLEEP command */
 };
-
-static void require(bool condition)
-{
-    if (!condition)
-        abort();
-}
 
 static unsigned consume_int(struct program *program, unsigned limit)
 {
@@ -167,7 +162,8 @@ static void check_replies(struct fuzz_state *state, struct buffer *replies)
     while (done < replies->size) {
         struct bytes rest = {replies->data + done, replies->size - done};
 
-        if ((size = value_parse(rest, &arena, &value)) <= 0)
+        size = value_parse(rest, &arena, &value);
+        if (size <= 0)
             break;
         record_ids(state, (struct bytes){rest.data, (size_t)size});
         done += (size_t)size;
@@ -219,12 +215,20 @@ static bool contains_nocase(struct bytes bytes, const char *word)
     return false;
 }
 
+/* Returns NULL if a command such as SHUTDOWN has stopped the node. A running node must accept the client. */
+static struct mockd_conn *connect_if_up(struct fuzz_state *state, int node)
+{
+    struct mockd_conn *conn = mockd_connect(state->cluster, mockd_node_name(state->cluster, node));
+
+    if (mockd_node_is_up(state->cluster, node))
+        require(conn != NULL);
+    return conn;
+}
+
 static void submit(struct fuzz_state *state, int client, struct bytes bytes)
 {
-    const char *node = mockd_node_name(state->cluster, client % NODES);
-
     if (state->clients[client] == NULL)
-        state->clients[client] = mockd_connect(state->cluster, node);
+        state->clients[client] = connect_if_up(state, client % NODES);
     if (state->clients[client] == NULL)
         return;
     mockd_send(state->clients[client], bytes.data, bytes.size);
@@ -317,14 +321,18 @@ static void run_step(struct fuzz_state *state, struct program *program)
 /* Checks that the node replies to a new client. An error such as NOAUTH counts as a reply. */
 static void check_node(struct fuzz_state *state, int node)
 {
-    struct mockd_conn *client = mockd_connect(state->cluster, mockd_node_name(state->cluster, node));
+    struct mockd_conn *client = connect_if_up(state, node);
     char byte = '\0';
 
     if (client == NULL)
         return;
-    mockd_send(client, "PING\r\n", 6);
-    advance_clock(state, 10000000);
-    require(mockd_recv(client, &byte, 1) == 1 ? byte == '+' || byte == '-' : state->may_be_paused);
+    mockd_send(client, "PING\r\n", strlen("PING\r\n"));
+    advance_clock(state, 10 * SECONDS);
+
+    if (mockd_recv(client, &byte, 1) == 1)
+        require(byte == '+' || byte == '-');
+    else
+        require(state->may_be_paused);
     mockd_close(client);
 }
 

@@ -2,16 +2,7 @@
 /* Fuzzes the reply parser and pattern matcher. The input is a pattern and a reply, separated by a NUL
  * byte. */
 #include "scenarios/scn/runner/match.h"
-
-#include <stdlib.h>
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition)
-        abort();
-}
+#include "tests/fuzz/fuzz.h"
 
 /* Checks that parsing ignores trailing bytes and reports a truncated reply as incomplete. */
 static void check_size(struct arena *arena, struct bytes bytes, ssize_t size)
@@ -28,7 +19,8 @@ static void check_size(struct arena *arena, struct bytes bytes, ssize_t size)
 
 static void check_match(struct arena *arena, struct bytes expected, const struct value *value)
 {
-    struct vars names = {0}, vars = {0};
+    struct vars names = {0};
+    struct vars vars = {0};
     struct cursor cursor = {
         .at = expected.data, .end = expected.data + expected.size, .arena = arena, .names = &names};
     struct pattern pattern;
@@ -53,26 +45,36 @@ static bool may_compile_slowly(struct bytes expected)
     if (memchr(expected.data, '/', expected.size) == NULL)
         return false;
     for (size_t i = 0; i < expected.size; i++)
-        repetitions += memchr("*+?{", expected.data[i], 4) != NULL;
+        if (strchr("*+?{", expected.data[i]) != NULL)
+            repetitions++;
     return repetitions > 10;
+}
+
+static void check_reply(struct bytes expected, struct bytes reply)
+{
+    struct arena arena = {0};
+    struct value value;
+    ssize_t size = value_parse(reply, &arena, &value);
+
+    if (size > 0) {
+        check_size(&arena, reply, size);
+        check_match(&arena, expected, &value);
+    }
+    arena_fini(&arena);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    const uint8_t *nul = size > 0 ? memchr(data, 0, size) : NULL;
-    struct bytes expected = {(const char *)data, nul != NULL ? (size_t)(nul - data) : size};
-    struct bytes reply = {"$-1\r\n", 5};
-    struct arena arena = {0};
-    struct value value;
-    ssize_t used;
+    if (size == 0)
+        return 0;
 
-    if (nul != NULL)
-        reply = (struct bytes){(const char *)nul + 1, size - expected.size - 1};
-    if (expected.size > 0 && !may_compile_slowly(expected) &&
-        (used = value_parse(reply, &arena, &value)) > 0) {
-        check_size(&arena, reply, used);
-        check_match(&arena, expected, &value);
-    }
-    arena_fini(&arena);
+    struct bytes input = {(const char *)data, size};
+    struct bytes expected = {input.data, strnlen(input.data, input.size)};
+    bool has_reply = expected.size < input.size;
+
+    if (expected.size == 0 || may_compile_slowly(expected))
+        return 0;
+
+    check_reply(expected, has_reply ? bytes_skip_prefix(input, expected.size + 1) : bytes_of("$-1\r\n"));
     return 0;
 }

@@ -2,23 +2,15 @@
 /* Fuzzes the RESP request parser. Parsing the input in one piece and in small chunks must give the same
  * result, and the parsed arguments must not be larger than the input. */
 #include "mockd/base/resp.h"
-
-#include <stdlib.h>
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "tests/fuzz/fuzz.h"
 
 struct totals {
     size_t requests;
     size_t arguments;
-    size_t bytes;
+    size_t bytes;    /* total size of the arguments */
+    size_t checksum; /* sum of their bytes */
     enum resp_result end;
 };
-
-static void require(bool condition)
-{
-    if (!condition)
-        abort();
-}
 
 static void count_request(struct totals *totals, const struct bytes *argv, size_t argc)
 {
@@ -27,8 +19,9 @@ static void count_request(struct totals *totals, const struct bytes *argv, size_
     totals->arguments += argc;
     for (size_t i = 0; i < argc; i++) {
         require(argv[i].data != NULL);
+        totals->bytes += argv[i].size;
         for (size_t k = 0; k < argv[i].size; k++)
-            totals->bytes += 1 + (unsigned char)argv[i].data[k];
+            totals->checksum += (unsigned char)argv[i].data[k];
     }
 }
 
@@ -44,7 +37,9 @@ static struct totals parse_in_chunks(const uint8_t *data, size_t size, size_t ch
         while ((totals.end = resp_next_request(&resp, &argv, &argc)) == RESP_REQUEST)
             count_request(&totals, argv, argc);
     }
-    require(totals.end != RESP_ERROR || strncmp(resp.error, "ERR Protocol error: ", 20) == 0);
+
+    if (totals.end == RESP_ERROR)
+        require(bytes_has_prefix(bytes_of(resp.error), "ERR Protocol error: "));
     require(resp_unread_size(&resp) <= size);
     resp_fini(&resp);
     return totals;
@@ -52,14 +47,18 @@ static struct totals parse_in_chunks(const uint8_t *data, size_t size, size_t ch
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct totals whole, chunked;
-
     if (size < 2)
         return 0;
-    whole = parse_in_chunks(data + 1, size - 1, size);
-    chunked = parse_in_chunks(data + 1, size - 1, 1 + data[0] % 16);
-    require(whole.bytes <= 256 * size);
-    require(whole.requests == chunked.requests && whole.arguments == chunked.arguments &&
-            whole.bytes == chunked.bytes && whole.end == chunked.end);
+
+    /* The first byte selects the chunk size, and the rest is parsed. */
+    struct totals whole = parse_in_chunks(data + 1, size - 1, size);
+    struct totals chunked = parse_in_chunks(data + 1, size - 1, 1 + data[0] % 16);
+
+    require(whole.bytes < size);
+    require(whole.requests == chunked.requests);
+    require(whole.arguments == chunked.arguments);
+    require(whole.bytes == chunked.bytes);
+    require(whole.checksum == chunked.checksum);
+    require(whole.end == chunked.end);
     return 0;
 }

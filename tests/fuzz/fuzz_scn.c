@@ -1,25 +1,25 @@
 /* SPDX-License-Identifier: MIT */
 /* Fuzzes the scenario parser, which must return a valid scenario or an error with a valid location. */
 #include "scenarios/scn/runner/steps.h"
+#include "tests/fuzz/fuzz.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void require(bool condition)
-{
-    if (!condition)
-        abort();
-}
 
 static void check_errors(struct bytes errors, const uint8_t *data, size_t size)
 {
-    int lines = 1, line, column, end = 0;
+    int lines = 1;
+    int line;
+    int column;
+    int message_offset = 0;
+    int fields = sscanf(errors.data, "fuzz.scn:%d:%d: %n", &line, &column, &message_offset);
 
     for (size_t i = 0; i < size; i++)
-        lines += data[i] == '\n';
-    require(sscanf(errors.data, "fuzz.scn:%d:%d: %n", &line, &column, &end) == 2 && errors.data[end] != '\0');
+        if (data[i] == '\n')
+            lines++;
+
+    require(fields == 2);
+    require(message_offset > 0);
+    require(errors.data[message_offset] != '\0');
     require(line >= 1 && line <= lines);
     require(column >= 1 && (size_t)column <= size + 1);
 }

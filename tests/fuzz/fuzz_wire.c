@@ -2,19 +2,10 @@
 /* Fuzzes the cluster bus decoder. Valid messages must survive an encode/decode round trip, and no message
  * from a known peer may crash the receiving node. */
 #include "mockd/node/wire.h"
+#include "tests/fuzz/fuzz.h"
 #include "tests/support/nodes.h"
 
-#include <stdlib.h>
-
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
 enum { SETTLE_MS = 3000 };
-
-static void require(bool condition)
-{
-    if (!condition)
-        abort();
-}
 
 static void free_message(struct message *message)
 {
