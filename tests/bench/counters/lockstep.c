@@ -34,7 +34,8 @@ struct run {
         int key;
         int64_t at_us;
     } * events;
-    size_t oldest, end;
+    size_t oldest; /* index of the first event that has not expired */
+    size_t end;
     int64_t counts[KEYS_MAX];
     int order[KEYS_MAX]; /* keys that have events, in insertion order */
     int live_keys;
@@ -60,21 +61,30 @@ static int64_t slot_of(const struct run *run, int64_t at_us)
     return at_us * run->slots / run->config->window_us;
 }
 
+static void remove_key(struct run *run, int key)
+{
+    int kept = 0;
+
+    for (int i = 0; i < run->live_keys; i++)
+        if (run->order[i] != key)
+            run->order[kept++] = run->order[i];
+    run->live_keys = kept;
+}
+
 /* Removes expired events from the model, along with any keys that have no events left. */
 static void expire(struct run *run)
 {
-    run->now_us = run->time_us > run->now_us ? run->time_us : run->now_us;
+    if (run->time_us > run->now_us)
+        run->now_us = run->time_us;
+
     for (; run->oldest < run->end; run->oldest++) {
         const struct event *event = &run->events[run->oldest];
-        int i = 0;
 
         if (slot_of(run, run->now_us) - slot_of(run, event->at_us) < run->slots)
             return;
-        if (--run->counts[event->key] > 0)
-            continue;
-        while (run->order[i] != event->key)
-            i++;
-        memmove(&run->order[i], &run->order[i + 1], (size_t)(--run->live_keys - i) * sizeof(*run->order));
+        run->counts[event->key]--;
+        if (run->counts[event->key] == 0)
+            remove_key(run, event->key);
     }
 }
 
@@ -82,8 +92,9 @@ static void add(struct run *run, int key)
 {
     expire(run);
     run->events[run->end++] = (struct event){key, run->now_us};
-    if (run->counts[key]++ == 0)
+    if (run->counts[key] == 0)
         run->order[run->live_keys++] = key;
+    run->counts[key]++;
     check(run, disq_counter_add(run->counter, run->prefixes[key], run->time_us) == 0, "allocation result");
 }
 
@@ -92,41 +103,69 @@ static bool origin_matches(const struct run *run, const struct disq_origin *orig
     return strcmp(origin->prefix, run->prefixes[key]) == 0 && origin->jobs == run->counts[key];
 }
 
+static void compare_top_origin(struct run *run)
+{
+    struct disq_origin top;
+    bool has_top = disq_counter_get_top_origin(run->counter, run->time_us, &top);
+    int top_key = run->order[0];
+
+    for (int i = 1; i < run->live_keys; i++)
+        if (run->counts[run->order[i]] > run->counts[top_key])
+            top_key = run->order[i];
+
+    check(run, has_top == (run->live_keys > 0), "presence of a maximum");
+    if (has_top)
+        check(run, origin_matches(run, &top, top_key), "maximum");
+}
+
+static void compare_origin_list(struct run *run)
+{
+    static struct disq_origin origins[KEYS_MAX];
+    size_t count = disq_counter_list_origins(run->counter, run->time_us, origins, KEYS_MAX);
+
+    check(run, count == (size_t)run->live_keys, "number of keys");
+    for (int i = 0; i < run->live_keys; i++)
+        check(run, origin_matches(run, &origins[i], run->order[i]), "key order");
+}
+
 static void compare(struct run *run, int key)
 {
-    static struct disq_origin all[KEYS_MAX];
-    struct disq_origin max;
-    int best;
-
     expire(run);
-    check(run, disq_counter_get_job_count(run->counter, run->prefixes[key], run->time_us) == run->counts[key],
-          "count");
-    if (random_below(run, 100) > 0) /* the remaining checks are slow, so run them on 1% of steps */
-        return;
-    best = run->order[0];
-    for (int i = 1; i < run->live_keys; i++)
-        best = run->counts[run->order[i]] > run->counts[best] ? run->order[i] : best;
-    check(run, disq_counter_get_top_origin(run->counter, run->time_us, &max) == (run->live_keys > 0),
-          "presence of a maximum");
-    check(run, run->live_keys == 0 || origin_matches(run, &max, best), "maximum");
-    check(run, disq_counter_list_origins(run->counter, run->time_us, all, KEYS_MAX) == (size_t)run->live_keys,
-          "number of keys");
-    for (int i = 0; i < run->live_keys; i++)
-        check(run, origin_matches(run, &all[i], run->order[i]), "key order");
+
+    /* These comparisons are slow, so run them on 1% of steps. Every query must expire old jobs, but only the
+     * first one finds any, so they take turns at going first. */
+    if (random_below(run, 100) == 0) {
+        if (run->end % 2 == 0) {
+            compare_top_origin(run);
+            compare_origin_list(run);
+        } else {
+            compare_origin_list(run);
+            compare_top_origin(run);
+        }
+    }
+
+    int64_t count = disq_counter_get_job_count(run->counter, run->prefixes[key], run->time_us);
+
+    check(run, count == run->counts[key], "count");
 }
 
 /* Moves the clock, usually by at most one tick. Occasionally moves it backward, to the expiry time of the
  * oldest event, or far past the end of the window. */
 static void move_clock(struct run *run)
 {
-    int64_t window_us = run->config->window_us, roll = random_below(run, 1000);
-    bool jumps = window_us < INT32_MAX && random_below(run, 1 + window_us / 100) == 0;
+    /* Cumulative chances out of 1000. If a move is not possible, the next one takes its place. */
+    enum { FAR_JUMP = 1, EXPIRY_JUMP = FAR_JUMP + 3, BACKWARD = EXPIRY_JUMP + 10 };
+    int64_t roll = random_below(run, 1000);
+    int64_t window_us = run->config->window_us;
 
-    if (roll == 0 && jumps)
+    /* Jumps expire jobs, so make them rarer for a long window, which takes more steps to fill. */
+    bool may_jump = window_us < INT32_MAX && random_below(run, 1 + window_us / 100) == 0;
+
+    if (roll < FAR_JUMP && may_jump)
         run->time_us = run->now_us + random_below(run, INT64_C(1) << 31);
-    else if (roll < 4 && jumps && run->oldest < run->end)
+    else if (roll < EXPIRY_JUMP && may_jump && run->oldest < run->end)
         run->time_us = run->events[run->oldest].at_us + window_us - 1 + random_below(run, 3);
-    else if (roll < 14)
+    else if (roll < BACKWARD)
         run->time_us = run->now_us - random_below(run, 10);
     else if (random_below(run, 100) < run->config->tick_percent)
         run->time_us = run->now_us + 1;
@@ -135,16 +174,20 @@ static void move_clock(struct run *run)
 static void run_config(const struct config *config, bool is_exact, int64_t steps, uint64_t seed)
 {
     struct run *run = calloc(1, sizeof(*run));
+    struct event *events = calloc((size_t)steps, sizeof(*events));
 
-    if (run == NULL || (run->events = calloc((size_t)steps, sizeof(*run->events))) == NULL)
+    if (run == NULL || events == NULL)
         abort();
+    run->events = events;
     run->config = config;
     run->seed = seed;
     run->time_us = 1000;
     run->slots = is_exact ? config->window_us : DISQ_COUNTER_SLOTS;
     for (int i = 0; i < KEYS_MAX; i++)
         snprintf(run->prefixes[i], sizeof(run->prefixes[i]), "%08x", (unsigned)i * 2654435761U);
-    check(run, (run->counter = disq_counter_new(config->window_us)) != NULL, "allocation result");
+    run->counter = disq_counter_new(config->window_us);
+    check(run, run->counter != NULL, "allocation result");
+
     for (int64_t i = 0; i < steps; i++) {
         move_clock(run);
         add(run, (int)random_below(run, 1 + random_below(run, config->keys)));
