@@ -385,14 +385,20 @@ int main(int argc, char **argv)
 
     if (argc != 2)
         return EXIT_FAILURE;
+
+    const char *selected = argv[1];
+    bool selects_rows = strcmp(selected, "row*") == 0;
+    bool needs_group_state = strcmp(selected, "has_group_state") == 0;
+    bool fails_twice = strcmp(selected, "both_fail") == 0;
+
     setvbuf(stdout, NULL, _IONBF, 0);
-    cmocka_set_test_filter(argv[1]);
-    if (strcmp(argv[1], "row*") == 0)
+    cmocka_set_test_filter(selected);
+    if (selects_rows)
         run_rows();
     else
-        cmocka_run_group_tests(tests, strcmp(argv[1], "has_group_state") == 0 ? set_group_state : NULL, NULL);
+        cmocka_run_group_tests(tests, needs_group_state ? set_group_state : NULL, NULL);
 
     /* After a double failure, only a test with the fixture is guaranteed to be unaffected. */
-    cmocka_set_test_filter(strcmp(argv[1], "both_fail") == 0 ? "gets_fresh_cluster" : "*");
+    cmocka_set_test_filter(fails_twice ? "gets_fresh_cluster" : "*");
     return run_later_tests();
 }

@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { THREADS = 4, JOBS = 100 };
 
@@ -28,15 +29,22 @@ static void require(bool condition, const char *message)
     exit(1);
 }
 
+/* Takes the client instead of its error text, because C may evaluate the arguments in any order. */
+static void require_success(struct disq *client, int rc)
+{
+    require(rc == 0, disq_error_text(client));
+}
+
 static void process_job(struct disq *client, const char *queue)
 {
     const struct disq_getjob_options get = {.timeout_ms = 5000};
     struct disq_job *job;
     int64_t acked;
 
-    require(disq_addjob(client, queue, "body", 4, NULL, NULL) == 0, disq_error_text(client));
-    require(disq_getjob(client, queue, &get, &job) == 0 && job != NULL, "cannot fetch job");
-    require(disq_ackjob(client, &job->id, 1, &acked) == 0, disq_error_text(client));
+    require_success(client, disq_addjob(client, queue, "body", strlen("body"), NULL, NULL));
+    require_success(client, disq_getjob(client, queue, &get, &job));
+    require(job != NULL, "GETJOB returned no job");
+    require_success(client, disq_ackjob(client, &job->id, 1, &acked));
     disq_job_free(client, job);
 }
 
@@ -108,9 +116,10 @@ static void exercise_worker(const char *nodes)
         &(struct disq_worker_options){.queue = "worker", .handler = handle, .ctx = &handled, .poll_ms = 50});
     pthread_t thread;
 
-    require(worker != NULL && pthread_create(&thread, NULL, run_worker, worker) == 0, "cannot start worker");
+    require(worker != NULL, "cannot create worker");
+    require(pthread_create(&thread, NULL, run_worker, worker) == 0, "cannot start worker");
     for (int i = 0; i < JOBS; i++)
-        require(disq_addjob(producer, "worker", "x", 1, NULL, NULL) == 0, disq_error_text(producer));
+        require_success(producer, disq_addjob(producer, "worker", "x", 1, NULL, NULL));
     while (atomic_load(&handled) == 0)
         disq_ping(producer);
     disq_worker_stop(worker);

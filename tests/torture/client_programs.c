@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/torture/client_programs.h"
 
+#include "tests/support/durations.h"
+
 #include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
 
-#define SECOND_US INT64_C(1000000)
+#define WORD(text) ((struct disq_bytes){text, strlen(text)})
 
-enum { PIPELINED = 5, JOBS = 6 };
+enum { PIPELINED = 5, JOBS = 6, HANDLES_MAX = 8 };
 
 /* Starts an ADDJOB call with `number` as the job body. */
 static int start_addjob(struct disq *client, int number)
@@ -16,6 +20,7 @@ static int start_addjob(struct disq *client, int number)
     return disq_addjob_start(client, "mail", body, (size_t)size, NULL);
 }
 
+/* The results are ignored, because an injected fault may make any call fail. */
 static bool run_basic_calls(struct disq *client, const struct disq_env *env)
 {
     const struct disq_getjob_options get = {.timeout_ms = 500, .count = 2, .withcounters = true};
@@ -24,26 +29,29 @@ static bool run_basic_calls(struct disq *client, const struct disq_env *env)
     struct disq_job *jobs;
     struct disq_show_result show;
 
-    for (int i = 0; i < 2; i++)
-        disq_addjob(client, "mail", i == 0 ? "a" : "b", 1, NULL, ids[i]);
+    disq_addjob(client, "mail", "a", 1, NULL, ids[0]);
+    disq_addjob(client, "mail", "b", 1, NULL, ids[1]);
     disq_show(client, ids[0], &show);
     disq_qpeek(client, "mail", 0, 2, &jobs);
     disq_job_list_free(client, jobs);
     disq_qstat(client, "mail", 0, NULL);
+
     disq_getjob(client, "mail", &get, &jobs);
     disq_job_list_free(client, jobs);
     disq_working(client, ids[0], NULL);
     disq_nack(client, list, 2, NULL);
+
     disq_getjob(client, "mail", &get, &jobs);
     disq_job_list_free(client, jobs);
     disq_ackjob(client, list, 1, NULL);
     disq_fastack(client, list + 1, 1, NULL);
+
     disq_move(client);
     disq_pause(client, "mail", 0, DISQ_PAUSE_ASK, false, NULL);
     disq_time(client, NULL);
     disq_info(client, NULL, NULL);
     disq_auth(client, "any-password");
-    disq_command(client, &(struct disq_bytes){"COMMAND", 7}, 1, NULL);
+    disq_command(client, &WORD("COMMAND"), 1, NULL);
     return true;
 }
 
@@ -54,25 +62,33 @@ static void decrement_pending(void *ctx, struct disq *client)
     (*pending)--;
 }
 
-static bool run_pipeline(struct disq *client, const struct disq_env *env)
+static void finish_remaining_calls(struct disq *client)
 {
-    struct disq_job *jobs;
-    int pending = 0; /* number of completion callbacks still outstanding */
-
-    for (int i = 0; i < PIPELINED; i++)
-        pending += disq_on_done(client, start_addjob(client, i), decrement_pending, &pending) == 0;
-    disq_qlen_start(client, "mail", 0);
-    disq_getjob_start(client, "mail", &(struct disq_getjob_options){.count = PIPELINED, .nohang = true});
-    disq_command_start(client, &(struct disq_bytes){"TIME", 4}, 1);
-    disq_ping(client);
     while (disq_pending(client) > 0) {
+        struct disq_job *jobs;
+
         disq_wait(client);
         if (!disq_dispatch(client))
             continue;
-        if (disq_finish_jobs(client, &jobs) == DISQ_INVALID)
+        if (disq_finish_jobs(client, &jobs) == DISQ_INVALID) /* the call has another type of result */
             disq_finish(client);
         disq_job_list_free(client, jobs);
     }
+}
+
+static bool run_pipeline(struct disq *client, const struct disq_env *env)
+{
+    int pending = 0; /* number of completion callbacks still outstanding */
+
+    for (int i = 0; i < PIPELINED; i++)
+        if (disq_on_done(client, start_addjob(client, i), decrement_pending, &pending) == 0)
+            pending++;
+    disq_qlen_start(client, "mail", 0);
+    disq_getjob_start(client, "mail", &(struct disq_getjob_options){.count = PIPELINED, .nohang = true});
+    disq_command_start(client, &WORD("TIME"), 1);
+    disq_ping(client);
+
+    finish_remaining_calls(client);
     return pending == 0;
 }
 
@@ -81,12 +97,15 @@ static bool run_scans(struct disq *client, const struct disq_env *env)
     const struct disq_reply *item;
     struct disq_scan *scan;
 
-    for (int i = 0; i < 3; i++)
-        disq_addjob(client, i == 0 ? "x" : i == 1 ? "y" : "z", "body", 4, NULL, NULL);
+    disq_addjob(client, "x", "body", strlen("body"), NULL, NULL);
+    disq_addjob(client, "y", "body", strlen("body"), NULL, NULL);
+    disq_addjob(client, "z", "body", strlen("body"), NULL, NULL);
+
     scan = disq_qscan(client, &(struct disq_qscan_options){.count = 1});
     while (disq_scan_next(scan, &item) == 0 && item != NULL)
         disq_qlen(client, item->text, item->size, NULL);
     disq_scan_free(scan);
+
     scan = disq_jscan(client, &(struct disq_jscan_options){.count = 1, .queue = "x", .full_jobs = true});
     while (disq_scan_next(scan, &item) == 0 && item != NULL)
         disq_show_parse(item, &(struct disq_show_result){.ttl_s = 0});
@@ -97,7 +116,7 @@ static bool run_scans(struct disq *client, const struct disq_env *env)
 /* Makes the client move its reads to the node that created most of its jobs. */
 static bool run_migration(struct disq *client, const struct disq_env *env)
 {
-    static const struct disq_bytes leave[] = {{"CLUSTER", 7}, {"LEAVING", 7}, {"yes", 3}};
+    const struct disq_bytes leave[] = {WORD("CLUSTER"), WORD("LEAVING"), WORD("yes")};
     const struct disq_getjob_options get = {.timeout_ms = 5000};
     struct disq_job *job;
 
@@ -130,12 +149,12 @@ static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const
 
 static void wait_for_events(struct disq *client, struct disq_worker *worker, const struct disq_env *env)
 {
-    struct disq_ready ready[8];
-    size_t count = disq_poll_handles(client, ready, 8);
+    struct disq_ready ready[HANDLES_MAX];
+    size_t count = disq_poll_handles(client, ready, HANDLES_MAX);
     int64_t deadline_us = disq_worker_next_deadline(worker);
-    int64_t limit_us = disq_now_us(client) + SECOND_US;
+    int64_t limit_us = disq_now_us(client) + 1 * SECONDS;
 
-    env->wait(env->ctx, ready, count < 8 ? count : 8, deadline_us < limit_us ? deadline_us : limit_us);
+    env->wait(env->ctx, ready, MIN(count, HANDLES_MAX), MIN(deadline_us, limit_us));
 }
 
 /* Runs the worker until it stops or `end_us` is reached. Returns true if the worker stopped. */
@@ -169,9 +188,9 @@ static bool run_worker(struct disq *client, const struct disq_env *env)
     worker = disq_worker_new(client, &options);
     if (worker == NULL)
         return true;
-    step_worker_until(client, worker, env, disq_now_us(client) + 10 * SECOND_US);
+    step_worker_until(client, worker, env, disq_now_us(client) + 10 * SECONDS);
     disq_worker_stop(worker);
-    stopped = step_worker_until(client, worker, env, disq_now_us(client) + 3600 * SECOND_US);
+    stopped = step_worker_until(client, worker, env, disq_now_us(client) + 1 * HOURS);
     disq_worker_free(worker);
     return stopped;
 }

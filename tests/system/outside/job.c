@@ -3,28 +3,45 @@
 #include <mockd/lab.h>
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
-static int run_threaded_server(void)
+static void require_success(int rc, const char *action)
 {
-    struct mockd_server *server = mockd_serve(NULL, NULL, 0);
-    int rc = server != NULL ? mockd_server_step(server, "crash A", NULL) : MOCKD_FAILED;
-
-    return mockd_server_free(server) != 0 || rc != 0;
+    if (rc == 0)
+        return;
+    fprintf(stderr, "%s failed with status %d\n", action, rc);
+    exit(EXIT_FAILURE);
 }
 
-int main(void)
+static void process_job(void)
 {
     struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 3, .seed = 7});
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     struct disq_job *job = NULL;
-    int rc = disq_addjob(client, "mail", "hello", 5, NULL, NULL);
 
-    if (rc == 0)
-        rc = disq_getjob(client, "mail", NULL, &job);
-    if (rc == 0)
-        rc = disq_ackjob(client, &job->id, 1, NULL);
-    puts(rc == 0 ? job->body : disq_strerror(rc));
+    require_success(disq_addjob(client, "mail", "hello", strlen("hello"), NULL, NULL), "ADDJOB");
+    require_success(disq_getjob(client, "mail", NULL, &job), "GETJOB");
+    require_success(disq_ackjob(client, &job->id, 1, NULL), "ACKJOB");
+    puts(job->body);
+
     disq_job_list_free(client, job);
     disq_free(client);
-    return mockd_lab_free(lab) != 0 || rc != 0 || run_threaded_server() != 0;
+    require_success(mockd_lab_free(lab), "mockd_lab_free");
+}
+
+static void run_threaded_server(void)
+{
+    struct mockd_server *server = mockd_serve(NULL, NULL, 0);
+
+    require_success(server != NULL ? 0 : MOCKD_FAILED, "mockd_serve");
+    require_success(mockd_server_step(server, "crash A", NULL), "mockd_server_step");
+    require_success(mockd_server_free(server), "mockd_server_free");
+}
+
+int main(void)
+{
+    process_job();
+    run_threaded_server();
+    return EXIT_SUCCESS;
 }
