@@ -26,7 +26,7 @@ static const struct claim outstanding = {.state = LEDGER_OUTSTANDING};
 static const struct claim completed = {.state = LEDGER_COMPLETED};
 static const struct claim deleted = {.state = LEDGER_DELETED};
 static const struct claim not_added = {.state = LEDGER_NOT_ADDED};
-static const struct claim lost = {.state = LEDGER_LOST, .kind = "lost", .diagnosis = "some reason"};
+static const struct claim lost = {.state = LEDGER_LOST, .kind = "lost", .diagnosis = "x"};
 
 /* This is global because why_explain takes no context argument. If it is NULL, the real `why` runs. */
 static const struct claim *current_claim;
@@ -107,7 +107,7 @@ static const char *judge(const char *steps, struct claim claim)
     return violation;
 }
 
-TEST_NO_FIXTURE(job_is_completed_only_if_acknowledged)
+TEST_NO_FIXTURE(at_least_once_job_is_completed_only_if_acknowledged)
 {
     assert_string_equal(judge(ADD FETCH "A> ACKJOB $job\n", completed), NO_VIOLATION);
     assert_string_equal(judge(ADD FETCH, completed), "falsely-completed");
@@ -173,24 +173,24 @@ TEST_NO_FIXTURE(lost_job_must_be_diagnosed_as_lost)
 {
     const struct claim no_diagnosis = {.state = LEDGER_LOST};
     const struct claim no_reason = {.state = LEDGER_LOST, .kind = "lost", .diagnosis = ""};
-    const struct claim other_kind = {.state = LEDGER_LOST, .kind = "leftover", .diagnosis = "some reason"};
+    const struct claim other_kind = {.state = LEDGER_LOST, .kind = "leftover", .diagnosis = "x"};
 
     assert_string_equal(judge(ADD, no_diagnosis), "loss-unexplained");
     assert_string_equal(judge(ADD, no_reason), "loss-unexplained");
     assert_string_equal(judge(ADD, other_kind), "loss-unexplained");
 }
 
+TEST_NO_FIXTURE(outstanding_job_must_not_be_diagnosed_as_lost)
+{
+    const struct claim claim = {.state = LEDGER_OUTSTANDING, .kind = "lost", .diagnosis = "x"};
+
+    assert_string_equal(judge(ADD, claim), "falsely-called-lost");
+}
+
 /* Judges a diagnosis of an outstanding job that only A.w has received. */
 static const char *judge_diagnosis(const char *kind, const char *diagnosis)
 {
     return judge(ADD FETCH, (struct claim){LEDGER_OUTSTANDING, kind, diagnosis});
-}
-
-TEST_NO_FIXTURE(outstanding_job_must_not_be_diagnosed_as_lost)
-{
-    const struct claim claim = {.state = LEDGER_OUTSTANDING, .kind = "lost", .diagnosis = "some reason"};
-
-    assert_string_equal(judge(ADD, claim), "falsely-called-lost");
 }
 
 TEST_NO_FIXTURE(diagnosis_may_blame_client_that_received_job)

@@ -134,7 +134,7 @@ TEST(workers_do_not_repeat_buffered_output, struct tally *tally)
     struct process_pool pool = make_pool(tally, 2);
     char output[BUFSIZ];
 
-    tally->failing = 2;
+    pool.run_task = noisy_task; /* its stderr must not reach stdout either */
 
     struct capture capture = capture_start_on(stdout);
 
