@@ -27,9 +27,9 @@ schedule_step(struct simulation *sim, struct episode episode, const char *format
     buffer_fini(&step);
 }
 
-static const char *pick_node(struct simulation *sim)
+static const char *pick_node_name(struct simulation *sim)
 {
-    return mockd_node_name(sim->lab->cluster, (int)sim_between(sim, 0, sim->node_count - 1));
+    return mockd_node_name(sim->lab->cluster, sim_pick_node(sim));
 }
 
 static void schedule_node_failure(struct simulation *sim, struct episode episode, const char *node)
@@ -49,7 +49,7 @@ static void schedule_outage(struct simulation *sim, struct episode episode)
 
 static void schedule_partition(struct simulation *sim, struct episode episode)
 {
-    const char *isolated = pick_node(sim);
+    const char *isolated = pick_node_name(sim);
     struct buffer others = {0};
 
     for (int i = 0; i < sim->node_count; i++) {
@@ -105,7 +105,7 @@ void faults_schedule(struct simulation *sim)
 
     /* The longest duration exceeds Disque's node timeout of 15 s, so that the node is marked as failing. */
     static const int64_t max_durations_ms[] = {300, 3000, 3000, 8000, 25000};
-    const char *failing_node = pick_node(sim);
+    const char *failing_node = pick_node_name(sim);
     int64_t end_ms = 0;
 
     sim->fault_mode = SIM_PICK(sim, modes);
@@ -127,7 +127,7 @@ void faults_schedule(struct simulation *sim)
         else
             schedule_any_fault(sim, episode, failing_node);
     }
-    sim->faults_end_at_us = end_ms * MILLISECOND_US;
+    sim->faults_end_at_us = end_ms * MILLISECONDS;
 }
 
 static enum host_state pick_next_state(struct simulation *sim, enum host_state state)
@@ -157,7 +157,7 @@ void faults_change_host(struct simulation *sim)
         sim->node_states[host] = pick_next_state(sim, old_state);
         schedule_step(sim, episode, "%s %s", steps[old_state][sim->node_states[host]],
                       mockd_node_name(sim->lab->cluster, host));
-        sim->faults_end_at_us += episode.start_ms * MILLISECOND_US;
+        sim->faults_end_at_us += episode.start_ms * MILLISECONDS;
     } else {
         int proxy = host - sim->node_count;
 

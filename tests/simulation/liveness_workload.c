@@ -4,9 +4,9 @@
 #include "tests/simulation/tracker.h"
 #include "tests/simulation/workloads.h"
 
-#define RECOVERY_LIMIT_US   (120 * SECOND_US)
-#define NEW_CLIENT_LIMIT_US (10 * SECOND_US)
-#define SUPPLY_INTERVAL_US  (2 * SECOND_US)
+#define RECOVERY_LIMIT_US   (2 * MINUTES)
+#define NEW_CLIENT_LIMIT_US (10 * SECONDS)
+#define SUPPLY_INTERVAL_US  (2 * SECONDS)
 
 /* Body of the jobs that are added once the faults have reached their final state. The client may have fetched
  * any other job before then, so only these prove that it has recovered. */
@@ -89,7 +89,7 @@ static void step_worker(struct service *service, int64_t end_at_us)
     if (rc != DISQ_AGAIN)
         sim_fail(service->sim, "the worker exited with %s: %s", disq_error_name(rc),
                  disq_error_text(service->client));
-    network_poll(service->sim->network, service->client, deadline_us < end_at_us ? deadline_us : end_at_us);
+    network_poll(service->sim->network, service->client, MIN(deadline_us, end_at_us));
 }
 
 static void run_service(struct service *service, int64_t duration_us)
@@ -130,8 +130,8 @@ static void run_with_faults(struct service *service)
 
     for (int64_t left = sim_between(sim, 2, 12); left > 0; left--) {
         /* With count_origins, a job from another node separates the reading node from the home node. */
-        supply_job(sim, (int)sim_between(sim, 0, sim->node_count - 1), "early");
-        run_service(service, SIM_PICK(sim, periods_s) * SECOND_US);
+        supply_job(sim, sim_pick_node(sim), "early");
+        run_service(service, SIM_PICK(sim, periods_s) * SECONDS);
 
         faults_change_host(sim);
         run_service(service, sim->faults_end_at_us - sim_now_us(sim));

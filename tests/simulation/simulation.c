@@ -33,6 +33,11 @@ bool sim_chance(struct simulation *sim, int percent)
     return sim_between(sim, 1, 100) <= percent;
 }
 
+int sim_pick_node(struct simulation *sim)
+{
+    return (int)sim_between(sim, 0, sim->node_count - 1);
+}
+
 void sim_cover(struct simulation *sim, enum coverage situation)
 {
     __atomic_fetch_add(&sim->coverage[situation], 1, __ATOMIC_RELAXED);
@@ -42,7 +47,7 @@ void sim_fail(const struct simulation *sim, const char *format, ...)
 {
     va_list args;
 
-    printf("seed %" PRIu64 " at %.6f s: ", sim->seed, (double)sim_now_us(sim) / SECOND_US);
+    printf("seed %" PRIu64 " at %.6f s: ", sim->seed, (double)sim_now_us(sim) / SECONDS);
     va_start(args, format);
     vprintf(format, args);
     va_end(args);

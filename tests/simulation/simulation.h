@@ -18,17 +18,16 @@
 #include "mockd/base/bytes.h"
 #include "mockd/lab.h"
 #include "mockd/sim/rng.h"
+#include "tests/support/durations.h"
 
 #include <inttypes.h>
-
-#define MILLISECOND_US INT64_C(1000)
-#define SECOND_US      INT64_C(1000000)
+#include <sys/param.h>
 
 /* The 1.5 s that disq.h allows an unresponsive node in several places. */
-#define GRACE_US (1500 * MILLISECOND_US)
+#define GRACE_US (1500 * MILLISECONDS)
 
 /* Disque checks for expired GETJOB timeouts only this often. */
-#define SERVER_TICK_US (100 * MILLISECOND_US)
+#define SERVER_TICK_US (100 * MILLISECONDS)
 
 /* Situations in which a check has something to verify. A range of seeds must reach all those of its mode. */
 enum coverage {
@@ -106,6 +105,7 @@ void sim_stall(struct simulation *sim, int64_t duration_us);
 /* Random choices. Make at most one per statement, because C does not define the order of evaluation. */
 int64_t sim_between(struct simulation *sim, int64_t min, int64_t max);
 bool sim_chance(struct simulation *sim, int percent);
+int sim_pick_node(struct simulation *sim);
 #define SIM_PICK(sim, array) ((array)[sim_between(sim, 0, (int64_t)ARRAY_LEN(array) - 1)])
 
 void sim_cover(struct simulation *sim, enum coverage situation);

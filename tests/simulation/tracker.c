@@ -59,7 +59,7 @@ struct job_record *tracker_start_addjob(struct tracker *tracker, struct disq *cl
     struct simulation *sim = tracker->sim;
     struct job_record *job = &tracker->jobs[tracker->count];
     const struct disq_addjob_options options = {
-        .replicate = sim->node_count > 1 ? 2 : 1,
+        .replicate = MIN(sim->node_count, 2),
         .retry_s = retry_s,
         .allow_resend = sim_chance(sim, 10),
     };
@@ -153,7 +153,7 @@ void tracker_audit(struct tracker *tracker)
 
     if (sim_now_us(sim) < sim->faults_end_at_us)
         sim_stall(sim, sim->faults_end_at_us - sim_now_us(sim));
-    sim_stall(sim, SECOND_US); /* lets the messages between nodes arrive */
+    sim_stall(sim, 1 * SECONDS); /* lets the messages between nodes arrive */
 
     for (int i = 0; i < sim->node_count; i++)
         audit_node(tracker, mockd_node_name(sim->lab->cluster, i));
