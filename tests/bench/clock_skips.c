@@ -8,6 +8,7 @@
 #include "mockd/conn/loop.h"
 #include "mockd/steps/control.h"
 #include "tests/bench/require.h"
+#include "tests/support/durations.h"
 
 #include <string.h>
 #include <valgrind/callgrind.h>
@@ -18,7 +19,8 @@ enum {
     BACKLOG_DELAY_S = 80000,
     RETRY_S = 5000, /* longer than the drain, so that the timers of queued jobs are not counted */
     BUSY_PASS_US = 100,
-    REAL_LIMIT_US = 60000000, /* shorter than any delay, so that the run succeeds only if the clock skips */
+    REAL_LIMIT_US =
+        1 * MINUTES, /* shorter than any delay, so that the run succeeds only if the clock skips */
 };
 
 static void send_text(struct mockd_conn *conn, const char *text)

@@ -219,7 +219,8 @@ static void run_rows(void)
     struct CMUnitTest tests[sizeof(rows) / sizeof(rows[0])];
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        char name[32], config[32];
+        char name[32];
+        char config[32];
 
         snprintf(name, sizeof(name), "row %d/%s", rows[i].nodes, rows[i].maxmemory);
         snprintf(config, sizeof(config), "maxmemory %s\n", rows[i].maxmemory);

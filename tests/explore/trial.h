@@ -10,6 +10,7 @@
  * - A second run, on the libevent transport, produces the same job states and event log. */
 
 #include "tests/explore/choices.h"
+#include "tests/support/durations.h"
 
 /* The result of running a scenario. All strings are empty if the scenario passed. */
 struct scenario_result {
@@ -22,7 +23,7 @@ struct scenario_result {
     char job[48]; /* ID of the job that the oracle objected to, if any */
 };
 
-#define TRIAL_TIMEOUT_US 20000000 /* real-time limit for one run, which normally takes milliseconds */
+#define TRIAL_TIMEOUT_US (20 * SECONDS) /* real-time limit for one run, which normally takes milliseconds */
 
 /* Runs the scenario in this process, once on each transport. `timeout_us` is the real-time
  * limit for each run, or 0 for no limit. */

@@ -237,16 +237,17 @@ static void submit(struct fuzz_state *state, int client, struct bytes bytes)
 
 static struct bytes consume_argument(const struct fuzz_state *state, struct program *program)
 {
+    enum { JOB_ID, NODE_ID, RAW_BYTES, DICTIONARY_WORD, KIND_COUNT };
     size_t known = state->id_count < IDS ? state->id_count : IDS;
 
-    switch (consume_int(program, 4)) {
-    case 0:
+    switch (consume_int(program, KIND_COUNT)) {
+    case JOB_ID:
         if (known > 0)
             return (struct bytes){state->ids[consume_int(program, (unsigned)known)], ID_SIZE};
         return bytes_of("D-");
-    case 1:
+    case NODE_ID:
         return bytes_of(mockd_node_id(state->cluster, (int)consume_int(program, NODES)));
-    case 2:
+    case RAW_BYTES:
         return consume_bytes(program, 16);
     default:
         return bytes_of(dictionary[consume_int(program, ARRAY_LEN(dictionary))]);
@@ -298,21 +299,25 @@ static void send_bytes(struct fuzz_state *state, struct program *program)
 
 static void run_step(struct fuzz_state *state, struct program *program)
 {
-    switch (consume_int(program, 8)) {
-    case 0:
+    enum operation { CLOSE, BYTES, WAIT, LINE, REQUEST };
+
+    /* The operation for each opcode. Those that should be frequent have several opcodes. */
+    static const enum operation operations[] = {CLOSE, BYTES, WAIT, LINE, LINE, REQUEST, REQUEST, REQUEST};
+
+    switch (operations[consume_int(program, ARRAY_LEN(operations))]) {
+    case CLOSE:
         close_client(state, (int)consume_int(program, CLIENTS));
         break;
-    case 1:
+    case BYTES:
         send_bytes(state, program);
         break;
-    case 2:
+    case WAIT:
         advance_clock(state, durations_us[consume_int(program, ARRAY_LEN(durations_us))]);
         break;
-    case 3:
-    case 4:
+    case LINE:
         send_line(state, program);
         break;
-    default:
+    case REQUEST:
         send_request(state, program);
         break;
     }

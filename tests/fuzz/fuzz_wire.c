@@ -14,7 +14,8 @@ static void free_message(struct message *message)
 
 static void check_round_trip(const struct message *message)
 {
-    struct buffer first = {0}, second = {0};
+    struct buffer first = {0};
+    struct buffer second = {0};
     struct message *decoded;
 
     wire_write_message(&first, message);

@@ -1,25 +1,22 @@
 /* SPDX-License-Identifier: MIT */
 /* Runs a fuzz target on every file in its corpus. This turns the corpus into a regression test that works
  * with any compiler, without libFuzzer. */
-#include <dirent.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include "tests/fuzz/fuzz.h"
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include <dirent.h>
+#include <stdio.h>
+#include <sys/stat.h>
 
 /* Reads a file into a buffer of exactly its size, so that ASan detects out-of-bounds reads. */
 static uint8_t *read_all(FILE *file, size_t *size)
 {
-    long end;
+    struct stat info;
     uint8_t *data;
 
-    if (fseek(file, 0, SEEK_END) != 0 || (end = ftell(file)) < 0)
+    if (fstat(fileno(file), &info) != 0)
         return NULL;
-    rewind(file);
-    *size = (size_t)end;
+
+    *size = (size_t)info.st_size;
     data = malloc(*size == 0 ? 1 : *size);
     if (data != NULL && fread(data, 1, *size, file) != *size) {
         free(data);

@@ -14,7 +14,7 @@ static void parse_hex_line(struct buffer *bytes, char *line)
     assert_int_equal(strtoul(word, NULL, 16), bytes->size);
     while ((word = strtok(NULL, " ")) != NULL) {
         for (unsigned byte; sscanf(word, "%2x", &byte) == 1; word += 2)
-            buffer_add(bytes, &(char){(char)byte}, 1);
+            buffer_add_char(bytes, (char)byte);
     }
 }
 
@@ -28,17 +28,17 @@ static void add_message(struct recording *recording, const char *title)
 struct recording recording_load(const char *name)
 {
     struct recording recording = {0};
-    char path[100], line[300];
-    FILE *file;
+    const char *path = formatted("tests/recordings/%s.txt", name);
+    FILE *file = fopen(path, "r");
+    char line[300];
 
-    snprintf(path, sizeof(path), "tests/recordings/%s.txt", name);
-    file = fopen(path, "r");
     if (file == NULL)
         fail_msg("cannot open %s", path);
+
     while (fgets(line, sizeof(line), file) != NULL) {
         line[strcspn(line, "#\n")] = '\0';
         if (line[0] == '@')
-            add_message(&recording, line + 2);
+            add_message(&recording, line + strlen("@ "));
         else if (line[0] != '\0')
             parse_hex_line(&recording.messages[recording.count - 1].bytes, line);
     }

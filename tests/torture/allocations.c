@@ -4,7 +4,9 @@
 
 #include <stdlib.h>
 
-static int64_t count, live, fail_at;
+static int64_t count;   /* allocations attempted since allocations_start */
+static int64_t live;    /* blocks that have not been freed */
+static int64_t fail_at; /* number of the first allocation that fails, or 0 */
 static bool keep_failing;
 
 void *torture_malloc(size_t size);
@@ -20,7 +22,8 @@ static bool next_allocation_fails(void)
 
 static void *track_block(void *block)
 {
-    live += block != NULL;
+    if (block != NULL)
+        live++;
     return block;
 }
 
@@ -43,7 +46,8 @@ void *torture_realloc(void *old, size_t size)
 
 void torture_free(void *block)
 {
-    live -= block != NULL;
+    if (block != NULL)
+        live--;
     free(block);
 }
 

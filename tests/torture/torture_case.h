@@ -22,13 +22,15 @@ struct injection {
 };
 
 struct torture_result {
-    int64_t requests;          /* total requests sent by all clients */
-    int64_t allocations;       /* allocations attempted by disq and hiredis */
-    int64_t jobs, adds;        /* jobs added by disq clients, and ADDJOB calls they completed */
-    int64_t leaks;             /* memory blocks that were never freed */
-    int connections;           /* connections that were never closed */
-    uint64_t usable, unusable; /* bitmasks of the clients that were usable and unusable after the run */
-    bool hung;                 /* true if the test case did not finish in virtual time */
+    int64_t requests;    /* total requests sent by all clients */
+    int64_t allocations; /* allocations attempted by disq and hiredis */
+    int64_t jobs;        /* jobs added by disq clients */
+    int64_t adds;        /* ADDJOB calls that those clients completed */
+    int64_t leaks;       /* memory blocks that were never freed */
+    int connections;     /* connections that were never closed */
+    uint64_t usable;     /* bitmask of the clients that were usable after the run */
+    uint64_t unusable;   /* bitmask of those that were not */
+    bool hung;           /* true if the test case did not finish in virtual time */
 };
 
 /* Runs the test case with the given fault, then clears the fault and checks that each client is usable. */
