@@ -3,8 +3,6 @@
 #include "scenarios/scn/sweep/verdict.h"
 #include "tests/support/test.h"
 
-#include <stdio.h>
-
 /* ---- Extracting the error message from test output ---- */
 
 static void assert_error(const char *output, const char *expected)
@@ -18,29 +16,60 @@ static void assert_error(const char *output, const char *expected)
 
 TEST_NO_FIXTURE(finds_error_message_in_output_of_each_language)
 {
-    assert_error("Traceback (most recent call last):\n  File \"x.py\", line 3, in <module>\n    ask()\n"
+    /* Python */
+    assert_error("Traceback (most recent call last):\n"
+                 "  File \"x.py\", line 3, in <module>\n"
+                 "    ask()\n"
                  "redis.exceptions.ConnectionError: Connection closed by server.\n",
                  "redis.exceptions.ConnectionError: Connection closed by server.");
-    assert_error(
-        "x.js:9\n    throw error;\n    ^\n\nError: read ECONNRESET\n    at TCP.onStreamRead (node:x:1)\n\n"
-        "Node.js v20.20.2\n",
-        "Error: read ECONNRESET");
-    assert_error("PHP Fatal error:  Uncaught RedisException: Connection lost in /x.php:12\nStack trace:\n"
-                 "#0 /x.php(12): Redis->rawCommand()\n#1 {main}\n  thrown in /x.php on line 12\n",
+
+    /* Node.js */
+    assert_error("x.js:9\n"
+                 "    throw error;\n"
+                 "    ^\n\n"
+                 "Error: read ECONNRESET\n"
+                 "    at TCP.onStreamRead (node:x:1)\n\n"
+                 "Node.js v20.20.2\n",
+                 "Error: read ECONNRESET");
+
+    /* PHP */
+    assert_error("PHP Fatal error:  Uncaught RedisException: Connection lost in /x.php:12\n"
+                 "Stack trace:\n"
+                 "#0 /x.php(12): Redis->rawCommand()\n"
+                 "#1 {main}\n"
+                 "  thrown in /x.php on line 12\n",
                  "PHP Fatal error:  Uncaught RedisException: Connection lost in /x.php:12");
-    assert_error("x.rb:3:in `read': Connection lost (Redis::ConnectionError)\n\tfrom x.rb:9:in `<main>'\n",
+
+    /* Ruby */
+    assert_error("x.rb:3:in `read': Connection lost (Redis::ConnectionError)\n"
+                 "\tfrom x.rb:9:in `<main>'\n",
                  "x.rb:3:in `read': Connection lost (Redis::ConnectionError)");
-    assert_error("panic: EOF\n\ngoroutine 1 [running]:\nmain.main()\n\t/x.go:9 +0x1d\nexit status 2\n",
+
+    /* Go */
+    assert_error("panic: EOF\n\n"
+                 "goroutine 1 [running]:\n"
+                 "main.main()\n"
+                 "\t/x.go:9 +0x1d\n"
+                 "exit status 2\n",
                  "panic: EOF");
 }
 
 TEST_NO_FIXTURE(finds_error_before_test_runner_summary)
 {
-    assert_error("E       assert 4 == 3\n\ntest_x.py:9: AssertionError\n=== short test summary info ===\n"
-                 "FAILED test_x.py::test_orders - assert 4 == 3\n=== 1 failed in 0.12s ===\n",
+    /* pytest */
+    assert_error("E       assert 4 == 3\n\n"
+                 "test_x.py:9: AssertionError\n"
+                 "=== short test summary info ===\n"
+                 "FAILED test_x.py::test_orders - assert 4 == 3\n"
+                 "=== 1 failed in 0.12s ===\n",
                  "assert 4 == 3");
-    assert_error("--- FAIL: TestOrders (0.00s)\n    x_test.go:9: there are 4 orders\nFAIL\nexit status "
-                 "1\nFAIL\tx\t0.1s\n",
+
+    /* go test */
+    assert_error("--- FAIL: TestOrders (0.00s)\n"
+                 "    x_test.go:9: there are 4 orders\n"
+                 "FAIL\n"
+                 "exit status 1\n"
+                 "FAIL\tx\t0.1s\n",
                  "x_test.go:9: there are 4 orders");
     assert_error("Error: no order - tea is gone\n", "Error: no order - tea is gone"); /* not a summary */
 }
@@ -52,38 +81,87 @@ TEST_NO_FIXTURE(summary_line_with_empty_message_is_kept_whole)
 
 TEST_NO_FIXTURE(finds_indented_error_message_in_test_output)
 {
-    assert_error(
-        "FAIL ./x.test.js\n  \xe2\x9c\x95 orders (827 ms)\n\n  \xe2\x97\x8f orders\n\n    "
-        "expect(received).toBe(expected)\n\n    Expected: 3\n    Received: 2\n\n      at x.test.js:9:1\n\n"
-        "Tests:       1 failed, 1 total\n",
-        "Received: 2");
-    assert_error(
-        "  \xe2\x97\x8f orders\n\n    duplicate order\n\n      at x.test.js:9:1\n\nTests:  1 failed\n",
-        "duplicate order");
-    assert_error("  1) orders:\n\n      AssertionError [ERR_ASSERTION]: duplicate order\n      at x.js:9:1\n",
+    /* Jest */
+    assert_error("FAIL ./x.test.js\n"
+                 "  ✕ orders (827 ms)\n\n"
+                 "  ● orders\n\n"
+                 "    expect(received).toBe(expected)\n\n"
+                 "    Expected: 3\n"
+                 "    Received: 2\n\n"
+                 "      at x.test.js:9:1\n\n"
+                 "Tests:       1 failed, 1 total\n",
+                 "Received: 2");
+    assert_error("  ● orders\n\n"
+                 "    duplicate order\n\n"
+                 "      at x.test.js:9:1\n\n"
+                 "Tests:  1 failed\n",
+                 "duplicate order");
+
+    /* Mocha */
+    assert_error("  1) orders:\n\n"
+                 "      AssertionError [ERR_ASSERTION]: duplicate order\n"
+                 "      at x.js:9:1\n",
                  "AssertionError [ERR_ASSERTION]: duplicate order");
-    assert_error(
-        "not ok 1 - orders\n  ---\n  duration_ms: 2\n  error: |-\n    duplicate order\n    \n    2 !== 1\n"
-        "  code: 'ERR_ASSERTION'\n  ...\n1..1\n# tests 1\n",
-        "duplicate order");
-    assert_error("not ok 1 - orders\n  ---\n  error: 'tea is lost'\n  ...\n1..1\n", "error: 'tea is lost'");
+
+    /* node --test */
+    assert_error("not ok 1 - orders\n"
+                 "  ---\n"
+                 "  duration_ms: 2\n"
+                 "  error: |-\n"
+                 "    duplicate order\n"
+                 "    \n"
+                 "    2 !== 1\n"
+                 "  code: 'ERR_ASSERTION'\n"
+                 "  ...\n"
+                 "1..1\n"
+                 "# tests 1\n",
+                 "duplicate order");
+    assert_error("not ok 1 - orders\n"
+                 "  ---\n"
+                 "  error: 'tea is lost'\n"
+                 "  ...\n"
+                 "1..1\n",
+                 "error: 'tea is lost'");
 }
 
 /* Most tests compare the list of processed jobs with the list of added jobs, and print a diff on failure. */
 TEST_NO_FIXTURE(list_diff_reports_differing_line)
 {
-    assert_error(
-        "AssertionError [ERR_ASSERTION]: Expected values to be strictly deep-equal:\n"
-        "+ actual - expected ... Lines skipped\n\n  [\n    'tea',\n-   'cups',\n...\n    'spoons'\n  ]\n"
-        "    at x.js:9:1 {\n  code: 'ERR_ASSERTION'\n}\n",
-        "-   'cups'");
-    assert_error(
-        "  \xe2\x97\x8f orders\n\n    expect(received).toEqual(expected) // deep equality\n\n"
-        "    - Expected  - 0\n    + Received  + 1\n\n      Array [\n    +   \"tea\",\n        \"tea\",\n"
-        "      ]\n\n      at x.test.js:9:1\n\nTests:  1 failed\n",
-        "+   \"tea\"");
-    assert_error("AssertionError: expected 1 to be 2 // Object.is equality\n\n- Expected\n+ Received\n\n"
-                 "- 2\n+ 1\n\n \xe2\x9d\xaf x.test.js:9:1\n\n\xe2\x8e\xaf\xe2\x8e\xaf[1/1]\xe2\x8e\xaf\n",
+    /* Node.js */
+    assert_error("AssertionError [ERR_ASSERTION]: Expected values to be strictly deep-equal:\n"
+                 "+ actual - expected ... Lines skipped\n\n"
+                 "  [\n"
+                 "    'tea',\n"
+                 "-   'cups',\n"
+                 "...\n"
+                 "    'spoons'\n"
+                 "  ]\n"
+                 "    at x.js:9:1 {\n"
+                 "  code: 'ERR_ASSERTION'\n"
+                 "}\n",
+                 "-   'cups'");
+
+    /* Jest */
+    assert_error("  ● orders\n\n"
+                 "    expect(received).toEqual(expected) // deep equality\n\n"
+                 "    - Expected  - 0\n"
+                 "    + Received  + 1\n\n"
+                 "      Array [\n"
+                 "    +   \"tea\",\n"
+                 "        \"tea\",\n"
+                 "      ]\n\n"
+                 "      at x.test.js:9:1\n\n"
+                 "Tests:  1 failed\n",
+                 "+   \"tea\"");
+
+    /* Vitest compares two numbers here, so its diff is not that of a list. */
+    assert_error("AssertionError: expected 1 to be 2 // Object.is equality\n\n"
+                 "- Expected\n"
+                 "+ Received\n\n"
+                 "- 2\n"
+                 "+ 1\n\n"
+                 " ❯ x.test.js:9:1\n\n"
+                 "⎯⎯[1/1]⎯\n",
                  "AssertionError: expected 1 to be 2 // Object.is equality");
 }
 
@@ -94,8 +172,10 @@ TEST_NO_FIXTURE(changed_baseline_line_is_reported_as_error)
 
     baseline_output_add(&baseline, bytes_of("compiling\nhandled 3 of 3\ntook 3ms\n"));
     baseline_output_add(&baseline, bytes_of("handled 3 of 3\ntook 4ms\n"));
-    assert_int_equal(
-        cause_find_error_message(bytes_of("compiling\nhandled 3 of 3\ntook 9ms\n"), &baseline).size, 0);
+
+    /* The duration already varies between baseline runs, but the count does not. */
+    error = cause_find_error_message(bytes_of("compiling\nhandled 3 of 3\ntook 9ms\n"), &baseline);
+    assert_int_equal(error.size, 0);
     error = cause_find_error_message(bytes_of("handled 2 of 3\ntook 9ms\n"), &baseline);
     assert_true(bytes_equal_text(error, "handled 2 of 3"));
     baseline_output_fini(&baseline);
@@ -117,28 +197,73 @@ TEST_NO_FIXTURE(verdict_omits_lines_seen_in_any_baseline_run)
 TEST_NO_FIXTURE(omits_stack_traces_and_object_dumps)
 {
     const struct baseline_output baseline = {0};
+    const char *node_error = "Error: NOREPL\n"
+                             "    at x.js:9:1 {\n"
+                             "  command: {\n"
+                             "    args: [\n"
+                             "      222, 0, 1,\n"
+                             "      115\n"
+                             "    ]\n"
+                             "  }\n"
+                             "}\n";
+    const char *diff = LINES("    Received: 2", "    -   'cups',");
+    const char *output = formatted("%s\n%s\x1b[31mtea is lost\n", node_error, diff);
     struct buffer shown = {0};
 
-    verdict_add_output_diff(
-        &shown,
-        bytes_of("Error: NOREPL\n    at x.js:9:1 {\n  command: {\n    args: [\n      222, 0, 1,\n"
-                 "      115\n    ]\n  }\n}\n\n    Received: 2\n    -   'cups',\n\x1b[31mtea is lost\n"),
-        &baseline);
-    assert_string_equal(shown.data,
-                        "Error: NOREPL\n}\n    Received: 2\n    -   'cups',\n\\x1b[31mtea is lost\n");
+    verdict_add_output_diff(&shown, bytes_of(output), &baseline);
+    assert_string_equal(shown.data, formatted("Error: NOREPL\n}\n%s\\x1b[31mtea is lost\n", diff));
     buffer_fini(&shown);
 }
 
-/* ---- Grouping failures by cause ---- */
-
-static struct trial failed_trial(const char *command, const char *error, bool was_resent)
+/* Asserts that none of the lines is taken for the error message when it follows the real one. */
+static void assert_each_line_skipped(const char *lines)
 {
-    struct trial trial = {
-        .result = TRIAL_FAILED, .request_command = bytes_of(command), .was_resent = was_resent};
+    for (struct bytes rest = bytes_of(lines); rest.size > 0;) {
+        struct bytes line = bytes_next_token(&rest, '\n');
 
-    cause_set_signature(&trial, bytes_of(error));
-    return trial;
+        assert_error(formatted("before\nno tea\n%.*s\n", BYTES_ARG(line)), "no tea");
+    }
 }
+
+TEST_NO_FIXTURE(error_search_skips_stack_traces_and_summaries)
+{
+    const char *python = LINES("Traceback (most recent call last):", "  File \"x.py\", line 3",
+                               "    assert tea", "The above exception was the direct cause",
+                               "During handling of the above exception, another exception occurred:");
+    const char *node =
+        LINES("at x.js:9", "Node.js v20.20.2", "npm ERR! code 1", "Emitted 'error' event on Socket instance");
+    const char *go = LINES("goroutine 1 [running]:", "main.main()", "created by main.run", "exit status 1",
+                           "--- x", "FAIL", "FAIL\tx\t0.1s", "ok\tx\t0.1s");
+    const char *jest = LINES("+ Received", "Tests:  1 failed", "Test Suites: 1 failed", "Snapshots:  0 total",
+                             "Time:  1 s", "Ran all test suites.");
+    const char *vitest = LINES("⎯⎯[1/1]⎯", "If this is a long-running test, pass a timeout value");
+    const char *pytest = LINES("=== 1 failed in 0.12s ===", "1 failed", "12 passed");
+    const char *tap = LINES("# tests 1", "1..12", "...");
+    const char *php = LINES("Stack trace:", "thrown in x.php");
+    const char *ruby = "from x.rb:9";
+    const char *rust = "note: run with RUST_BACKTRACE=1";
+    const char *trailers[] = {python, node, go, jest, vitest, pytest, tap, php, ruby, rust};
+
+    FOR_EACH_ROW (i, trailers)
+        assert_each_line_skipped(trailers[i]);
+}
+
+TEST_NO_FIXTURE(error_search_skips_brackets_and_log_lines)
+{
+    assert_each_line_skipped(LINES("{", "}", "[", "]", ")", "", "DEBUG:root:idle"));
+    assert_each_line_skipped("2026-12-23T05:50:49.794Z pid=30002 tid=nm6 INFO: connecting to 127.0.0.1:7711");
+}
+
+TEST_NO_FIXTURE(error_is_last_line_by_default)
+{
+    assert_error("before\nno tea\n1 order\n", "1 order");
+    assert_error("before\nno tea\nFAILED x\n", "FAILED x");
+    assert_error("  ● orders\n", "● orders"); /* heading with no message */
+    assert_error("", "");
+    assert_error("no tea", "no tea");
+}
+
+/* ---- Grouping failures by cause ---- */
 
 static const struct fault_kind *find_fault_kind(const char *name)
 {
@@ -149,201 +274,108 @@ static const struct fault_kind *find_fault_kind(const char *name)
     return NULL;
 }
 
-/* Returns a failed trial in which the fault named `fault` was injected at `command`. */
-static struct trial failed_trial_with_fault(const char *fault, const char *command, const char *error)
+/* Returns the signature of a trial that printed `error`. Trials with the same signature form a group. */
+static const char *signature_of(struct trial trial, const char *error)
+{
+    cause_set_signature(&trial, bytes_of(error));
+    return free_after_test(trial.signature.data);
+}
+
+static const char *failed_at(const char *command, const char *error)
+{
+    return signature_of((struct trial){.result = TRIAL_FAILED, .request_command = bytes_of(command)}, error);
+}
+
+static const char *failed_with_fault(const char *fault, const char *command)
 {
     struct trial trial = {.result = TRIAL_FAILED, .request_command = bytes_of(command)};
 
     trial.fault.kind = find_fault_kind(fault);
-    cause_set_signature(&trial, bytes_of(error));
-    return trial;
+    return signature_of(trial, "not handled: tea");
 }
 
-static bool same_cause(struct trial a, struct trial b)
+static const char *hung_with_fault(const char *fault)
 {
-    bool is_same = bytes_equal(buffer_bytes(&a.signature), buffer_bytes(&b.signature));
-
-    trial_reset(&a);
-    trial_reset(&b);
-    return is_same;
+    return signature_of((struct trial){.result = TRIAL_HUNG, .fault.kind = find_fault_kind(fault)}, "");
 }
 
-TEST_NO_FIXTURE(assertion_failures_are_grouped_by_command)
+static const char *lost_job(const char *command, const char *queue, const char *error)
 {
-    assert_true(same_cause(failed_trial("ADDJOB", "there are 2 orders", false),
-                           failed_trial("ADDJOB", "there are 1 orders", false)));
-    assert_false(same_cause(failed_trial("ADDJOB", "there are 2 orders", false),
-                            failed_trial("GETJOB", "there are 2 orders", false)));
-    assert_false(same_cause(failed_trial("ADDJOB", "there are 4 orders", true),
-                            failed_trial("ADDJOB", "there are 2 orders", false)));
+    struct trial trial = {.result = TRIAL_LOST, .request_command = bytes_of(command)};
+
+    buffer_printf(&trial.failure_summary, "jobs added to queue %s: 1 instead of 2", queue);
+    free_after_test(trial.failure_summary.data);
+    return signature_of(trial, error);
+}
+
+TEST_NO_FIXTURE(assertion_failures_are_grouped_by_command_and_resend)
+{
+    struct trial resent = {.result = TRIAL_FAILED, .request_command = bytes_of("ADDJOB"), .was_resent = true};
+    const char *signature = failed_at("ADDJOB", "there are 2 orders");
+
+    assert_string_equal(signature, failed_at("ADDJOB", "there are 1 orders"));
+    assert_string_not_equal(signature, failed_at("GETJOB", "there are 2 orders"));
+    assert_string_not_equal(signature, signature_of(resent, "there are 4 orders"));
 }
 
 TEST_NO_FIXTURE(hangs_on_different_commands_share_one_cause)
 {
-    assert_true(same_cause(failed_trial_with_fault("hang", "ADDJOB", "not handled: tea"),
-                           failed_trial_with_fault("hang", "ACKJOB", "not handled: tea")));
-    assert_false(same_cause(failed_trial_with_fault("reply-late", "ADDJOB", "not handled: tea"),
-                            failed_trial_with_fault("reply-late", "ACKJOB", "not handled: tea")));
-    assert_false(same_cause(failed_trial_with_fault("hang", "ADDJOB", "not handled: tea"),
-                            failed_trial_with_fault("closed", "ADDJOB", "not handled: tea")));
+    assert_string_equal(failed_with_fault("hang", "ADDJOB"), failed_with_fault("hang", "ACKJOB"));
+    assert_string_not_equal(failed_with_fault("reply-late", "ADDJOB"),
+                            failed_with_fault("reply-late", "ACKJOB"));
+    assert_string_not_equal(failed_with_fault("hang", "ADDJOB"), failed_with_fault("closed", "ADDJOB"));
 }
 
-/* Hung trials are grouped regardless of output. Trials that lose jobs need matching failure summaries. */
-TEST_NO_FIXTURE(failure_grouping_depends_on_trial_result)
+TEST_NO_FIXTURE(hung_trials_are_grouped_regardless_of_output)
 {
-    struct trial hung = {.result = TRIAL_HUNG, .request_command = bytes_of("GETJOB")}, other = hung;
-    struct trial lost = {.result = TRIAL_LOST, .request_command = bytes_of("GETJOB")}, other_lost = lost;
+    struct trial hung = {.result = TRIAL_HUNG, .request_command = bytes_of("GETJOB")};
 
-    cause_set_signature(&hung, bytes_of("tea"));
-    cause_set_signature(&other, bytes_of("cups"));
-    assert_true(same_cause(hung, other));
-    buffer_add_text(&lost.failure_summary, "jobs added to queue tea: 1 instead of 2");
-    buffer_add_text(&other_lost.failure_summary, "jobs added to queue cups: 1 instead of 2");
-    cause_set_signature(&lost, bytes_of(""));
-    cause_set_signature(&other_lost, bytes_of(""));
-    assert_false(same_cause(lost, other_lost));
+    assert_string_equal(signature_of(hung, "tea"), signature_of(hung, "cups"));
 }
 
-/* Trials that lose the same jobs share a cause even if they report different connection errors. */
+TEST_NO_FIXTURE(hung_trials_are_grouped_by_whether_reply_is_withheld)
+{
+    assert_string_not_equal(hung_with_fault("hang"), hung_with_fault("reply-late"));
+    assert_string_equal(hung_with_fault("reply-late"), hung_with_fault("closed"));
+}
+
+TEST_NO_FIXTURE(losses_in_different_queues_are_not_grouped)
+{
+    assert_string_not_equal(lost_job("GETJOB", "tea", ""), lost_job("GETJOB", "cups", ""));
+}
+
 TEST_NO_FIXTURE(lost_jobs_are_grouped_across_connection_errors)
 {
-    static const struct {
-        const char *errors[2];
-        bool is_same;
-    } cases[] = {{{"Error: read ECONNRESET", "Error: the connection was closed"}, true},
-                 {{"no tea", "no cups"}, false}};
-
-    FOR_EACH_ROW (i, cases) {
-        struct trial lost[2] = {{.result = TRIAL_LOST, .request_command = bytes_of("ADDJOB")},
-                                {.result = TRIAL_LOST, .request_command = bytes_of("ADDJOB")}};
-
-        for (int k = 0; k < 2; k++) {
-            buffer_add_text(&lost[k].failure_summary, "jobs added to queue a: 1 instead of 2");
-            cause_set_signature(&lost[k], bytes_of(cases[i].errors[k]));
-        }
-        assert_int_equal(same_cause(lost[0], lost[1]), cases[i].is_same);
-    }
-}
-
-/* ---- Output patterns ---- */
-
-/* Stack traces and the summaries printed by test runners and language runtimes are not error messages. */
-TEST_NO_FIXTURE(error_search_skips_stack_traces_and_summaries)
-{
-    static const char *const trailers[] = {
-        "# tests 1",
-        "=== 1 failed in 0.12s ===",
-        "--- x",
-        "+ Received",
-        "...",
-        "\xe2\x8e\xaf\xe2\x8e\xaf[1/1]\xe2\x8e\xaf",
-        "{",
-        "}",
-        "[",
-        "]",
-        ")",
-        "at x.js:9",
-        "from x.rb:9",
-        "thrown in x.php",
-        "Stack trace:",
-        "Node.js v20.20.2",
-        "If this is a long-running test, pass a timeout value",
-        "Emitted 'error' event on Socket instance",
-        "exit status 1",
-        "goroutine 1 [running]:",
-        "note: run with RUST_BACKTRACE=1",
-        "FAIL\tx\t0.1s",
-        "FAIL",
-        "ok\tx\t0.1s",
-        "npm ERR! code 1",
-        "Tests:  1 failed",
-        "Test Suites: 1 failed",
-        "Snapshots:  0 total",
-        "Time:  1 s",
-        "Ran all test suites.",
-        "During handling of the above exception, another exception occurred:",
-        "Traceback (most recent call last):",
-        "main.main()",
-        "created by main.run",
-        "1 failed",
-        "12 passed",
-        "The above exception was the direct cause",
-        "1..12",
-        "2026-12-23T05:50:49.794Z pid=30002 tid=nm6 INFO: connecting to 127.0.0.1:7711",
-        "DEBUG:root:idle",
-        "  File \"x.py\", line 3",
-        "    assert tea",
-        ""};
-
-    FOR_EACH_ROW (i, trailers) {
-        char output[200];
-
-        snprintf(output, sizeof(output), "before\nno tea\n%s\n", trailers[i]);
-        assert_error(output, "no tea");
-    }
-    assert_error("before\nno tea\n1 order\n", "1 order");
-    assert_error("before\nno tea\nFAILED x\n", "FAILED x");
-    assert_error("  \xe2\x97\x8f orders\n", "\xe2\x97\x8f orders"); /* heading with no message */
-    assert_error("", "");
-    assert_error("no tea", "no tea");
+    assert_string_equal(lost_job("ADDJOB", "a", "Error: read ECONNRESET"),
+                        lost_job("ADDJOB", "a", "Error: the connection was closed"));
+    assert_string_not_equal(lost_job("ADDJOB", "a", "no tea"), lost_job("ADDJOB", "a", "no cups"));
 }
 
 TEST_NO_FIXTURE(recognizes_connection_errors_in_each_language)
 {
-    static const char *const broken[] = {"Error: Connection refused",
-                                         "connection lost",
-                                         "Closed",
-                                         "it was closed",
-                                         "Reset by peer",
-                                         "read: reset",
-                                         "Timed out",
-                                         "it timed out",
-                                         "Timeout",
-                                         "a timeout",
-                                         "read ECONNRESET",
-                                         "connect ETIMEDOUT",
-                                         "panic: EOF",
-                                         "Broken pipe",
-                                         "write: broken pipe"};
+    static const char *const broken[] = {
+        "Error: Connection refused", "connection lost", "Closed", "it was closed", "panic: EOF",
+        /* Resets */
+        "Reset by peer", "read: reset", "read ECONNRESET", "Broken pipe", "write: broken pipe",
+        /* Timeouts */
+        "Timed out", "it timed out", "Timeout", "a timeout", "connect ETIMEDOUT"};
 
     FOR_EACH_ROW (i, broken)
-        assert_true(same_cause(failed_trial("ADDJOB", broken[i], false),
-                               failed_trial("GETJOB", "Error: connection lost", false)));
-    assert_false(same_cause(failed_trial("ADDJOB", "no tea", false),
-                            failed_trial("ADDJOB", "connection lost", false)));
+        assert_string_equal(failed_at("ADDJOB", broken[i]), failed_at("GETJOB", "Error: connection lost"));
+    assert_string_not_equal(failed_at("ADDJOB", "no tea"), failed_at("ADDJOB", "connection lost"));
 }
 
-/* Trials that raise the same exception are grouped regardless of which command the fault hit. Assertion
- * failures are grouped per command, even if they are reported as exceptions. */
+/* A failed assertion does not count as an exception, even if it is reported as one. */
 TEST_NO_FIXTURE(exceptions_are_grouped_across_commands)
 {
-    static const struct {
-        const char *error;
-        bool is_same;
-    } cases[] = {{"ValueError: 7", true},        {"some.Exception", true}, {"panic: tea", true},
-                 {"-OOM command", true},         {"MISCONF disk", true},   {"LOADING data", true},
-                 {"NOREPL Timeout at", true},    {"LEAVING node", true},   {"AssertionError: tea", false},
-                 {"assert 3 == 4 Error", false}, {"no tea", false},        {"XLEAVING no", false}};
+    const char *exceptions[] = {"ValueError: 7", "some.Exception", "panic: tea",        "-OOM command",
+                                "MISCONF disk",  "LOADING data",   "NOREPL Timeout at", "LEAVING node"};
+    const char *assertions[] = {"AssertionError: tea", "assert 3 == 4 Error", "no tea", "XLEAVING no"};
 
-    FOR_EACH_ROW (i, cases)
-        assert_int_equal(same_cause(failed_trial("ADDJOB", cases[i].error, false),
-                                    failed_trial("GETJOB", cases[i].error, false)),
-                         cases[i].is_same);
-}
-
-/* Hung trials are grouped only by whether the fault withholds the reply indefinitely. */
-TEST_NO_FIXTURE(hung_trials_are_grouped_by_whether_reply_is_withheld)
-{
-    struct trial hang = {.result = TRIAL_HUNG, .fault.kind = find_fault_kind("hang")};
-    struct trial late = {.result = TRIAL_HUNG, .fault.kind = find_fault_kind("reply-late")};
-    struct trial closed = {.result = TRIAL_HUNG, .fault.kind = find_fault_kind("closed")};
-
-    cause_set_signature(&hang, bytes_of(""));
-    cause_set_signature(&late, bytes_of(""));
-    cause_set_signature(&closed, bytes_of(""));
-    assert_false(bytes_equal(buffer_bytes(&hang.signature), buffer_bytes(&late.signature)));
-    assert_true(same_cause(late, closed));
-    trial_reset(&hang);
+    FOR_EACH_ROW (i, exceptions)
+        assert_string_equal(failed_at("ADDJOB", exceptions[i]), failed_at("GETJOB", exceptions[i]));
+    FOR_EACH_ROW (i, assertions)
+        assert_string_not_equal(failed_at("ADDJOB", assertions[i]), failed_at("GETJOB", assertions[i]));
 }
 
 RUN_TESTS

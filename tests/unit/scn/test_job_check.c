@@ -7,48 +7,54 @@
 
 #include <ctype.h>
 #include <inttypes.h>
-#include <stdio.h>
 
 static void reply_add_set(struct buffer *out, const char *count_field, const char *digest_field,
                           struct job_set set)
 {
-    char digest[17];
-
-    snprintf(digest, sizeof(digest), "%016" PRIx64, set.digest);
     reply_add_integer_field(out, count_field, set.count);
-    reply_add_text_field(out, digest_field, digest);
+    reply_add_text_field(out, digest_field, formatted("%016" PRIx64, set.digest));
 }
 
-/* Builds a reply to `totals` from a list such as "a:xy b:Z". Each word is a queue name followed by one letter
- * per job, which is its body. Uppercase marks a job that never reached a client, and a following `!` means
- * that it was also lost. */
+/* Each letter has its own two bits in the digest, so that different sets of bodies get different sums. The
+ * top bit makes the sums overflow, as real digests do. */
+static void add_to_set(struct job_set *set, char body)
+{
+    int letter = tolower(body) - 'a';
+
+    set->count++;
+    set->digest += (UINT64_C(1) << 63) + (UINT64_C(1) << (2 * letter));
+}
+
+/* Parses one letter per job, which is its body. Uppercase marks a job that never reached a client, and a
+ * following `!` means that it was also lost. */
+static struct job_totals parse_jobs(struct bytes jobs)
+{
+    struct job_totals totals = {0};
+
+    for (size_t i = 0; i < jobs.size; i++) {
+        if (jobs.data[i] == '!')
+            totals.destroyed++;
+        else
+            add_to_set(&totals.added, jobs.data[i]);
+        if (islower(jobs.data[i]))
+            add_to_set(&totals.received, jobs.data[i]);
+    }
+    return totals;
+}
+
+/* Builds a reply to `totals` from a list such as "a:xy b:Z", in which each word is QUEUE:JOBS. */
 static struct value make_totals(struct arena *arena, const char *queues)
 {
+    const size_t field_count = 6;
     struct buffer out = {0};
     struct value totals;
 
     for (struct bytes rest = bytes_of(queues); rest.size > 0;) {
-        struct bytes bodies = bytes_next_token(&rest, ' ');
-        struct bytes name = bytes_next_token(&bodies, ':');
-        struct job_totals queue = {0};
+        struct bytes jobs = bytes_next_token(&rest, ' ');
+        struct bytes name = bytes_next_token(&jobs, ':');
+        struct job_totals queue = parse_jobs(jobs);
 
-        for (size_t i = 0; i < bodies.size; i++) {
-            if (bodies.data[i] == '!') {
-                queue.destroyed++;
-                continue;
-            }
-
-            /* Different sets of bodies get different sums, which also overflow as real digests do. */
-            uint64_t hash = (UINT64_C(1) << 63) + (UINT64_C(1) << 2 * (tolower(bodies.data[i]) - 'a'));
-
-            queue.added.count++;
-            queue.added.digest += hash;
-            if (islower(bodies.data[i])) {
-                queue.received.count++;
-                queue.received.digest += hash;
-            }
-        }
-        reply_array(&out, 12);
+        reply_array(&out, 2 * field_count);
         reply_add_bytes_field(&out, "queue", name);
         reply_add_set(&out, "added", "added-digest", queue.added);
         reply_add_set(&out, "reached-client", "reached-digest", queue.received);
@@ -60,104 +66,141 @@ static struct value make_totals(struct arena *arena, const char *queues)
     return totals;
 }
 
-TEST_NO_FIXTURE(run_is_compared_with_both_baselines)
+/* The jobs of the two baseline runs, in the notation of make_totals. */
+struct baselines {
+    const char *first;
+    const char *second;
+};
+
+static struct baselines baselines(const char *first, const char *second)
 {
-    static const struct {
-        const char *first, *second, *run;
-        enum trial_result result;
-        const char *message;
-    } rows[] = {
-        {"", "", "", TRIAL_PASSED, ""},
-        {"a:xy b:z", "b:z a:yx", "b:z a:xy", TRIAL_PASSED, ""},
-        {"a:xy", "a:xy", "a:x", TRIAL_LOST, "jobs added to queue a: 1 instead of 2"},
-        {"a:xy", "a:xy", "", TRIAL_LOST, "jobs added to queue a: 0 instead of 2"},
-        {"a:xy", "a:xy", "a:xY", TRIAL_LOST, "undelivered jobs in queue a: 1"},
-        {"a:x b:y", "a:x b:y", "a:xx b:yy", TRIAL_ADDED_TWICE,
-         "jobs added to queue a: 2 instead of 1; jobs added to queue b: 2 instead of 1"},
+    return (struct baselines){first, second};
+}
 
-        /* The test may exit before it fetches a duplicate, but not before it fetches an original. */
-        {"a:xy", "a:xy", "a:xyY", TRIAL_ADDED_TWICE, "3 instead of 2"},
-        {"a:xy", "a:xy", "a:xXY", TRIAL_LOST, "undelivered jobs in queue a: 1"},
-        {"a:xy", "a:xy", "a:xxY", TRIAL_LOST, "different body"},
+static struct baselines both_baselines(const char *jobs)
+{
+    return baselines(jobs, jobs);
+}
 
-        /* The baseline leaves a job behind, and a fault may change which one. */
-        {"a:xY", "a:xY", "a:xY", TRIAL_PASSED, ""},
-        {"a:xY", "a:xY", "a:Xy", TRIAL_PASSED, ""},
-        {"a:xY", "a:xY", "a:xy", TRIAL_PASSED, ""},
-        {"a:xY", "a:xY", "a:XY", TRIAL_LOST, "undelivered"},
+static void assert_run(struct baselines jobs, const char *run, enum trial_result result, const char *reason)
+{
+    struct arena arena = {0};
+    struct buffer message = {0};
+    struct value first = make_totals(&arena, jobs.first);
+    struct value second = make_totals(&arena, jobs.second);
+    struct value totals = make_totals(&arena, run);
+    struct job_baseline expected;
 
-        /* Only the first of two queues loses a job. */
-        {"a:xy b:z", "a:xy b:z", "a:xY b:z", TRIAL_LOST, "undelivered jobs in queue a: 1"},
-        {"a:xy b:z", "a:xy b:z", "a:x b:zz", TRIAL_LOST, "queue a: 1 instead of 2"},
-        {"a:XY b:Z", "a:XY b:Z", "a:X!Y b:Z", TRIAL_LOST, "lost before delivery in queue a: 1 instead of 0"},
+    assert_true(job_baseline_init(&expected, &first, &second, &arena, &message));
+    if (job_check_run(&expected, &totals, &message) != result)
+        fail_msg("%s against %s: expected %s", run, jobs.second, trial_result_name((int)result));
+    if (result == TRIAL_PASSED)
+        assert_string_equal(buffer_bytes(&message).data, reason);
+    else
+        assert_contains(buffer_bytes(&message).data, reason);
 
-        /* A test that only produces jobs may lose as many as either baseline run did. */
-        {"a:XY", "a:XY", "a:X!YY", TRIAL_LOST, "lost before delivery"},
-        {"a:XY", "a:XY", "a:X b:Y!", TRIAL_LOST, "lost before delivery in other queues"},
-        {"a:X!Y", "a:XY", "a:X!Y", TRIAL_PASSED, ""},
-        {"p:X!Y", "q:XY", "r:X!Y", TRIAL_PASSED, ""},
-        {"a:X!Y", "a:X!Y", "a:XY", TRIAL_PASSED, ""},
-        {"a:X!Y", "a:X!Y", "a:X!Y!", TRIAL_LOST, "2 instead of 1"},
+    buffer_fini(&message);
+    arena_fini(&arena);
+}
 
-        /* A lost job and a duplicate do not cancel out. */
-        {"a:xy", "a:xy", "a:xx", TRIAL_LOST, "queue a was replaced"},
-        {"a:XY", "a:XY", "a:XX", TRIAL_LOST, "queue a was replaced"},
-        {"a:x b:x", "a:x b:x", "a:xx", TRIAL_LOST, "queue b: 0 instead of 1"},
-        {"a:x b:x c:x", "a:x b:x c:x", "a:xx d:x", TRIAL_LOST, "queue b: 0 instead of 1"},
+/* "a:xY" is queue a with a delivered job x and an undelivered job y. */
+TEST_NO_FIXTURE(run_must_have_same_jobs_in_any_order)
+{
+    assert_run(both_baselines(""), "", TRIAL_PASSED, "");
+    assert_run(baselines("a:xy b:z", "b:z a:yx"), "b:z a:xy", TRIAL_PASSED, "");
+    assert_run(both_baselines("a:xy"), "a:x", TRIAL_LOST, "jobs added to queue a: 1 instead of 2");
+    assert_run(both_baselines("a:xy"), "", TRIAL_LOST, "jobs added to queue a: 0 instead of 2");
+    assert_run(both_baselines("a:xy"), "a:xY", TRIAL_LOST, "undelivered jobs in queue a: 1");
+    assert_run(both_baselines("a:x b:y"), "a:xx b:yy", TRIAL_ADDED_TWICE,
+               "jobs added to queue a: 2 instead of 1; jobs added to queue b: 2 instead of 1");
+}
 
-        /* Random bodies are only counted, which does not affect the other queues. */
-        {"a:k", "a:l", "a:m", TRIAL_PASSED, ""},
-        {"a:k b:xy", "a:l b:xy", "a:m b:xx", TRIAL_LOST, "queue b was replaced"},
+/* The test may exit before it fetches a duplicate, but not before it fetches an original. */
+TEST_NO_FIXTURE(only_duplicates_may_remain_undelivered)
+{
+    assert_run(both_baselines("a:xy"), "a:xyY", TRIAL_ADDED_TWICE, "3 instead of 2");
+    assert_run(both_baselines("a:xy"), "a:xXY", TRIAL_LOST, "undelivered jobs in queue a: 1");
+    assert_run(both_baselines("a:xy"), "a:xxY", TRIAL_LOST, "different body");
+}
 
-        /* Random queue names, and jobs that are spread randomly over fixed queues. */
-        {"p:xy", "q:xy", "r:xy", TRIAL_PASSED, ""},
-        {"p:xy", "q:xy", "r:x", TRIAL_LOST, "jobs added to all queues: 1 instead of 2"},
-        {"p:xy", "q:xy", "r:xx", TRIAL_LOST, "different body"},
-        {"a:z p:x", "a:z q:x", "a:z r:X", TRIAL_LOST, "undelivered jobs in other queues: 1"},
-        {"a:xy b:z", "a:x b:yz", "a:xyz", TRIAL_PASSED, ""},
+TEST_NO_FIXTURE(fault_may_change_which_job_is_left_behind)
+{
+    assert_run(both_baselines("a:xY"), "a:xY", TRIAL_PASSED, "");
+    assert_run(both_baselines("a:xY"), "a:Xy", TRIAL_PASSED, "");
+    assert_run(both_baselines("a:xY"), "a:xy", TRIAL_PASSED, "");
+    assert_run(both_baselines("a:xY"), "a:XY", TRIAL_LOST, "undelivered");
+}
 
-        /* Queues that the baseline did not use. */
-        {"", "", "a:x", TRIAL_ADDED_TWICE, "1 instead of 0"},
-        {"a:xy", "a:xy", "a:xy b:y", TRIAL_ADDED_TWICE, "jobs added to other queues: 1 instead of 0"},
-        {"a:xy", "a:xy", "a:x b:y", TRIAL_PASSED, ""},
-        {"a:xy", "a:xy", "a:x b:Y", TRIAL_LOST, "queue a: 1 instead of 2"},
-        {"a:xy", "a:xy", "a:x b:z", TRIAL_LOST, "queue a: 1 instead of 2"},
-        {"a:k", "a:l", "b:l", TRIAL_LOST, "queue a: 0 instead of 1"},
+TEST_NO_FIXTURE(loss_in_first_of_two_queues_is_detected)
+{
+    assert_run(both_baselines("a:xy b:z"), "a:xY b:z", TRIAL_LOST, "undelivered jobs in queue a: 1");
+    assert_run(both_baselines("a:xy b:z"), "a:x b:zz", TRIAL_LOST, "queue a: 1 instead of 2");
+    assert_run(both_baselines("a:XY b:Z"), "a:X!Y b:Z", TRIAL_LOST,
+               "lost before delivery in queue a: 1 instead of 0");
+}
+
+/* Jobs in uppercase are never delivered, and those followed by `!` are lost. */
+TEST_NO_FIXTURE(producer_may_lose_as_many_jobs_as_either_baseline)
+{
+    assert_run(both_baselines("a:XY"), "a:X!YY", TRIAL_LOST, "lost before delivery");
+    assert_run(both_baselines("a:XY"), "a:X b:Y!", TRIAL_LOST, "lost before delivery in other queues");
+    assert_run(baselines("a:X!Y", "a:XY"), "a:X!Y", TRIAL_PASSED, "");
+    assert_run(baselines("a:XY", "a:X!Y"), "a:X!Y", TRIAL_PASSED, "");
+    assert_run(baselines("p:X!Y", "q:XY"), "r:X!Y", TRIAL_PASSED, "");
+    assert_run(both_baselines("a:X!Y"), "a:XY", TRIAL_PASSED, "");
+    assert_run(both_baselines("a:X!Y"), "a:X!Y!", TRIAL_LOST, "2 instead of 1");
+}
+
+TEST_NO_FIXTURE(lost_job_and_duplicate_do_not_cancel_out)
+{
+    assert_run(both_baselines("a:xy"), "a:xx", TRIAL_LOST, "queue a was replaced");
+    assert_run(both_baselines("a:XY"), "a:XX", TRIAL_LOST, "queue a was replaced");
+    assert_run(both_baselines("a:x b:x"), "a:xx", TRIAL_LOST, "queue b: 0 instead of 1");
+    assert_run(both_baselines("a:x b:x c:x"), "a:xx d:x", TRIAL_LOST, "queue b: 0 instead of 1");
+}
+
+TEST_NO_FIXTURE(bodies_are_ignored_only_in_queue_where_they_vary)
+{
+    assert_run(baselines("a:k", "a:l"), "a:m", TRIAL_PASSED, "");
+    assert_run(baselines("a:k b:xy", "a:l b:xy"), "a:m b:xx", TRIAL_LOST, "queue b was replaced");
+}
+
+/* Queue names may be random, or jobs may be spread randomly over fixed queues. */
+TEST_NO_FIXTURE(queues_that_vary_are_compared_as_one_group)
+{
+    assert_run(baselines("p:xy", "q:xy"), "r:xy", TRIAL_PASSED, "");
+    assert_run(baselines("p:xy", "q:xy"), "r:x", TRIAL_LOST, "jobs added to all queues: 1 instead of 2");
+    assert_run(baselines("p:xy", "q:xy"), "r:xx", TRIAL_LOST, "different body");
+    assert_run(baselines("a:z p:x", "a:z q:x"), "a:z r:X", TRIAL_LOST, "undelivered jobs in other queues: 1");
+    assert_run(baselines("a:xy b:z", "a:x b:yz"), "a:xyz", TRIAL_PASSED, "");
+}
+
+/* A client may fall back on another queue after an error. */
+TEST_NO_FIXTURE(new_queue_may_only_hold_moved_jobs)
+{
+    assert_run(both_baselines(""), "a:x", TRIAL_ADDED_TWICE, "1 instead of 0");
+    assert_run(both_baselines("a:xy"), "a:xy b:y", TRIAL_ADDED_TWICE,
+               "jobs added to other queues: 1 instead of 0");
+    assert_run(both_baselines("a:xy"), "a:x b:y", TRIAL_PASSED, "");
+    assert_run(both_baselines("a:xy"), "a:x b:Y", TRIAL_LOST, "queue a: 1 instead of 2");
+    assert_run(both_baselines("a:xy"), "a:x b:z", TRIAL_LOST, "queue a: 1 instead of 2");
+    assert_run(baselines("a:k", "a:l"), "b:l", TRIAL_LOST, "queue a: 0 instead of 1");
+}
+
+TEST_NO_FIXTURE(baseline_runs_must_have_same_counts)
+{
+    static const struct baselines rows[] = {
+        {"a:x", "a:xy"},    /* another job */
+        {"a:x", "a:X"},     /* the job is not delivered */
+        {"a:x", "a:x b:y"}, /* another queue */
+        {"p:x", "q:xy"},    /* another job, in a queue with a random name */
     };
 
     FOR_EACH_ROW (i, rows) {
         struct arena arena = {0};
         struct buffer message = {0};
-        struct value first = make_totals(&arena, rows[i].first);
-        struct value second = make_totals(&arena, rows[i].second);
-        struct value run = make_totals(&arena, rows[i].run);
-        struct job_baseline baseline;
-        enum trial_result result;
-
-        assert_true(job_baseline_init(&baseline, &first, &second, &arena, &message));
-        result = job_check_run(&baseline, &run, &message);
-        if (result != rows[i].result)
-            fail_msg("%s against %s: got %s", rows[i].run, rows[i].second, trial_result_name((int)result));
-        if (result == TRIAL_PASSED)
-            assert_string_equal(buffer_bytes(&message).data, rows[i].message);
-        else
-            assert_contains(buffer_bytes(&message).data, rows[i].message);
-
-        buffer_fini(&message);
-        arena_fini(&arena);
-    }
-}
-
-TEST_NO_FIXTURE(baseline_runs_must_have_same_counts)
-{
-    static const char *const rows[][2] = {
-        {"a:x", "a:xy"}, {"a:x", "a:X"}, {"a:x", "a:x b:y"}, {"p:x", "q:xy"}};
-
-    FOR_EACH_ROW (i, rows) {
-        struct arena arena = {0};
-        struct buffer message = {0};
-        struct value one = make_totals(&arena, rows[i][0]);
-        struct value other = make_totals(&arena, rows[i][1]);
+        struct value one = make_totals(&arena, rows[i].first);
+        struct value other = make_totals(&arena, rows[i].second);
         struct job_baseline baseline;
 
         assert_false(job_baseline_init(&baseline, &one, &other, &arena, &message));

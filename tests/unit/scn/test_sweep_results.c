@@ -5,9 +5,9 @@
 #include "scenarios/scn/sweep/allow_list.h"
 #include "scenarios/scn/sweep/results.h"
 #include "scenarios/scn/sweep/sweep_page.h"
+#include "tests/support/durations.h"
 #include "tests/support/test.h"
 
-#include <stdlib.h>
 #include <unistd.h>
 
 struct fixture {
@@ -18,9 +18,10 @@ struct fixture {
 static int setup(void **state)
 {
     static char *command[] = {"./test", "{nodes}", NULL};
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
 
     f->sweep.argv = command;
+    f->sweep.start_us = real_now_us() - 2 * HOURS;
     f->sweep.options.cluster = DEFAULT_CLUSTER;
     f->sweep.jobs.others.compares_bodies = true;
     f->sweep.plan.only = "";
@@ -35,8 +36,8 @@ static int teardown(void **state)
     struct fixture *f = *state;
 
     plan_fini(&f->sweep.plan);
+    buffer_fini(&f->sweep.skips);
     buffer_fini(&f->text);
-    free(f);
     return 0;
 }
 
@@ -60,11 +61,10 @@ static struct trial *add_trial(struct fixture *f, const char *fault, const char 
         .request_command = bytes_of(command),
         .number = number,
         .result = result,
-        .took_us = 1000000};
-    struct buffer title = {0}, step = {0};
+        .title = formatted("%s at %s %d", fault, command, (int)number),
+        .took_us = 1 * SECONDS};
+    struct buffer step = {0};
 
-    buffer_printf(&title, "%s at %s %d", fault, command, (int)number);
-    trial.title = arena_move_buffer(&plan->arena, &title).data;
     fault_print(&trial.fault, &step);
     trial.step = arena_move_buffer(&plan->arena, &step).data;
     buffer_add_text(&trial.failure_summary, summary);
@@ -107,12 +107,11 @@ TEST(table_has_cell_per_fault_and_command, struct fixture *f)
     add_trial(f, "hang", "connect", 2, TRIAL_SKIPPED, "");
     add_trial(f, "closed", "ADDJOB", 1, TRIAL_FAILED, "")->is_allowed = true;
 
-    assert_true(bytes_has_prefix(bytes_of(write_report(f)),
-                                 "             connect  ADDJOB                 GETJOB\n"
-                                 "refused      ok\n"
-                                 "hang         1 hung   ok                     2 skipped\n"
-                                 "closed                1 known\n"
-                                 "reply-lost            2 added twice, 1 hung  1 missed, 1 known\n"));
+    assert_starts_with(write_report(f), "             connect  ADDJOB                 GETJOB\n"
+                                        "refused      ok\n"
+                                        "hang         1 hung   ok                     2 skipped\n"
+                                        "closed                1 known\n"
+                                        "reply-lost            2 added twice, 1 hung  1 missed, 1 known\n");
 }
 
 /* A client without a timeout hangs on every command, so only the first hang counts as a failure. */
@@ -122,9 +121,9 @@ TEST(repeated_hangs_count_as_one_failure, struct fixture *f)
     add_trial(f, "hang", "B", 1, TRIAL_HUNG, "no reply");
     add_trial(f, "reply-late", "A", 1, TRIAL_HUNG, "a reply");
     add_trial(f, "reply-late", "B", 1, TRIAL_HUNG, "a reply");
-    assert_true(bytes_has_prefix(bytes_of(write_report(f)), "             A       B\n"
-                                                            "hang         1 hung  1 same hang\n"
-                                                            "reply-late   1 hung  1 hung\n"));
+    assert_starts_with(write_report(f), "             A       B\n"
+                                        "hang         1 hung  1 same hang\n"
+                                        "reply-late   1 hung  1 hung\n");
     assert_int_equal(results_count_new_failures(&f->sweep.plan), 3);
 }
 
@@ -133,13 +132,12 @@ TEST(repeated_hangs_count_as_one_failure, struct fixture *f)
 TEST(only_first_ten_failures_show_details, struct fixture *f)
 {
     static const char *const commands[] = {"A", "B", "C", "D", "E", "F", "G", "H", "I", "J", "K"};
-    const char *last;
 
-    for (size_t i = 0; i < ARRAY_LEN(commands); i++)
+    FOR_EACH_ROW (i, commands)
         add_trial(f, "closed", commands[i], 1, TRIAL_FAILED, commands[i]);
-    last = strstr(write_report(f), "failed in 1 run: K\n    closed at K 1\n");
-    assert_non_null(last);
-    assert_not_contains(last, "--fault");
+
+    write_report(f);
+    assert_not_contains(text_after(f->text.data, "failed in 1 run: K\n    closed at K 1\n"), "--fault");
     assert_output(f, "--fault 'fault any on J : close'");
     assert_output(f, "Only the first 10 failures are shown in detail");
 }
@@ -147,20 +145,22 @@ TEST(only_first_ten_failures_show_details, struct fixture *f)
 /* With seven or more commands, the table is transposed so that it does not become too wide. */
 TEST(wide_table_is_transposed, struct fixture *f)
 {
-    const char *const commands[] = {"A", "B", "C", "D", "E", "F", "G"};
+    const char *const commands[] = {"A", "B", "C", "D", "E", "F"};
 
-    for (size_t i = 0; i < 6; i++)
+    FOR_EACH_ROW (i, commands)
         add_trial(f, "closed", commands[i], 1, TRIAL_PASSED, "");
-    assert_true(bytes_has_prefix(bytes_of(write_report(f)),
-                                 "         A   B   C   D   E   F\nclosed   ok  ok  ok  ok  ok  ok\n"));
-    add_trial(f, "closed", commands[6], 1, TRIAL_PASSED, "");
-    assert_true(bytes_has_prefix(bytes_of(write_report(f)), "    closed\nA   ok\n"));
+    assert_starts_with(write_report(f), "         A   B   C   D   E   F\n"
+                                        "closed   ok  ok  ok  ok  ok  ok\n");
+
+    add_trial(f, "closed", "G", 1, TRIAL_PASSED, "");
+    assert_starts_with(write_report(f), "    closed\nA   ok\n");
 }
 
 /* ---- Failures ---- */
 
 TEST(failures_are_sorted_by_severity, struct fixture *f)
 {
+    const char *const expected_order[] = {"E", "F", "C", "B", "D", "A"}; /* G is allowed */
     const struct trial **list;
     size_t count;
 
@@ -174,9 +174,9 @@ TEST(failures_are_sorted_by_severity, struct fixture *f)
     results_find_groups(&f->sweep.plan);
 
     list = results_list_failures(&f->sweep.plan, &count);
-    assert_int_equal(count, 6);
-    for (size_t i = 0; i < count; i++)
-        assert_int_equal(list[i]->command.data[0], "EFCBDA"[i]);
+    assert_int_equal(count, ARRAY_LEN(expected_order));
+    FOR_EACH_ROW (i, expected_order)
+        assert_string_equal(list[i]->command.data, expected_order[i]);
     free(list);
 }
 
@@ -204,53 +204,67 @@ TEST(failure_group_includes_example, struct fixture *f)
 {
     struct trial *trial = add_trial(f, "closed", "ADDJOB", 2, TRIAL_FAILED, "exit status 1");
 
-    buffer_add_text(&trial->new_output, "1\n2\n3\n4\n5\n6\n7\n8\n");
+    buffer_add_text(&trial->new_output, LINES("1", "2", "3", "4", "5", "6", "7", "8"));
     buffer_add_text(&trial->job_diagnoses, "a job is lost\n");
     buffer_add_text(&trial->short_transcript, "A.1> PING\n  closed\n");
+
     write_report(f);
     assert_output(f, "\n\n    Test output after closed at ADDJOB 2:\n        1\n        2\n");
-    assert_output(f, "\n        8\n\n    Jobs after closed at ADDJOB 2:\n        a job is lost\n\n"
-                     "    Transcript of closed at ADDJOB 2:\n        A.1> PING\n          closed\n\n"
+    assert_output(f, "\n        8\n\n"
+                     "    Jobs after closed at ADDJOB 2:\n"
+                     "        a job is lost\n\n"
+                     "    Transcript of closed at ADDJOB 2:\n"
+                     "        A.1> PING\n"
+                     "          closed\n\n"
                      "    scn sweep --fault 'fault any on ADDJOB after 1 : close' -- ./test '{nodes}'\n");
+}
 
-    /* Only the last eight lines of output are shown. */
-    buffer_add_text(&trial->new_output, "9\n");
-    f->sweep.options.cluster = "5 loss=1%";
-    write_report(f);
-    assert_output(f, "ADDJOB 2:\n        ... (1 line omitted)\n        2\n");
-    assert_output(f, "scn sweep --cluster '5 loss=1%' --fault");
+TEST(example_shows_only_last_eight_lines_of_output, struct fixture *f)
+{
+    struct trial *trial = add_trial(f, "closed", "ADDJOB", 2, TRIAL_FAILED, "exit status 1");
+
+    buffer_add_text(&trial->new_output, LINES("1", "2", "3", "4", "5", "6", "7", "8", "9"));
+    assert_contains(write_report(f), LINES("ADDJOB 2:", "        ... (1 line omitted)", "        2"));
+
     buffer_add_text(&trial->new_output, "10\n");
-    f->sweep.options.cluster = DEFAULT_CLUSTER;
-    write_report(f);
-    assert_output(f, "(2 lines omitted)\n        3\n");
+    assert_contains(write_report(f), LINES("(2 lines omitted)", "        3"));
+}
+
+TEST(rerun_command_keeps_cluster_option, struct fixture *f)
+{
+    f->sweep.options.cluster = "5 loss=1%";
+    add_trial(f, "closed", "ADDJOB", 2, TRIAL_FAILED, "exit status 1");
+    assert_contains(write_report(f), "scn sweep --cluster '5 loss=1%' --fault");
 }
 
 /* ---- Totals ---- */
 
 TEST(inconclusive_results_are_explained, struct fixture *f)
 {
-    struct buffer expected = {0};
-
     add_trial(f, "hang", "C", 3, TRIAL_SKIPPED, "");
     add_trial(f, "closed", "A", 1, TRIAL_MISSED, "");
     add_trial(f, "closed", "B", 1, TRIAL_PASSED, "");
     add_trial(f, "closed", "B", 2, TRIAL_MISSED, "");
-    buffer_printf(&expected,
-                  "\n\nmissed: %s\n    closed at A 1, B 2\n\nskipped: %s\n    hang at C 3\n\n3 runs in ",
-                  trial_result_description(TRIAL_MISSED), trial_result_description(TRIAL_SKIPPED));
+
     write_report(f);
-    assert_output(f, expected.data);
-    buffer_fini(&expected);
+    assert_output(f,
+                  formatted("\n\nmissed: %s\n    closed at A 1, B 2"
+                            "\n\nskipped: %s\n    hang at C 3"
+                            "\n\n3 runs in ",
+                            trial_result_description(TRIAL_MISSED), trial_result_description(TRIAL_SKIPPED)));
+}
+
+TEST(totals_show_duration_and_omit_unused_results, struct fixture *f)
+{
+    add_trial(f, "closed", "A", 1, TRIAL_PASSED, "");
+    write_report(f);
+    assert_output(f, "\n1 run in 2 h "); /* the fixture's sweep started two hours ago */
+    assert_string_equal(strstr(f->text.data, ": 1 passed"), ": 1 passed, 0 failed\n");
 }
 
 TEST(totals_count_runs_and_known_failures, struct fixture *f)
 {
-    f->sweep.start_us = real_now_us() - INT64_C(7200000000);
     add_trial(f, "closed", "A", 1, TRIAL_PASSED, "");
-    write_report(f);
-    assert_output(f, "\n1 run in 2 h ");
-    assert_string_equal(strstr(f->text.data, ": 1 passed"), ": 1 passed, 0 failed\n");
-
     add_trial(f, "closed", "A", 2, TRIAL_PASSED, "");
     add_trial(f, "closed", "B", 1, TRIAL_LOST, "b");
     add_trial(f, "closed", "B", 2, TRIAL_HUNG, "b")->is_allowed = true;
@@ -264,7 +278,7 @@ TEST(totals_count_runs_and_known_failures, struct fixture *f)
 
 /* ---- JUnit ---- */
 
-static void print_junit(struct fixture *f)
+static const char *write_junit(struct fixture *f)
 {
     char *xml;
     size_t size;
@@ -272,9 +286,7 @@ static void print_junit(struct fixture *f)
 
     results_print_junit(&f->sweep, out);
     fclose(out);
-    buffer_fini(&f->text);
-    buffer_add_text(&f->text, xml);
-    free(xml);
+    return free_after_test(xml);
 }
 
 TEST(junit_has_testcase_per_fault_and_command, struct fixture *f)
@@ -290,18 +302,18 @@ TEST(junit_has_testcase_per_fault_and_command, struct fixture *f)
     add_trial(f, "closed", "D", 2, TRIAL_PASSED, "");
     add_trial(f, "closed", "D", 3, TRIAL_MISSED, "");
     f->sweep.options.html = "page.html";
-    f->sweep.start_us = real_now_us() - INT64_C(7200000000);
-    print_junit(f);
 
-    assert_output(f,
-                  "<testsuite name=\"scn\" tests=\"5\" failures=\"2\" errors=\"0\" skipped=\"2\" time=\"72");
-    assert_output(
-        f,
-        "name=\"closed at A\" classname=\"test-4983b3d1\" file=\"scn sweep\" time=\"2.000000\"></testcase>");
-    assert_output(f, "time=\"3.000000\"><failure message=\"b2; see page.html#closed-at-B-2\">");
-    assert_output(f, "fault any on B after 1 : close");
-    assert_output(f, "<skipped message=\"it is known\">");
-    assert_output(f, "<skipped message=\"missed\">");
+    const char *xml = write_junit(f);
+
+    /* The sweep has taken a little over 7200 s, and each run 1 s. A test case shows its worst failure. */
+    assert_contains(xml, "<testsuite name=\"scn\" tests=\"5\" failures=\"2\" errors=\"0\" skipped=\"2\" "
+                         "time=\"72");
+    assert_contains(xml, "name=\"closed at A\" classname=\"test-4983b3d1\" file=\"scn sweep\" "
+                         "time=\"2.000000\"></testcase>");
+    assert_contains(xml, "time=\"3.000000\"><failure message=\"b2; see page.html#closed-at-B-2\">");
+    assert_contains(xml, "fault any on B after 1 : close");
+    assert_contains(xml, "<skipped message=\"it is known\">");
+    assert_contains(xml, "<skipped message=\"missed\">");
 }
 
 /* The hashes must not change, because CI systems use them to track a test case from run to run. */
@@ -317,16 +329,12 @@ TEST(junit_classname_identifies_command, struct fixture *f)
         {{"/opt/shop/test", "a", "b"}, "test-c7c682b8"},
     };
 
-    buffer_add_text(&f->sweep.skips, "skipped test\n");
-    for (size_t i = 0; i < ARRAY_LEN(commands); i++) {
-        char expected[64];
-
+    buffer_add_text(&f->sweep.skips, "skipped test\n"); /* gives the report a test case */
+    FOR_EACH_ROW (i, commands) {
         f->sweep.argv = commands[i].argv;
-        print_junit(f);
-        snprintf(expected, sizeof(expected), "classname=\"%s\" file=\"scn sweep\"", commands[i].classname);
-        assert_output(f, expected);
+        assert_contains(write_junit(f),
+                        formatted("classname=\"%s\" file=\"scn sweep\"", commands[i].classname));
     }
-    buffer_fini(&f->sweep.skips);
 }
 
 /* ---- HTML report ---- */
@@ -349,121 +357,121 @@ static const char *write_html_report(struct fixture *f)
     return f->text.data;
 }
 
-/* sweep.js depends on these JSON member names. */
-TEST(html_report_includes_all_trials, struct fixture *f)
+/* sweep.js depends on the JSON member names in the following tests. */
+TEST(html_report_describes_sweep, struct fixture *f)
+{
+    f->sweep.plan.only = "GETJOB";
+
+    write_html_report(f);
+    /* The sweep has taken a little over 7200 s, so only the leading digits are predictable. */
+    assert_output(f, "<script type=\"application/json\" class=\"run-data\">{\"took_us\": 72");
+    assert_output(f, ", \"test\": \"./test '{nodes}'\"");
+    assert_output(f, ", \"only\": \"GETJOB\"");
+    assert_output(f, ", \"setupCommands\": \"HELLO,AUTH,");
+}
+
+TEST(html_report_explains_faults_and_results, struct fixture *f)
+{
+    write_html_report(f);
+    assert_output(f, "{\"name\": \"reply-truncated\", \"description\": "
+                     "\"the command is executed, but only three bytes of the reply arrive\"");
+    assert_output(f, "\"results\": [{\"name\": \"skipped\", "
+                     "\"meaning\": \"another run already hung waiting for a reply to this command\"},\n"
+                     "{\"name\": \"cancelled\", "
+                     "\"meaning\": \"the sweep was stopped before this run finished\"},\n"
+                     "{\"name\": \"passed\"},\n"
+                     "{\"name\": \"missed\", \"meaning\": ");
+    assert_output(f, "{\"name\": \"hung\"},\n"
+                     "{\"name\": \"failed\"},\n"
+                     "{\"name\": \"added twice\"},\n"
+                     "{\"name\": \"lost\"}], \"commands\": ");
+}
+
+TEST(html_report_counts_sent_and_hit_requests, struct fixture *f)
 {
     struct request requests[] = {{.command = bytes_of("ADDJOB")},
-                                 {.command = bytes_of("")},
+                                 {.command = bytes_of("")}, /* an unknown command */
                                  {.command = bytes_of("GETJOB")},
                                  {.command = bytes_of("ADDJOB"), .earlier = 1}};
-    struct trial *trial;
 
     f->sweep.plan.requests = requests;
     f->sweep.plan.request_count = ARRAY_LEN(requests);
-    f->sweep.start_us = real_now_us() - INT64_C(7200000000);
+    add_trial(f, "closed", "GETJOB", 1, TRIAL_PASSED, ""); /* has no target request, so it is not a hit */
+    add_trial(f, "reply-lost", "ADDJOB", 2, TRIAL_ADDED_TWICE, "4 jobs")->request = &requests[3];
+
+    write_html_report(f);
+    assert_output(f, "\"commands\": [{\"sent\": 2, \"hit\": 1, \"name\": \"ADDJOB\"},\n"
+                     "{\"sent\": 1, \"hit\": 0, \"name\": \"GETJOB\"}]");
+}
+
+/* "failures" and "group" refer to the third trial by its index. */
+TEST(html_report_includes_all_trials, struct fixture *f)
+{
+    struct trial *trial;
+
     add_trial(f, "closed", "GETJOB", 1, TRIAL_PASSED, "");
     add_trial(f, "closed", "GETJOB", 2, TRIAL_FAILED, "no job")->is_allowed = true;
     trial = add_trial(f, "reply-lost", "ADDJOB", 2, TRIAL_ADDED_TWICE, "4 jobs");
     trial->was_resent = true;
-    trial->request = &requests[3];
     buffer_add_text(&trial->signature, " of orders");
     buffer_add_text(&trial->job_diagnoses, "requeued");
     buffer_add_text(&trial->new_output, "oh");
     buffer_add_text(&trial->output_tail, "oh no");
     buffer_add_text(&trial->html_transcript, "A.1> PING");
-    write_html_report(f);
 
-    assert_output(f, "<script type=\"application/json\" class=\"run-data\">{\"took_us\": 72");
-    assert_output(f, ", \"test\": \"./test '{nodes}'\"");
-    assert_output(f, ", \"setupCommands\": \"HELLO,AUTH,");
-    assert_output(
-        f,
-        "{\"name\": \"reply-truncated\", \"description\": \"the command is executed, but only three bytes of "
-        "the reply arrive\"");
-    assert_output(
-        f, "\"results\": [{\"name\": \"skipped\", \"meaning\": \"another run already hung waiting for a "
-           "reply to this command\"},\n{\"name\": \"cancelled\", \"meaning\": \"the sweep was stopped "
-           "before this run finished\"},\n{\"name\": \"passed\"},\n{\"name\": \"missed\", \"meaning\": ");
-    assert_output(f, "{\"name\": \"hung\"},\n{\"name\": \"failed\"},\n{\"name\": "
-                     "\"added twice\"},\n"
-                     "{\"name\": \"lost\"}], \"commands\": ");
+    write_html_report(f);
+    assert_output(f, ", \"failures\": [2], \"trials\": [\n"
+                     "{\"fault\": \"closed\", \"number\": 1, \"result\": \"passed\", \"took_us\": 1000000, ");
     assert_output(f, ", \"isAllowed\": true, \"address\": \"#closed-at-GETJOB-2\"");
-    assert_output(f,
-                  "\"commands\": [{\"sent\": 2, \"hit\": 1, \"name\": \"ADDJOB\"},\n{\"sent\": 1, \"hit\": "
-                  "0, \"name\": \"GETJOB\"}]");
-    assert_output(f, ", \"failures\": [2], \"trials\": [\n{\"fault\": \"closed\", \"number\": 1, \"result\": "
-                     "\"passed\", \"took_us\": 1000000, ");
-    assert_output(
-        f, "{\"fault\": \"reply-lost\", \"number\": 2, \"result\": \"added twice\", \"took_us\": 1000000");
-    assert_output(
-        f,
-        ", \"wasResent\": true, \"group\": 2, \"address\": \"#reply-lost-at-ADDJOB-2\", "
-        "\"command\": \"ADDJOB\", "
-        "\"targetCommand\": \"ADDJOB\", "
-        "\"summary\": \"4 jobs\", \"diagnoses\": \"requeued\", \"newOutput\": \"oh\", \"outputTail\": \"oh "
-        "no\", \"transcript\": \"A.1> PING\", "
-        "\"rerunCommand\": \"scn sweep --fault 'fault any on ADDJOB after 1 : execute-then reset' -- "
-        "./test '{nodes}'\"}");
+    assert_output(f, "{\"fault\": \"reply-lost\", \"number\": 2, \"result\": \"added twice\", "
+                     "\"took_us\": 1000000, \"wasResent\": true, \"group\": 2, "
+                     "\"address\": \"#reply-lost-at-ADDJOB-2\", "
+                     "\"command\": \"ADDJOB\", \"targetCommand\": \"ADDJOB\", "
+                     "\"summary\": \"4 jobs\", \"diagnoses\": \"requeued\", "
+                     "\"newOutput\": \"oh\", \"outputTail\": \"oh no\", \"transcript\": \"A.1> PING\", "
+                     "\"rerunCommand\": \"scn sweep "
+                     "--fault 'fault any on ADDJOB after 1 : execute-then reset' -- ./test '{nodes}'\"}");
 }
 
+/* Asserts that the fault's JSON object has exactly these space-separated flags. */
 static void assert_fault_flags(struct fixture *f, const char *fault, const char *flags)
 {
-    struct buffer line = {0};
+    const char *description = find_fault_kind(fault)->description;
+    const char *members = formatted("\"name\": \"%s\", \"description\": \"%s\"", fault, description);
 
-    buffer_printf(&line, "{\"name\": \"%s\", \"description\": \"%s\"%s}", fault,
-                  find_fault_kind(fault)->description, flags);
-    assert_output(f, line.data);
-    buffer_fini(&line);
+    for (struct bytes rest = bytes_of(flags); rest.size > 0;) {
+        struct bytes flag = bytes_next_token(&rest, ' ');
+
+        members = formatted("%s, \"%.*s\": true", members, BYTES_ARG(flag));
+    }
+    assert_output(f, formatted("{%s}", members));
 }
 
 /* The expected flags match the fault descriptions in docs/sweep.md. */
 TEST(html_report_includes_fault_flags, struct fixture *f)
 {
-#define BEFORE     ", \"isBefore\": true"
-#define OPEN       ", \"isOpenEnded\": true"
-#define HAS_EFFECT ", \"hasEffect\": true"
-#define HAS_REPLY  ", \"hasReply\": true"
-    static const char *const faults[][2] = {{"refused", BEFORE},
-                                            {"all-refused", BEFORE},
-                                            {"hang", OPEN},
-                                            {"closed", ""},
-                                            {"reply-lost", HAS_EFFECT},
-                                            {"reply-truncated", HAS_EFFECT},
-                                            {"reply-late", OPEN HAS_EFFECT HAS_REPLY},
-                                            {"leaving", HAS_REPLY},
-                                            {"crash-restart", HAS_EFFECT},
-                                            {"partition", HAS_EFFECT HAS_REPLY}};
-
     write_html_report(f);
-    FOR_EACH_ROW (i, faults)
-        assert_fault_flags(f, faults[i][0], faults[i][1]);
-
-    f->sweep.plan.only = "GETJOB";
-    write_html_report(f);
-    assert_output(f, ", \"only\": \"GETJOB\"");
-#undef BEFORE
-#undef OPEN
-#undef HAS_EFFECT
-#undef HAS_REPLY
+    assert_fault_flags(f, "refused", "isBefore");
+    assert_fault_flags(f, "all-refused", "isBefore");
+    assert_fault_flags(f, "hang", "isOpenEnded");
+    assert_fault_flags(f, "closed", "");
+    assert_fault_flags(f, "reply-lost", "hasEffect");
+    assert_fault_flags(f, "reply-truncated", "hasEffect");
+    assert_fault_flags(f, "reply-late", "isOpenEnded hasEffect hasReply");
+    assert_fault_flags(f, "leaving", "hasReply");
+    assert_fault_flags(f, "crash-restart", "hasEffect");
+    assert_fault_flags(f, "partition", "hasEffect hasReply");
 }
 
 TEST(every_report_lists_skipped_tests, struct fixture *f)
 {
-    char *xml;
-    size_t size;
-    FILE *out = open_memstream(&xml, &size);
-
     add_trial(f, "closed", "A", 1, TRIAL_PASSED, "");
     buffer_add_text(&f->sweep.skips, "needs five nodes\n");
 
     assert_contains(write_report(f), "skipped by the test: needs five nodes\n");
     assert_contains(write_html_report(f), "\"caveats\": \"skipped by the test: needs five nodes");
-    results_print_junit(&f->sweep, out);
-    fclose(out);
-    assert_contains(xml, " skipped=\"1\" ");
-    assert_contains(xml, "name=\"needs five nodes\"");
-    free(xml);
-    buffer_fini(&f->sweep.skips);
+    assert_contains(write_junit(f), " skipped=\"1\" ");
+    assert_contains(write_junit(f), "name=\"needs five nodes\"");
 }
 
 /* ---- Allow list ---- */
@@ -505,31 +513,25 @@ TEST(job_loss_must_be_allowed_explicitly, struct fixture *f)
 
 TEST(rejects_malformed_entry, struct fixture *f)
 {
-    const char *const entries[] = {"thrice",
-                                   "passed",
-                                   "added-twice at",
-                                   "at A B",
-                                   "at ADDJOB twice",
-                                   "reply-lost twice",
-                                   "added-twice reply-lost ADDJOB",
-                                   "hung lost",
+    const char *const entries[] = {/* Words that name neither a failure nor a fault */
+                                   "thrice", "passed", "reply-lost twice", "added-twice reply-lost ADDJOB",
+                                   /* A missing or extra part */
+                                   "added-twice at", "at A B", "at ADDJOB twice", "hung lost",
                                    "refused closed"};
 
     FOR_EACH_ROW (i, entries) {
-        struct buffer error = {0}, file = {0};
+        struct bytes file = bytes_of(LINES("# why", "", entries[i]));
+        struct buffer error = {0};
 
-        buffer_printf(&file, "# why\n\n%s\n", entries[i]);
-        if (allow_list_apply(&f->sweep.plan, buffer_bytes(&file), '\n', "known.txt", &error))
-            fail_msg("invalid entry was accepted: %s", entries[i]);
-        assert_true(bytes_has_prefix(buffer_bytes(&error), "known.txt:3: "));
+        assert_false(allow_list_apply(&f->sweep.plan, file, '\n', "known.txt", &error));
+        assert_starts_with(error.data, "known.txt:3: ");
         buffer_fini(&error);
-        buffer_fini(&file);
     }
 }
 
 TEST(update_keeps_comments_and_matching_entries, struct fixture *f)
 {
-    const char *before = "# why\nhung at ADDJOB\n\nclosed at ADDJOB\n";
+    const char *before = LINES("# why", "hung at ADDJOB", "", "closed at ADDJOB");
     struct buffer allow_file = {0};
 
     add_trial(f, "closed", "ADDJOB", 1, TRIAL_FAILED, "");
@@ -540,11 +542,15 @@ TEST(update_keeps_comments_and_matching_entries, struct fixture *f)
     add_trial(f, "hang", "GETJOB", 3, TRIAL_HUNG, "");
     add_trial(f, "refused", "GETJOB", 3, TRIAL_ADDED_TWICE, "");
     add_trial(f, "hang", "ADDJOB", 1, TRIAL_PASSED, "");
+
     buffer_add_text(&allow_file, before);
     allow_list_update(&f->sweep.plan, &allow_file, false);
-    assert_string_equal(allow_file.data,
-                        "# why\n\nclosed at ADDJOB\nadded-twice closed at GETJOB\nhung hang at GETJOB\n"
-                        "lost hang at GETJOB\nadded-twice refused at GETJOB\n");
+    assert_string_equal(allow_file.data, "# why\n\n"
+                                         "closed at ADDJOB\n"
+                                         "added-twice closed at GETJOB\n"
+                                         "hung hang at GETJOB\n"
+                                         "lost hang at GETJOB\n"
+                                         "added-twice refused at GETJOB\n");
     assert_int_equal(results_count_new_failures(&f->sweep.plan), 0);
 
     /* A partial sweep keeps unmatched entries, because they may still be needed. */

@@ -4,8 +4,6 @@
 
 #include "tests/support/test.h"
 
-#include <stdlib.h>
-
 struct fixture {
     struct arena arena;
     struct buffer text; /* output of the function under test */
@@ -13,7 +11,7 @@ struct fixture {
 
 static int setup(void **state)
 {
-    *state = xcalloc(1, sizeof(struct fixture));
+    *state = free_after_test(xcalloc(1, sizeof(struct fixture)));
     return 0;
 }
 
@@ -23,7 +21,6 @@ static int teardown(void **state)
 
     arena_fini(&f->arena);
     buffer_fini(&f->text);
-    free(f);
     return 0;
 }
 
@@ -46,22 +43,18 @@ static struct value split_lines(struct fixture *f, const char *text)
 
 TEST(identical_diagnoses_are_merged, struct fixture *f)
 {
-    struct value known = value_make_array(&f->arena, 1), reasons;
+    struct value job = split_lines(f, LINES("id", "D-1", "body", "tea"));
+    struct value jobs = {.kind = VALUE_ARRAY, .items = &job, .count = 1};
+    struct value reasons = split_lines(f, "leftover D-1 in queue \"a:1\": A has it\n"
+                                          "lost D-4: A crashed\n"
+                                          "leftover D-2 in queue \"a:1\": A has it\n"
+                                          "duplicate D-2 in queue \"a:1\": A has it\n"
+                                          "leftover D-3 in queue \"a:1\": A has it\n"
+                                          "leftover D-5 in queue \"a:1\": B has it\n"
+                                          "leftover D-6 in queue \"a:2\": A has it\n"
+                                          "note A.1: it was slow");
 
-    known.items[0] = value_make_array(&f->arena, 4);
-    known.items[0].items[0].text = bytes_of("id");
-    known.items[0].items[1].text = bytes_of("D-1");
-    known.items[0].items[2].text = bytes_of("body");
-    known.items[0].items[3].text = bytes_of("tea");
-    reasons = split_lines(f, "leftover D-1 in queue \"a:1\": A has it\n"
-                             "lost D-4: A crashed\n"
-                             "leftover D-2 in queue \"a:1\": A has it\n"
-                             "duplicate D-2 in queue \"a:1\": A has it\n"
-                             "leftover D-3 in queue \"a:1\": A has it\n"
-                             "leftover D-5 in queue \"a:1\": B has it\n"
-                             "leftover D-6 in queue \"a:2\": A has it\n"
-                             "note A.1: it was slow");
-    verdict_add_diagnoses(&f->text, &reasons, &known);
+    verdict_add_diagnoses(&f->text, &reasons, &jobs);
     assert_string_equal(f->text.data,
                         "job \"tea\" in queue \"a:1\" was left over: A has it. Also affected: D-2, D-3\n"
                         "job D-4 was lost: A crashed\n"
@@ -73,26 +66,50 @@ TEST(identical_diagnoses_are_merged, struct fixture *f)
 
 /* ---- Transcripts ---- */
 
-#define STEP "fault any on ADDJOB : close"
-#define HIT  HIT_BY STEP "\n"
-#define HEAD "# Title\ncluster 3\n" STEP "\n"
+#define STEP       "fault any on ADDJOB : close"
+#define HEADER     "# Title\ncluster 3\n" STEP
+#define HIT        HIT_BY STEP /* precedes each request that the fault affects */
+#define HIT_ADDJOB HIT "\nA.1> ADDJOB q a\n  closed"
 
-static void assert_resent(struct fixture *f, const char *trial, const char *baseline, bool expected)
+static bool has_resend(struct fixture *f, const char *trial, const char *baseline)
 {
-    const struct value a = split_lines(f, trial), b = split_lines(f, baseline);
+    struct value trial_lines = split_lines(f, trial);
+    struct value baseline_lines = split_lines(f, baseline);
 
-    assert_int_equal(verdict_has_resent_request(&a, &b, STEP), expected);
+    return verdict_has_resent_request(&trial_lines, &baseline_lines, STEP);
 }
 
 TEST(resend_detection_ignores_baseline_duplicates, struct fixture *f)
 {
-    const char *twice = HEAD "A.1> PING\n  +PONG\n" HIT "A.1> ADDJOB q a\n  closed\nB.1> ADDJOB q a\n  $job";
+    const char *trial = LINES(HEADER, "A.1> PING", "  +PONG", HIT_ADDJOB, "B.1> ADDJOB q a", "  $job");
+    const char *adds_job_once = LINES("A.1> ADDJOB q a", "  $job");
+    const char *adds_job_twice = LINES("A.1> ADDJOB q a", "  $a", "A.1> ADDJOB q a", "  $b");
+    const char *adds_other_job_twice = LINES("A.1> ADDJOB q b", "  $a", "A.1> ADDJOB q b", "  $b");
 
-    assert_resent(f, twice, "A.1> ADDJOB q a\n  $job", true);
-    assert_resent(f, twice, "A.1> ADDJOB q a\n  $a\nA.1> ADDJOB q a\n  $b", false);
-    assert_resent(f, twice, "A.1> ADDJOB q b\n  $a\nA.1> ADDJOB q b\n  $b", true);
-    assert_resent(f, HIT "A.1> ADDJOB q a\n  closed\nA.1> ADDJOB q b\n  $job", "A.1> ADDJOB q a", false);
-    assert_resent(f, HEAD "A.1> PING\n  +PONG", "A.1> PING", false);
+    assert_true(has_resend(f, trial, adds_job_once));
+    assert_false(has_resend(f, trial, adds_job_twice));
+    assert_true(has_resend(f, trial, adds_other_job_twice));
+}
+
+TEST(detects_resend_before_reply, struct fixture *f)
+{
+    const char *trial = LINES(HIT, "A.1>> ADDJOB q a", "A.1> ADDJOB q a", "  $job");
+
+    assert_true(has_resend(f, trial, "A.1> ADDJOB q a"));
+}
+
+TEST(resend_requires_identical_request_after_fault, struct fixture *f)
+{
+    const char *baseline = "A.1> ADDJOB q a";
+
+    assert_false(has_resend(f, LINES(HEADER, "A.1> PING", "  +PONG"), "A.1> PING"));
+    assert_false(has_resend(f, LINES(HIT), baseline));
+    assert_false(has_resend(f, LINES(HIT, "A.1> ADDJOB q a"), baseline));
+    assert_false(has_resend(f, LINES(HIT_ADDJOB, "A.1> ADDJOB q b", "  $job"), baseline));
+    assert_false(has_resend(f, LINES(HIT_ADDJOB, "A.1> ADDJOB q ab", "  $job"), baseline));
+
+    /* Text inside a reply must not be mistaken for a request. */
+    assert_false(has_resend(f, LINES(HIT_ADDJOB, "A.1> SHOW x", "  A.1> ADDJOB q a"), baseline));
 }
 
 /* Returns the transcript as it would appear in the report. */
@@ -105,25 +122,43 @@ static const char *format_transcript(struct fixture *f, const char *input, const
     return f->text.data;
 }
 
-TEST(transcript_starts_shortly_before_fault, struct fixture *f)
+static const char *noisy_transcript(void)
 {
-    const char *input =
-        HEAD "A.1> HELLO\n  _\nA.1> PING\n  +PONG\nwait 3s\nB.1>> \"\"\nB.1> PING\n  +PONG\n" HIT
-             "A.1> ADDJOB q a\n  later\nwait 20ms\nB.1> QLEN q\n  0\nC.1> ADDJOB q b\n  later\n"
-             "wait 2s\n" HIT "A.1<\n  closed";
+    return LINES(HEADER, "A.1> HELLO", "  _",             /* more than two requests before the fault */
+                 "A.1> PING", "  +PONG", "wait 3s",       /* a wait before the fault */
+                 "B.1>> \"\"",                            /* a connection without a request */
+                 "B.1> PING", "  +PONG",                  /* the last request before the fault */
+                 HIT, "A.1> ADDJOB q a", "  later",       /* the fault */
+                 "wait 20ms", "B.1> QLEN q", "  0",       /* a wait that is too short to matter */
+                 "C.1> ADDJOB q b", "  later", "wait 2s", /* an unanswered request and a long wait */
+                 HIT, "A.1<", "  closed");                /* a repeated fault marker */
+}
 
-    assert_string_equal(format_transcript(f, input, STEP),
-                        "...\nA.1> PING\n  +PONG\nB.1> PING\n  +PONG\n" HIT "A.1> ADDJOB q a\n  later\n"
-                        "B.1> QLEN q\n  0\nC.1> ADDJOB q b\n  no reply\nwait 2s of cluster time\n"
-                        "A.1<\n  closed\n");
-    assert_true(bytes_has_prefix(bytes_of(format_transcript(f, input, NULL)), HEAD "A.1> HELLO\n"));
-    assert_contains(f->text.data, "wait 20ms");
+TEST(transcript_starts_shortly_before_fault_and_omits_noise, struct fixture *f)
+{
+    const char *before = LINES("...", "A.1> PING", "  +PONG", "B.1> PING", "  +PONG", HIT);
+    const char *after = "A.1> ADDJOB q a\n  later\n"
+                        "B.1> QLEN q\n  0\n"
+                        "C.1> ADDJOB q b\n  no reply\n"
+                        "wait 2s of cluster time\n"
+                        "A.1<\n  closed\n";
+
+    assert_string_equal(format_transcript(f, noisy_transcript(), STEP), formatted("%s%s", before, after));
+}
+
+TEST(full_transcript_keeps_header_and_short_waits, struct fixture *f)
+{
+    const char *shown = format_transcript(f, noisy_transcript(), NULL);
+
+    assert_starts_with(shown, LINES(HEADER, "A.1> HELLO"));
+    assert_contains(shown, "wait 20ms");
 }
 
 TEST(closes_do_not_displace_context, struct fixture *f)
 {
-    const char *input =
-        HEAD "A.1> HELLO\n  _\nA.1 close\nA.2> PING\n  +PONG\nA.2 close\n" HIT "A.3> ADDJOB q a\n  closed";
+    const char *input = LINES(HEADER, "A.1> HELLO", "  _", "A.1 close", /* the first request of context */
+                              "A.2> PING", "  +PONG", "A.2 close",      /* the second */
+                              HIT, "A.3> ADDJOB q a", "  closed");
 
     assert_contains(format_transcript(f, input, STEP), "A.1> HELLO");
 }
@@ -131,73 +166,75 @@ TEST(closes_do_not_displace_context, struct fixture *f)
 /* A reply to client A.10 must not be mistaken for a reply to A.1. */
 TEST(unanswered_request_shows_no_reply, struct fixture *f)
 {
-    assert_string_equal(format_transcript(f, HIT "A.1> GETJOB FROM q\n  later\nA.1<\n  closed", STEP),
-                        HIT "A.1> GETJOB FROM q\n  later\nA.1<\n  closed\n");
-    assert_string_equal(format_transcript(f, HIT "A.1> GETJOB FROM q\n  later\nA.10<\n  closed", STEP),
-                        HIT "A.1> GETJOB FROM q\n  no reply\nA.10<\n  closed\n");
-    assert_string_equal(format_transcript(f, HIT "A.1> QLEN q\n  pipelined\nA.1> PING\n  later", STEP),
-                        HIT "A.1> QLEN q\n  no reply\nA.1> PING\n  no reply\n");
+    const char *answered = LINES(HIT, "A.1> GETJOB FROM q", "  later", "A.1<", "  closed");
+    const char *unanswered = LINES(HIT, "A.1> GETJOB FROM q", "  later", "A.10<", "  closed");
+    const char *pipelined = LINES(HIT, "A.1> QLEN q", "  pipelined", "A.1> PING", "  later");
+
+    assert_string_equal(format_transcript(f, answered, STEP), answered);
+    assert_string_equal(format_transcript(f, unanswered, STEP),
+                        LINES(HIT, "A.1> GETJOB FROM q", "  no reply", "A.10<", "  closed"));
+    assert_string_equal(format_transcript(f, pipelined, STEP),
+                        LINES(HIT, "A.1> QLEN q", "  no reply", "A.1> PING", "  no reply"));
 }
 
 TEST(transcript_starts_with_untriggered_fault, struct fixture *f)
 {
-    assert_string_equal(format_transcript(f, HEAD "A.1> PING\n  +PONG", STEP), STEP "\nA.1> PING\n  +PONG\n");
+    assert_string_equal(format_transcript(f, LINES(HEADER, "A.1> PING", "  +PONG"), STEP),
+                        LINES(STEP, "A.1> PING", "  +PONG"));
 }
 
+/* Returns `count` QLEN requests and their replies, for queues q0, q1 and so on. */
+static const char *qlen_requests(int count)
+{
+    const char *text = "A.1> QLEN q0\n  0";
+
+    for (int i = 1; i < count; i++)
+        text = formatted("%s\nA.1> QLEN q%d\n  0", text, i);
+    return text;
+}
+
+/* The limit of 12 lines from the fault onward is reached at the fifth QLEN, so the sixth is omitted. */
 TEST(long_transcript_keeps_resent_request, struct fixture *f)
 {
-    struct buffer input = {0};
+    const char *resend = "A.1> ADDJOB q a\n  $job";
+    const char *input = LINES(HEADER, HIT_ADDJOB, qlen_requests(6), resend, "wait 1s");
 
-    buffer_add_text(&input, HEAD HIT "A.1> ADDJOB q a\n  closed\n");
-    for (int i = 0; i < 6; i++)
-        buffer_printf(&input, "A.1> QLEN q%d\n  0\n", i);
-    buffer_add_text(&input, "A.1> ADDJOB q a\n  $job\nwait 1s\n");
-    assert_contains(format_transcript(f, input.data, STEP),
-                    "A.1> QLEN q4\n  0\n... 2 more lines\nA.1> ADDJOB q a\n"
-                    "  $job\n... 1 more line\n");
-    buffer_fini(&input);
+    assert_contains(format_transcript(f, input, STEP),
+                    LINES(qlen_requests(5), "... 2 more lines", resend, "... 1 more line"));
 }
 
 TEST(transcript_excerpt_shows_limited_number_of_requests, struct fixture *f)
 {
-    struct buffer input = {0};
-    struct value transcript;
+    const size_t requests_from_fault = 2;
+    const char *connect = "A.2>> \"\"";
+    const char *resend = "A.2> ADDJOB q a\n  $job";
+    const char *ping = "A.2> PING\n  +PONG";
+    struct value input =
+        split_lines(f, LINES(HEADER, qlen_requests(12), HIT_ADDJOB, connect, resend, ping, ping));
 
-    buffer_add_text(&input, HEAD);
-    for (int i = 0; i < 12; i++)
-        buffer_printf(&input, "A.1> QLEN q%d\n  0\n", i);
-    buffer_add_text(&input, HIT "A.1> ADDJOB q a\n  closed\nA.2>> \"\"\nA.2> ADDJOB q a\n  $job\nA.2> PING\n"
-                                "  +PONG\nA.2> PING\n  +PONG\n");
-    transcript = split_lines(f, input.data);
-    verdict_add_excerpt(&f->text, &transcript, STEP, 2);
-    assert_true(bytes_has_prefix(buffer_bytes(&f->text), "A.1> QLEN q2\n"));
-    assert_string_equal(strstr(f->text.data, HIT_BY), HIT "A.1> ADDJOB q a\n  closed\n" RESEND_MARKER
-                                                          "\nA.2> ADDJOB q a\n  $job\n# 2 more\n");
-    buffer_fini(&input);
-}
-
-TEST(detects_resend_before_reply, struct fixture *f)
-{
-    assert_resent(f, HIT "A.1>> ADDJOB q a\nA.1> ADDJOB q a\n  $job", "A.1> ADDJOB q a", true);
-    assert_resent(f, HIT "A.1> ADDJOB q a", "A.1> ADDJOB q a", false);
-    assert_resent(f, HIT, "A.1> ADDJOB q a", false);
-    /* Text inside a reply must not be mistaken for a request. */
-    assert_resent(f, HIT "A.1> ADDJOB q a\n  closed\nA.1> SHOW x\n  A.1> ADDJOB q a", "A.1> ADDJOB q a",
-                  false);
-    assert_resent(f, HIT "A.1> ADDJOB q a\n  closed\nA.1> ADDJOB q ab\n  $job", "A.1> ADDJOB q a", false);
+    verdict_add_excerpt(&f->text, &input, STEP, requests_from_fault);
+    assert_starts_with(f->text.data, "A.1> QLEN q2\n"); /* ten requests before the fault */
+    assert_string_equal(strstr(f->text.data, HIT_BY), LINES(HIT_ADDJOB, RESEND_MARKER, resend, "# 2 more"));
 }
 
 /* ---- Test output ---- */
 
-TEST(output_lines_are_classified_against_baseline)
+TEST_NO_FIXTURE(output_lines_are_classified_against_baseline)
 {
     static const struct {
         const char *line;
-        bool in_baseline, is_new;
-    } cases[] = {{"handled 3 of 3", true, false}, {"handled 2 of 3", false, false},
-                 {"took 9ms", true, false},       {"at last", true, false},
-                 {"first only", true, false},     {"handled", false, true},
-                 {"took 9ms more", false, true},  {"of 3", false, true}};
+        bool in_baseline;
+        bool is_new;
+    } cases[] = {
+        {"handled 3 of 3", .in_baseline = true},
+        {"first only", .in_baseline = true},
+        {"at last", .in_baseline = true},
+        {"took 9ms", .in_baseline = true},                         /* this number varies between runs */
+        {"handled 2 of 3", .in_baseline = false, .is_new = false}, /* this one does not */
+        {"handled", .is_new = true},
+        {"of 3", .is_new = true},
+        {"took 9ms more", .is_new = true},
+    };
     struct baseline_output baseline = {0};
 
     baseline_output_add(&baseline, bytes_of("first only\nhandled 3 of 3\ntook 1ms\n"));
