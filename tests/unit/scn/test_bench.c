@@ -28,7 +28,8 @@ static const char add_and_fetch[] = "cluster 1\n"
                                     "end\n";
 
 /* A probe costs 10 instructions. Without the probes, line 2 costs 200, line 4 costs 300 + 100, and line 7
- * costs 400. The option of --compare adds 20 to line 2 and 30 to line 7. */
+ * costs 400. The option of --compare adds 20 to line 2 and 30 to line 7. Other scenarios are padded with
+ * blank lines, so that they can use the same logs. */
 static const char log_off[] =
     REPORT(0, 1, 10) REPORT(2, 1, 220) REPORT(4, 8, 600) REPORT(7, 6, 1060) REPORT(4, 2, 1180);
 static const char log_on[] =
@@ -62,10 +63,10 @@ int __wrap_disq_ackjob_start(struct disq *client, const char *const *ids, size_t
 
 static int fixture_setup(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
 
-    f->saved_cwd = getcwd(NULL, 0);
-    f->saved_path = strdup(getenv("PATH"));
+    f->saved_cwd = free_after_test(getcwd(NULL, 0));
+    f->saved_path = free_after_test(strdup(getenv("PATH")));
     temp_dir_create(f->dir);
     assert_int_equal(chdir(f->dir), 0);
     setenv("PATH", f->dir, 1);
@@ -89,10 +90,7 @@ static int fixture_teardown(void **state)
     setenv("PATH", f->saved_path, 1);
     assert_int_equal(chdir(f->saved_cwd), 0);
     temp_dir_remove(f->dir);
-    free(f->saved_cwd);
-    free(f->saved_path);
     buffer_fini(&f->output);
-    free(f);
     return 0;
 }
 
@@ -138,6 +136,7 @@ static int run_bench(struct fixture *f, char **argv)
 #define BENCH(f, ...) run_bench(f, (char *[]){"bench", __VA_ARGS__, NULL})
 #define COMPARE       "--compare", "count_origins=yes"
 
+/* The columns are the line number, executions, instructions, instructions per execution and percentage. */
 TEST(lines_exclude_the_cost_of_probes, struct fixture *f)
 {
     assert_int_equal(BENCH(f, "test.scn"), EXIT_PASSED);
@@ -169,6 +168,7 @@ TEST(received_jobs_count_if_they_outnumber_added_jobs, struct fixture *f)
     assert_contains(f->output.data, "\nPer job: 200.0 instructions (5 jobs)\n");
 }
 
+/* After the line number and executions come both costs, their difference and the difference per execution. */
 TEST(comparison_shows_differences, struct fixture *f)
 {
     assert_int_equal(BENCH(f, COMPARE, "test.scn"), EXIT_PASSED);
@@ -197,30 +197,26 @@ TEST(limit_applies_to_difference_in_comparison, struct fixture *f)
 /* Writes a scenario in which the client receives `jobs` jobs, or one fewer with call_timeout=500ms. */
 static void write_slow_reply_scenario(int jobs)
 {
-    struct buffer text = {0};
-
-    buffer_printf(&text,
-                  "cluster 1\n"
-                  "client w nodes=A\n"
-                  "produce A queue=q count=%d\n"
-                  "wait 1s\n"
-                  "fault A on GETJOB x1 : delay 1s\n"
-                  "repeat %d\n"
-                  "w: getjob q nohang=yes\n"
-                  "  _\n"
-                  "end\n",
-                  jobs, jobs);
-    write_file("test.scn", text.data);
-    buffer_fini(&text);
+    write_file("test.scn", formatted("cluster 1\n"
+                                     "client w nodes=A\n"
+                                     "produce A queue=q count=%d\n"
+                                     "wait 1s\n"
+                                     "fault A on GETJOB x1 : delay 1s\n"
+                                     "repeat %d\n"
+                                     "w: getjob q nohang=yes\n"
+                                     "  _\n"
+                                     "end\n",
+                                     jobs, jobs));
 }
 
+/* The cost per job rises by 550, from 1000 instructions for two jobs to 1050 for one. */
 TEST(each_side_of_comparison_has_its_own_job_count, struct fixture *f)
 {
     write_slow_reply_scenario(2);
     assert_int_equal(BENCH(f, "--compare", "call_timeout=500ms", "--limit", "550", "test.scn"), EXIT_PASSED);
     assert_int_equal(BENCH(f, "--compare", "call_timeout=500ms", "--limit", "549", "test.scn"), EXIT_FAILED);
 
-    write_slow_reply_scenario(1);
+    write_slow_reply_scenario(1); /* the second run gets no job, so it has no cost per job */
     assert_int_equal(BENCH(f, "--compare", "call_timeout=500ms", "--limit", "550", "test.scn"), EXIT_INVALID);
 }
 
@@ -233,7 +229,8 @@ TEST(later_files_are_measured_after_limit_is_exceeded, struct fixture *f)
 TEST(limit_fails_if_only_first_file_exceeds_it, struct fixture *f)
 {
     /* The same 1000 instructions are spread over 10 jobs instead of 4. */
-    write_file("cheap.scn", "cluster 1\nclient w nodes=A\nrepeat 10\nw: addjob q hello\nend\n\nw: ping\n");
+    write_file("cheap.scn", LINES("cluster 1", "client w nodes=A", "repeat 10", "w: addjob q hello", "end",
+                                  "", "w: ping"));
     assert_int_equal(BENCH(f, "--limit", "200", "cheap.scn"), EXIT_PASSED);
     assert_int_equal(BENCH(f, "--limit", "200", "test.scn", "cheap.scn"), EXIT_FAILED);
 }
@@ -245,7 +242,8 @@ TEST(limit_fails_if_only_first_file_cannot_be_measured, struct fixture *f)
 
 TEST(limit_requires_jobs, struct fixture *f)
 {
-    write_file("test.scn", "cluster 1\nclient w nodes=A\n\nw: ping\n\n\nw: getjob q nohang=yes\n");
+    write_file("test.scn",
+               LINES("cluster 1", "client w nodes=A", "", "w: ping", "", "", "w: getjob q nohang=yes"));
     assert_int_equal(BENCH(f, "test.scn"), EXIT_PASSED);
     assert_int_equal(BENCH(f, "--limit", "1000000", "test.scn"), EXIT_INVALID);
     assert_int_equal(BENCH(f, COMPARE, "--limit", "1000000", "test.scn"), EXIT_INVALID);
@@ -253,45 +251,47 @@ TEST(limit_requires_jobs, struct fixture *f)
 
 TEST(counter_comparison_requires_a_consumer, struct fixture *f)
 {
-    write_file("test.scn", "cluster 1\nclient w\n\nw: addjob q x\n\n\nw: command GETJOB FROM q\n");
+    write_file("test.scn",
+               LINES("cluster 1", "client w", "", "w: addjob q x", "", "", "w: command GETJOB FROM q"));
     assert_int_equal(BENCH(f, COMPARE, "test.scn"), EXIT_INVALID);
     assert_contains(f->output.data, "no client calls");
 }
 
 TEST(counter_comparison_accepts_a_quoted_call_name, struct fixture *f)
 {
-    write_file("test.scn", "cluster 1\nclient w\n\nw: addjob q x\n\n\nw: \"getjob\" q\n");
+    write_file("test.scn", LINES("cluster 1", "client w", "", "w: addjob q x", "", "", "w: \"getjob\" q"));
     assert_int_equal(BENCH(f, COMPARE, "test.scn"), EXIT_PASSED);
 }
 
 TEST(counter_comparison_requires_a_consumer_without_the_option, struct fixture *f)
 {
-    write_file("test.scn",
-               "cluster 1\nclient w count_origins=yes\n\nclient p\n\np: addjob q x\nw: getjob q\n");
+    write_file("test.scn", LINES("cluster 1", "client w count_origins=yes", "", "client p", "",
+                                 "p: addjob q x", "w: getjob q"));
     assert_int_equal(BENCH(f, COMPARE, "test.scn"), EXIT_INVALID);
     assert_contains(f->output.data, "already set");
 }
 
 TEST(counter_comparison_accepts_one_polling_consumer_without_the_option, struct fixture *f)
 {
-    write_file("test.scn", "cluster 1\nclient w count_origins=yes\n\nclient v count_origins=no\n\n"
-                           "w: getjob q nohang=yes\nv: getjob q nohang=yes\n");
+    write_file("test.scn", LINES("cluster 1", "client w count_origins=yes", "", "client v count_origins=no",
+                                 "", "w: getjob q nohang=yes", "v: getjob q nohang=yes"));
     assert_int_equal(BENCH(f, COMPARE, "test.scn"), EXIT_PASSED);
 }
 
 TEST(other_comparisons_need_no_consumer, struct fixture *f)
 {
-    write_file("test.scn", "cluster 1\nclient w\n\nw: ping\n\n\nw: ping\n");
+    write_file("test.scn", LINES("cluster 1", "client w", "", "w: ping", "", "", "w: ping"));
     assert_int_equal(BENCH(f, "--compare", "call_timeout=1s", "test.scn"), EXIT_PASSED);
 }
 
 TEST(files_after_invalid_comparison_are_measured, struct fixture *f)
 {
-    write_file("ping.scn", "cluster 1\nclient w\n\nw: ping\n\n\nw: ping\n");
+    write_file("ping.scn", LINES("cluster 1", "client w", "", "w: ping", "", "", "w: ping"));
     assert_int_equal(BENCH(f, COMPARE, "--limit", "1", "ping.scn", "test.scn"), EXIT_INVALID);
     assert_contains(f->output.data, "w: getjob q");
 }
 
+/* Only creating the client on line 2 costs more than in log_off, by two instructions. */
 TEST(comparison_must_affect_a_call, struct fixture *f)
 {
     write_file("on.log",
@@ -315,16 +315,15 @@ TEST(comparison_requires_counts_for_second_run, struct fixture *f)
 
 TEST(counts_of_failed_run_are_rejected, struct fixture *f)
 {
-    write_file("valgrind", "#!/bin/sh\ncat off.log\nexit 1\n");
+    write_file("valgrind", LINES("#!/bin/sh", "cat off.log", "exit 1"));
     assert_int_equal(BENCH(f, "--limit", "1000000", "test.scn"), EXIT_INVALID);
 }
 
-/* Otherwise, the cost of strnlen would depend on how close to the end of a page malloc happened to put an ID.
- */
+/* Without 64-byte alignment, the cost of strnlen would depend on how close an ID is to the end of a page. */
 TEST(job_ids_are_aligned, struct fixture *f)
 {
-    write_file("test.scn", "cluster 1\nclient w nodes=A\n\nw: addjob q hello\n  $job\n\n"
-                           "w: ackjob $job $job $job $job\n");
+    write_file("test.scn", LINES("cluster 1", "client w nodes=A", "", "w: addjob q hello", "  $job", "",
+                                 "w: ackjob $job $job $job $job"));
     id_address_bits = 0;
     assert_int_equal(BENCH(f, "test.scn"), EXIT_PASSED);
     assert_int_not_equal(id_address_bits, 0);
@@ -335,12 +334,12 @@ TEST(job_ids_are_aligned, struct fixture *f)
 static void write_seeded_scenario(const char *cluster_options, uint64_t seed)
 {
     struct mockd *cluster = mockd_new(&(struct mockd_options){.seed = seed});
-    struct buffer text = {0};
 
-    buffer_printf(&text, "cluster 1 %s\nclient w nodes=A\nw: hello\n  [1, \"%s\", _]\n", cluster_options,
-                  mockd_node_id(cluster, 0));
-    write_file("test.scn", text.data);
-    buffer_fini(&text);
+    write_file("test.scn", formatted("cluster 1 %s\n"
+                                     "client w nodes=A\n"
+                                     "w: hello\n"
+                                     "  [1, \"%s\", _]\n",
+                                     cluster_options, mockd_node_id(cluster, 0)));
     mockd_free(cluster);
 }
 
@@ -348,8 +347,10 @@ TEST(scenario_runs_with_its_seed, struct fixture *f)
 {
     write_seeded_scenario("seed=7", 7);
     assert_int_equal(BENCH(f, "test.scn"), EXIT_PASSED);
-    write_seeded_scenario("", 1);
+
+    write_seeded_scenario("", 1); /* the default seed */
     assert_int_equal(BENCH(f, "test.scn"), EXIT_PASSED);
+
     write_seeded_scenario("seed=7", 1);
     assert_int_equal(BENCH(f, "test.scn"), EXIT_FAILED);
 }

@@ -4,9 +4,12 @@
 
 #include "tests/support/test.h"
 
-/* Asserts that the limits from `lowest` to `highest` get no verdict, and that those just outside get one. */
-static void assert_no_verdict_between(struct interval cost, double lowest, double highest)
+/* Asserts that limits within `clearance` of the cost get no verdict, but those just beyond it do. */
+static void assert_clearance(struct interval cost, double clearance)
 {
+    double lowest = cost.low - clearance;
+    double highest = cost.high + clearance;
+
     assert_int_equal(interval_check_limit(cost, lowest - 0.1), LIMIT_EXCEEDED);
     assert_int_equal(interval_check_limit(cost, lowest), LIMIT_TOO_CLOSE);
     assert_int_equal(interval_check_limit(cost, highest), LIMIT_TOO_CLOSE);
@@ -15,23 +18,23 @@ static void assert_no_verdict_between(struct interval cost, double lowest, doubl
 
 TEST_NO_FIXTURE(limit_must_clear_narrow_range_by_one_percent)
 {
-    assert_no_verdict_between((struct interval){995, 1005}, 985, 1015);
+    assert_clearance((struct interval){995, 1005}, 10);
 }
 
 TEST_NO_FIXTURE(margin_is_at_least_one_instruction)
 {
-    assert_no_verdict_between((struct interval){10, 11}, 9, 12);
+    assert_clearance((struct interval){10, 11}, 1);
 }
 
 TEST_NO_FIXTURE(saving_has_positive_margin)
 {
-    assert_no_verdict_between((struct interval){-500, -500}, -505, -495);
+    assert_clearance((struct interval){-500, -500}, 5);
 }
 
 TEST_NO_FIXTURE(limit_must_clear_estimate_by_ten_times_its_width)
 {
-    assert_no_verdict_between((struct interval){167, 174}, 97, 244);
-    assert_no_verdict_between((struct interval){994.5, 1005.5}, 884.5, 1115.5);
+    assert_clearance((struct interval){167, 174}, 10 * (174 - 167));
+    assert_clearance((struct interval){994.5, 1005.5}, 10 * (1005.5 - 994.5));
 }
 
 TEST_NO_FIXTURE(range_within_margin_of_zero_may_be_zero)

@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/subprocess.h"
+#include "tests/support/durations.h"
 #include "tests/support/test.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -25,38 +24,44 @@ int __wrap_sigtimedwait(const sigset_t *signals, siginfo_t *info, const struct t
 
 int __wrap_sigtimedwait(const sigset_t *signals, siginfo_t *info, const struct timespec *timeout)
 {
-    int64_t ms = (timeout->tv_sec * 1000 + timeout->tv_nsec / 1000000) * supervisor_timeout_factor;
+    const int64_t ns_per_s = 1000000000;
+    int64_t ns = (timeout->tv_sec * ns_per_s + timeout->tv_nsec) * supervisor_timeout_factor;
 
-    return __real_sigtimedwait(signals, info, &(struct timespec){ms / 1000, ms % 1000 * 1000000});
+    return __real_sigtimedwait(signals, info, &(struct timespec){ns / ns_per_s, ns % ns_per_s});
 }
 
 static int set_up(void **state)
 {
-    char pid[16];
-
-    snprintf(pid, sizeof(pid), "%d", (int)getpid());
-    setenv("TEST_PID", pid, 1);
+    setenv("TEST_PID", formatted("%d", (int)getpid()), true);
     alarm(TIMEOUT_S);
     supervisor_timeout_factor = 1;
-    *state = xcalloc(1, sizeof(struct subprocess));
+    *state = free_after_test(xcalloc(1, sizeof(struct subprocess)));
     return 0;
 }
 
 static int tear_down(void **state)
 {
     subprocess_fini(*state);
-    free(*state);
     alarm(0);
     return 0;
 }
 
-/* Runs a program and waits for it to exit. */
-static void run(struct subprocess *program, char *const *argv)
+static void wait_for_exit(struct subprocess *program)
 {
-    assert_int_equal(subprocess_start(program, argv, false), 0);
     while (!subprocess_has_exited(program))
         poll(&(struct pollfd){.fd = program->output_fd, .events = POLLIN}, 1, 1);
     buffer_add_text(&program->output, ""); /* NUL-terminate the buffer */
+}
+
+static void run(struct subprocess *program, char *const *argv)
+{
+    assert_int_equal(subprocess_start(program, argv, false), 0);
+    wait_for_exit(program);
+}
+
+static void run_shell(struct subprocess *program, const char *script)
+{
+    run(program, (char *[]){"sh", "-c", (char *)script, NULL});
 }
 
 #define SET_UP    set_up
@@ -64,7 +69,7 @@ static void run(struct subprocess *program, char *const *argv)
 
 TEST(each_run_resets_output_and_status, struct subprocess *program)
 {
-    run(program, (char *[]){"sh", "-c", "echo one; echo error >&2; exit 3", NULL});
+    run_shell(program, "echo one; echo error >&2; exit 3");
     assert_string_equal(program->output.data, "one\nerror\n");
     assert_int_equal(WEXITSTATUS(program->exit_info->status), 3);
 
@@ -106,10 +111,11 @@ static int tear_down_unclean_parent(void **state)
 TEST_WITH(child_starts_with_clean_stdin_and_signals, set_up_unclean_parent, tear_down_unclean_parent,
           struct subprocess *program)
 {
-    run(program, (char *[]){"sh", "-c", "readlink /proc/self/fd/0; kill -TERM $$; echo blocked", NULL});
+    run_shell(program, "readlink /proc/self/fd/0; kill -TERM $$; echo blocked");
     assert_string_equal(program->output.data, "/dev/null\n");
     assert_int_equal(WTERMSIG(program->exit_info->status), SIGTERM);
-    run(program, (char *[]){"sh", "-c", "kill -USR1 $$; echo ignored", NULL});
+
+    run_shell(program, "kill -USR1 $$; echo ignored");
     assert_string_equal(program->output.data, "");
     assert_int_equal(WTERMSIG(program->exit_info->status), SIGUSR1);
 }
@@ -117,7 +123,7 @@ TEST_WITH(child_starts_with_clean_stdin_and_signals, set_up_unclean_parent, tear
 /* Shell scripts often use `kill 0` to terminate their child processes. */
 TEST(group_kill_does_not_affect_parent, struct subprocess *program)
 {
-    run(program, (char *[]){"sh", "-c", "trap '' TERM; sleep 40 & kill 0; echo alive", NULL});
+    run_shell(program, "trap '' TERM; sleep 40 & kill 0; echo alive");
     assert_string_equal(program->output.data, "alive\n");
 }
 
@@ -125,41 +131,52 @@ TEST(group_kill_does_not_affect_parent, struct subprocess *program)
  * connections, because they would then stay open after scn closes them. */
 TEST(child_does_not_inherit_cloexec_descriptors, struct subprocess *program)
 {
-    int inherited_fd = dup(STDIN_FILENO), fds[2];
-    char line[64], byte;
+    int user_fd = dup(STDIN_FILENO);
+    int scn_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
+
+    assert_true(scn_fd >= 0);
+    run_shell(program, formatted("[ -e /proc/self/fd/%d ] && [ ! -e /proc/self/fd/%d ]", user_fd, scn_fd));
+    assert_int_equal(program->exit_info->status, 0);
+    close(user_fd);
+    close(scn_fd);
+}
+
+/* The supervisor is forked but never calls exec, so it must close these descriptors itself. */
+TEST(supervisor_closes_cloexec_descriptors, struct subprocess *program)
+{
+    int fds[2];
+    char byte;
 
     assert_int_equal(pipe2(fds, O_CLOEXEC), 0);
-    snprintf(line, sizeof(line), "[ -e /proc/self/fd/%d ] && [ ! -e /proc/self/fd/%d ]", inherited_fd,
-             fds[1]);
-    run(program, (char *[]){"sh", "-c", line, NULL});
-    assert_int_equal(program->exit_info->status, 0);
     assert_int_equal(subprocess_start(program, (char *[]){"sleep", "40", NULL}, true), 0);
+
     close(fds[1]);
-    assert_int_equal(read(fds[0], &byte, 1), 0);
-    subprocess_kill(program);
-    while (!subprocess_has_exited(program))
-        poll(NULL, 0, 1);
+    assert_int_equal(read(fds[0], &byte, 1), 0); /* EOF means that no other process has the write end */
     close(fds[0]);
-    close(inherited_fd);
+
+    subprocess_kill(program);
+    wait_for_exit(program);
 }
 
 TEST(child_exits_when_parent_dies, struct subprocess *program)
 {
     int fds[2];
-    char line[64], byte;
+    char byte;
     pid_t parent;
 
     assert_int_equal(pipe(fds), 0);
-    snprintf(line, sizeof(line), "echo >/proc/self/fd/%d; sleep 40", fds[1]);
     parent = fork();
     if (parent == 0) {
+        const char *script = formatted("echo >/proc/self/fd/%d; sleep 40", fds[1]);
+
         alarm(TIMEOUT_S + 10); /* exit even if the test fails to kill this process */
-        subprocess_start(program, (char *[]){"sh", "-c", line, NULL}, true);
+        subprocess_start(program, (char *[]){"sh", "-c", (char *)script, NULL}, true);
         for (;;)
             pause();
     }
     close(fds[1]);
-    assert_int_equal(read(fds[0], &byte, 1), 1);
+    assert_int_equal(read(fds[0], &byte, 1), 1); /* wait for the child to start */
+
     kill(parent, SIGKILL);
     waitpid(parent, NULL, 0);
     assert_int_equal(read(fds[0], &byte, 1), 0); /* EOF means that all writers have exited */
@@ -169,60 +186,62 @@ TEST(child_exits_when_parent_dies, struct subprocess *program)
 TEST(killed_supervisor_reports_error, struct subprocess *program)
 {
     int fds[2];
-    char line[64];
+    char child_pid[16] = "";
+    const char *script;
 
     assert_int_equal(pipe(fds), 0);
-    snprintf(line, sizeof(line), "echo $$ >/proc/self/fd/%d; exec sleep 40", fds[1]);
-    assert_int_equal(subprocess_start(program, (char *[]){"sh", "-c", line, NULL}, false), 0);
-    memset(line, 0, sizeof(line));
-    assert_true(read(fds[0], line, sizeof(line) - 1) > 0);
+    script = formatted("echo $$ >/proc/self/fd/%d; exec sleep 40", fds[1]);
+    assert_int_equal(subprocess_start(program, (char *[]){"sh", "-c", (char *)script, NULL}, false), 0);
+    assert_true(read(fds[0], child_pid, sizeof(child_pid) - 1) > 0);
+
     kill(program->supervisor, SIGKILL);
-    while (!subprocess_has_exited(program))
-        poll(NULL, 0, 1);
+    wait_for_exit(program);
     assert_int_equal(program->exit_info->error, ECHILD);
-    assert_true(atoi(line) > 0);
-    kill(atoi(line), SIGKILL); /* clean up the orphaned process */
+
+    assert_true(atoi(child_pid) > 0);
+    kill(atoi(child_pid), SIGKILL); /* clean up the orphaned process */
     close(fds[0]);
     close(fds[1]);
 }
 
-/* Starts a shell command and polls until it has used `cpu_time_us` of CPU time and its runnable state matches
- * `is_runnable`, then kills it. */
-static void wait_for_cpu_usage(struct subprocess *program, const char *line, int64_t cpu_time_us,
-                               bool is_runnable)
+enum cpu_state { IDLE, BUSY };
+
+/* Runs a script until it has used 50 ms of CPU time and is in the given state. If that never happens, the
+ * alarm fails the test. */
+static void assert_reaches_state(struct subprocess *program, const char *script, enum cpu_state expected)
 {
     struct cpu_usage usage;
 
-    assert_int_equal(subprocess_start(program, (char *[]){"sh", "-c", (char *)line, NULL}, true), 0);
+    assert_int_equal(subprocess_start(program, (char *[]){"sh", "-c", (char *)script, NULL}, true), 0);
     do {
         poll(NULL, 0, 1);
         usage = (struct cpu_usage){0};
         subprocess_add_cpu_usage(program->supervisor, &usage);
-    } while (usage.cpu_time_us < cpu_time_us || usage.is_runnable != is_runnable);
+    } while (usage.cpu_time_us < 50 * MILLISECONDS || usage.is_runnable != (expected == BUSY));
+
     subprocess_kill(program);
-    while (!subprocess_has_exited(program))
-        poll(NULL, 0, 1);
+    wait_for_exit(program);
 }
 
-/* CPU usage must include the process and all of its descendants. */
-TEST(cpu_usage_distinguishes_busy_from_idle)
+TEST(cpu_usage_distinguishes_busy_from_idle, struct subprocess *program)
 {
-    static const char *const busy[] = {
-        "printf 'a b' >/proc/self/comm; " BUSY_LOOP, /* process names may contain spaces */
-        "sleep 40 & sh -c 'sh -c \"" BUSY_LOOP "\" & wait' & wait",
-    };
+    const char *space_in_process_name = LINES("printf 'a b' >/proc/self/comm", BUSY_LOOP);
+    const char *busy_grandchild = LINES("sleep 40 &", "sh -c 'sh -c \"" BUSY_LOOP "\" & wait' &", "wait");
+    const char *work_then_sleep = "i=0\n"
+                                  "while [ $i -lt 300000 ]; do i=$((i + 1)); done\n"
+                                  "sleep 40 & sleep 40";
 
-    FOR_EACH_ROW (i, busy)
-        wait_for_cpu_usage(*state, busy[i], 50000, true);
-    wait_for_cpu_usage(*state, "i=0; while [ $i -lt 300000 ]; do i=$((i + 1)); done; sleep 40 & sleep 40",
-                       50000, false);
+    assert_reaches_state(program, space_in_process_name, BUSY);
+    assert_reaches_state(program, busy_grandchild, BUSY);
+    assert_reaches_state(program, work_then_sleep, IDLE);
 }
 
+/* The background process ignores SIGTERM, and outlives the script that prints its PID. */
 TEST(leftover_processes_are_killed, struct subprocess *program)
 {
     pid_t leftover;
 
-    run(program, (char *[]){"sh", "-c", "trap '' TERM; sleep 40 & echo $!", NULL});
+    run_shell(program, "trap '' TERM; sleep 40 & echo $!");
     leftover = atoi(program->output.data);
     assert_true(leftover > 0);
     assert_int_equal(kill(leftover, 0), -1);
@@ -232,6 +251,7 @@ TEST(leftover_processes_are_killed, struct subprocess *program)
 /* The tail of the output matters most, because that is where tests report their failures. */
 TEST(long_output_keeps_tail, struct subprocess *program)
 {
+    const size_t min_tail_bytes = 64 * 1024;
     struct buffer full_output = {0};
     size_t size;
 
@@ -239,7 +259,7 @@ TEST(long_output_keeps_tail, struct subprocess *program)
     for (int i = 1; i <= 50000; i++)
         buffer_printf(&full_output, "%d\n", i);
     size = program->output.size;
-    assert_true(size >= 1 << 16 && size < full_output.size);
+    assert_in_range(size, min_tail_bytes, full_output.size - 1);
     assert_memory_equal(program->output.data, full_output.data + full_output.size - size, size);
     buffer_fini(&full_output);
 }
@@ -248,7 +268,7 @@ TEST(long_output_keeps_tail, struct subprocess *program)
 TEST(leftover_processes_get_time_to_exit, struct subprocess *program)
 {
     supervisor_timeout_factor = 100; /* a scheduling delay could exceed the real grace period */
-    run(program, (char *[]){"sh", "-c", "sh -c 'sh -c \"echo last\" &' &", NULL});
+    run_shell(program, "sh -c 'sh -c \"echo last\" &' &");
     assert_string_equal(program->output.data, "last\n");
 }
 
