@@ -76,6 +76,11 @@ TEST(each_run_resets_output_and_status, struct subprocess *program)
     run(program, (char *[]){"echo", "two", NULL});
     assert_string_equal(program->output.data, "two\n");
     assert_int_equal(program->exit_info->status, 0);
+
+    /* The same applies to a run whose output is shown instead of captured. */
+    assert_int_equal(subprocess_start(program, (char *[]){"true", NULL}, true), 0);
+    wait_for_exit(program);
+    assert_string_equal(program->output.data, "");
 }
 
 static int saved_stdin;

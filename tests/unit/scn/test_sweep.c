@@ -320,6 +320,7 @@ TEST(sweep_keeps_columns_set_by_user, struct sweep_fixture *f)
 
     run_sweep(f, "--only closed,ADDJOB", EXIT_PASSED);
     assert_string_equal(getenv("COLUMNS"), "70");
+    unsetenv("COLUMNS");
 }
 
 /* ---- Known failures and exit status ---- */
@@ -447,6 +448,7 @@ TEST(junit_format_moves_report_to_stderr, struct sweep_fixture *f)
     run_sweep(f, "--only crash-restart,ADDJOB --format junit", EXIT_PASSED);
     assert_contains(f->output.data, " tests=\"1\" failures=\"0\" errors=\"0\" skipped=\"0\" ");
     assert_contains(f->errors.data, "\ncrash-restart   ok\n");
+    assert_not_contains(f->output.data, "crash-restart   ok");
 }
 
 TEST(junit_counts_known_failures_as_skipped, struct sweep_fixture *f)

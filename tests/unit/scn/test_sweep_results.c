@@ -396,7 +396,10 @@ TEST(html_report_counts_sent_and_hit_requests, struct fixture *f)
 
     f->sweep.plan.requests = requests;
     f->sweep.plan.request_count = ARRAY_LEN(requests);
-    add_trial(f, "closed", "GETJOB", 1, TRIAL_PASSED, ""); /* has no target request, so it is not a hit */
+
+    /* The GETJOB trials have no target request, so they are not hits. */
+    add_trial(f, "closed", "GETJOB", 1, TRIAL_PASSED, "");
+    add_trial(f, "closed", "GETJOB", 2, TRIAL_FAILED, "no job")->is_allowed = true;
     add_trial(f, "reply-lost", "ADDJOB", 2, TRIAL_ADDED_TWICE, "4 jobs")->request = &requests[3];
 
     write_html_report(f);

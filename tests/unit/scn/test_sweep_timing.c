@@ -603,7 +603,8 @@ TEST(skipped_trial_is_not_counted_as_cancelled, struct sweep_fixture *f)
     const char *sends = "1:ADDJOB 1:ADDJOB";
 
     mock_trials(f, "hang at ADDJOB 1", .sends = sends, .adds_no_jobs = true, .duration_ms = FOREVER);
-    mock_trials(f, "closed", .sends = sends, .duration_ms = FOREVER, .print_duration_ms = FOREVER);
+    mock_trials(f, "closed", .sends = sends, .adds_no_jobs = true, .duration_ms = FOREVER,
+                .print_duration_ms = FOREVER);
     mock_runs(f, .sends = sends, .adds_no_jobs = true);
 
     interrupt_sweep(f, SIGTERM, TIMEOUT_MS + 2000, "--only hang,closed,ADDJOB", EXIT_FAILED);
