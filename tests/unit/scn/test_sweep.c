@@ -79,10 +79,10 @@ TEST(activity_does_not_extend_baseline_timeout, struct sweep_fixture *f)
 }
 
 /* A refusal that ended before the test tried to connect would test nothing. Its usual 1300 ms are therefore
- * extended by twice the startup time in whole seconds. The first baseline run is ignored: it may compile. */
+ * extended by twice the startup time of the second baseline run, rounded down to whole seconds. */
 TEST(first_refusal_outlasts_startup_of_test, struct sweep_fixture *f)
 {
-    mock_baselines(f, .times = 1, .startup_ms = 9000, .duration_ms = 9100);
+    mock_baselines(f, .times = 1, .startup_ms = 9000, .duration_ms = 9100); /* includes compilation */
     mock_baselines(f, .startup_ms = 2050, .duration_ms = 3000);
     mock_trials(f, "all-refused", .exit_code = 1);
 
@@ -432,14 +432,13 @@ static void run_failing_junit_sweep(struct sweep_fixture *f, const char *argumen
 {
     char path[] = "/tmp/test-sweep-XXXXXX";
     char summary[FILE_SIZE_MAX];
-    const char *report;
 
     close(mkstemp(path));
     run_sweep(f, formatted("--format junit --summary %s %s", path, arguments), EXIT_FAILED);
     assert_true(read_file(path, summary, sizeof(summary)));
     unlink(path);
 
-    report = text_after(f->errors.data, "\n\n"); /* skip the failures printed during the sweep */
+    const char *report = text_after(f->errors.data, "\n\n"); /* skip the failures printed during the sweep */
     assert_string_equal(summary, formatted("### scn sweep: %s\n\n```\n%s```\n", title, report));
 }
 

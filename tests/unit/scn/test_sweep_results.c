@@ -81,7 +81,7 @@ static const char *write_report(struct fixture *f)
     return f->text.data;
 }
 
-static void assert_output(struct fixture *f, const char *expected)
+static void assert_output(const struct fixture *f, const char *expected)
 {
     assert_contains(f->text.data, expected);
 }

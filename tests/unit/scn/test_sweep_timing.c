@@ -10,15 +10,18 @@ enum {
     BASELINES_MS = 2 * RUN_MS, /* time at which the first trial starts */
     POLL_MS = 10,              /* time until scn notices that a killed test has exited */
     CHECK_MS = 100,            /* interval between checks of a run's progress */
-    SLOW_MARGIN_MS = 100,
-    IDLE_MARGIN_MS = 1000,
-    LEARNED_MARGIN_MS = 3000,
-    TOTAL_MARGIN_MS = 60000,
-    TIMEOUT_MS = 10000, /* excluding the duration of the baseline */
+    SLOW_MARGIN_MS = 100,      /* margin before scn starts to track a slow run */
+    IDLE_MARGIN_MS = 1000,     /* margin before a run without progress counts as idle */
+    LEARNED_MARGIN_MS = 3000,  /* margin of a timeout learned from an earlier trial */
+    TOTAL_MARGIN_MS = 60000,   /* margin of the overall time limit */
+    TIMEOUT_MS = 10000,        /* excluding the duration of the baseline */
     DEFAULT_TIMEOUT_MS = TIMEOUT_MS + RUN_MS,
-    JUMP_MS = 120000,
+    JUMP_MS = 120000, /* how far scn advances the cluster's clock when a run stalls */
     JUMPS_PER_STALL = 3,
 };
+
+static const char two_addjobs[] = "1:ADDJOB 1:ADDJOB";
+static const char resent_addjob[] = "1:ADDJOB 2:ADDJOB 2:GETJOB";
 
 /* The following functions return times relative to the start of a run. */
 
@@ -106,8 +109,8 @@ TEST(sweep_schedules_hang_trial_first, struct sweep_fixture *f)
 
 TEST(second_hang_trial_is_skipped_if_first_one_hangs, struct sweep_fixture *f)
 {
-    mock_trials(f, "hang", .sends = "1:ADDJOB 1:ADDJOB", .adds_no_jobs = true, .duration_ms = FOREVER);
-    mock_runs(f, .sends = "1:ADDJOB 1:ADDJOB", .adds_no_jobs = true);
+    mock_trials(f, "hang", .sends = two_addjobs, .adds_no_jobs = true, .duration_ms = FOREVER);
+    mock_runs(f, .sends = two_addjobs, .adds_no_jobs = true);
 
     run_sweep(f, "--jobs 1 --only closed,hang,ADDJOB", EXIT_FAILED);
     assert_string_equal(f->started.data,
@@ -118,8 +121,8 @@ TEST(second_hang_trial_is_skipped_if_first_one_hangs, struct sweep_fixture *f)
 
 TEST(second_hang_trial_runs_if_first_one_fails, struct sweep_fixture *f)
 {
-    mock_trials(f, "hang", .sends = "1:ADDJOB 1:ADDJOB", .adds_no_jobs = true, .exit_code = 1);
-    mock_runs(f, .sends = "1:ADDJOB 1:ADDJOB", .adds_no_jobs = true);
+    mock_trials(f, "hang", .sends = two_addjobs, .adds_no_jobs = true, .exit_code = 1);
+    mock_runs(f, .sends = two_addjobs, .adds_no_jobs = true);
 
     run_sweep(f, "--jobs 1 --only closed,hang,ADDJOB", EXIT_FAILED);
     assert_string_equal(f->started.data, "baseline, baseline, hang at ADDJOB 1, closed at ADDJOB 1, "
@@ -159,7 +162,7 @@ static uint64_t count_comparisons(struct sweep_fixture *f, const char *options, 
     const int budget_ms = BASELINES_MS + RUN_MS + POLL_MS;
     const char *sends = formatted("%s%s", repeated("1:ADDJOB ", job_count), repeated("1:GETJOB ", job_count));
 
-    f->behavior_count = 0;
+    f->behavior_count = 0; /* discard the behavior from the previous call */
     mock_runs(f, .sends = sends, .extra_jobs = (int)job_count - 1);
 
     comparisons = 0;
@@ -306,7 +309,8 @@ TEST(baseline_duration_extends_timeout, struct sweep_fixture *f)
     assert_timed_out(f, 2 * baseline_ms, tracked_at_ms(baseline_ms), TIMEOUT_MS + baseline_ms);
 }
 
-/* Only two intervals between checks count in full: the one after the requests are seen, and the last. */
+/* A starved run is charged for its CPU time, but two check intervals count in full: the one after scn sees
+ * its requests, and the one in which it exits. */
 TEST(baseline_duration_excludes_time_waiting_for_cpu, struct sweep_fixture *f)
 {
     const int baseline_ms = 3000;
@@ -393,8 +397,6 @@ TEST(timeout_is_not_learned_from_unfinished_trial, struct sweep_fixture *f)
 
 /* Values of behavior.skip_after, which is when the clock first skips ahead. */
 enum { FIRST_REQUEST = 1, SECOND_REQUEST = 2 };
-
-static const char resent_addjob[] = "1:ADDJOB 2:ADDJOB 2:GETJOB";
 
 /* Runs the two baselines and one trial, and asserts that the trial passes when it is repeated. */
 static void assert_trial_is_repeated(struct sweep_fixture *f)
@@ -600,12 +602,10 @@ TEST(interrupted_sweep_fails_if_finished_trials_failed, struct sweep_fixture *f)
  * The two `closed` trials keep printing, so they are still running. */
 TEST(skipped_trial_is_not_counted_as_cancelled, struct sweep_fixture *f)
 {
-    const char *sends = "1:ADDJOB 1:ADDJOB";
-
-    mock_trials(f, "hang at ADDJOB 1", .sends = sends, .adds_no_jobs = true, .duration_ms = FOREVER);
-    mock_trials(f, "closed", .sends = sends, .adds_no_jobs = true, .duration_ms = FOREVER,
+    mock_trials(f, "hang at ADDJOB 1", .sends = two_addjobs, .adds_no_jobs = true, .duration_ms = FOREVER);
+    mock_trials(f, "closed", .sends = two_addjobs, .adds_no_jobs = true, .duration_ms = FOREVER,
                 .print_duration_ms = FOREVER);
-    mock_runs(f, .sends = sends, .adds_no_jobs = true);
+    mock_runs(f, .sends = two_addjobs, .adds_no_jobs = true);
 
     interrupt_sweep(f, SIGTERM, TIMEOUT_MS + 2000, "--only hang,closed,ADDJOB", EXIT_FAILED);
     assert_matches(f->output.data, "**: 0 passed, 0 failed, 1 hung, 2 cancelled\n");

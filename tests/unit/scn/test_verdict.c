@@ -157,7 +157,7 @@ TEST(full_transcript_keeps_header_and_short_waits, struct fixture *f)
 TEST(closes_do_not_displace_context, struct fixture *f)
 {
     const char *input = LINES(HEADER, "A.1> HELLO", "  _", "A.1 close", /* the first request of context */
-                              "A.2> PING", "  +PONG", "A.2 close",      /* the second */
+                              "A.2> PING", "  +PONG", "A.2 close",      /* the second request of context */
                               HIT, "A.3> ADDJOB q a", "  closed");
 
     assert_contains(format_transcript(f, input, STEP), "A.1> HELLO");
@@ -230,7 +230,7 @@ TEST_NO_FIXTURE(output_lines_are_classified_against_baseline)
         {"first only", .in_baseline = true},
         {"at last", .in_baseline = true},
         {"took 9ms", .in_baseline = true},                         /* this number varies between runs */
-        {"handled 2 of 3", .in_baseline = false, .is_new = false}, /* this one does not */
+        {"handled 2 of 3", .in_baseline = false, .is_new = false}, /* a constant number has changed */
         {"handled", .is_new = true},
         {"of 3", .is_new = true},
         {"took 9ms more", .is_new = true},
