@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef TESTS_SUPPORT_CLUSTER_OUTPUT_H
+#define TESTS_SUPPORT_CLUSTER_OUTPUT_H
+
+/* Helpers for tests of a cluster's reports and logs. Returned strings are valid until the test ends. */
+
+#include "mockd/base/bytes.h"
+#include "mockd/node/job_id.h"
+#include "tests/support/cluster.h"
+
+/* The teardown for a test whose state is a cluster. It allows unfinished steps. */
+static inline int tear_down_cluster(void **state)
+{
+    mockd_free(*state);
+    return 0;
+}
+
+/* Takes ownership of the buffer's contents, and returns them as a string. */
+static inline const char *take_text(struct buffer *buffer)
+{
+    return buffer->data != NULL ? free_after_test(buffer->data) : "";
+}
+
+/* Replaces each complete job ID in a line with "<id>". */
+static inline const char *mask_job_ids(const char *line)
+{
+    const char *id = strstr(line, "D-");
+
+    if (id == NULL || strlen(id) < JOB_ID_SIZE)
+        return formatted("%s", line);
+    return formatted("%.*s<id>%s", (int)(id - line), line, mask_job_ids(id + JOB_ID_SIZE));
+}
+
+#endif
