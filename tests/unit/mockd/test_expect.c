@@ -1,176 +1,220 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the closest request that a failed `expect` step shows. test_step.c tests how the step counts. */
-#include "mockd/mockd.h"
-#include "tests/support/test.h"
-
-#include <string.h>
-
-/* The longest argument that is shown in full (docs/scenarios.md). */
-#define WORD_64 "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
-
-struct fixture {
-    struct mockd *cluster;
-    struct mockd_outcome outcome;
-};
+/* Tests how the `expect` step counts requests, and which request it shows when it fails. */
+#include "tests/support/cluster_output.h"
+#include "tests/support/wildcard.h"
 
 static int set_up(void **state)
 {
-    struct fixture *f = test_calloc(1, sizeof(*f));
-
-    f->cluster = mockd_new(&(struct mockd_options){.nodes = 3, .record = true});
-    *state = f;
-    return f->cluster != NULL ? 0 : -1;
-}
-
-static int tear_down(void **state)
-{
-    struct fixture *f = *state;
-
-    mockd_free(f->cluster);
-    test_free(f);
-    return 0;
+    *state = mockd_new(&(struct mockd_options){.nodes = 3, .record = true});
+    return *state != NULL ? 0 : -1;
 }
 
 #define SET_UP    set_up
-#define TEAR_DOWN tear_down
+#define TEAR_DOWN tear_down_cluster
+
+/* ---- Counting ---- */
+
+static void send_pings_and_qlens(struct mockd *cluster)
+{
+    send_text(connect_client(cluster, "A"), "PING\r\nQLEN 5\r\nPING\r\nQLEN //\r\n");
+    send_text(connect_client(cluster, "B"), "PING\r\nQLEN Mail\r\nQLEN 0\r\n");
+    advance(cluster, COMMAND_TIME_US);
+}
+
+static void assert_wrong_count(struct mockd *cluster, const char *step, const char *expected,
+                               const char *actual)
+{
+    const struct mockd_outcome *outcome = run_failing_steps(cluster, step);
+
+    assert_string_equal(outcome->message, expected);
+    assert_string_equal(outcome->actual, actual);
+}
+
+TEST_NO_FIXTURE(commands_are_counted_with_or_without_recording)
+{
+    static const struct mockd_options options[] = {{.nodes = 2}, {.nodes = 2, .record = true}};
+
+    FOR_EACH_ROW (i, options) {
+        struct mockd *cluster = mockd_new(&options[i]);
+
+        send_pings_and_qlens(cluster);
+        assert_wrong_count(cluster, "expect A PING within 5s", "ping x1 on A", "x2");
+        assert_wrong_count(cluster, "expect A ping WITHIN 5s", "ping x1 on A", "x2");
+        assert_wrong_count(cluster, "expect any PING x2", "ping x2 on any node", "x3");
+        assert_wrong_count(cluster, "expect B PING x0", "ping x0 on B", "x1");
+
+        /* Only a passing step consumes the requests that it matches. */
+        run_steps(cluster, "expect B PING");
+        run_steps(cluster, "expect B PING x0");
+        run_steps(cluster, "expect any PING X2");
+        run_steps(cluster, "expect any PING x0");
+
+        assert_int_equal(get_elapsed_us(cluster), COMMAND_TIME_US); /* none of the steps waited */
+        mockd_free(cluster);
+    }
+}
+
+TEST(only_requests_with_matching_arguments_are_counted, struct mockd *cluster)
+{
+    send_pings_and_qlens(cluster);
+
+    assert_wrong_count(cluster, "expect any QLEN 5 x0", "qlen with these arguments x0 on any node", "x1");
+    assert_wrong_count(cluster, "expect A QLEN _ x0", "qlen with these arguments x0 on A", "x2");
+    run_steps(cluster, "expect B QLEN 5 x0");
+    run_steps(cluster, "expect B QLEN mail x0");
+    run_steps(cluster, "expect A QLEN 5 6 x0");
+
+    /* These steps consume one request each, which leaves none. */
+    run_steps(cluster, "expect B QLEN Mail");
+    run_steps(cluster, "expect B QLEN 0");
+    run_steps(cluster, "expect A QLEN // ");
+    run_steps(cluster, "expect A QLEN 5");
+    run_steps(cluster, "expect A QLEN ... x0");
+    run_steps(cluster, "expect A QLEN x0");
+
+    assert_int_equal(get_elapsed_us(cluster), COMMAND_TIME_US); /* none of the steps waited */
+}
+
+TEST(matching_arguments_requires_recording, struct mockd *recorded)
+{
+    struct mockd *unrecorded = mockd_new(NULL);
+
+    run_failing_steps(recorded, "expect A GETJOB q");
+    run_invalid_steps(unrecorded, "expect A GETJOB q");
+    mockd_free(unrecorded);
+}
+
+/* ---- The closest request ---- */
 
 /* Sends an inline request on a new connection, and checks that the node replies. */
-static void send_request(struct fixture *f, const char *node, const char *request)
+static void send_request(struct mockd *cluster, const char *node, const char *request)
 {
-    struct mockd_conn *conn = mockd_connect(f->cluster, node);
-    char reply[100];
+    struct mockd_conn *conn = connect_client(cluster, node);
 
-    mockd_send(conn, request, strlen(request));
-    mockd_send(conn, "\r\n", 2);
-    assert_int_equal(mockd_step(f->cluster, "wait 10ms", NULL), 0);
-    assert_true(mockd_recv(conn, reply, sizeof(reply)) > 0);
+    run_command(cluster, conn, request);
     mockd_close(conn);
 }
 
 /* Runs a step that must fail, and returns the actual value that it reports. */
-static const char *run_failing_step(struct fixture *f, const char *step)
+static const char *get_failure(struct mockd *cluster, const char *step)
 {
-    assert_int_equal(mockd_step(f->cluster, step, &f->outcome), MOCKD_FAILED);
-    return f->outcome.actual;
+    return run_failing_steps(cluster, step)->actual;
 }
 
-TEST(closest_request_follows_count, struct fixture *f)
+TEST(closest_request_follows_count, struct mockd *cluster)
 {
-    send_request(f, "A", "ADDJOB q x 0 REPLICATE 2");
-    send_request(f, "A", "ADDJOB q y 0 REPLICATE 3");
+    send_request(cluster, "A", "ADDJOB q x 0 REPLICATE 2");
+    send_request(cluster, "A", "ADDJOB q y 0 REPLICATE 3");
 
-    assert_string_equal(run_failing_step(f, "expect any ADDJOB q ... REPLICATE 3 x2"),
+    assert_string_equal(get_failure(cluster, "expect any ADDJOB q ... REPLICATE 3 x2"),
                         "x1; closest other request: A> ADDJOB q x 0 REPLICATE 2");
 }
 
-TEST(right_queue_outranks_right_options, struct fixture *f)
+TEST(right_queue_outranks_right_options, struct mockd *cluster)
 {
-    send_request(f, "A", "ADDJOB mail x 0");
-    send_request(f, "A", "ADDJOB sms x 0 REPLICATE 3 RETRY 7");
+    send_request(cluster, "A", "ADDJOB mail x 0");
+    send_request(cluster, "A", "ADDJOB sms x 0 REPLICATE 3 RETRY 7");
 
-    assert_contains(run_failing_step(f, "expect A ADDJOB mail ... REPLICATE 3 RETRY 7"), "ADDJOB mail x 0");
+    assert_contains(get_failure(cluster, "expect A ADDJOB mail ... REPLICATE 3 RETRY 7"), "ADDJOB mail x 0");
 }
 
-TEST(options_rank_requests_for_same_queue, struct fixture *f)
+TEST(options_rank_requests_for_same_queue, struct mockd *cluster)
 {
-    send_request(f, "A", "ADDJOB mail first 0 RETRY 8");
-    send_request(f, "A", "ADDJOB mail second 0");
+    send_request(cluster, "A", "ADDJOB mail first 0 RETRY 8");
+    send_request(cluster, "A", "ADDJOB mail second 0");
 
-    assert_contains(run_failing_step(f, "expect A ADDJOB mail ... RETRY 7"), "ADDJOB mail first");
+    assert_contains(get_failure(cluster, "expect A ADDJOB mail ... RETRY 7"), "ADDJOB mail first");
 }
 
-TEST(latest_request_wins_tie, struct fixture *f)
+TEST(latest_request_wins_tie, struct mockd *cluster)
 {
-    send_request(f, "A", "ADDJOB mail first 0");
-    send_request(f, "A", "ADDJOB mail second 0");
+    send_request(cluster, "A", "ADDJOB mail first 0");
+    send_request(cluster, "A", "ADDJOB mail second 0");
 
-    assert_contains(run_failing_step(f, "expect A ADDJOB mail ... RETRY 7"), "ADDJOB mail second");
+    assert_contains(get_failure(cluster, "expect A ADDJOB mail ... RETRY 7"), "ADDJOB mail second");
 }
 
-TEST(request_on_another_node_is_shown_with_that_node, struct fixture *f)
+TEST(request_on_another_node_is_shown_with_that_node, struct mockd *cluster)
 {
-    send_request(f, "B", "QLEN mail");
-    send_request(f, "A", "QLEN sms");
+    send_request(cluster, "B", "QLEN mail");
+    send_request(cluster, "A", "QLEN sms");
 
-    assert_contains(run_failing_step(f, "expect A QLEN mail"), "B> QLEN mail");
+    assert_contains(get_failure(cluster, "expect A QLEN mail"), "B> QLEN mail");
 }
 
-TEST(matching_request_is_not_shown, struct fixture *f)
+TEST(matching_request_is_not_shown, struct mockd *cluster)
 {
-    send_request(f, "A", "QLEN mail");
+    send_request(cluster, "A", "QLEN mail");
 
-    assert_string_equal(run_failing_step(f, "expect A QLEN mail x2"), "x1");
+    assert_string_equal(get_failure(cluster, "expect A QLEN mail x2"), "x1");
 }
 
-TEST(consumed_request_is_not_shown, struct fixture *f)
+TEST(consumed_request_is_not_shown, struct mockd *cluster)
 {
-    send_request(f, "A", "QLEN sms");
-    assert_int_equal(mockd_step(f->cluster, "expect A QLEN sms", NULL), 0);
+    send_request(cluster, "A", "QLEN sms");
+    run_steps(cluster, "expect A QLEN sms");
 
-    assert_string_equal(run_failing_step(f, "expect A QLEN mail"), "x0");
+    assert_string_equal(get_failure(cluster, "expect A QLEN mail"), "x0");
 }
 
-TEST(other_command_is_not_shown, struct fixture *f)
+TEST(other_command_is_not_shown, struct mockd *cluster)
 {
-    send_request(f, "A", "QSTAT mail");
+    send_request(cluster, "A", "QSTAT mail");
 
-    assert_string_equal(run_failing_step(f, "expect A QLEN mail"), "x0");
+    assert_string_equal(get_failure(cluster, "expect A QLEN mail"), "x0");
 }
 
-TEST(step_without_arguments_shows_only_count, struct fixture *f)
+TEST(step_without_arguments_shows_only_count, struct mockd *cluster)
 {
-    send_request(f, "B", "QLEN mail");
+    send_request(cluster, "B", "QLEN mail");
 
-    assert_string_equal(run_failing_step(f, "expect A QLEN"), "x0");
+    assert_string_equal(get_failure(cluster, "expect A QLEN"), "x0");
 }
 
-TEST(step_with_too_many_matches_shows_only_count, struct fixture *f)
+TEST(step_with_too_many_matches_shows_only_count, struct mockd *cluster)
 {
-    send_request(f, "A", "QLEN mail");
-    send_request(f, "A", "QLEN mail");
-    send_request(f, "A", "QLEN sms");
+    send_request(cluster, "A", "QLEN mail");
+    send_request(cluster, "A", "QLEN mail");
+    send_request(cluster, "A", "QLEN sms");
 
-    assert_string_equal(run_failing_step(f, "expect A QLEN mail"), "x2");
+    assert_string_equal(get_failure(cluster, "expect A QLEN mail"), "x2");
 }
 
-TEST(password_is_hidden, struct fixture *f)
+TEST(password_is_hidden, struct mockd *cluster)
 {
-    const char *actual;
+    send_request(cluster, "A", "AUTH sesame");
+    const char *actual = get_failure(cluster, "expect A AUTH swordfish");
 
-    send_request(f, "A", "AUTH sesame");
-
-    actual = run_failing_step(f, "expect A AUTH swordfish");
     assert_contains(actual, "A> AUTH ");
     assert_not_contains(actual, "sesame");
 }
 
-TEST(binary_argument_is_escaped, struct fixture *f)
+TEST(binary_argument_is_escaped, struct mockd *cluster)
 {
-    send_request(f, "A", "ADDJOB sms \"a\\x00\\xff\\r\\n\" 0");
+    send_request(cluster, "A", "ADDJOB sms \"a\\x00\\xff\\r\\n\" 0");
 
-    assert_contains(run_failing_step(f, "expect A ADDJOB mail ..."), "ADDJOB sms \"a\\x00\\xff\\r\\n\" 0");
+    assert_contains(get_failure(cluster, "expect A ADDJOB mail ..."), "ADDJOB sms \"a\\x00\\xff\\r\\n\" 0");
 }
 
-TEST(argument_over_64_bytes_is_shortened, struct fixture *f)
+TEST(argument_over_64_bytes_is_shortened, struct mockd *cluster)
 {
-    send_request(f, "A", "ADDJOB " WORD_64 " " WORD_64 "x 0");
+    const char *longest_shown = repeated("0123456789abcdef", 4);
 
-    assert_contains(run_failing_step(f, "expect A ADDJOB mail ..."),
-                    "ADDJOB " WORD_64 " \"" WORD_64 "\"... 0");
+    send_request(cluster, "A", formatted("ADDJOB %s %sx 0", longest_shown, longest_shown));
+
+    assert_contains(get_failure(cluster, "expect A ADDJOB mail ..."),
+                    formatted("ADDJOB %s \"%s\"... 0", longest_shown, longest_shown));
 }
 
-TEST(request_with_many_arguments_is_shortened, struct fixture *f)
+TEST(request_with_many_arguments_is_shortened, struct mockd *cluster)
 {
-    char request[2 * sizeof(f->outcome.actual)] = "GETJOB NOHANG FROM";
-    const char *actual;
+    const size_t message_size = sizeof((struct mockd_outcome){0}.actual);
+    const char *queues = repeated(" sms", message_size / strlen(" sms"));
 
-    while (strlen(request) < sizeof(f->outcome.actual))
-        strcat(request, " sms");
-    send_request(f, "A", request);
+    send_request(cluster, "A", formatted("GETJOB NOHANG FROM%s", queues));
 
-    actual = run_failing_step(f, "expect A GETJOB ... FROM mail");
-    assert_contains(actual, "A> GETJOB NOHANG FROM sms sms");
-    assert_string_equal(actual + strlen(actual) - strlen("..."), "...");
+    assert_matches(get_failure(cluster, "expect A GETJOB ... FROM mail"),
+                   "*A> GETJOB NOHANG FROM sms sms*...");
 }
 
 RUN_TESTS

@@ -1,400 +1,508 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the timing of steps by inspecting the event log. */
-#include "mockd/base/bytes.h"
 #include "mockd/harness.h"
 #include "mockd/steps/step.h"
-#include "tests/support/test.h"
+#include "mockd/why/log_filter.h"
+#include "tests/support/cluster_output.h"
 
+#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
-enum { ID_SIZE = 40, STEPS_MAX = 8 };
-
-static const struct mockd_options two_nodes = {
-    .nodes = 2, .no_jitter = true, .track_jobs = true, .on_event = ignore_event};
-
-/* Creates a cluster, runs the NULL-terminated list of steps and advances the clock by `ms` milliseconds. */
-static struct mockd *run_steps(const char *const *steps, int ms)
+static int set_up(void **state)
 {
-    struct mockd *cluster = mockd_new(&two_nodes);
-
-    for (; *steps != NULL; steps++)
-        (void)!mockd_step(cluster, *steps, NULL); /* failures are recorded in the event log */
-    assert_int_equal(mockd_advance(cluster, ms * INT64_C(1000)), 0);
-    return cluster;
+    *state = mockd_new(
+        &(struct mockd_options){.nodes = 2, .no_jitter = true, .track_jobs = true, .on_event = ignore_event});
+    return *state != NULL ? 0 : -1;
 }
 
-/* Appends to `out` each event whose subject or verb is listed in `words`. Timestamps are converted to
- * milliseconds, and job IDs are replaced with `$`. */
-static void format_matching_events(struct mockd *cluster, const char *const *words, struct buffer *out)
-{
-    struct mockd_bytes events = mockd_events(cluster);
+#define SET_UP    set_up
+#define TEAR_DOWN tear_down_cluster
 
-    for (const char *line = events.data; line < events.data + events.size; line += strlen(line) + 1) {
-        char subject[80], verb[16], *end;
-        double at_s = strtod(line + 5, &end);
-        size_t i = 0;
-
-        if (sscanf(end, "%79s %15s", subject, verb) != 2)
-            continue;
-        while (words[i] != NULL && strcmp(verb, words[i]) != 0 && strcmp(subject, words[i]) != 0)
-            i++;
-        if (words[i] == NULL)
-            continue;
-        buffer_printf(out, "%g", at_s * 1000);
-        for (; *end != '\0'; end++) {
-            bool is_id = strncmp(end, "D-", 2) == 0 && strlen(end) >= ID_SIZE;
-
-            buffer_add_char(out, is_id ? '$' : *end);
-            end += is_id ? ID_SIZE - 1 : 0;
-        }
-        buffer_add_char(out, '\n');
-    }
-}
-
-struct row {
-    const char *steps[STEPS_MAX];
-    int ms;
-    const char *events;
+struct timed_event {
+    int64_t elapsed_us;
+    const char *text;
 };
 
-static void assert_events(const char *const *words, const struct row *rows, size_t count)
+/* Removes the first line from `log` and parses it. A line is "SECONDS.MICROSECONDS TEXT" and a NUL. */
+static struct timed_event pop_event(struct mockd_bytes *log)
 {
-    for (size_t i = 0; i < count; i++) {
-        struct mockd *cluster = run_steps(rows[i].steps, rows[i].ms);
-        struct buffer events = {0};
+    const char *line = log->data;
+    size_t line_size = strlen(line) + 1;
+    int64_t seconds;
+    int64_t microseconds;
 
-        format_matching_events(cluster, words, &events);
-        if (strcmp(buffer_bytes(&events).data, rows[i].events) != 0)
-            fail_msg("%s\nexpected:\n%s\ngot:\n%s", rows[i].steps[0], rows[i].events, events.data);
-        buffer_fini(&events);
-        mockd_free(cluster);
+    log->data += line_size;
+    log->size -= line_size;
+
+    assert_int_equal(sscanf(line, "%" SCNd64 ".%" SCNd64, &seconds, &microseconds), 2);
+    return (struct timed_event){.elapsed_us = seconds * SECONDS + microseconds - MOCKD_EPOCH_US,
+                                .text = text_after(line, " ")};
+}
+
+static bool has_subject_or_verb(struct timed_event event, const char *words)
+{
+    char subject[80];
+    char verb[80];
+
+    if (sscanf(event.text, "%79s %79s", subject, verb) != 2)
+        return false;
+    return is_one_of(subject, words) || is_one_of(verb, words);
+}
+
+/* Returns the events whose subject or verb is one of the space-separated `words`. To keep the expected text
+ * readable, job IDs are masked and double quotes become single quotes. */
+static const char *format_events(struct mockd *cluster, const char *words)
+{
+    struct mockd_bytes log = mockd_events(cluster);
+    struct buffer out = {0};
+
+    while (log.size > 0) {
+        struct timed_event event = pop_event(&log);
+        double elapsed_ms = (double)event.elapsed_us / MILLISECONDS;
+
+        if (has_subject_or_verb(event, words))
+            buffer_printf(&out, "%gms %s\n", elapsed_ms, mask_job_ids(event.text));
     }
+
+    assert_not_contains(buffer_bytes(&out).data, "'");
+    for (size_t i = 0; i < out.size; i++) {
+        if (out.data[i] == '"')
+            out.data[i] = '\'';
+    }
+    return take_text(&out);
 }
 
-TEST_NO_FIXTURE(background_clients_send_commands_on_schedule)
-{
-    static const char *const words[] = {">", "<", "connected", "fault", NULL};
-    static const struct row rows[] = {
-        {{"produce p = A queue='a b' count=3 every=20ms timeout=70ms retry=9s TTL=99s replicate=1"},
-         5000,
-         "0 fault 1 begins produce p = A \"queue=a b\" count=3 every=20ms timeout=70ms retry=9s "
-         "TTL=99s replicate=1\n"
-         "0 A.p connected\n"
-         "0 A.p > \"ADDJOB\" \"a b\" \"1\" \"70\" \"retry\" \"9\" \"ttl\" \"99\" \"replicate\" "
-         "\"1\"\n"
-         "0 A.p < +$\n"
-         "20 A.p > \"ADDJOB\" \"a b\" \"2\" \"70\" \"retry\" \"9\" \"ttl\" \"99\" \"replicate\" "
-         "\"1\"\n"
-         "20 A.p < +$\n"
-         "40 A.p > \"ADDJOB\" \"a b\" \"3\" \"70\" \"retry\" \"9\" \"ttl\" \"99\" \"replicate\" "
-         "\"1\"\n"
-         "40 A.p < +$\n"
-         "40 fault 1 ends\n"},
-        {{"produce A queue=q count=2 replicate=1", "consume A queue=q count=2 takes=30ms"},
-         5000,
-         "0 fault 1 begins produce A queue=q count=2 replicate=1\n"
-         "0 A.produce connected\n"
-         "0 A.produce > \"ADDJOB\" \"q\" \"1\" \"1000\" \"replicate\" \"1\"\n"
-         "0 A.produce < +$\n"
-         "0 fault 2 begins consume A queue=q count=2 takes=30ms\n"
-         "0 A.consume connected\n"
-         "0 A.consume > \"GETJOB\" \"FROM\" \"q\"\n"
-         "0 A.consume < *1 *3 $1 q $40 $ $1 1\n"
-         "1 A.produce > \"ADDJOB\" \"q\" \"2\" \"1000\" \"replicate\" \"1\"\n"
-         "1 A.produce < +$\n"
-         "1 fault 1 ends\n"
-         "30 A.consume > \"ACKJOB\" \"$\"\n"
-         "30 A.consume < :1\n"
-         "30 A.consume > \"GETJOB\" \"FROM\" \"q\"\n"
-         "30 A.consume < *1 *3 $1 q $40 $ $1 2\n"
-         "60 A.consume > \"ACKJOB\" \"$\"\n"
-         "60 A.consume < :1\n"
-         "60 fault 2 ends\n"},
-        {{"fault A on ADDJOB : truncate 3", "produce A queue=q count=2"},
-         5000,
-         "0 fault 1 begins fault A on ADDJOB : truncate 3\n"
-         "0 fault 2 begins produce A queue=q count=2\n"
-         "0 A.produce connected\n"
-         "0 A.produce > \"ADDJOB\" \"q\" \"1\" \"1000\"\n"
-         "0 A.produce fault truncate by fault 1\n"
-         "2 fault 1 ends\n"
-         "2 A.produce < +D-\n"
-         "102 A.produce connected\n"
-         "102 A.produce > \"ADDJOB\" \"q\" \"2\" \"1000\"\n"
-         "104 A.produce < +$\n"
-         "104 fault 2 ends\n"},
-        {{"fault A on ADDJOB : dribble 20 every 5ms", "produce A queue=q count=2 every=3ms replicate=1"},
-         5000,
-         "0 fault 1 begins fault A on ADDJOB : dribble 20 every 5ms\n"
-         "0 fault 2 begins produce A queue=q count=2 every=3ms replicate=1\n"
-         "0 A.produce connected\n"
-         "0 A.produce > \"ADDJOB\" \"q\" \"1\" \"1000\" \"replicate\" \"1\"\n"
-         "0 A.produce fault dribble by fault 1\n"
-         "0 A.produce < +$\n"
-         "10 fault 1 ends\n"
-         "10 A.produce > \"ADDJOB\" \"q\" \"2\" \"1000\" \"replicate\" \"1\"\n"
-         "10 A.produce < +$\n"
-         "10 fault 2 ends\n"},
-        {{"fault A on GETJOB : truncate 20", "produce A queue=q count=2 replicate=1",
-          "consume A queue=q count=1"},
-         5000,
-         "0 fault 1 begins fault A on GETJOB : truncate 20\n"
-         "0 fault 2 begins produce A queue=q count=2 replicate=1\n"
-         "0 A.produce connected\n"
-         "0 A.produce > \"ADDJOB\" \"q\" \"1\" \"1000\" \"replicate\" \"1\"\n"
-         "0 A.produce < +$\n"
-         "0 fault 3 begins consume A queue=q count=1\n"
-         "0 A.consume connected\n"
-         "0 A.consume > \"GETJOB\" \"FROM\" \"q\"\n"
-         "0 A.consume fault truncate by fault 1\n"
-         "0 fault 1 ends\n"
-         "0 A.consume < *1 *3 $1 q $40\n"
-         "1 A.produce > \"ADDJOB\" \"q\" \"2\" \"1000\" \"replicate\" \"1\"\n"
-         "1 A.produce < +$\n"
-         "1 fault 2 ends\n"
-         "100 A.consume connected\n"
-         "100 A.consume > \"GETJOB\" \"FROM\" \"q\"\n"
-         "100 A.consume < *1 *3 $1 q $40 $ $1 2\n"
-         "101 A.consume > \"ACKJOB\" \"$\"\n"
-         "101 A.consume < :1\n"
-         "101 fault 3 ends\n"},
-        {{"fault A on GETJOB : error '-LEAVING x'", "consume A queue=q"},
-         5000,
-         "0 fault 1 begins fault A on GETJOB : error \"-LEAVING x\"\n"
-         "0 fault 2 begins consume A queue=q\n"
-         "0 A.consume connected\n"
-         "0 A.consume > \"GETJOB\" \"FROM\" \"q\"\n"
-         "0 A.consume fault error by fault 1\n"
-         "0 fault 1 ends\n"
-         "0 A.consume < -LEAVING x\n"
-         "100 A.consume > \"GETJOB\" \"FROM\" \"q\"\n"},
-        {{"fault A on GETJOB : reply [1]", "consume A queue=q"},
-         5000,
-         "0 fault 1 begins fault A on GETJOB : reply [1]\n"
-         "0 fault 2 begins consume A queue=q\n"
-         "0 A.consume connected\n"
-         "0 A.consume > \"GETJOB\" \"FROM\" \"q\"\n"
-         "0 A.consume fault reply by fault 1\n"
-         "0 fault 1 ends\n"
-         "0 A.consume < *1 :1\n"
-         "0 A.consume > \"GETJOB\" \"FROM\" \"q\"\n"},
-    };
+/* ---- Background clients, which the log numbers as if they were faults ---- */
 
-    assert_events(words, rows, ARRAY_LEN(rows));
+/* Gives the clients ample time to finish, and checks their traffic. */
+static void assert_client_events(struct mockd *cluster, const char *expected)
+{
+    advance(cluster, 5 * SECONDS);
+    assert_string_equal(format_events(cluster, "> < connected fault"), expected);
 }
 
-TEST_NO_FIXTURE(steps_take_effect_at_expected_times)
+TEST(producer_sends_its_options_at_each_interval, struct mockd *cluster)
 {
-    static const char *const words[] = {"up",   "down",   "frozen", "thawed", "refuses", "accepts",
-                                        "skew", "failed", "step",   "fault",  NULL};
-    static const struct row rows[] = {
-        {{"crash A for 5s", "restart A"},
-         9000,
-         "0 step crash A for 5s\n"
-         "0 A down\n"
-         "0 step restart A\n"
-         "0 A up\n"
-         "5000 step restart A\n"},
-        {{"link A->B loss=100% for 1500us", "partition A | B for 1s", "fault A optional : close for 2s"},
-         9000,
-         "0 fault 1 begins link A->B loss=100% for 1500us\n"
-         "0 fault 2 begins partition A | B for 1s\n"
-         "0 fault 3 begins fault A optional : close for 2s\n"
-         "1.5 step cancel link-1\n"
-         "1.5 fault 1 ends\n"
-         "1000 step cancel partition-2\n"
-         "1000 fault 2 ends\n"
-         "2000 step cancel fault-3\n"
-         "2000 fault 3 ends\n"},
-        {{"fault f = A optional : close for 2s", "cancel f", "fault f = A optional : close"},
-         9000,
-         "0 fault 1 begins fault f = A optional : close for 2s\n"
-         "0 step cancel f\n"
-         "0 fault 1 ends\n"
-         "0 fault 2 begins fault f = A optional : close\n"},
-        {{"crash A", "freeze A B", "restart A B", "skew A +1s"},
-         9000,
-         "0 step crash A\n"
-         "0 A down\n"
-         "0 step freeze A B\n"
-         "0 failed freeze A B\n"
-         "0 step restart A B\n"
-         "0 failed restart A B\n"
-         "0 step skew A +1s\n"
-         "0 failed skew A +1s\n"},
-        {{"cancel never", "hits never 1", "crash C"},
-         0,
-         "0 step cancel never\n"
-         "0 failed cancel never\n"
-         "0 step hits never 1\n"
-         "0 failed hits never 1\n"},
-        {{"skew A +1s", "refuse B", "freeze B", "link A->B loss=100%", "crash A", "settle"},
-         0,
-         "0 step skew A +1s\n"
-         "0 A skew 1000000\n"
-         "0 step refuse B\n"
-         "0 B refuses\n"
-         "0 step freeze B\n"
-         "0 B frozen\n"
-         "0 fault 1 begins link A->B loss=100%\n"
-         "0 step crash A\n"
-         "0 A down\n"
-         "0 step settle\n"
-         "0 fault 1 ends\n"
-         "0 A up\n"
-         "0 B thawed\n"
-         "0 B accepts\n"
-         "0 A skew 0\n"},
-        {{"fault none = A : close", "hits none 1 within 2s", "expect B PING x2 within 5s"},
-         0,
-         "0 fault 1 begins fault none = A : close\n"
-         "0 step hits none 1 within 2s\n"
-         "2000 failed hits none 1 within 2s\n"
-         "2000 step expect B PING x2 within 5s\n"
-         "7000 failed expect B PING x2 within 5s\n"},
-    };
+    run_steps(cluster,
+              "produce p = A queue='a b' count=3 every=20ms timeout=70ms retry=9s TTL=99s replicate=1");
+    assert_client_events(cluster,
+                         "0ms fault 1 begins produce p = A 'queue=a b' count=3 every=20ms timeout=70ms "
+                         "retry=9s TTL=99s replicate=1\n"
+                         "0ms A.p connected\n"
+                         "0ms A.p > 'ADDJOB' 'a b' '1' '70' 'retry' '9' 'ttl' '99' 'replicate' '1'\n"
+                         "0ms A.p < +<id>\n"
+                         "20ms A.p > 'ADDJOB' 'a b' '2' '70' 'retry' '9' 'ttl' '99' 'replicate' '1'\n"
+                         "20ms A.p < +<id>\n"
+                         "40ms A.p > 'ADDJOB' 'a b' '3' '70' 'retry' '9' 'ttl' '99' 'replicate' '1'\n"
+                         "40ms A.p < +<id>\n"
+                         "40ms fault 1 ends\n");
+}
 
-    assert_events(words, rows, ARRAY_LEN(rows));
+TEST(consumer_acknowledges_each_job_after_processing_it, struct mockd *cluster)
+{
+    run_steps(cluster, "produce A queue=q count=2 replicate=1");
+    run_steps(cluster, "consume A queue=q count=2 takes=30ms");
+
+    assert_client_events(cluster, "0ms fault 1 begins produce A queue=q count=2 replicate=1\n"
+                                  "0ms A.produce connected\n"
+                                  "0ms A.produce > 'ADDJOB' 'q' '1' '1000' 'replicate' '1'\n"
+                                  "0ms A.produce < +<id>\n"
+                                  "0ms fault 2 begins consume A queue=q count=2 takes=30ms\n"
+                                  "0ms A.consume connected\n"
+                                  "0ms A.consume > 'GETJOB' 'FROM' 'q'\n"
+                                  "0ms A.consume < *1 *3 $1 q $40 <id> $1 1\n"
+                                  "1ms A.produce > 'ADDJOB' 'q' '2' '1000' 'replicate' '1'\n"
+                                  "1ms A.produce < +<id>\n"
+                                  "1ms fault 1 ends\n"
+                                  "30ms A.consume > 'ACKJOB' '<id>'\n"
+                                  "30ms A.consume < :1\n"
+                                  "30ms A.consume > 'GETJOB' 'FROM' 'q'\n"
+                                  "30ms A.consume < *1 *3 $1 q $40 <id> $1 2\n"
+                                  "60ms A.consume > 'ACKJOB' '<id>'\n"
+                                  "60ms A.consume < :1\n"
+                                  "60ms fault 2 ends\n");
+}
+
+/* Each ADDJOB takes 2 ms to replicate. */
+TEST(producer_reconnects_100ms_after_truncated_reply, struct mockd *cluster)
+{
+    run_steps(cluster, LINES("fault A on ADDJOB : truncate 3", "produce A queue=q count=2"));
+    assert_client_events(cluster, "0ms fault 1 begins fault A on ADDJOB : truncate 3\n"
+                                  "0ms fault 2 begins produce A queue=q count=2\n"
+                                  "0ms A.produce connected\n"
+                                  "0ms A.produce > 'ADDJOB' 'q' '1' '1000'\n"
+                                  "0ms A.produce fault truncate by fault 1\n"
+                                  "2ms fault 1 ends\n"
+                                  "2ms A.produce < +D-\n"
+                                  "102ms A.produce connected\n"
+                                  "102ms A.produce > 'ADDJOB' 'q' '2' '1000'\n"
+                                  "104ms A.produce < +<id>\n"
+                                  "104ms fault 2 ends\n");
+}
+
+/* The first reply arrives in three pieces, at 0, 5 and 10 ms. */
+TEST(producer_waits_for_complete_reply, struct mockd *cluster)
+{
+    run_steps(cluster, "fault A on ADDJOB : dribble 20 every 5ms");
+    run_steps(cluster, "produce A queue=q count=2 every=3ms replicate=1");
+
+    assert_client_events(cluster, "0ms fault 1 begins fault A on ADDJOB : dribble 20 every 5ms\n"
+                                  "0ms fault 2 begins produce A queue=q count=2 every=3ms replicate=1\n"
+                                  "0ms A.produce connected\n"
+                                  "0ms A.produce > 'ADDJOB' 'q' '1' '1000' 'replicate' '1'\n"
+                                  "0ms A.produce fault dribble by fault 1\n"
+                                  "0ms A.produce < +<id>\n"
+                                  "10ms fault 1 ends\n"
+                                  "10ms A.produce > 'ADDJOB' 'q' '2' '1000' 'replicate' '1'\n"
+                                  "10ms A.produce < +<id>\n"
+                                  "10ms fault 2 ends\n");
+}
+
+TEST(consumer_reconnects_100ms_after_truncated_reply, struct mockd *cluster)
+{
+    run_steps(cluster, "fault A on GETJOB : truncate 20");
+    run_steps(cluster, "produce A queue=q count=2 replicate=1");
+    run_steps(cluster, "consume A queue=q count=1");
+
+    assert_client_events(cluster, "0ms fault 1 begins fault A on GETJOB : truncate 20\n"
+                                  "0ms fault 2 begins produce A queue=q count=2 replicate=1\n"
+                                  "0ms A.produce connected\n"
+                                  "0ms A.produce > 'ADDJOB' 'q' '1' '1000' 'replicate' '1'\n"
+                                  "0ms A.produce < +<id>\n"
+                                  "0ms fault 3 begins consume A queue=q count=1\n"
+                                  "0ms A.consume connected\n"
+                                  "0ms A.consume > 'GETJOB' 'FROM' 'q'\n"
+                                  "0ms A.consume fault truncate by fault 1\n"
+                                  "0ms fault 1 ends\n"
+                                  "0ms A.consume < *1 *3 $1 q $40\n"
+                                  "1ms A.produce > 'ADDJOB' 'q' '2' '1000' 'replicate' '1'\n"
+                                  "1ms A.produce < +<id>\n"
+                                  "1ms fault 2 ends\n"
+                                  "100ms A.consume connected\n"
+                                  "100ms A.consume > 'GETJOB' 'FROM' 'q'\n"
+                                  "100ms A.consume < *1 *3 $1 q $40 <id> $1 2\n"
+                                  "101ms A.consume > 'ACKJOB' '<id>'\n"
+                                  "101ms A.consume < :1\n"
+                                  "101ms fault 3 ends\n");
+}
+
+TEST(consumer_retries_100ms_after_error, struct mockd *cluster)
+{
+    run_steps(cluster, LINES("fault A on GETJOB : error '-LEAVING x'", "consume A queue=q"));
+    assert_client_events(cluster, "0ms fault 1 begins fault A on GETJOB : error '-LEAVING x'\n"
+                                  "0ms fault 2 begins consume A queue=q\n"
+                                  "0ms A.consume connected\n"
+                                  "0ms A.consume > 'GETJOB' 'FROM' 'q'\n"
+                                  "0ms A.consume fault error by fault 1\n"
+                                  "0ms fault 1 ends\n"
+                                  "0ms A.consume < -LEAVING x\n"
+                                  "100ms A.consume > 'GETJOB' 'FROM' 'q'\n");
+}
+
+TEST(consumer_retries_at_once_after_reply_without_job, struct mockd *cluster)
+{
+    run_steps(cluster, LINES("fault A on GETJOB : reply [1]", "consume A queue=q"));
+    assert_client_events(cluster, "0ms fault 1 begins fault A on GETJOB : reply [1]\n"
+                                  "0ms fault 2 begins consume A queue=q\n"
+                                  "0ms A.consume connected\n"
+                                  "0ms A.consume > 'GETJOB' 'FROM' 'q'\n"
+                                  "0ms A.consume fault reply by fault 1\n"
+                                  "0ms fault 1 ends\n"
+                                  "0ms A.consume < *1 :1\n"
+                                  "0ms A.consume > 'GETJOB' 'FROM' 'q'\n");
+}
+
+/* ---- Faults and node actions ---- */
+
+/* Gives every timer in these tests time to expire, and checks the steps and their effects. */
+static void assert_step_events(struct mockd *cluster, const char *expected)
+{
+    const char *words = "step failed fault up down frozen thawed refuses accepts skew";
+
+    advance(cluster, 9 * SECONDS);
+    assert_string_equal(format_events(cluster, words), expected);
+}
+
+TEST(end_of_timed_crash_has_no_effect_on_restarted_node, struct mockd *cluster)
+{
+    run_steps(cluster, LINES("crash A for 5s", "restart A"));
+    assert_step_events(cluster, "0ms step crash A for 5s\n"
+                                "0ms A down\n"
+                                "0ms step restart A\n"
+                                "0ms A up\n"
+                                "5000ms step restart A\n");
+}
+
+TEST(timed_faults_end_after_their_durations, struct mockd *cluster)
+{
+    run_steps(cluster, "link A->B loss=100% for 1500us");
+    run_steps(cluster, "partition A | B for 1s");
+    run_steps(cluster, "fault A optional : close for 2s");
+
+    assert_step_events(cluster, "0ms fault 1 begins link A->B loss=100% for 1500us\n"
+                                "0ms fault 2 begins partition A | B for 1s\n"
+                                "0ms fault 3 begins fault A optional : close for 2s\n"
+                                "1.5ms step cancel link-1\n"
+                                "1.5ms fault 1 ends\n"
+                                "1000ms step cancel partition-2\n"
+                                "1000ms fault 2 ends\n"
+                                "2000ms step cancel fault-3\n"
+                                "2000ms fault 3 ends\n");
+}
+
+TEST(timer_of_canceled_fault_spares_new_fault_with_same_name, struct mockd *cluster)
+{
+    run_steps(cluster, "fault f = A optional : close for 2s");
+    run_steps(cluster, "cancel f");
+    run_steps(cluster, "fault f = A optional : close");
+
+    assert_step_events(cluster, "0ms fault 1 begins fault f = A optional : close for 2s\n"
+                                "0ms step cancel f\n"
+                                "0ms fault 1 ends\n"
+                                "0ms fault 2 begins fault f = A optional : close\n");
+}
+
+TEST(failed_node_action_affects_no_node, struct mockd *cluster)
+{
+    assert_int_equal(mockd_step(cluster, "crash A", NULL), 0);
+    assert_int_equal(mockd_step(cluster, "freeze A B", NULL), MOCKD_FAILED);
+    assert_int_equal(mockd_step(cluster, "restart A B", NULL), MOCKD_FAILED);
+    assert_int_equal(mockd_step(cluster, "skew A +1s", NULL), MOCKD_FAILED);
+
+    assert_step_events(cluster, "0ms step crash A\n"
+                                "0ms A down\n"
+                                "0ms step freeze A B\n"
+                                "0ms failed freeze A B\n"
+                                "0ms step restart A B\n"
+                                "0ms failed restart A B\n"
+                                "0ms step skew A +1s\n"
+                                "0ms failed skew A +1s\n");
+}
+
+/* The parser rejects `crash C`, whereas a fault's name is looked up only when the step runs. */
+TEST(invalid_step_is_logged_only_if_it_parses, struct mockd *cluster)
+{
+    run_invalid_steps(cluster, "cancel never");
+    run_invalid_steps(cluster, "hits never 1");
+    run_invalid_steps(cluster, "crash C");
+
+    assert_step_events(cluster, "0ms step cancel never\n"
+                                "0ms failed cancel never\n"
+                                "0ms step hits never 1\n"
+                                "0ms failed hits never 1\n");
+}
+
+TEST(settle_clears_all_faults_at_once, struct mockd *cluster)
+{
+    run_steps(cluster, "skew A +1s");
+    run_steps(cluster, "refuse B");
+    run_steps(cluster, "freeze B");
+    run_steps(cluster, "link A->B loss=100%");
+    run_steps(cluster, "crash A");
+    run_steps(cluster, "settle");
+
+    assert_step_events(cluster, "0ms step skew A +1s\n"
+                                "0ms A skew 1000000\n"
+                                "0ms step refuse B\n"
+                                "0ms B refuses\n"
+                                "0ms step freeze B\n"
+                                "0ms B frozen\n"
+                                "0ms fault 1 begins link A->B loss=100%\n"
+                                "0ms step crash A\n"
+                                "0ms A down\n"
+                                "0ms step settle\n"
+                                "0ms fault 1 ends\n"
+                                "0ms A up\n"
+                                "0ms B thawed\n"
+                                "0ms B accepts\n"
+                                "0ms A skew 0\n");
+}
+
+TEST(waiting_steps_fail_at_their_deadlines, struct mockd *cluster)
+{
+    assert_int_equal(mockd_step(cluster, "fault none = A : close", NULL), 0);
+    assert_int_equal(mockd_step(cluster, "hits none 1 within 2s", NULL), MOCKD_FAILED);
+    assert_int_equal(mockd_step(cluster, "expect B PING x2 within 5s", NULL), MOCKD_FAILED);
+
+    assert_step_events(cluster, "0ms fault 1 begins fault none = A : close\n"
+                                "0ms step hits none 1 within 2s\n"
+                                "2000ms failed hits none 1 within 2s\n"
+                                "2000ms step expect B PING x2 within 5s\n"
+                                "7000ms failed expect B PING x2 within 5s\n");
 }
 
 TEST_NO_FIXTURE(deferred_restart_is_excused_only_for_restarted_nodes)
 {
-    static const struct {
+    const struct {
         const char *steps;
         int rc;
     } rows[] = {
-        {"crash A B\nafter 1s restart A B\nrestart A B", 0},
-        {"crash A B\nafter 1s restart A B\nrestart B", MOCKD_FAILED},        /* A's restart is pending */
-        {"crash B\nafter 1s restart A B\nrestart B\nwait 2s", MOCKD_FAILED}, /* A was never down */
+        {LINES("crash A B", "after 1s restart A B", "restart A B"), .rc = 0},
+        /* A's restart is still pending. */
+        {LINES("crash A B", "after 1s restart A B", "restart B"), .rc = MOCKD_FAILED},
+        /* A was never down. */
+        {LINES("crash B", "after 1s restart A B", "restart B", "wait 2s"), .rc = MOCKD_FAILED},
     };
 
     FOR_EACH_ROW (i, rows) {
         struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .allow_unfinished = true});
         struct mockd_outcome outcome;
 
-        assert_int_equal(mockd_step(cluster, rows[i].steps, NULL), 0);
+        run_steps(cluster, rows[i].steps);
         assert_int_equal(mockd_step(cluster, "check finished", &outcome), rows[i].rc);
         mockd_free(cluster);
     }
 }
 
-/* The same seed must produce an identical event log, and a different seed must produce a different log. */
+/* ---- Chaos ---- */
+
+enum { CHAOS_NODES = 3 };
+
+static struct mockd *new_chaos_cluster(void)
+{
+    return mockd_new(
+        &(struct mockd_options){.nodes = CHAOS_NODES, .on_event = ignore_event, .allow_unfinished = true});
+}
+
+/* Runs a `chaos` step on a new cluster, and returns the whole event log. */
+static struct bytes get_chaos_log(uint64_t seed)
+{
+    struct mockd *cluster =
+        mockd_new(&(struct mockd_options){.nodes = 2, .seed = seed, .on_event = ignore_event});
+    struct buffer copy = {0};
+
+    run_steps(cluster, "chaos for 20s crash=1/1s duration=1s");
+    struct mockd_bytes log = mockd_events(cluster);
+
+    buffer_add(&copy, log.data, log.size);
+    free_after_test(copy.data);
+    mockd_free(cluster);
+    return buffer_bytes(&copy);
+}
+
 TEST_NO_FIXTURE(chaos_is_determined_by_seed)
 {
-    struct mockd *clusters[3];
-    struct mockd_bytes events[3];
+    const uint64_t seed = 7;
+    struct bytes log = get_chaos_log(seed);
 
-    for (int i = 0; i < 3; i++) {
-        clusters[i] =
-            mockd_new(&(struct mockd_options){.nodes = 2, .seed = i < 2 ? 7 : 8, .on_event = ignore_event});
-        assert_int_equal(mockd_step(clusters[i], "chaos for 20s crash=1/1s duration=1s", NULL), 0);
-        events[i] = mockd_events(clusters[i]);
-    }
-    assert_int_equal(events[0].size, events[1].size);
-    assert_memory_equal(events[0].data, events[1].data, events[0].size);
-    assert_true(events[0].size != events[2].size ||
-                memcmp(events[0].data, events[2].data, events[2].size) != 0);
-    for (int i = 0; i < 3; i++)
-        mockd_free(clusters[i]);
+    assert_true(bytes_equal(get_chaos_log(seed), log));
+    assert_false(bytes_equal(get_chaos_log(seed + 1), log));
 }
 
 /* Runs a `chaos` step that wakes up `lateness_us` after each time that it asks for. Returns the steps that it
  * ran, one per line and without their times. */
-static struct buffer run_chaos(struct mockd *cluster, int64_t lateness_us)
+static const char *run_chaos(struct mockd *cluster, int64_t lateness_us)
 {
     struct step_outcome outcome;
     struct mockd_step *step = mockd_step_parse(cluster, "chaos for 20s crash=1/1s freeze=1/1s", &outcome);
     size_t earlier_size = mockd_events(cluster).size;
     struct buffer steps = {0};
-    struct mockd_bytes events;
 
     while (mockd_step_run(cluster, step, &outcome) == MOCKD_AGAIN)
-        mockd_advance(cluster, outcome.again_at_us + lateness_us - mockd_now_us(cluster));
+        advance(cluster, outcome.again_at_us + lateness_us - mockd_now_us(cluster));
     mockd_step_free(step);
 
-    events = mockd_events(cluster);
-    for (size_t at = earlier_size; at < events.size; at += strlen(events.data + at) + 1) {
-        const char *text = strchr(events.data + at, ' ') + 1; /* skip the time */
+    struct mockd_bytes log = mockd_events(cluster);
+    struct mockd_bytes new_events = {.data = log.data + earlier_size, .size = log.size - earlier_size};
+
+    while (new_events.size > 0) {
+        const char *text = pop_event(&new_events).text;
 
         if (bytes_has_prefix(bytes_of(text), "chaos "))
             buffer_printf(&steps, "%s\n", text);
     }
     assert_non_null(steps.data);
-    return steps;
+    return take_text(&steps);
 }
 
 TEST_NO_FIXTURE(chaos_faults_do_not_depend_on_timing)
 {
-    static const struct {
-        int64_t start_us;
-        int64_t lateness_us;
-    } rows[] = {{.start_us = 1234567}, {.lateness_us = 700000}};
-    const struct mockd_options options = {.nodes = 3, .on_event = ignore_event, .allow_unfinished = true};
-    struct mockd *punctual = mockd_new(&options);
-    struct buffer expected = run_chaos(punctual, 0);
+    const int64_t arbitrary_start_us = 1234567;
+    struct mockd *punctual = new_chaos_cluster();
+    struct mockd *starts_late = new_chaos_cluster();
+    struct mockd *wakes_late = new_chaos_cluster();
+    const char *expected = run_chaos(punctual, 0);
 
-    FOR_EACH_ROW (i, rows) {
-        struct mockd *cluster = mockd_new(&options);
-        struct buffer actual;
+    advance(starts_late, arbitrary_start_us);
+    assert_string_equal(run_chaos(starts_late, 0), expected);
+    assert_string_equal(run_chaos(wakes_late, 700 * MILLISECONDS), expected);
 
-        mockd_advance(cluster, rows[i].start_us);
-        actual = run_chaos(cluster, rows[i].lateness_us);
-        assert_string_equal(actual.data, expected.data);
-        buffer_fini(&actual);
-        mockd_free(cluster);
-    }
-    buffer_fini(&expected);
+    mockd_free(wakes_late);
+    mockd_free(starts_late);
     mockd_free(punctual);
 }
 
 TEST_NO_FIXTURE(second_chaos_injects_other_faults)
 {
-    const struct mockd_options options = {.nodes = 3, .on_event = ignore_event, .allow_unfinished = true};
-    struct mockd *cluster = mockd_new(&options);
-    struct buffer first = run_chaos(cluster, 0);
-    struct buffer second = run_chaos(cluster, 0);
+    struct mockd *cluster = new_chaos_cluster();
+    const char *first = run_chaos(cluster, 0);
+    const char *second = run_chaos(cluster, 0);
 
-    assert_string_not_equal(first.data, second.data);
-    buffer_fini(&second);
-    buffer_fini(&first);
+    assert_string_not_equal(first, second);
     mockd_free(cluster);
 }
 
-/* On average, chaos should inject three faults every ten seconds, each lasting two seconds. The durations
- * should vary, and every link should be affected at least once. */
-TEST_NO_FIXTURE(chaos_honors_rate_and_duration)
+enum { LINK_FAULTS_MAX = 500 };
+
+struct link_fault_stats {
+    int started;
+    int ended;
+    int64_t total_us;
+    int64_t longest_us;
+    bool was_affected[CHAOS_NODES][CHAOS_NODES]; /* indexed by sender and receiver */
+};
+
+static struct link_fault_stats measure_link_faults(struct mockd_bytes log)
 {
-    const struct mockd_options options = {.nodes = 3, .on_event = ignore_event};
-    struct mockd *cluster = mockd_new(&options);
-    struct mockd_bytes events;
-    char from, to, links[3][3] = {{0}};
-    double start_s[500] = {0}, sum_s = 0, longest_s = 0;
-    int started = 0, ended = 0, number;
+    struct link_fault_stats stats = {0};
+    int64_t start_us[LINK_FAULTS_MAX] = {0}; /* indexed by the number in the fault's name */
 
-    assert_int_equal(mockd_step(cluster, "chaos for 1000s link=3/10s duration=2s", NULL), 0);
-    events = mockd_events(cluster);
-    for (const char *line = events.data; line < events.data + events.size; line += strlen(line) + 1) {
-        double at_s = strtod(line + 5, NULL);
+    while (log.size > 0) {
+        struct timed_event event = pop_event(&log);
+        int number;
+        char from;
+        char to;
 
-        if (sscanf(line, "%*s fault %*d begins link chaos-%d = %c->%c", &number, &from, &to) == 3) {
-            links[from - 'A'][to - 'A'] = 1;
-            assert_int_equal(number, ++started);
-            assert_true(started < 500);
-            start_s[number] = at_s;
-        } else if (sscanf(line, "%*s chaos cancel chaos-%d", &number) == 1) {
-            ended++;
-            sum_s += at_s - start_s[number];
-            longest_s = at_s - start_s[number] > longest_s ? at_s - start_s[number] : longest_s;
+        if (sscanf(event.text, "fault %*d begins link chaos-%d = %c->%c", &number, &from, &to) == 3) {
+            stats.started++;
+            assert_int_equal(number, stats.started);
+            assert_true(number < LINK_FAULTS_MAX);
+            start_us[number] = event.elapsed_us;
+            stats.was_affected[from - 'A'][to - 'A'] = true;
+        } else if (sscanf(event.text, "chaos cancel chaos-%d", &number) == 1) {
+            int64_t duration_us = event.elapsed_us - start_us[number];
+
+            stats.ended++;
+            stats.total_us += duration_us;
+            if (duration_us > stats.longest_us)
+                stats.longest_us = duration_us;
         }
     }
-    assert_in_range(started, 230, 370);
-    assert_int_equal(ended, started);
-    assert_in_range(sum_s / ended * 1000, 1500, 2500);
-    assert_true(longest_s > 5);
-    assert_memory_equal(links, "\0\1\1\1\0\1\1\1\0", 9);
-    assert_int_equal(mockd_now_us(cluster), MOCKD_EPOCH_US + 1000 * INT64_C(1000000));
+    return stats;
+}
+
+TEST_NO_FIXTURE(chaos_honors_rate_and_duration)
+{
+    const int expected_faults = 300; /* 3 every 10 s, for 1000 s */
+    const int tolerance = 70;        /* about four standard deviations */
+    struct mockd *cluster = new_chaos_cluster();
+
+    run_steps(cluster, "chaos for 1000s link=3/10s duration=2s");
+    struct link_fault_stats stats = measure_link_faults(mockd_events(cluster));
+
+    assert_int_equal(get_elapsed_us(cluster), 1000 * SECONDS);
+    assert_in_range(stats.started, expected_faults - tolerance, expected_faults + tolerance);
+    assert_int_equal(stats.ended, stats.started);
+
+    /* The durations average about 2 s, but vary widely. */
+    assert_in_range(stats.total_us / stats.ended, 1500 * MILLISECONDS, 2500 * MILLISECONDS);
+    assert_true(stats.longest_us > 5 * SECONDS);
+
+    /* Every link between two different nodes is affected. */
+    for (int from = 0; from < CHAOS_NODES; from++) {
+        for (int to = 0; to < CHAOS_NODES; to++)
+            assert_int_equal(stats.was_affected[from][to], from != to);
+    }
     mockd_free(cluster);
 }
 
