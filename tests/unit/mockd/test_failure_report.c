@@ -3,107 +3,98 @@
 #include "mockd/cluster/recording.h"
 #include "mockd/conn/session.h"
 #include "mockd/steps/step.h"
-#include "tests/support/test.h"
+#include "tests/support/cluster_output.h"
 #include "tests/support/wildcard.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#define SECONDS INT64_C(1000000)
-
-struct fixture {
-    struct mockd *cluster;
-    struct buffer report;
+enum {
+    JOBS_SHOWN = 4,         /* diagnoses of each kind in a report */
+    TRANSCRIPT_LINES = 400, /* lines that are kept of a long transcript */
+    LINE_BYTES_MAX = 300,
+    TINY_CAPACITY_BYTES = 1000, /* makes the log or the recording drop its older events */
 };
 
-static int setup(void **state)
+static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
-
-    f->cluster = mockd_new(&(struct mockd_options){
+    *state = mockd_new(&(struct mockd_options){
         .nodes = 2, .record = true, .allow_unfinished = true, .on_event = ignore_event});
-    *state = f;
     return 0;
 }
 
-static int teardown(void **state)
-{
-    struct fixture *f = *state;
+#define SET_UP    set_up
+#define TEAR_DOWN tear_down_cluster
 
-    mockd_free(f->cluster);
-    buffer_fini(&f->report);
-    free(f);
-    return 0;
+static void send_and_wait(struct mockd *cluster, struct mockd_conn *conn, const char *requests)
+{
+    send_text(conn, requests);
+    advance(cluster, 200 * MILLISECONDS);
 }
 
-#define SET_UP    setup
-#define TEAR_DOWN teardown
-
-static void run_steps(struct fixture *f, const char *steps)
+static void run_client(struct mockd *cluster, const char *node, const char *requests)
 {
-    assert_int_equal(mockd_step(f->cluster, steps, NULL), 0);
+    send_and_wait(cluster, connect_client(cluster, node), requests);
 }
 
-/* Sends the requests, and runs the cluster for 200 ms. */
-static void send_text(struct fixture *f, struct mockd_conn *conn, const char *requests)
+static const char *get_report(struct mockd *cluster)
 {
-    assert_int_equal(mockd_send(conn, requests, strlen(requests)), strlen(requests));
-    assert_int_equal(mockd_advance(f->cluster, SECONDS / 5), 0);
+    struct buffer report = {0};
+
+    failure_report_write(cluster, &report);
+    return take_text(&report);
 }
 
-static const char *get_report(struct fixture *f)
+TEST(lost_jobs_come_first_and_omissions_are_counted, struct mockd *cluster)
 {
-    f->report.size = 0;
-    failure_report_write(f->cluster, &f->report);
-    return f->report.data;
-}
+    run_steps(cluster, "produce A queue=left count=30 replicate=1\n"
+                       "produce A queue=twice count=5 replicate=1 retry=5s\n"
+                       "consume A queue=twice count=10 ack=no\n"
+                       "wait 1s\n"
+                       "produce A queue=lost count=68 replicate=1 ttl=1s\n"
+                       "wait 6s");
+    run_client(cluster, "B.w", "GETJOB FROM other\r\n");
 
-TEST(lost_jobs_come_first_and_omissions_are_counted, struct fixture *f)
-{
-    run_steps(f, "produce A queue=left count=30 replicate=1\n"
-                 "produce A queue=twice count=5 replicate=1 retry=5s\n"
-                 "consume A queue=twice count=10 ack=no\n"
-                 "wait 1s\n"
-                 "produce A queue=lost count=68 replicate=1 ttl=1s\n"
-                 "wait 6s");
-    send_text(f, mockd_connect(f->cluster, "B.w"), "GETJOB FROM other\r\n");
+    const char *report = get_report(cluster);
 
-    const char *report = get_report(f);
-
-    assert_matches(report, "lost D-**\n... 64 more lost*\nduplicate D-**\n... 1 more duplicate *\n"
-                           "leftover D-**\n... 26 more leftover*\nnote B.w: **");
-    assert_int_equal(count_occurrences(report, "lost D-"), 4);
+    assert_matches(report, formatted("lost D-**\n... %d more lost*\n"
+                                     "duplicate D-**\n... %d more duplicate *\n"
+                                     "leftover D-**\n... %d more leftover*\n"
+                                     "note B.w: **",
+                                     68 - JOBS_SHOWN, 5 - JOBS_SHOWN, 30 - JOBS_SHOWN));
+    assert_int_equal(count_occurrences(report, "lost D-"), JOBS_SHOWN);
     assert_not_contains(report, "not replayable");
 }
 
-TEST(backlog_does_not_hide_other_queues, struct fixture *f)
+TEST(backlog_does_not_hide_other_queues, struct mockd *cluster)
 {
-    run_steps(f, "produce A queue=app:1 count=10\nwait 1s\nproduce A queue=app:2 count=3\nwait 1s\n"
-                 "produce A queue=a\nproduce A queue=b\nproduce A queue=c\nproduce A queue=d\nwait 1s");
+    const int job_count = 10 + 3 + 4;
+    const int other_queues_shown = 4; /* with one job each */
 
-    const char *report = get_report(f);
+    run_steps(cluster, LINES("produce A queue=app:1 count=10", "wait 1s"));
+    run_steps(cluster, LINES("produce A queue=app:2 count=3", "wait 1s"));
+    run_steps(cluster, LINES("produce A queue=a", "produce A queue=b", "produce A queue=c",
+                             "produce A queue=d", "wait 1s"));
 
-    assert_int_equal(count_occurrences(report, "in queue \"app:1\""), 4);
+    const char *report = get_report(cluster);
+
+    assert_int_equal(count_occurrences(report, "in queue \"app:1\""), JOBS_SHOWN);
     assert_int_equal(count_occurrences(report, "in queue \"app:2\""), 1);
-    assert_contains(report, "... 9 more leftover");
+    assert_contains(report, formatted("... %d more leftover", job_count - JOBS_SHOWN - other_queues_shown));
 }
 
-TEST(lost_jobs_are_counted_after_log_is_truncated, struct fixture *f)
+TEST(lost_jobs_are_counted_after_log_is_truncated, struct mockd *cluster)
 {
-    f->cluster->log.half_size_max = 1000;
-    run_steps(f, "produce A queue=q count=68 replicate=1 ttl=1s\nwait 3s");
-    assert_matches(get_report(f), "*too old*: 68\n**");
+    cluster->log.half_size_max = TINY_CAPACITY_BYTES;
+    run_steps(cluster, LINES("produce A queue=q count=68 replicate=1 ttl=1s", "wait 3s"));
+    assert_matches(get_report(cluster), "*too old*: 68\n**");
 }
 
-TEST(unread_requests_omit_passwords, struct fixture *f)
+TEST(unread_requests_omit_passwords, struct mockd *cluster)
 {
-    run_steps(f, "freeze A");
-    send_text(f, mockd_connect(f->cluster, "A.w"), "AUTH hush\r\n");
-    send_text(f, mockd_connect(f->cluster, "A.v"), "QLEN mail\r\n");
-    session_log_unread(&f->cluster->log, "B", "B.w", true, bytes_of("CONFIG SET requirepass hush\r\n"));
+    run_steps(cluster, "freeze A");
+    run_client(cluster, "A.w", "AUTH hush\r\n");
+    run_client(cluster, "A.v", "QLEN mail\r\n");
+    session_log_unread(&cluster->log, "B", "B.w", true, bytes_of("CONFIG SET requirepass hush\r\n"));
 
-    const char *report = get_report(f);
+    const char *report = get_report(cluster);
 
     assert_contains(report, "A.w waits with AUTH (password)\n");
     assert_contains(report, "A.v waits with \"QLEN\" \"mail\"\n");
@@ -111,77 +102,90 @@ TEST(unread_requests_omit_passwords, struct fixture *f)
     assert_not_contains(report, "hush");
 }
 
-TEST(repeated_polls_are_omitted, struct fixture *f)
+static void poll_in_turn(struct mockd *cluster, struct mockd_conn *first, struct mockd_conn *second,
+                         int rounds)
 {
-    struct mockd_conn *workers[] = {mockd_connect(f->cluster, "A.w"), mockd_connect(f->cluster, "B.w")};
-
-    send_text(f, workers[0], "ADDJOB sms hello 0\r\n");
-    for (int round = 0; round < 100; round++) {
-        if (round == 50)
-            run_steps(f, "fault A on GETJOB after 10 : delay 1ms");
-        for (size_t i = 0; i < ARRAY_LEN(workers); i++)
-            send_text(f, workers[i], "PING\r\nGETJOB TIMEOUT 10 FROM mail\r\n");
+    for (int i = 0; i < rounds; i++) {
+        send_and_wait(cluster, first, "PING\r\nGETJOB TIMEOUT 10 FROM mail\r\n");
+        send_and_wait(cluster, second, "PING\r\nGETJOB TIMEOUT 10 FROM mail\r\n");
     }
+}
 
-    const char *report = get_report(f);
-    char *exact = mockd_transcript(f->cluster);
+TEST(repeated_polls_are_omitted, struct mockd *cluster)
+{
+    enum {
+        ROUNDS = 100,
+        WORKERS = 2,
+        POLLS_PER_ROUND = WORKERS * 2, /* a PING and a GETJOB */
+        SERIES = 3,                    /* the step and the poll that its fault hits each start a new series */
+        POLLS_SHOWN = SERIES * POLLS_PER_ROUND + 1, /* one round of each series, and the poll that was hit */
+        POLLS_OMITTED = ROUNDS * POLLS_PER_ROUND - POLLS_SHOWN,
+    };
+    struct mockd_conn *worker_a = connect_client(cluster, "A.w");
+    struct mockd_conn *worker_b = connect_client(cluster, "B.w");
 
-    /* The step and the poll that the fault hit each start a new series. */
-    assert_int_equal(count_occurrences(report, "A.w> GETJOB"), 4);
-    assert_int_equal(count_occurrences(report, "B.w> GETJOB"), 3);
-    assert_int_equal(count_occurrences(report, "> PING"), 6);
-    assert_matches(report, "**not replayable**omitted: 387\n**# Hit by**");
+    send_and_wait(cluster, worker_a, "ADDJOB sms hello 0\r\n");
+    poll_in_turn(cluster, worker_a, worker_b, ROUNDS / 2);
+    run_steps(cluster, "fault A on GETJOB after 10 : delay 1ms");
+    poll_in_turn(cluster, worker_a, worker_b, ROUNDS / 2);
+
+    const char *report = get_report(cluster);
+    const char *full_transcript = free_after_test(mockd_transcript(cluster));
+
+    assert_int_equal(count_occurrences(report, "A.w> GETJOB"), SERIES + 1);
+    assert_int_equal(count_occurrences(report, "B.w> GETJOB"), SERIES);
+    assert_int_equal(count_occurrences(report, "> PING"), SERIES * WORKERS);
+    assert_matches(report, formatted("**not replayable**omitted: %d\n**# Hit by**", POLLS_OMITTED));
+    assert_int_equal(count_occurrences(full_transcript, "> GETJOB"), ROUNDS * WORKERS);
+
+    /* The messages that the polls cause do not crowd the job out of the latest events. */
     assert_contains(report, " queued by GOTJOB");
     assert_not_contains(report, "NEEDJOBS");
-
-    assert_int_equal(count_occurrences(exact, "> GETJOB"), 200);
-    free(exact);
 }
 
 /* The test waits for its own condition on new connections, and the worker's TIMEOUT keeps changing. */
-TEST(repeated_queries_do_not_interrupt_series_of_polls, struct fixture *f)
+TEST(repeated_queries_do_not_interrupt_series_of_polls, struct mockd *cluster)
 {
-    struct mockd_conn *worker = mockd_connect(f->cluster, "A.w");
+    struct mockd_conn *worker = connect_client(cluster, "A.w");
 
-    send_text(f, worker, "ADDJOB sms hello 0 DELAY 10\r\n");
+    send_and_wait(cluster, worker, "ADDJOB sms hello 0 DELAY 10\r\n");
     for (int round = 1; round <= 50; round++) {
-        struct mockd_conn *test = mockd_connect(f->cluster, "A");
-        char poll[64];
+        struct mockd_conn *test = connect_client(cluster, "A");
 
-        snprintf(poll, sizeof(poll), "GETJOB TIMEOUT %d FROM mail\r\n", round);
-        send_text(f, worker, poll);
-        send_text(f, test, "QLEN sms\r\n");
+        send_and_wait(cluster, worker, formatted("GETJOB TIMEOUT %d FROM mail\r\n", round));
+        send_and_wait(cluster, test, "QLEN sms\r\n");
         mockd_close(test);
     }
 
-    const char *report = get_report(f);
+    const char *report = get_report(cluster);
 
     assert_int_equal(count_occurrences(report, "> GETJOB"), 1);
     assert_int_equal(count_occurrences(report, "> QLEN"), 2); /* before and after the delay */
     assert_not_contains(report, " closed\n");
 }
 
-TEST(long_bodies_are_shortened, struct fixture *f)
+TEST(long_bodies_are_shortened, struct mockd *cluster)
 {
-    struct buffer request = {0};
+    enum { BODY_BYTES = 20000, REPORT_BYTES_MAX = 3000 };
+    const char *body = repeated("0", BODY_BYTES);
 
-    buffer_printf(&request, "ADDJOB mail %020000d 0 RETRY 7\r\nGETJOB FROM mail\r\n", 0);
-    send_text(f, mockd_connect(f->cluster, "A.w"), request.data);
-    buffer_fini(&request);
+    run_client(cluster, "A.w", formatted("ADDJOB mail %s 0 RETRY 7\r\nGETJOB FROM mail\r\n", body));
 
-    assert_matches(get_report(f), "**not replayable**A.w> ADDJOB mail 000*000 0 RETRY 7\n**");
-    assert_in_range(f->report.size, 0, 3000);
+    assert_matches(get_report(cluster), "**not replayable**A.w> ADDJOB mail 000*000 0 RETRY 7\n**");
+    assert_in_range(strlen(get_report(cluster)), 0, REPORT_BYTES_MAX);
 }
 
-TEST(long_test_has_short_report, struct fixture *f)
+TEST(long_test_has_short_report, struct mockd *cluster)
 {
-    struct mockd_conn *producer = mockd_connect(f->cluster, "A.w");
+    enum { REQUESTS = 500, OTHER_LINES_MAX = 50 };
+    struct mockd_conn *producer = connect_client(cluster, "A.w");
 
-    for (int i = 0; i < 500; i++)
-        send_text(f, producer, "ADDJOB mail hello 0\r\n");
+    for (int i = 0; i < REQUESTS; i++)
+        send_and_wait(cluster, producer, "ADDJOB mail hello 0\r\n");
+    const char *report = get_report(cluster);
 
-    assert_contains(get_report(f), "not replayable");
-    assert_in_range(count_occurrences(f->report.data, "\n"), 400, 450);
+    assert_contains(report, "not replayable");
+    assert_in_range(count_occurrences(report, "\n"), TRANSCRIPT_LINES, TRANSCRIPT_LINES + OTHER_LINES_MAX);
 }
 
 /* ---- Client names ---- */
@@ -191,183 +195,201 @@ TEST(long_test_has_short_report, struct fixture *f)
 /* Requests that lead to a diagnosis that mentions the client. */
 #define HOLD_JOB(queue) "ADDJOB " queue " hello 0\r\nGETJOB FROM " queue "\r\n"
 
-static void run_client(struct fixture *f, const char *node, const char *requests)
+/* Sends enough requests to fill either end of an abridged transcript, and to exceed TINY_CAPACITY_BYTES. */
+static void send_many_requests(struct mockd *cluster)
 {
-    send_text(f, mockd_connect(f->cluster, node), requests);
-}
-
-static void send_many_requests(struct fixture *f)
-{
-    struct mockd_conn *conn = mockd_connect(f->cluster, "B");
+    struct mockd_conn *conn = connect_client(cluster, "B");
 
     for (int i = 0; i < 150; i++)
-        send_text(f, conn, "CONFIG SET timeout 0\r\n");
+        send_and_wait(cluster, conn, "CONFIG SET timeout 0\r\n");
 }
 
-TEST(only_mentioned_clients_are_named, struct fixture *f)
+TEST(only_mentioned_clients_are_named, struct mockd *cluster)
 {
-    struct mockd_conn *first = mockd_connect(f->cluster, "A"); /* A.1 is a prefix of A.10 */
+    struct mockd_conn *first = connect_client(cluster, "A"); /* A.1 is a prefix of A.10 */
 
-    send_text(f, first, SETNAME("first"));
+    send_and_wait(cluster, first, SETNAME("first"));
     for (int i = 2; i <= 9; i++)
-        run_client(f, "A", SETNAME("idle"));
-    run_client(f, "A", SETNAME("mailer") HOLD_JOB("mail"));
-    run_client(f, "B", SETNAME("texter") HOLD_JOB("sms"));
-    run_client(f, "B", HOLD_JOB("push"));
-    run_client(f, "B.3", HOLD_JOB("fax")); /* a replayed scenario names its clients by number */
+        run_client(cluster, "A", SETNAME("idle"));
+    run_client(cluster, "A", SETNAME("mailer") HOLD_JOB("mail"));
+    run_client(cluster, "B", SETNAME("texter") HOLD_JOB("sms"));
+    run_client(cluster, "B", HOLD_JOB("push"));
+    run_client(cluster, "B.3", HOLD_JOB("fax")); /* a replayed scenario names its clients by number */
 
-    assert_matches(get_report(f),
+    assert_matches(get_report(cluster),
                    "**B.2**B.3**\nclient A.10 is named mailer\nclient B.1 is named texter\n\n**");
-    assert_int_equal(count_occurrences(f->report.data, " is named "), 2);
+    assert_int_equal(count_occurrences(get_report(cluster), " is named "), 2);
 
-    send_text(f, first, HOLD_JOB("post"));
-    assert_contains(get_report(f), "client A.1 is named first");
+    send_and_wait(cluster, first, HOLD_JOB("post"));
+    assert_contains(get_report(cluster), "client A.1 is named first");
 }
 
-TEST(client_is_named_even_if_transcript_omits_it, struct fixture *f)
+TEST(client_is_named_even_if_transcript_omits_it, struct mockd *cluster)
 {
-    send_many_requests(f);
-    run_client(f, "A", SETNAME("mailer") HOLD_JOB("mail"));
-    send_many_requests(f);
-    assert_contains(get_report(f), "client A.1 is named mailer");
-    assert_not_contains(f->report.data, "A.mailer");
+    send_many_requests(cluster);
+    run_client(cluster, "A", SETNAME("mailer") HOLD_JOB("mail"));
+    send_many_requests(cluster);
+    assert_contains(get_report(cluster), "client A.1 is named mailer");
+    assert_not_contains(get_report(cluster), "A.mailer");
 
-    f->cluster->recording->size_max = 1000;
-    send_many_requests(f);
-    assert_contains(get_report(f), "client A.1 is named mailer");
+    cluster->recording->size_max = TINY_CAPACITY_BYTES;
+    send_many_requests(cluster);
+    assert_contains(get_report(cluster), "client A.1 is named mailer");
 }
 
-TEST(reused_number_is_named_only_if_names_agree, struct fixture *f)
+/* A node numbers its clients from 1 again after each restart. Only A.1 has the same name both times. */
+TEST(reused_number_is_named_only_if_names_agree, struct mockd *cluster)
 {
-    run_client(f, "A", SETNAME("mailer") HOLD_JOB("mail"));
-    run_client(f, "A", SETNAME("texter") HOLD_JOB("sms"));
-    run_client(f, "A", HOLD_JOB("push"));
-    run_steps(f, "crash A\nrestart A");
-    run_client(f, "A.helper", "PING\r\n"); /* has number 1, but is not logged as A.1 */
-    run_steps(f, "crash A\nrestart A");
+    run_client(cluster, "A", SETNAME("mailer") HOLD_JOB("mail"));
+    run_client(cluster, "A", SETNAME("texter") HOLD_JOB("sms"));
+    run_client(cluster, "A", HOLD_JOB("push"));
+    run_steps(cluster, LINES("crash A", "restart A"));
+    run_client(cluster, "A.helper", "PING\r\n"); /* has number 1, but is not logged as A.1 */
+    run_steps(cluster, LINES("crash A", "restart A"));
     for (int i = 1; i <= 3; i++)
-        run_client(f, "A", SETNAME("mailer"));
+        run_client(cluster, "A", SETNAME("mailer"));
 
-    assert_matches(get_report(f), "**A.2**A.3**\nclient A.1 is named mailer\n\n**");
-    assert_int_equal(count_occurrences(f->report.data, " is named "), 1);
+    assert_matches(get_report(cluster), "**A.2**A.3**\nclient A.1 is named mailer\n\n**");
+    assert_int_equal(count_occurrences(get_report(cluster), " is named "), 1);
 }
 
-TEST(reused_number_is_not_named_after_first_client_is_evicted, struct fixture *f)
+TEST(reused_number_is_not_named_after_first_client_is_evicted, struct mockd *cluster)
 {
-    f->cluster->recording->size_max = 1000;
-    run_client(f, "A", SETNAME("mailer") HOLD_JOB("mail"));
-    run_steps(f, "crash A\nrestart A");
-    run_client(f, "A", SETNAME("texter"));
-    run_client(f, "B", SETNAME("pusher") HOLD_JOB("push"));
-    send_many_requests(f);
+    cluster->recording->size_max = TINY_CAPACITY_BYTES;
+    run_client(cluster, "A", SETNAME("mailer") HOLD_JOB("mail"));
+    run_steps(cluster, LINES("crash A", "restart A"));
+    run_client(cluster, "A", SETNAME("texter"));
+    run_client(cluster, "B", SETNAME("pusher") HOLD_JOB("push"));
+    send_many_requests(cluster);
 
-    assert_matches(get_report(f), "leftover *A.1**");
-    assert_not_contains(f->report.data, "A.1 is named");
-    assert_contains(f->report.data, "B.1 is named pusher");
+    assert_matches(get_report(cluster), "leftover *A.1**");
+    assert_not_contains(get_report(cluster), "A.1 is named");
+    assert_contains(get_report(cluster), "B.1 is named pusher");
 }
 
 /* ---- The summary ---- */
 
-static const char *get_summary(struct fixture *f)
+static const char *get_summary(struct mockd *cluster)
 {
-    f->report.size = 0;
-    failure_summary_write(f->cluster, &f->report);
-    return f->report.data;
+    struct buffer summary = {0};
+
+    failure_summary_write(cluster, &summary);
+    return take_text(&summary);
 }
 
-TEST(summary_has_totals_of_first_queues, struct fixture *f)
+TEST(summary_reports_that_no_job_was_added, struct mockd *cluster)
 {
-    assert_matches(get_summary(f), "no job*\n");
-
-    run_steps(f, "produce A queue=mail count=3\nconsume A queue=mail count=2\nwait 1s\n"
-                 "produce A queue=sms count=4 ttl=1s\nwait 3s");
-    assert_matches(get_summary(f), "queue \"mail\": 3 added, 2 completed, 1 outstanding\n"
-                                   "queue \"sms\": 4 added, 4 lost\nlost D-*\nlost D-*\n... 2 more lost*\n"
-                                   "leftover D-*\n");
-
-    for (int i = 0; i < 20; i++) {
-        char step[64];
-
-        snprintf(step, sizeof(step), "produce A queue=q%d\nwait 1s", i);
-        run_steps(f, step);
-    }
-    assert_contains(get_summary(f), "... 14 more queues");
-    assert_in_range(count_occurrences(f->report.data, "\n"), 0, 20);
+    assert_matches(get_summary(cluster), "no job*\n");
 }
 
-TEST(summary_lists_first_hits_with_their_faults, struct fixture *f)
+static void add_mail_and_expired_sms(struct mockd *cluster)
 {
-    run_steps(f, "fault A on AUTH : delay 1ms\nfault A on CONFIG : error \"-ERR no\"\n"
-                 "fault B on QLEN : skew here +1s\nfault B on PING always : delay 1ms");
-    run_client(f, "A", SETNAME("admin") "AUTH hunter2\r\nCONFIG SET requirepass hunter2\r\n");
-    run_client(f, "B", "QLEN mail\r\nPING\r\nPING\r\nPING\r\n");
-
-    assert_matches(get_summary(f), "no job*\n"
-                                   "*fault A on AUTH : delay 1ms*A.1: AUTH *\n"
-                                   "*fault A on CONFIG*A.1: CONFIG SET requirepass *\n"
-                                   "*fault B on QLEN : skew here +1s*B.1: QLEN mail\n"
-                                   "*fault B on PING*B.1: PING\n"
-                                   "... 2 more hits*\n"
-                                   "note A.1: AUTH was rejected *\n"
-                                   "client A.1 is named admin\n");
-    assert_not_contains(f->report.data, "hunter2");
+    run_steps(cluster, LINES("produce A queue=mail count=3", "consume A queue=mail count=2", "wait 1s"));
+    run_steps(cluster, LINES("produce A queue=sms count=4 ttl=1s", "wait 3s"));
 }
 
-TEST(summary_omits_only_idle_workers, struct fixture *f)
+TEST(summary_has_totals_of_each_queue, struct mockd *cluster)
 {
-    run_steps(f, "produce A queue=mail replicate=1\nwait 1s\npartition A | B");
-    run_client(f, "B", SETNAME("texter") "GETJOB FROM sms\r\n");
-    run_client(f, "B", SETNAME("mailer") "GETJOB FROM mail\r\n");
+    add_mail_and_expired_sms(cluster);
 
-    assert_matches(get_summary(f), "**\nnote B.2: GETJOB*\nclient B.2 is named mailer\n");
-    assert_not_contains(f->report.data, "B.1");
-    assert_contains(get_report(f), "note B.1: GETJOB");
+    assert_matches(get_summary(cluster), "queue \"mail\": 3 added, 2 completed, 1 outstanding\n"
+                                         "queue \"sms\": 4 added, 4 lost\n"
+                                         "lost D-*\n"
+                                         "lost D-*\n"
+                                         "... 2 more lost*\n"
+                                         "leftover D-*\n");
 }
 
-TEST(summary_includes_worker_with_requests_behind_getjob, struct fixture *f)
+TEST(summary_is_limited_to_first_queues, struct mockd *cluster)
 {
-    run_client(f, "A", "GETJOB FROM sms\r\nGETJOB FROM mail\r\n");
+    enum { EXTRA_QUEUES = 20, QUEUES = 2 + EXTRA_QUEUES, QUEUES_SHOWN = 8, LINES_MAX = 20 };
 
-    assert_matches(get_summary(f), "**note A.1: GETJOB*wait behind*\n**");
+    add_mail_and_expired_sms(cluster);
+    for (int i = 0; i < EXTRA_QUEUES; i++)
+        run_steps(cluster, LINES(formatted("produce A queue=q%d", i), "wait 1s"));
+
+    assert_contains(get_summary(cluster), formatted("... %d more queues", QUEUES - QUEUES_SHOWN));
+    assert_in_range(count_occurrences(get_summary(cluster), "\n"), 0, LINES_MAX);
 }
 
-TEST(summary_shortens_long_lines, struct fixture *f)
+TEST(summary_lists_first_hits_with_their_faults, struct mockd *cluster)
 {
-    struct buffer requests = {0};
+    run_steps(cluster, "fault A on AUTH : delay 1ms\n"
+                       "fault A on CONFIG : error \"-ERR no\"\n"
+                       "fault B on QLEN : skew here +1s\n"
+                       "fault B on PING always : delay 1ms");
+    run_client(cluster, "A", SETNAME("admin") "AUTH hunter2\r\nCONFIG SET requirepass hunter2\r\n");
+    run_client(cluster, "B", "QLEN mail\r\nPING\r\nPING\r\nPING\r\n");
 
-    run_steps(f, "fault A on ADDJOB : delay 1ms");
-    buffer_printf(&requests, SETNAME("%02000d") "ADDJOB %02000d %02000d 0 RETRY 7\r\n", 1, 2, 3);
-    run_client(f, "A", requests.data);
-    buffer_fini(&requests);
-
-    assert_matches(get_summary(f), "queue *: 1 added*\n*ADDJOB* 0 RETRY 7\nleftover *...\nclient A.1 *...\n");
-    assert_in_range(f->report.size, 0, 1200);
+    assert_matches(get_summary(cluster), "no job*\n"
+                                         "*fault A on AUTH : delay 1ms*A.1: AUTH *\n"
+                                         "*fault A on CONFIG*A.1: CONFIG SET requirepass *\n"
+                                         "*fault B on QLEN : skew here +1s*B.1: QLEN mail\n"
+                                         "*fault B on PING*B.1: PING\n"
+                                         "... 2 more hits*\n"
+                                         "note A.1: AUTH was rejected *\n"
+                                         "client A.1 is named admin\n");
+    assert_not_contains(get_summary(cluster), "hunter2");
 }
 
-TEST(summary_reports_missing_evidence, struct fixture *f)
+TEST(summary_omits_only_idle_workers, struct mockd *cluster)
 {
-    struct mockd_conn *worker = mockd_connect(f->cluster, "A");
+    run_steps(cluster, LINES("produce A queue=mail replicate=1", "wait 1s", "partition A | B"));
+    run_client(cluster, "B", SETNAME("texter") "GETJOB FROM sms\r\n");
+    run_client(cluster, "B", SETNAME("mailer") "GETJOB FROM mail\r\n");
 
-    f->cluster->log.half_size_max = 1000;
-    run_steps(f, "fault A on QLEN : delay 1ms");
-    send_text(f, worker, "GETJOB FROM mail\r\n");
-    assert_not_contains(get_summary(f), "too old");
-
-    send_many_requests(f);
-    run_client(f, "A", "QLEN mail\r\n");
-    run_steps(f, "fault A on GETJOB : close");
-    assert_matches(get_summary(f), "no job*\n*too old*\n*fault that predates*A.2: QLEN mail\n"
-                                   "*fault A on GETJOB*A.1: *request that predates*\n");
+    assert_matches(get_summary(cluster), "**\nnote B.2: GETJOB*\nclient B.2 is named mailer\n");
+    assert_not_contains(get_summary(cluster), "B.1");
+    assert_contains(get_report(cluster), "note B.1: GETJOB");
 }
 
-TEST(summary_reports_incomplete_scenario, struct fixture *f)
+TEST(summary_includes_worker_with_requests_behind_getjob, struct mockd *cluster)
 {
-    send_many_requests(f);
-    assert_not_contains(get_summary(f), "replay");
+    run_client(cluster, "A", "GETJOB FROM sms\r\nGETJOB FROM mail\r\n");
 
-    f->cluster->recording->size_max = 1000;
-    send_many_requests(f);
-    assert_contains(get_summary(f), "may not replay");
+    assert_matches(get_summary(cluster), "**note A.1: GETJOB*wait behind*\n**");
+}
+
+TEST(summary_shortens_long_lines, struct mockd *cluster)
+{
+    enum { WORD_BYTES = 2000, SUMMARY_LINES = 4 };
+    const char *name = repeated("1", WORD_BYTES);
+    const char *queue = repeated("2", WORD_BYTES);
+    const char *body = repeated("3", WORD_BYTES);
+
+    run_steps(cluster, "fault A on ADDJOB : delay 1ms");
+    run_client(cluster, "A", formatted("CLIENT SETNAME %s\r\nADDJOB %s %s 0 RETRY 7\r\n", name, queue, body));
+
+    assert_matches(get_summary(cluster),
+                   LINES("queue *: 1 added*", "*ADDJOB* 0 RETRY 7", "leftover *...", "client A.1 *..."));
+    assert_in_range(strlen(get_summary(cluster)), 0, SUMMARY_LINES * LINE_BYTES_MAX);
+}
+
+TEST(summary_reports_missing_evidence, struct mockd *cluster)
+{
+    struct mockd_conn *worker = connect_client(cluster, "A");
+
+    cluster->log.half_size_max = TINY_CAPACITY_BYTES;
+    run_steps(cluster, "fault A on QLEN : delay 1ms");
+    send_and_wait(cluster, worker, "GETJOB FROM mail\r\n");
+    assert_not_contains(get_summary(cluster), "too old");
+
+    /* These requests push the first fault and the blocked GETJOB out of the log. */
+    send_many_requests(cluster);
+    run_client(cluster, "A", "QLEN mail\r\n");
+    run_steps(cluster, "fault A on GETJOB : close");
+    assert_matches(get_summary(cluster), LINES("no job*", "*too old*", "*fault that predates*A.2: QLEN mail",
+                                               "*fault A on GETJOB*A.1: *request that predates*"));
+}
+
+TEST(summary_reports_incomplete_scenario, struct mockd *cluster)
+{
+    send_many_requests(cluster);
+    assert_not_contains(get_summary(cluster), "replay");
+
+    cluster->recording->size_max = TINY_CAPACITY_BYTES;
+    send_many_requests(cluster);
+    assert_contains(get_summary(cluster), "may not replay");
 }
 
 RUN_TESTS
