@@ -2,52 +2,39 @@
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/client_fault.h"
 #include "mockd/conn/session.h"
-#include "mockd/mockd.h"
 #include "mockd/sim/rng.h"
-#include "tests/support/test.h"
-
-#include <stdio.h>
-#include <string.h>
-
-struct fixture {
-    struct mockd *cluster;
-    struct mockd_conn *conn;
-};
+#include "tests/support/cluster_output.h"
 
 static int set_up(void **state)
 {
-    static struct fixture f;
-
-    f.cluster = mockd_new(&(struct mockd_options){.track_jobs = true});
-    f.conn = mockd_connect(f.cluster, "A.memory");
-    *state = &f;
+    *state = mockd_new(&(struct mockd_options){.track_jobs = true});
     return 0;
-}
-
-static int tear_down(void **state)
-{
-    mockd_free(((struct fixture *)*state)->cluster);
-    return 0;
-}
-
-static void run_step(struct fixture *f, const char *line)
-{
-    assert_int_equal(mockd_step(f->cluster, line, NULL), 0);
 }
 
 #define SET_UP    set_up
-#define TEAR_DOWN tear_down
+#define TEAR_DOWN tear_down_cluster
 
-TEST(fault_can_be_canceled_before_reply, struct fixture *f)
+TEST(delay_canceled_while_command_is_blocked_has_no_effect, struct mockd *cluster)
 {
-    run_step(f, "fault late = any : reply 1");
-    mockd_send(f->conn, "GETJOB FROM q\r\n", 15);
-    mockd_advance(f->cluster, 0);
-    run_step(f, "hits late 1");
-    mockd_close(f->conn);
-    run_step(f, "cancel late");
+    struct mockd_conn *worker = connect_client(cluster, "A.worker");
 
-    assert_int_equal(mockd_advance(f->cluster, 10000000), 0);
+    run_steps(cluster, "fault slow = any on GETJOB : delay 1h");
+    send_command(cluster, worker, "GETJOB FROM q");
+    run_steps(cluster, LINES("hits slow 1", "cancel slow"));
+    run_command(cluster, connect_client(cluster, "A.producer"), "ADDJOB q hello 0");
+
+    assert_contains(receive_text(worker), "hello");
+}
+
+TEST(fault_can_be_canceled_after_its_client_disconnects, struct mockd *cluster)
+{
+    struct mockd_conn *worker = connect_client(cluster, "A.worker");
+
+    run_steps(cluster, "fault fake = any : reply 1");
+    send_command(cluster, worker, "GETJOB FROM q");
+    run_steps(cluster, "hits fake 1");
+    mockd_close(worker);
+    run_steps(cluster, LINES("cancel fake", "wait 10s"));
 }
 
 static void corrupt_reply(struct session *session, struct client_fault *fault, size_t start)
@@ -55,7 +42,8 @@ static void corrupt_reply(struct session *session, struct client_fault *fault, s
     session->client.out.data[start] = '?';
 }
 
-TEST(new_action_need_not_report_destroyed_reply, struct fixture *f)
+/* The action only edits the reply. mockd must notice by itself that the job did not reach the client. */
+TEST(new_action_need_not_report_destroyed_reply, struct mockd *cluster)
 {
     static const struct client_fault_action corrupt = {
         .name = "corrupt", .sends_reply = true, .act = corrupt_reply};
@@ -67,11 +55,11 @@ TEST(new_action_need_not_report_destroyed_reply, struct fixture *f)
                                      .action = &corrupt,
                                      .bytes = bytes_of("")};
 
-    client_fault_add(f->cluster->loop, &rule, NULL, "fault any after 1 : corrupt");
-    mockd_send(f->conn, requests, strlen(requests));
-    mockd_advance(f->cluster, 0);
+    client_fault_add(cluster->loop, &rule, NULL, "fault any after 1 : corrupt");
+    send_text(connect_client(cluster, "A.worker"), requests);
+    advance(cluster, 0);
 
-    run_step(f, "drain q lost=1");
+    run_steps(cluster, "drain q lost=1");
 }
 
 RUN_TESTS

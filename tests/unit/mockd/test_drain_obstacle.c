@@ -17,14 +17,14 @@ static void assert_not_blamed(const char *failure, const char *suspect)
     assert_not_contains(failure, suspect);
 }
 
+#define POLL_INTERVAL_US (100 * MILLISECONDS)
+
 /* Waits for a job from `mail`, but only until the pending step's reply is due. */
 static void await_redelivery(struct fixture *f, struct conn *worker)
 {
-    const int64_t poll_interval_us = 100 * MILLISECONDS;
-
     send_line(worker, "GETJOB FROM mail");
     while (f->real_us < f->reply_due_at_us) {
-        run_loop(f, poll_interval_us);
+        run_loop(f, POLL_INTERVAL_US);
         if (has_reply(worker)) {
             receive_reply(worker);
             return;
@@ -157,9 +157,11 @@ TEST(drain_counts_attempts, struct fixture *f)
 /* NACK requeues the job at once, so the idle timeout is not to blame. */
 TEST(drain_counts_nacked_attempts, struct fixture *f)
 {
+    /* The worker fetches the job before the step, at its start, and after each interval until its timeout. */
+    const int attempts = 2 + FOURTH_ATTEMPT_US / POLL_INTERVAL_US;
     const char *failure = drain_while_worker_sends(f, "NACK");
 
-    assert_contains(failure, "attempts");
+    assert_contains(failure, formatted("has had %d attempts", attempts));
     assert_not_contains(failure, "idle_timeout");
 }
 

@@ -1,72 +1,57 @@
 /* SPDX-License-Identifier: MIT */
+/* Tests the event log, as the on_event callback receives it. mockd.h describes the format of its lines. */
+#include "mockd/base/bytes.h"
 #include "mockd/harness.h"
-#include "tests/support/test.h"
+#include "tests/support/cluster.h"
+#include "tests/support/wildcard.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#define MS      INT64_C(1000)
-#define SECONDS INT64_C(1000000)
 
 enum { MESSAGES_MAX = 100000 };
 
 /* A cluster, its captured event log, and statistics collected from the log. */
 struct fixture {
-    char *text; /* full text of the event log */
-    size_t size;
-    FILE *out;
     struct mockd *cluster;
-    int changes;                /* number of job state changes */
-    int ends[MESSAGES_MAX];     /* number of arrivals and losses logged, indexed by message number */
-    int expected[MESSAGES_MAX]; /* expected value of each entry in `ends` */
-    unsigned count;
+    struct buffer log;
+    int job_changes;
+    int sends[MESSAGES_MAX];    /* indexed by message number */
+    int outcomes[MESSAGES_MAX]; /* arrivals and losses, indexed by message number */
 };
 
-/* Returns the message number that follows " #" in a log line, or 0 if there is none. */
-static unsigned message_number(const char *line)
+/* Counts an event such as "A->B SETACK ID #7" (sent), "A=>B SETACK ID #7" (received) or "A->B lost #7". */
+static void count_message(struct fixture *f, const char *link, const char *verb, int number)
 {
-    const char *at = strstr(line, " #");
-
-    return at != NULL ? (unsigned)strtoul(at + 2, NULL, 10) : 0;
-}
-
-static void count_message(struct fixture *f, const char *line)
-{
-    unsigned number = message_number(line);
-    const char *arrow = strstr(line, "->");
+    bool is_outcome = wildcard_matches(link, "*=>*") || strcmp(verb, "lost") == 0;
+    bool is_delay = strcmp(verb, "held") == 0 || strcmp(verb, "late") == 0 || strcmp(verb, "released") == 0;
 
     assert_in_range(number, 1, MESSAGES_MAX - 1);
-    f->count = number > f->count ? number : f->count;
-    if (arrow == NULL || strstr(arrow, " lost #") != NULL)
-        f->ends[number]++;
-    else if (strstr(arrow, " held #") == NULL && strstr(arrow, " late #") == NULL &&
-             strstr(arrow, " released #") == NULL)
-        f->expected[number]++;
+    if (is_outcome)
+        f->outcomes[number]++;
+    else if (!is_delay)
+        f->sends[number]++;
 }
 
 static void on_event(void *ctx, const char *line)
 {
     struct fixture *f = ctx;
-    const char *subject = strchr(line, ' ') + 1, *event = strchr(subject, ' ');
+    char subject[80];
+    char verb[80];
 
-    fprintf(f->out, "%s\n", line);
-    if (event == NULL)
-        fail_msg("malformed event: %s", line);
-    if (strncmp(event, " job ", 5) == 0) {
-        f->changes++;
-        if (strstr(event, " by ") == NULL)
-            fail_msg("job event has no cause: %s", line);
+    buffer_printf(&f->log, "%s\n", line);
+    assert_int_equal(sscanf(line, "%*s %79s %79s", subject, verb), 2);
+
+    if (strcmp(verb, "job") == 0) {
+        f->job_changes++;
+        assert_contains(line, " by "); /* every change must have a cause */
     }
-    if (memchr(subject, '>', (size_t)(event - subject)) != NULL)
-        count_message(f, line);
+    if (strchr(subject, '>') != NULL)
+        count_message(f, subject, verb, atoi(text_after(line, " #")));
 }
 
 static int set_up(void **state)
 {
     struct fixture *f = calloc(1, sizeof(*f));
 
-    f->out = open_memstream(&f->text, &f->size);
     f->cluster = mockd_new(&(struct mockd_options){.nodes = 3, .on_event = on_event, .event_ctx = f});
     *state = f;
     return 0;
@@ -77,30 +62,9 @@ static int tear_down(void **state)
     struct fixture *f = *state;
 
     mockd_free(f->cluster);
-    fclose(f->out);
-    free(f->text);
+    buffer_fini(&f->log);
     free(f);
     return 0;
-}
-
-static void run_step(struct fixture *f, const char *step)
-{
-    struct mockd_outcome outcome;
-
-    if (mockd_step(f->cluster, step, &outcome) != 0)
-        fail_msg("%s: %s, got %s", step, outcome.message, outcome.actual);
-}
-
-static void send_request(struct fixture *f, struct mockd_conn *conn, const char *request)
-{
-    mockd_send(conn, request, strlen(request));
-    assert_int_equal(mockd_advance(f->cluster, 10 * MS), 0);
-}
-
-static void assert_logged(struct fixture *f, const char *text)
-{
-    fflush(f->out);
-    assert_contains(f->text, text);
 }
 
 #define SET_UP    set_up
@@ -108,35 +72,45 @@ static void assert_logged(struct fixture *f, const char *text)
 
 TEST(logs_message_outcomes_and_job_change_causes, struct fixture *f)
 {
-    run_step(f, "produce A queue=q count=300 every=20ms retry=1s ttl=8s");
-    run_step(f, "produce C queue=r count=300 every=20ms retry=0s replicate=1 delay=1s");
-    run_step(f, "consume B queue=q");
-    run_step(f, "consume B queue=r");
-    run_step(f, "link *->* delay=1ms..20ms loss=10%");
-    run_step(f, "chaos for 20s crash=1/5s stop=1/10s freeze=1/5s partition=1/5s");
-    run_step(f, "settle within 5m");
-    assert_int_equal(mockd_advance(f->cluster, 1 * SECONDS), 0);
+    const int job_count = 2 * 300;
 
-    assert_true(f->changes > 600);
-    assert_true(f->count > 0);
-    for (unsigned i = 1; i <= f->count; i++)
-        if (f->ends[i] != f->expected[i])
-            fail_msg("message #%u has %d outcomes, expected %d", i, f->ends[i], f->expected[i]);
+    run_steps(f->cluster, "produce A queue=q count=300 every=20ms retry=1s ttl=8s");
+    run_steps(f->cluster, "produce C queue=r count=300 every=20ms retry=0s replicate=1 delay=1s");
+    run_steps(f->cluster, "consume B queue=q");
+    run_steps(f->cluster, "consume B queue=r");
+    run_steps(f->cluster, "link *->* delay=1ms..20ms loss=10%");
+    run_steps(f->cluster, "chaos for 20s crash=1/5s stop=1/10s freeze=1/5s partition=1/5s");
+    run_steps(f->cluster, "settle within 5m");
+    advance(f->cluster, 1 * SECONDS);
+
+    assert_true(f->job_changes > job_count);
+    assert_contains(f->log.data, "=>"); /* some messages arrived */
+    for (int number = 1; number < MESSAGES_MAX; number++) {
+        if (f->outcomes[number] != f->sends[number])
+            fail_msg("message #%d has %d outcomes, expected %d", number, f->outcomes[number],
+                     f->sends[number]);
+    }
 }
 
 TEST(chaos_injects_every_fault_kind, struct fixture *f)
 {
-    run_step(f, "chaos for 1m stop=1/5s freeze=1/5s partition=1/5s link=1/5s duration=1s");
-    assert_logged(f, " chaos stop ");
-    assert_logged(f, " chaos freeze ");
-    assert_logged(f, " chaos thaw ");
-    assert_logged(f, " begins partition chaos-");
-    assert_logged(f, " begins link chaos-");
+    run_steps(f->cluster, "chaos for 1m stop=1/5s freeze=1/5s partition=1/5s link=1/5s duration=1s");
+    run_steps(f->cluster, "chaos for 20s crash=1/5s duration=1s");
+
+    assert_contains(f->log.data, " chaos crash ");
+    assert_contains(f->log.data, " chaos stop ");
+    assert_contains(f->log.data, " chaos freeze ");
+    assert_contains(f->log.data, " chaos thaw ");
+    assert_contains(f->log.data, " begins partition chaos-");
+    assert_contains(f->log.data, " begins link chaos-");
 }
 
 TEST(client_fault_is_logged_with_action, struct fixture *f)
 {
-    static const char *const rows[][2] = {
+    static const struct {
+        const char *action;
+        const char *logged_as;
+    } rows[] = {
         {"error \"-NO\"", "error"},
         {"execute-then error \"-NO\"", "execute-then error"},
         {"no-reply", "no-reply"},
@@ -145,56 +119,72 @@ TEST(client_fault_is_logged_with_action, struct fixture *f)
         {"execute-then late", "late"}, /* `late` always executes the command */
         {"link B->C delay=1ms", "step"},
     };
-    struct mockd_conn *conn = mockd_connect(f->cluster, "A.w");
-    char line[100];
+    struct mockd_conn *conn = connect_client(f->cluster, "A.w");
 
     FOR_EACH_ROW (i, rows) {
-        snprintf(line, sizeof(line), "fault A.w : %s", rows[i][0]);
-        run_step(f, line);
-        send_request(f, conn, "PING\r\n");
-        snprintf(line, sizeof(line), " A.w fault %s by fault %zu\n", rows[i][1], i + 1);
-        assert_logged(f, line);
+        size_t fault_number = i + 1;
+
+        run_steps(f->cluster, formatted("fault A.w : %s", rows[i].action));
+        send_command(f->cluster, conn, "PING");
+        assert_contains(f->log.data,
+                        formatted(" A.w fault %s by fault %zu\n", rows[i].logged_as, fault_number));
     }
 }
 
-/* Interrupting an ADDJOB during replication deletes the job, and the log must give the cause. */
-TEST(interrupted_addjob_is_logged_with_cause, struct fixture *f)
+/* ---- Interrupting an ADDJOB during replication, which deletes the job ---- */
+
+static struct mockd_conn *start_blocked_addjob(struct fixture *f, int timeout_ms)
 {
-    static const struct {
-        const char *add, *request; /* a second client sends `request`; if NULL, the producer disconnects */
-        const char *step;          /* step to run after the request, or NULL */
-        const char *event;
-    } rows[] = {
-        {"ADDJOB q body 50 REPLICATE 2\r\n", "PING\r\n", NULL, " gone by A.p timeout\n"},
-        {"ADDJOB q body 50000 REPLICATE 2\r\n", "CLUSTER LEAVING yes\r\nPING\r\n", NULL,
-         " gone by A.p leaving\n"},
-        {"ADDJOB q body 0 REPLICATE 2\r\n", "DEBUG FLUSHALL\r\n", NULL, " gone by A.other DEBUG\n"},
-        {"ADDJOB q body 0 REPLICATE 2\r\n", "PING\r\n", "fault A on ADDJOB : close", " gone by A.p fault\n"},
-        {"ADDJOB q body 0 REPLICATE 2\r\n", NULL, NULL, " gone by A.p closed\n"},
-    };
+    struct mockd_conn *producer = connect_client(f->cluster, "A.producer");
 
-    run_step(f, "hold A->*");
-    FOR_EACH_ROW (i, rows) {
-        struct mockd_conn *producer = mockd_connect(f->cluster, "A.p");
-        struct mockd_conn *other = mockd_connect(f->cluster, "A.other");
+    run_steps(f->cluster, "hold A->*");
+    send_command(f->cluster, producer, formatted("ADDJOB q body %d REPLICATE 2", timeout_ms));
+    assert_not_contains(f->log.data, " gone by ");
+    return producer;
+}
 
-        send_request(f, producer, rows[i].add);
-        fflush(f->out);
-        memset(f->text, ' ', f->size); /* blank out the events logged so far */
-        if (rows[i].request == NULL)
-            mockd_close(producer);
-        else
-            send_request(f, other, rows[i].request);
-        if (rows[i].step != NULL)
-            run_step(f, rows[i].step);
-        assert_int_equal(mockd_advance(f->cluster, 200 * MS), 0);
-        assert_logged(f, rows[i].event);
-        send_request(f, other, "CLUSTER LEAVING no\r\n");
-        mockd_close(other);
-        if (rows[i].request != NULL)
-            mockd_close(producer);
-        assert_int_equal(mockd_advance(f->cluster, 0), 0);
-    }
+static void assert_job_deleted_by(struct fixture *f, const char *cause)
+{
+    advance(f->cluster, 200 * MILLISECONDS); /* long enough for the node's periodic checks to run */
+    assert_contains(f->log.data, formatted(" gone by %s\n", cause));
+}
+
+enum { NO_TIMEOUT = 0, SHORT_TIMEOUT_MS = 50, LONG_TIMEOUT_MS = 50000 };
+
+/* The other client's request is the most recent one, but it is not the cause. */
+TEST(timeout_is_logged_as_cause, struct fixture *f)
+{
+    start_blocked_addjob(f, SHORT_TIMEOUT_MS);
+    send_command(f->cluster, connect_client(f->cluster, "A.other"), "PING");
+    assert_job_deleted_by(f, "A.producer timeout");
+}
+
+TEST(leaving_is_logged_as_cause, struct fixture *f)
+{
+    start_blocked_addjob(f, LONG_TIMEOUT_MS);
+    send_command(f->cluster, connect_client(f->cluster, "A.other"), "CLUSTER LEAVING yes\r\nPING");
+    assert_job_deleted_by(f, "A.producer leaving");
+}
+
+TEST(flush_is_logged_as_cause, struct fixture *f)
+{
+    start_blocked_addjob(f, NO_TIMEOUT);
+    send_command(f->cluster, connect_client(f->cluster, "A.other"), "DEBUG FLUSHALL");
+    assert_job_deleted_by(f, "A.other DEBUG");
+}
+
+TEST(fault_is_logged_as_cause, struct fixture *f)
+{
+    start_blocked_addjob(f, NO_TIMEOUT);
+    send_command(f->cluster, connect_client(f->cluster, "A.other"), "PING");
+    run_steps(f->cluster, "fault A on ADDJOB : close");
+    assert_job_deleted_by(f, "A.producer fault");
+}
+
+TEST(disconnect_is_logged_as_cause, struct fixture *f)
+{
+    mockd_close(start_blocked_addjob(f, NO_TIMEOUT));
+    assert_job_deleted_by(f, "A.producer closed");
 }
 
 /* ---- Modifying the cluster from on_event ---- */
@@ -212,9 +202,11 @@ static void mutating_callback(void *ctx, const char *line)
 
     if (mutation->cluster == NULL)
         return;
+
     assert_int_equal(mockd_step(mutation->cluster, "crash A", NULL), MOCKD_INVALID);
     assert_int_equal(mockd_advance(mutation->cluster, 1 * SECONDS), MOCKD_INVALID);
     assert_null(mockd_connect(mutation->cluster, "A"));
+
     step = mockd_step_parse(mutation->cluster, "crash A", &outcome);
     assert_int_equal(mockd_step_run(mutation->cluster, step, &outcome), MOCKD_INVALID);
     mockd_step_free(step);
@@ -229,14 +221,13 @@ TEST_NO_FIXTURE(event_callback_cannot_modify_cluster)
     struct mockd_conn *conn = mockd_connect(cluster, "A");
 
     mutation.cluster = cluster;
-    mockd_send(conn, "ADDJOB q body 0\r\n", 17);
-    assert_int_equal(mockd_advance(cluster, 10 * MS), 0); /* triggers both request and message events */
-    assert_int_equal(mockd_step(cluster, "crash B", NULL), 0);
-    assert_int_equal(mockd_step(cluster, "crash B", NULL), MOCKD_FAILED);
+    send_command(cluster, conn, "ADDJOB q body 0"); /* triggers both request and message events */
+    run_steps(cluster, "crash B");
+    run_failing_steps(cluster, "crash B");
 
-    assert_int_equal(mockd_now_us(cluster), MOCKD_EPOCH_US + 10 * MS);
-    assert_true(mockd_node_is_up(cluster, 0));
-    assert_true(mutation.attempts > 5);
+    assert_int_equal(get_elapsed_us(cluster), COMMAND_TIME_US);
+    assert_true(mockd_node_is_up(cluster, NODE_A));
+    assert_true(mutation.attempts > 5); /* the request, its reply and the steps alone log that many events */
     mockd_free(cluster);
 }
 
