@@ -296,8 +296,9 @@ static void start_with_p_settled(struct fixture *f, const char *script)
 TEST_WITH(settle_waits_for_queued_job_only_in_named_queues, set_up, tear_down, struct fixture *f)
 {
     start_with_p_settled(f, ADD_TWO_COPIES);
-
     run_steps(f->cluster, "settle p within 0s");
+
+    start_with_p_settled(f, ADD_TWO_COPIES);
     assert_string_equal(get_failure(f, "settle p q within 1s"),
                         "1 outstanding; first job: <id> in queue q (on A)");
 }

@@ -40,8 +40,8 @@ TEST(faults_lists_active_faults_newest_first, struct fixture *f)
     assert_ok(f->control, "refuse B"); /* a node state, which is not listed */
     assert_ok(f->control, "drop A->B SETACK x2");
     start_background_clients(f);
-    assert_ok(f->control, "fault once = A.w on QLEN : reply 5");
-    assert_ok(f->control, "fault over = any : close then cancel over");
+    assert_ok(f->control,
+              "fault once = A.w on QLEN : reply 5 then fault over = any : close then cancel over");
 
     assert_query(f->control, "faults",
                  ROWS(ARRAY("name", "once", "step", "fault once = A.w on QLEN : reply 5", "hits", 0),

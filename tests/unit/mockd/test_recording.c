@@ -168,12 +168,15 @@ TEST(long_recording_counts_dropped_requests, struct fixture *f)
         KEPT_PINGS = RECORDING_BYTES / (2 * MESSAGE_BYTES), /* the reply echoes the message */
         DROPPED_PINGS = 2,
     };
-    const char *ping = RESP_REQUEST("PING", repeated("x", MESSAGE_BYTES));
+    const char *ping_header = formatted("*2\r\n$4\r\nPING\r\n$%d\r\n", MESSAGE_BYTES);
+    const char *message = repeated("x", MESSAGE_BYTES);
     struct mockd_conn *client = connect_client(f->cluster, "A.w");
 
     for (int i = 0; i < DROPPED_PINGS + KEPT_PINGS; i++) {
         advance(f->cluster, 1 * SECONDS);
-        send_text(client, ping);
+        send_text(client, ping_header);
+        send_text(client, message);
+        send_text(client, "\r\n");
     }
     advance(f->cluster, 0);
 

@@ -349,11 +349,14 @@ TEST(reply_value_uses_scenario_syntax, struct mockd *cluster)
 
 /* ---- check converged ---- */
 
-/* Has node A execute a command. No time passes, so B cannot learn of it yet. */
+/* Runs a command on a new connection to A. No time passes, so other nodes cannot learn of it yet. */
 static void execute_on_a(struct mockd *cluster, const char *command)
 {
-    send_text(connect_client(cluster, "A"), formatted("%s\r\n", command));
+    struct mockd_conn *conn = connect_client(cluster, "A");
+
+    send_text(conn, formatted("%s\r\n", command));
     advance(cluster, 0);
+    mockd_close(conn);
 }
 
 static void assert_not_converged(struct mockd *cluster, const char *reason)
@@ -361,16 +364,21 @@ static void assert_not_converged(struct mockd *cluster, const char *reason)
     assert_contains(run_failing_steps(cluster, "check converged")->actual, reason);
 }
 
+static const struct mockd_options two_separate_nodes = {.nodes = 2, .no_join = true, .no_jitter = true};
+
 static int set_up_two_nodes(void **state)
 {
-    *state = mockd_new(&(struct mockd_options){.nodes = 2, .no_jitter = true});
-    return *state != NULL ? 0 : -1;
+    struct mockd *cluster = mockd_new(&two_separate_nodes);
+
+    execute_on_a(cluster, formatted("CLUSTER MEET 127.0.0.1 %d", mockd_node_port(cluster, NODE_B)));
+    run_steps(cluster, "check converged within 1m");
+    *state = cluster;
+    return 0;
 }
 
 TEST_NO_FIXTURE(convergence_requires_nodes_to_know_each_other)
 {
-    struct mockd *cluster =
-        mockd_new(&(struct mockd_options){.nodes = 2, .no_join = true, .no_jitter = true});
+    struct mockd *cluster = mockd_new(&two_separate_nodes);
 
     assert_not_converged(cluster, "A does not know B");
 
@@ -426,18 +434,16 @@ TEST_WITH(crash_and_restart_each_delay_convergence, set_up_two_nodes, TEAR_DOWN,
 
 /* ---- check guarantees ---- */
 
-/* Delivers one job three times, which counts as two duplicates. */
+/* Delivers one job to three clients, which counts as two duplicates. */
 static int set_up_two_duplicates(void **state)
 {
     struct mockd *cluster = mockd_new(&(struct mockd_options){.track_jobs = true});
-    struct mockd_conn *worker = connect_client(cluster, "A");
 
-    send_command(cluster, worker, "ADDJOB q body 0 RETRY 1\r\nGETJOB FROM q");
+    execute_on_a(cluster, "ADDJOB q body 0 RETRY 1\r\nGETJOB FROM q");
     for (int i = 0; i < 2; i++) {
         advance(cluster, 3 * SECONDS);
-        send_command(cluster, worker, "GETJOB FROM q");
+        execute_on_a(cluster, "GETJOB FROM q");
     }
-    mockd_close(worker);
     *state = cluster;
     return 0;
 }

@@ -298,6 +298,15 @@ TEST_NO_FIXTURE(redelivered_job_is_left_over_only_if_held_past_retry)
     }
 }
 
+TEST(diagnosis_omits_connection_fault_that_missed_job, struct mockd *cluster)
+{
+    run_steps(cluster, LINES("fault A on QLEN optional : close", "fault A on ADDJOB : delay 1ms"));
+    run_client(cluster, "A.shop", "ADDJOB mail tea 0 REPLICATE 1\r\n");
+    run_client(cluster, "A.admin", "DEBUG FLUSHALL\r\n");
+
+    assert_contains(explain(cluster, ALL_JOBS), "; active faults: fault A on ADDJOB : delay 1ms; timeline: ");
+}
+
 /* The job does not count as lost, because the producer never received its ID. */
 TEST(unconfirmed_job_is_not_reported_lost, struct mockd *cluster)
 {
@@ -361,13 +370,16 @@ static const char *get_notes(const struct mockd *cluster)
     return take_text(&out);
 }
 
-/* Runs `steps` on a new three-node cluster, has `client` send `requests`, and checks the resulting notes. */
+/* Connects `client` to a new three-node cluster, runs `steps`, sends `requests` and checks the notes. */
 static void assert_notes_after(const char *steps, const char *client, const char *requests, const char *notes)
 {
     struct mockd *cluster = start_nodes(3);
+    struct mockd_conn *conn = connect_client(cluster, client);
 
     run_steps(cluster, steps);
-    run_client(cluster, client, requests);
+    send_text(conn, requests);
+    advance(cluster, 1 * SECONDS);
+
     assert_string_equal(get_notes(cluster), notes);
     assert_int_equal(mockd_free(cluster), 0); /* fails unless every fault was triggered */
 }
@@ -626,6 +638,17 @@ TEST(resend_detection_compares_entire_job_body, struct mockd *cluster)
 
     assert_string_equal(get_notes(cluster), NO_NOTES);
     assert_null(mockd_unfinished(cluster, NULL)); /* the fault was triggered */
+}
+
+TEST(addjob_with_extra_option_is_not_a_resend, struct mockd *cluster)
+{
+    run_steps(cluster, "fault A.shop on ADDJOB : execute-then close");
+    run_client(cluster, "A.shop", "ADDJOB mail tea 0\r\n");
+    run_client(cluster, "A.shop", "ADDJOB mail tea 0 RETRY 5\r\n");
+    assert_string_equal(get_notes(cluster), NO_NOTES);
+
+    run_client(cluster, "A.shop", "ADDJOB mail tea 0\r\n");
+    assert_contains(get_notes(cluster), "identical job");
 }
 
 TEST_NO_FIXTURE(note_for_blocked_getjob_lists_its_queues)
