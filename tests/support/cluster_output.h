@@ -31,4 +31,10 @@ static inline const char *mask_job_ids(const char *line)
     return formatted("%.*s<id>%s", (int)(id - line), line, mask_job_ids(id + JOB_ID_SIZE));
 }
 
+/* Runs a step that must fail, and returns the actual value that it reports, with job IDs masked. */
+static inline const char *get_failure(struct mockd *cluster, const char *step)
+{
+    return mask_job_ids(run_failing_steps(cluster, step)->actual);
+}
+
 #endif

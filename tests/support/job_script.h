@@ -5,7 +5,6 @@
 /* A fixture that brings jobs into a given state by running a script. Each line is a step, or a request such
  * as "A> ACKJOB $id", in which a trailing $id stands for the job that was added last. */
 
-#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 
 #define ADD_TWO_COPIES "A> ADDJOB q body 0 REPLICATE 2 RETRY 5"

@@ -16,12 +16,6 @@ static int set_up_with_log(void **state)
 #define SET_UP    set_up_with_log
 #define TEAR_DOWN tear_down
 
-/* Runs a step that must fail, and returns the actual value that it reports, with job IDs masked. */
-static const char *get_failure(struct fixture *f, const char *step)
-{
-    return mask_job_ids(run_failing_steps(f->cluster, step)->actual);
-}
-
 /* The next three functions run `script` on a new cluster, and then check how and when `step` ends. */
 static void assert_passes_at_once(struct fixture *f, const char *script, const char *step)
 {
@@ -37,7 +31,7 @@ static void assert_fails_at_once(struct fixture *f, const char *script, const ch
     start_new_cluster(f, script);
     int64_t start_us = mockd_now_us(f->cluster);
 
-    assert_starts_with(get_failure(f, step), failure);
+    assert_starts_with(get_failure(f->cluster, step), failure);
     assert_int_equal(mockd_now_us(f->cluster), start_us);
 }
 
@@ -47,7 +41,7 @@ static void assert_times_out(struct fixture *f, const char *script, const char *
     int timeout_s = atoi(text_after(step, "within "));
     int64_t deadline_us = mockd_now_us(f->cluster) + timeout_s * SECONDS;
 
-    assert_starts_with(get_failure(f, step), failure);
+    assert_starts_with(get_failure(f->cluster, step), failure);
     assert_int_equal(mockd_now_us(f->cluster), deadline_us);
 }
 
@@ -161,7 +155,7 @@ TEST(drain_reports_requests_behind_blocked_getjob, struct fixture *f)
         send_text(connect_client(f->cluster, "A.shared"), cases[i].requests);
         advance(f->cluster, 1 * SECONDS);
 
-        assert_contains(get_failure(f, cases[i].step), "A.shared has sent requests that wait");
+        assert_contains(get_failure(f->cluster, cases[i].step), "A.shared has sent requests that wait");
     }
 }
 
@@ -224,11 +218,11 @@ static void start_with_expired_job(struct fixture *f, const char *consumer_steps
 TEST(drain_waits_for_consumer_that_will_acknowledge_lost_job, struct fixture *f)
 {
     start_with_expired_job(f, "consume A queue=mail takes=20s");
-    assert_contains(get_failure(f, "drain mail lost=1"), "0 lost");
+    assert_contains(get_failure(f->cluster, "drain mail lost=1"), "0 lost");
 
     /* This consumer takes longer than the default timeout. */
     start_with_expired_job(f, "consume A queue=mail takes=10m");
-    assert_contains(get_failure(f, "drain mail lost=1"), "still processing 1");
+    assert_contains(get_failure(f->cluster, "drain mail lost=1"), "still processing 1");
 }
 
 TEST(drain_ignores_consumer_that_will_not_acknowledge_lost_job, struct fixture *f)
@@ -299,7 +293,7 @@ TEST_WITH(settle_waits_for_queued_job_only_in_named_queues, set_up, tear_down, s
     run_steps(f->cluster, "settle p within 0s");
 
     start_with_p_settled(f, ADD_TWO_COPIES);
-    assert_string_equal(get_failure(f, "settle p q within 1s"),
+    assert_string_equal(get_failure(f->cluster, "settle p q within 1s"),
                         "1 outstanding; first job: <id> in queue q (on A)");
 }
 
@@ -311,22 +305,23 @@ TEST_WITH(settle_waits_for_job_in_flight_only_in_named_queues, set_up, tear_down
     run_steps(f->cluster, "settle p within 0s");
 
     start_with_p_settled(f, hold_job_in_flight);
-    assert_string_equal(get_failure(f, "settle q within 0s"), "a job in queue q is in flight between nodes");
+    assert_string_equal(get_failure(f->cluster, "settle q within 0s"),
+                        "a job in queue q is in flight between nodes");
 }
 
 TEST_WITH(settle_fails_if_named_queue_had_no_job, set_up, tear_down, struct fixture *f)
 {
     start_with_p_settled(f, "");
-    assert_string_equal(get_failure(f, "settle p q"), "none");
+    assert_string_equal(get_failure(f->cluster, "settle p q"), "none");
 }
 
 TEST_WITH(settle_waits_for_background_clients_of_other_queues, set_up, tear_down, struct fixture *f)
 {
     start_with_p_settled(f, "produce A queue=q count=2 every=1h");
-    assert_string_equal(get_failure(f, "settle p"), "still running");
+    assert_string_equal(get_failure(f->cluster, "settle p"), "still running");
 
     start_with_p_settled(f, LINES("consume A queue=q takes=1h", ADD_TWO_COPIES));
-    assert_string_equal(get_failure(f, "settle p"), "still working");
+    assert_string_equal(get_failure(f->cluster, "settle p"), "still working");
 }
 
 /* Acknowledging an unknown job creates a dummy ACK, which belongs to no queue. */
@@ -334,7 +329,7 @@ TEST_WITH(settle_reports_dummy_ack_without_queue, set_up, tear_down, struct fixt
 {
     start_new_cluster(f, "hold A->B only=SETACK");
     run_request(f, "A> ACKJOB D-01234567-0123456789abcdefghijklmn-05a1");
-    assert_string_equal(get_failure(f, "settle within 0s"), "<id> is acked on A");
+    assert_string_equal(get_failure(f->cluster, "settle within 0s"), "<id> is acked on A");
 }
 
 /* A dequeued RETRY 0 job is outstanding, but does not fail `settle`, because it is never delivered. */
@@ -342,7 +337,8 @@ TEST_WITH(settle_names_job_that_blocks_it, set_up, tear_down, struct fixture *f)
 {
     start_new_cluster(f,
                       LINES("A> ADDJOB parked body 0 REPLICATE 1 RETRY 0", "A> DEQUEUE $id", ADD_TWO_COPIES));
-    assert_matches(get_failure(f, "settle within 1s"), "2 outstanding *; first job: <id> in queue q (on A)");
+    assert_matches(get_failure(f->cluster, "settle within 1s"),
+                   "2 outstanding *; first job: <id> in queue q (on A)");
 }
 
 RUN_TESTS

@@ -95,12 +95,6 @@ static void send_request(struct mockd *cluster, const char *node, const char *re
     mockd_close(conn);
 }
 
-/* Runs a step that must fail, and returns the actual value that it reports. */
-static const char *get_failure(struct mockd *cluster, const char *step)
-{
-    return run_failing_steps(cluster, step)->actual;
-}
-
 TEST(closest_request_follows_count, struct mockd *cluster)
 {
     send_request(cluster, "A", "ADDJOB q x 0 REPLICATE 2");

@@ -111,16 +111,10 @@ static void poll_in_turn(struct mockd *cluster, struct mockd_conn *first, struct
     }
 }
 
-TEST(repeated_polls_are_omitted, struct mockd *cluster)
+enum { ROUNDS = 100, WORKERS = 2 };
+
+static void run_polling_workers(struct mockd *cluster)
 {
-    enum {
-        ROUNDS = 100,
-        WORKERS = 2,
-        POLLS_PER_ROUND = WORKERS * 2, /* a PING and a GETJOB */
-        SERIES = 3,                    /* the step and the poll that its fault hits each start a new series */
-        POLLS_SHOWN = SERIES * POLLS_PER_ROUND + 1, /* one round of each series, and the poll that was hit */
-        POLLS_OMITTED = ROUNDS * POLLS_PER_ROUND - POLLS_SHOWN,
-    };
     struct mockd_conn *worker_a = connect_client(cluster, "A.w");
     struct mockd_conn *worker_b = connect_client(cluster, "B.w");
 
@@ -128,19 +122,35 @@ TEST(repeated_polls_are_omitted, struct mockd *cluster)
     poll_in_turn(cluster, worker_a, worker_b, ROUNDS / 2);
     run_steps(cluster, "fault A on GETJOB after 10 : delay 1ms");
     poll_in_turn(cluster, worker_a, worker_b, ROUNDS / 2);
+}
 
+TEST(repeated_polls_are_omitted, struct mockd *cluster)
+{
+    enum {
+        POLLS_PER_ROUND = WORKERS * 2, /* a PING and a GETJOB */
+        SERIES = 3,                    /* the step and the poll that its fault hits each start a new series */
+        POLLS_SHOWN = SERIES * POLLS_PER_ROUND + 1, /* one round of each series, and the poll that was hit */
+        POLLS_OMITTED = ROUNDS * POLLS_PER_ROUND - POLLS_SHOWN,
+    };
+
+    run_polling_workers(cluster);
     const char *report = get_report(cluster);
-    const char *full_transcript = free_after_test(mockd_transcript(cluster));
 
     assert_int_equal(count_occurrences(report, "A.w> GETJOB"), SERIES + 1);
     assert_int_equal(count_occurrences(report, "B.w> GETJOB"), SERIES);
     assert_int_equal(count_occurrences(report, "> PING"), SERIES * WORKERS);
     assert_matches(report, formatted("**not replayable**omitted: %d\n**# Hit by**", POLLS_OMITTED));
-    assert_int_equal(count_occurrences(full_transcript, "> GETJOB"), ROUNDS * WORKERS);
+}
 
-    /* The messages that the polls cause do not crowd the job out of the latest events. */
+TEST(polls_are_left_out_of_latest_events_but_not_full_transcript, struct mockd *cluster)
+{
+    run_polling_workers(cluster);
+    const char *report = get_report(cluster);
+    const char *full_transcript = free_after_test(mockd_transcript(cluster));
+
     assert_contains(report, " queued by GOTJOB");
-    assert_not_contains(report, "NEEDJOBS");
+    assert_not_contains(report, "NEEDJOBS"); /* the message that a poll causes */
+    assert_int_equal(count_occurrences(full_transcript, "> GETJOB"), ROUNDS * WORKERS);
 }
 
 /* The test waits for its own condition on new connections, and the worker's TIMEOUT keeps changing. */

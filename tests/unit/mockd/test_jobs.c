@@ -222,13 +222,12 @@ TEST(job_from_file_or_peer_can_be_lost, struct fixture *f)
     static const enum node_event arrivals[] = {ADDED_FROM_FILE, ADDED_REPLICA, ADDED_IMPORT};
 
     FOR_EACH_ROW (i, arrivals) {
-        struct mockd *cluster = mockd_new(&f->options);
-        struct job *job = new_unknown_job(cluster);
+        start_new_cluster(f, "");
+        struct job *job = new_unknown_job(f->cluster);
 
         job->retry_s = 5;
         job_add_replica(job, arrivals[i]);
-        run_steps(cluster, LINES("crash A", "drain q lost=1"));
-        mockd_free(cluster);
+        run_steps(f->cluster, LINES("crash A", "drain q lost=1"));
     }
 }
 

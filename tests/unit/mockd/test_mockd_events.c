@@ -50,7 +50,7 @@ static void on_event(void *ctx, const char *line)
 
 static int set_up(void **state)
 {
-    struct fixture *f = calloc(1, sizeof(*f));
+    struct fixture *f = free_after_test(calloc(1, sizeof(*f)));
 
     f->cluster = mockd_new(&(struct mockd_options){.nodes = 3, .on_event = on_event, .event_ctx = f});
     *state = f;
@@ -63,7 +63,6 @@ static int tear_down(void **state)
 
     mockd_free(f->cluster);
     buffer_fini(&f->log);
-    free(f);
     return 0;
 }
 
@@ -198,7 +197,6 @@ static void mutating_callback(void *ctx, const char *line)
 {
     struct mutation_state *mutation = ctx;
     struct step_outcome outcome;
-    struct mockd_step *step;
 
     if (mutation->cluster == NULL)
         return;
@@ -207,7 +205,7 @@ static void mutating_callback(void *ctx, const char *line)
     assert_int_equal(mockd_advance(mutation->cluster, 1 * SECONDS), MOCKD_INVALID);
     assert_null(mockd_connect(mutation->cluster, "A"));
 
-    step = mockd_step_parse(mutation->cluster, "crash A", &outcome);
+    struct mockd_step *step = mockd_step_parse(mutation->cluster, "crash A", &outcome);
     assert_int_equal(mockd_step_run(mutation->cluster, step, &outcome), MOCKD_INVALID);
     mockd_step_free(step);
     mutation->attempts++;

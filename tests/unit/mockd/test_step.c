@@ -361,7 +361,7 @@ static void execute_on_a(struct mockd *cluster, const char *command)
 
 static void assert_not_converged(struct mockd *cluster, const char *reason)
 {
-    assert_contains(run_failing_steps(cluster, "check converged")->actual, reason);
+    assert_contains(get_failure(cluster, "check converged"), reason);
 }
 
 static const struct mockd_options two_separate_nodes = {.nodes = 2, .no_join = true, .no_jitter = true};

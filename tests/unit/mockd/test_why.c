@@ -219,11 +219,8 @@ TEST_WITH(diagnosis_check_requires_exact_match, set_up_duplicate, TEAR_DOWN, str
     const char *id = get_job_id(cluster);
 
     run_steps(cluster, formatted("check why %s duplicate \"%s\"", id, diagnosis));
-    FOR_EACH_ROW (i, near_misses) {
-        const char *step = formatted("check why %s %s", id, near_misses[i]);
-
-        assert_contains(run_failing_steps(cluster, step)->actual, diagnosis);
-    }
+    FOR_EACH_ROW (i, near_misses)
+        assert_contains(get_failure(cluster, formatted("check why %s %s", id, near_misses[i])), diagnosis);
 }
 
 TEST_NO_FIXTURE(diagnosis_check_fails_without_diagnosis)
@@ -571,7 +568,7 @@ TEST_NO_FIXTURE(rejected_addjob_lists_unavailable_nodes)
                           "C is unreachable, and B is unreachable, and ", "try another node");
 }
 
-TEST_NO_FIXTURE(rejected_addjob_lists_no_node_if_cluster_is_too_small)
+TEST_NO_FIXTURE(rejected_addjob_lists_no_node_unless_failure_is_to_blame)
 {
     assert_rejection_note("crash C", "ADDJOB mail x 0 REPLICATE 4\r\n", "",
                           "start more nodes or lower REPLICATE");
