@@ -2,6 +2,7 @@
 #include "tests/support/nodes.h"
 
 #include "mockd/node/membership.h"
+#include "tests/support/durations.h"
 
 #include <stdlib.h>
 
@@ -9,18 +10,20 @@ struct nodes *nodes_new(int count, uint64_t seed)
 {
     struct nodes *nodes = xcalloc(1, sizeof(*nodes));
 
-    nodes->clock = clock_new(1000000000);
-    nodes->bus = bus_new(nodes->clock, NODES_MAX, 1000, NULL);
+    nodes->clock = clock_new(1000 * SECONDS);
+    nodes->bus = bus_new(nodes->clock, NODES_MAX, NODES_LINK_DELAY_MS * MILLISECONDS, NULL);
     nodes->log = (struct log){.clock = nodes->clock, .half_size_max = LOG_HALF_SIZE_MAX};
     for (int i = 0; i < NODES_MAX; i++) {
         nodes->bus->nodes[i].host = "127.0.0.1";
-        nodes->bus->nodes[i].port = 7711 + i;
+        nodes->bus->nodes[i].port = NODES_BASE_PORT + i;
     }
-    for (int i = 0; i < count; i++)
-        nodes->at[i] = node_new(
-            &(struct node){
-                .clock = nodes->clock, .bus = nodes->bus, .log = &nodes->log, .disk = &nodes->disks[i]},
-            i, seed, 0);
+
+    for (int i = 0; i < count; i++) {
+        struct node settings = {
+            .clock = nodes->clock, .bus = nodes->bus, .log = &nodes->log, .disk = &nodes->disks[i]};
+
+        nodes->at[i] = node_new(&settings, i, seed, 0);
+    }
     return nodes;
 }
 
@@ -47,14 +50,18 @@ void nodes_free(struct nodes *nodes)
 
 void nodes_advance(struct nodes *nodes, int64_t duration_ms)
 {
-    int64_t until_us = clock_now_us(nodes->clock) + duration_ms * 1000;
-    int64_t next_us;
+    run_clock_for(nodes->clock, duration_ms * MILLISECONDS);
+}
 
-    while ((next_us = clock_next_deadline_us(nodes->clock)) <= until_us) {
-        clock_jump_to(nodes->clock, next_us);
-        clock_fire_due_timers(nodes->clock);
+void run_clock_for(struct clock *clock, int64_t duration_us)
+{
+    int64_t until_us = clock_now_us(clock) + duration_us;
+
+    while (clock_next_deadline_us(clock) <= until_us) {
+        clock_jump_to(clock, clock_next_deadline_us(clock));
+        clock_fire_due_timers(clock);
     }
-    clock_jump_to(nodes->clock, until_us);
+    clock_jump_to(clock, until_us);
 }
 
 struct peer *nodes_find_peer(const struct nodes *nodes, int observer, int other)

@@ -4,7 +4,7 @@
 
 #include "mockd/node/node.h"
 
-enum { NODES_MAX = 5 };
+enum { NODES_MAX = 5, NODES_BASE_PORT = 7711, NODES_LINK_DELAY_MS = 1, NODES_TICK_MS = 100 };
 
 /* A set of in-memory nodes for unit tests. Their virtual clock starts at 1000 s. */
 struct nodes {
@@ -15,9 +15,10 @@ struct nodes {
     struct disk disks[NODES_MAX];
 };
 
-/* Creates `count` nodes that have not yet joined a cluster, at 127.0.0.1 on consecutive ports from 7711. */
+/* Creates `count` unjoined nodes at 127.0.0.1, on consecutive ports from NODES_BASE_PORT. */
 struct nodes *nodes_new(int count, uint64_t seed);
 
+/* Makes every node a peer of every other, without handshakes. */
 void nodes_join(struct nodes *nodes);
 
 /* Frees the nodes. Does nothing if `nodes` is NULL. */
@@ -25,6 +26,9 @@ void nodes_free(struct nodes *nodes);
 
 /* Advances the clock by `duration_ms`, firing timers as they become due. */
 void nodes_advance(struct nodes *nodes, int64_t duration_ms);
+
+/* Does the same for any clock, in microseconds. */
+void run_clock_for(struct clock *clock, int64_t duration_us);
 
 /* Returns node `observer`'s peer entry for the current address of node `other`, or NULL if there is none. */
 struct peer *nodes_find_peer(const struct nodes *nodes, int observer, int other);
