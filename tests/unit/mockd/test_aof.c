@@ -5,32 +5,55 @@
 #include "mockd/node/node.h"
 #include "mockd/node/wire.h"
 #include "mockd/server/host_files.h"
+#include "tests/support/byte_strings.h"
+#include "tests/support/cluster.h"
+#include "tests/support/files.h"
 #include "tests/support/test.h"
 
-#include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 struct fixture {
-    struct disk disk;
+    struct disk disks[2]; /* indexed by node; most tests have only node A */
     struct mockd *cluster;
+    char dir[TEMP_DIR_SIZE];
+    const char *host_path; /* an empty file in `dir` */
 };
+
+/* Replaces the cluster with a new one that uses the same disks. */
+static void restart_with_options(struct fixture *f, struct cluster_options options)
+{
+    mockd_free(f->cluster);
+    options.disks = f->disks;
+    f->cluster = cluster_new(&options);
+}
 
 static void restart_with_config(struct fixture *f, const char *config)
 {
-    mockd_free(f->cluster);
-    disk_replace_file(&f->disk, DISK_CONFIG, bytes_of(config));
-    f->cluster = cluster_new(&(struct cluster_options){.disks = &f->disk});
+    disk_replace_file(&f->disks[NODE_A], DISK_CONFIG, bytes_of(config));
+    restart_with_options(f, (struct cluster_options){0});
+}
+
+static void restart_with_aof(struct fixture *f, struct bytes aof)
+{
+    disk_replace_file(&f->disks[NODE_A], DISK_JOBS, aof);
+    restart_with_config(f, "appendonly yes\n");
+}
+
+static int set_up_disks(void **state)
+{
+    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
+
+    temp_dir_create(f->dir);
+    f->host_path = formatted("%s/aof", f->dir);
+    write_file(f->host_path, "");
+    *state = f;
+    return 0;
 }
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
-
-    restart_with_config(f, "appendonly yes\n");
-    *state = f;
+    set_up_disks(state);
+    restart_with_config(*state, "appendonly yes\n");
     return 0;
 }
 
@@ -39,334 +62,374 @@ static int tear_down(void **state)
     struct fixture *f = *state;
 
     mockd_free(f->cluster);
-    disk_fini(&f->disk);
-    free(f);
+    disk_fini(&f->disks[NODE_A]);
+    disk_fini(&f->disks[NODE_B]);
+    temp_dir_remove(f->dir);
     return 0;
 }
 
-/* Sends a command to node A and returns the reply, which is valid until the next call. */
-static const char *run_command(struct fixture *f, const char *command)
+/* Runs a command on node A. It needs a new connection, because the node may have restarted. */
+static const char *query(struct fixture *f, const char *line)
 {
-    static char reply[512];
-    struct mockd_conn *conn = mockd_connect(f->cluster, "A");
-    ssize_t size;
+    struct mockd_conn *conn = connect_client(f->cluster, "A");
+    const char *reply = run_command(f->cluster, conn, line);
 
-    assert_non_null(conn);
-    assert_int_equal(mockd_send(conn, command, strlen(command)), (ssize_t)strlen(command));
-    assert_int_equal(mockd_advance(f->cluster, 1000), 0);
-    size = mockd_recv(conn, reply, sizeof(reply) - 1);
-    reply[size > 0 ? size : 0] = '\0';
     mockd_close(conn);
     return reply;
 }
 
-static void add_jobs(struct fixture *f, int count)
+static struct node *get_node(const struct fixture *f, int node)
 {
-    while (count-- > 0)
-        assert_memory_equal(run_command(f, "ADDJOB mail hello 0 RETRY 60\r\n"), "+D-", 3);
+    return f->cluster->processes[node].node;
 }
 
-static size_t job_count(const struct fixture *f)
+/* Returns the reason why node A stopped or failed to start, or NULL. */
+static const char *get_fatal_error(const struct fixture *f)
 {
-    return f->cluster->processes[0].node->jobs.count;
+    return f->cluster->processes[NODE_A].error;
 }
 
-static size_t file_size(const struct fixture *f)
+static struct bytes get_aof(const struct fixture *f, int node)
 {
-    return disk_get_contents(&f->disk, DISK_JOBS).size;
+    return disk_get_contents(&f->disks[node], DISK_JOBS);
+}
+
+/* Returns a copy of node A's AOF, which is valid until the test ends. */
+static struct bytes copy_aof(const struct fixture *f)
+{
+    struct bytes aof = get_aof(f, NODE_A);
+
+    return (struct bytes){free_after_test(xmemdup(aof.data, aof.size)), aof.size};
+}
+
+static size_t get_host_file_size(const struct fixture *f)
+{
+    struct stat status;
+
+    assert_int_equal(stat(f->host_path, &status), 0);
+    return (size_t)status.st_size;
 }
 
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(truncated_aof_loads_complete_jobs, struct fixture *f)
+static void assert_loaded(const struct fixture *f, size_t job_count, size_t aof_size)
 {
-    size_t one, all;
-    char *file;
-
-    add_jobs(f, 1);
-    one = file_size(f);
-    add_jobs(f, 1);
-    all = file_size(f);
-    file = xmemdup(disk_get_contents(&f->disk, DISK_JOBS).data, all);
-    for (size_t size = one; size <= all; size++) {
-        disk_replace_file(&f->disk, DISK_JOBS, (struct bytes){file, size});
-        restart_with_config(f, "appendonly yes\n");
-        assert_null(f->cluster->processes[0].error);
-        assert_int_equal(job_count(f), size < all ? 1 : 2);
-        assert_int_equal(file_size(f), size < all ? one : all);
-    }
-    free(file);
+    assert_null(get_fatal_error(f));
+    assert_int_equal(get_node(f, NODE_A)->jobs.count, job_count);
+    assert_int_equal(get_aof(f, NODE_A).size, aof_size);
 }
 
+TEST(truncated_aof_loads_complete_jobs, struct fixture *f)
+{
+    add_job_with(f, "mail", "RETRY 60");
+    size_t one_job_size = get_aof(f, NODE_A).size;
+
+    add_job_with(f, "mail", "RETRY 60");
+    struct bytes two_jobs = copy_aof(f);
+
+    /* Wherever the second job is cut off, the node removes the fragment from the file. */
+    for (size_t size = one_job_size; size < two_jobs.size; size++) {
+        restart_with_aof(f, (struct bytes){two_jobs.data, size});
+        assert_loaded(f, 1, one_job_size);
+    }
+
+    restart_with_aof(f, two_jobs);
+    assert_loaded(f, 2, two_jobs.size);
+}
+
+/* A new cluster's clock starts on a whole second, but the wait must count from the actual startup time. */
 TEST(loaded_job_waits_full_retry_period, struct fixture *f)
 {
-    const struct real_time time = {.speed = 1, .unix_time_us = MOCKD_EPOCH_US + 900000, .real_us = 5};
-    const struct node *node;
+    const int64_t jitter_us = 250 * MILLISECONDS;
+    const int64_t started_at_us = MOCKD_EPOCH_US + 900 * MILLISECONDS;
+    const struct real_time time = {.speed = 1, .unix_time_us = started_at_us, .real_us = 5};
 
-    add_jobs(f, 1);
-    mockd_free(f->cluster);
-    f->cluster = cluster_new(&(struct cluster_options){.time = time, .disks = &f->disk});
-    node = f->cluster->processes[0].node;
-    assert_in_range(container_of(age_list_first(&node->jobs_by_age), struct job, by_age)->qtime_ms -
-                        time.unix_time_us / 1000,
-                    59750, 60250);
+    add_job_with(f, "mail", "RETRY 60");
+    restart_with_options(f, (struct cluster_options){.time = time});
+
+    const struct node *node = get_node(f, NODE_A);
+    const struct job *job = container_of(age_list_first(&node->jobs_by_age), struct job, by_age);
+    int64_t wait_us = job->qtime_ms * MILLISECONDS - started_at_us;
+
+    assert_in_range(wait_us, 60 * SECONDS - jitter_us, 60 * SECONDS + jitter_us);
 }
 
 TEST(rejects_invalid_aof_without_modifying_it, struct fixture *f)
 {
-    static const char *const files[] = {
+    const char *const files[] = {
+        /* Not a request */
         "nonsense",
-        "*1\r\n$4\r\nPING\r\n",
-        "*2\r\n$6\r\nDELJOB\r\n$3\r\nabc\r\n",
-        "*2\r\n$7\r\nLOADJOB\r\n$3\r\nabc\r\n",
-        "*2\r\n$4\r\nECHO\r\n$3\r\nabc\r\n",
-        "*2\r\n$4\r\nECHO\r\n$40\r\nD-aaaaaaaa-000000000000000000000001-05a1\r\n",
-        "*3\r\n$7\r\nLOADJOB\r\n$1\r\na\r\n$1\r\nb\r\n",
         "-ERR",
+        /* Commands other than LOADJOB and DELJOB */
+        RESP_REQUEST("PING"),
+        RESP_REQUEST("ECHO", "abc"),
+        RESP_REQUEST("ECHO", "D-aaaaaaaa-000000000000000000000001-05a1"),
+        /* Invalid arguments */
+        RESP_REQUEST("DELJOB", "abc"),
+        RESP_REQUEST("LOADJOB", "abc"),
+        RESP_REQUEST("LOADJOB", "a", "b"),
     };
 
     FOR_EACH_ROW (i, files) {
-        disk_replace_file(&f->disk, DISK_JOBS, bytes_of(files[i]));
-        restart_with_config(f, "appendonly yes\n");
-        assert_non_null(f->cluster->processes[0].error);
-        assert_true(bytes_equal(disk_get_contents(&f->disk, DISK_JOBS), bytes_of(files[i])));
+        restart_with_aof(f, bytes_of(files[i]));
+        assert_non_null(get_fatal_error(f));
+        assert_bytes_equal_text(get_aof(f, NODE_A), files[i]);
     }
+}
+
+static void assert_rejected_with_changed_byte(struct fixture *f, struct bytes aof, size_t offset, int change)
+{
+    char *corrupt = free_after_test(xmemdup(aof.data, aof.size));
+
+    corrupt[offset] = (char)(corrupt[offset] + change);
+    restart_with_aof(f, (struct bytes){corrupt, aof.size});
+    assert_non_null(get_fatal_error(f));
 }
 
 TEST(rejects_job_with_corrupt_length, struct fixture *f)
 {
-    /* Offsets of the length fields for the serialized job, its queue ("mail") and its body ("hello"). */
-    static const size_t offsets[] = {0, 72, 80, 89};
-    static const char head[] = "*2\r\n$7\r\nLOADJOB\r\n$133\r\n";
-    struct bytes file;
-    char *copy;
+    /* The layout of a serialized job is specified in docs/bus.md. */
+    enum { LENGTH_SIZE = 4, FIXED_FIELDS_SIZE = 68 };
+    const size_t job_length_at = 0;
+    const size_t queue_length_at = LENGTH_SIZE + FIXED_FIELDS_SIZE;
+    const size_t body_length_at = queue_length_at + LENGTH_SIZE + strlen("mail");
+    const size_t holder_count_at = body_length_at + LENGTH_SIZE + strlen("hello");
+    const size_t job_size = holder_count_at + LENGTH_SIZE + NODE_ID_SIZE;
+    const size_t offsets[] = {job_length_at, queue_length_at, body_length_at, holder_count_at};
+    const char *header = formatted("*2\r\n$7\r\nLOADJOB\r\n$%zu\r\n", job_size);
 
-    add_jobs(f, 1);
-    file = disk_get_contents(&f->disk, DISK_JOBS);
-    assert_memory_equal(file.data, head, strlen(head));
-    copy = xmemdup(file.data, file.size);
-    file.data = copy;
+    assert_starts_with(query(f, "ADDJOB mail hello 0 RETRY 60"), "+D-");
+    struct bytes aof = copy_aof(f);
+
+    assert_true(bytes_has_prefix(aof, header));
     FOR_EACH_ROW (i, offsets) {
-        for (int change = -1; change <= 1; change += 2) {
-            char *at = copy + strlen(head) + offsets[i];
-
-            *at = (char)(*at + change);
-            disk_replace_file(&f->disk, DISK_JOBS, file);
-            *at = (char)(*at - change);
-            restart_with_config(f, "appendonly yes\n");
-            assert_non_null(f->cluster->processes[0].error);
-        }
+        assert_rejected_with_changed_byte(f, aof, strlen(header) + offsets[i], -1);
+        assert_rejected_with_changed_byte(f, aof, strlen(header) + offsets[i], +1);
     }
-    free(copy);
 }
 
 TEST(duplicate_job_is_loaded_once, struct fixture *f)
 {
     struct buffer twice = {0};
-    struct bytes file;
 
-    add_jobs(f, 1);
-    file = disk_get_contents(&f->disk, DISK_JOBS);
-    buffer_add(&twice, file.data, file.size);
-    buffer_add(&twice, file.data, file.size);
-    disk_replace_file(&f->disk, DISK_JOBS, buffer_bytes(&twice));
+    add_job_with(f, "mail", "RETRY 60");
+    buffer_add_bytes(&twice, get_aof(f, NODE_A));
+    buffer_add_bytes(&twice, get_aof(f, NODE_A));
+
+    restart_with_aof(f, buffer_bytes(&twice));
+    assert_int_equal(get_node(f, NODE_A)->jobs.count, 1);
     buffer_fini(&twice);
-    restart_with_config(f, "appendonly yes\n");
-    assert_int_equal(job_count(f), 1);
 }
 
 TEST(locked_aof_is_not_modified, struct fixture *f)
 {
-    struct disk other = {0};
-    char path[] = "aof.XXXXXX";
-    struct stat status;
+    struct disk *other_server = &f->disks[NODE_B];
 
-    close(mkstemp(path));
-    assert_int_equal(host_file_load(&other, DISK_JOBS, path), 0);
-    assert_true(disk_lock(&other, DISK_JOBS));
-    assert_int_equal(host_file_load(&f->disk, DISK_JOBS, path), 0);
+    assert_int_equal(host_file_load(other_server, DISK_JOBS, f->host_path), 0);
+    assert_true(disk_lock(other_server, DISK_JOBS));
+    assert_int_equal(host_file_load(&f->disks[NODE_A], DISK_JOBS, f->host_path), 0);
+
     restart_with_config(f, "appendonly yes\n");
-    assert_string_equal(f->cluster->processes[0].error, "another server uses its append-only file");
+    assert_string_equal(get_fatal_error(f), "another server uses its append-only file");
 
+    /* Enabling the AOF after startup must not bypass the lock. */
     restart_with_config(f, "appendonly no\n");
-    add_jobs(f, 1);
-    assert_string_equal(run_command(f, "CONFIG SET appendonly yes\r\n"),
-                        "-ERR Unable to turn on AOF. Check server logs.\r\n");
-    assert_int_equal(stat(path, &status), 0);
-    assert_int_equal(status.st_size, 0);
-    disk_fini(&other);
-    unlink(path);
+    add_job(f, "mail");
+    assert_query(f, "CONFIG SET appendonly yes", "-ERR Unable to turn on AOF. Check server logs.");
+    assert_int_equal(get_host_file_size(f), 0);
+}
+
+static void make_aof_unwritable(struct fixture *f)
+{
+    assert_int_equal(host_file_load(&f->disks[NODE_A], DISK_JOBS, "missing-directory/aof"), 0);
 }
 
 TEST(unwritable_aof_cannot_be_enabled, struct fixture *f)
 {
     restart_with_config(f, "appendonly no\n");
-    assert_int_equal(host_file_load(&f->disk, DISK_JOBS, "no/such"), 0);
-    assert_string_equal(run_command(f, "CONFIG SET appendonly yes\r\n"),
-                        "-ERR Unable to turn on AOF. Check server logs.\r\n");
-    assert_string_equal(run_command(f, "CONFIG GET appendonly\r\n"),
-                        "*2\r\n$10\r\nappendonly\r\n$2\r\nno\r\n");
+    make_aof_unwritable(f);
+
+    assert_query(f, "CONFIG SET appendonly yes", "-ERR Unable to turn on AOF. Check server logs.");
+    assert_query(f, "CONFIG GET appendonly", ARRAY("appendonly", "no"));
 
     restart_with_config(f, "appendonly yes\n");
-    assert_string_equal(f->cluster->processes[0].error, "its append-only file cannot be written");
+    assert_string_equal(get_fatal_error(f), "its append-only file cannot be written");
 }
 
 TEST(write_failure_stops_node_before_reply, struct fixture *f)
 {
-    assert_int_equal(host_file_load(&f->disk, DISK_JOBS, "no/such"), 0);
-    assert_string_equal(run_command(f, "ADDJOB mail hello 0\r\n"), "");
-    assert_false(mockd_node_is_up(f->cluster, 0));
-    assert_string_equal(f->cluster->processes[0].error, "its append-only file cannot be written");
+    struct mockd_conn *producer = connect_client(f->cluster, "A");
+
+    make_aof_unwritable(f);
+    send_text(producer, "ADDJOB mail hello 0\r\n");
+    advance(f->cluster, 1 * MILLISECONDS);
+
+    assert_string_equal(receive_text(producer), "");
+    assert_false(mockd_node_is_up(f->cluster, NODE_A));
+    assert_string_equal(get_fatal_error(f), "its append-only file cannot be written");
+    mockd_close(producer);
 }
 
-/* Each job adds 8 MB to the AOF and is deleted immediately. */
+/* Unless the node rewrote its AOF, the file would grow to the total size of the deleted jobs. */
 TEST(deleted_jobs_keep_aof_size_bounded, struct fixture *f)
 {
-    enum { BODY = 8 << 20, JOBS = 20 };
-    struct buffer add = {0};
-    char delete[64];
+    enum { BODY_SIZE = 8 * 1024 * 1024, JOBS = 20, TOTAL_SIZE = JOBS * BODY_SIZE };
+    const char *large_body = formatted("%*s", BODY_SIZE, "x");
+    const char *addjob = RESP_REQUEST("ADDJOB", "mail", large_body, "0");
+    struct mockd_conn *producer = connect_client(f->cluster, "A");
 
-    add_jobs(f, 1);
-    buffer_printf(&add, "*4\r\n$6\r\nADDJOB\r\n$4\r\nmail\r\n$%d\r\n%*s\r\n$1\r\n0\r\n", BODY, BODY, "x");
+    add_job(f, "mail"); /* must survive the rewrites */
     for (int i = 0; i < JOBS; i++) {
-        snprintf(delete, sizeof(delete), "DELJOB %.40s\r\n", run_command(f, add.data) + 1);
-        assert_string_equal(run_command(f, delete), ":1\r\n");
-        assert_true(file_size(f) < (JOBS / 2) * BODY);
+        send_text(producer, addjob);
+        advance(f->cluster, 1 * MILLISECONDS);
+        const char *id = parse_added_id(receive_text(producer));
+
+        assert_query(f, formatted("DELJOB %.*s", JOB_ID_SIZE, id), "1");
+        assert_true(get_aof(f, NODE_A).size < TOTAL_SIZE / 2);
     }
-    buffer_fini(&add);
+
     restart_with_config(f, "appendonly yes\n");
-    assert_int_equal(job_count(f), 1);
-}
-
-TEST(invalid_config_file_prevents_startup, struct fixture *f)
-{
-    restart_with_config(f, "timeout 5\nfrob 1\n");
-    assert_contains(f->cluster->processes[0].error, "configuration file");
-}
-
-/* Node B writes to its AOF when it receives an asynchronous replica, and again when the replica expires. */
-TEST_NO_FIXTURE(replication_and_expiry_are_persisted)
-{
-    struct disk disks[2] = {0};
-    struct fixture cluster = {0};
-    char path[] = "aof.XXXXXX";
-    struct stat status = {0};
-
-    close(mkstemp(path));
-    disk_replace_file(&disks[1], DISK_CONFIG, bytes_of("appendonly yes\n"));
-    assert_int_equal(host_file_load(&disks[1], DISK_JOBS, path), 0);
-    cluster.cluster = cluster_new(&(struct cluster_options){.options.nodes = 2, .disks = disks});
-    run_command(&cluster, "ADDJOB mail hello 0 REPLICATE 2 ASYNC TTL 1\r\n");
-    for (int64_t wait_us = 1000; wait_us <= 4000000; wait_us += 3999000) {
-        off_t size = status.st_size;
-
-        assert_int_equal(mockd_advance(cluster.cluster, wait_us), 0);
-        assert_int_equal(stat(path, &status), 0);
-        assert_int_equal(status.st_size, disk_get_contents(&disks[1], DISK_JOBS).size);
-        assert_true(status.st_size > size);
-    }
-    mockd_free(cluster.cluster);
-    disk_fini(&disks[0]);
-    disk_fini(&disks[1]);
-    unlink(path);
-}
-
-/* ---- Messages from remote nodes ---- */
-
-static struct message *random_repljob(struct node *node, struct rng *rng)
-{
-    struct message *repljob = message_new(MSG_REPLJOB);
-    struct job_id id;
-    char text[8];
-    struct job *job;
-
-    for (size_t i = 0; i < JOB_ID_SIZE; i++)
-        id.text[i] = (char)rng_next(rng);
-    for (size_t i = 0; i < sizeof(text); i++)
-        text[i] = "\r\n$*\0 1"[rng_next_below(rng, 7)];
-    job = job_new(node, &id, (enum job_state)rng_next_below(rng, 16),
-                  (struct bytes){text, rng_next_below(rng, 4)},
-                  (struct bytes){text + 4, rng_next_below(rng, 4)});
-    job->gc_count = (uint8_t)rng_next_below(rng, 16);
-    job->repl = (uint16_t)rng_next(rng);
-    job->etime_s = (uint32_t)node_now_s(node) + 1000 + (uint32_t)rng_next_below(rng, INT32_MAX);
-    job->delay_s = (uint32_t)rng_next(rng);
-    job->retry_s = 1000000 + (uint32_t)rng_next_below(rng, 1000);
-    job->nacks = (uint16_t)rng_next(rng);
-    job->redeliveries = (uint16_t)rng_next(rng);
-    job->ctime_ns = (int64_t)rng_next(rng);
-    node_set_add(&job->holders, node->self->index);
-    wire_add_job_to_message(repljob, job);
-    job_free(job);
-    return repljob;
-}
-
-/* Sends a message from A to B via the wire format, as a remote node would. Takes ownership of `message`. */
-static void send_to_b(struct mockd *cluster, struct message *message)
-{
-    struct node *a = cluster->processes[0].node, *b = cluster->processes[1].node;
-    struct buffer bytes = {0};
-
-    wire_write_message(&bytes, message);
-    message->base.free(&message->base);
-    message_send(a, peer_find(a, b->self->id.text), wire_read_message(buffer_bytes(&bytes)));
-    buffer_fini(&bytes);
-    assert_int_equal(mockd_advance(cluster, 10000), 0);
-}
-
-TEST_NO_FIXTURE(randomly_generated_jobs_survive_restart)
-{
-    enum { JOBS = 200 };
-    struct disk disks[2] = {0};
-    struct rng rng;
-    struct mockd *cluster;
-
-    rng = rng_derive_stream(1, "jobs", 0);
-    disk_replace_file(&disks[1], DISK_CONFIG, bytes_of("appendonly yes\n"));
-    cluster = cluster_new(&(struct cluster_options){.options = {.nodes = 2}, .disks = disks});
-    for (size_t i = 0; i < JOBS; i++) {
-        struct message *repljob = random_repljob(cluster->processes[0].node, &rng);
-
-        send_to_b(cluster, message_clone(repljob));
-        if (i % 2 == 0)
-            send_to_b(cluster, message_new_for_job(MSG_DELJOB, &repljob->job_id, 0, 0));
-        repljob->base.free(&repljob->base);
-    }
-    assert_int_equal(cluster->processes[1].node->jobs.count, JOBS / 2);
-
-    assert_int_equal(mockd_step(cluster, "crash B", NULL), 0);
-    assert_int_equal(mockd_step(cluster, "restart B", NULL), 0);
-    assert_int_equal(cluster->processes[1].node->jobs.count, JOBS / 2);
-    mockd_free(cluster);
-    disk_fini(&disks[0]);
-    disk_fini(&disks[1]);
+    assert_int_equal(get_node(f, NODE_A)->jobs.count, 1);
 }
 
 /* Job IDs must stay unique even if nodes.conf is lost and only the AOF survives. */
 TEST(job_ids_are_unique_across_restarts, struct fixture *f)
 {
-    char ids[6][42] = {0};
+    static const struct {
+        const char *shutdown;
+        bool loses_nodes_conf;
+    } runs[] = {
+        {.shutdown = "stop A"}, {.shutdown = "crash A"},
+        {.shutdown = "stop A"}, {.shutdown = "crash A", .loses_nodes_conf = true},
+        {.shutdown = "stop A"}, {.shutdown = "crash A"},
+    };
+    const char *ids[ARRAY_LEN(runs)];
 
-    for (size_t i = 0; i < ARRAY_LEN(ids); i++) {
-        memcpy(ids[i], run_command(f, "ADDJOB mail hello 0\r\n"), 41);
-        assert_memory_equal(ids[i], "+D-", 3);
-        for (size_t j = 0; j < i; j++)
-            assert_string_not_equal(ids[i], ids[j]);
-        assert_int_equal(mockd_step(f->cluster, i % 2 == 0 ? "stop A" : "crash A", NULL), 0);
-        if (i == 3)
-            disk_delete_file(&f->disk, DISK_NODES_CONF);
+    FOR_EACH_ROW (i, runs) {
+        ids[i] = add_job(f, "mail");
+        for (size_t earlier = 0; earlier < i; earlier++)
+            assert_string_not_equal(ids[i], ids[earlier]);
+
+        run_steps(f->cluster, runs[i].shutdown);
+        if (runs[i].loses_nodes_conf)
+            disk_delete_file(&f->disks[NODE_A], DISK_NODES_CONF);
         restart_with_config(f, "appendonly yes\n");
-        assert_int_equal(job_count(f), i + 1);
+        assert_int_equal(get_node(f, NODE_A)->jobs.count, i + 1);
     }
 }
 
 TEST(existing_config_file_overrides_options, struct fixture *f)
 {
     restart_with_config(f, "hz 30\n");
-    mockd_free(f->cluster);
-    f->cluster = cluster_new(&(struct cluster_options){.options = {.config = "hz 20\n"}, .disks = &f->disk});
-    assert_string_equal(run_command(f, "CONFIG GET hz\r\n"), "*2\r\n$2\r\nhz\r\n$2\r\n30\r\n");
+    restart_with_options(f, (struct cluster_options){.options.config = "hz 20\n"});
+
+    assert_query(f, "CONFIG GET hz", ARRAY("hz", "30"));
+}
+
+TEST(invalid_config_file_prevents_startup, struct fixture *f)
+{
+    restart_with_config(f, "timeout 5\nfrob 1\n");
+    assert_contains(get_fatal_error(f), "configuration file");
+}
+
+/* ---- Replicas from another node ---- */
+
+static void start_two_nodes_with_aof_on_b(struct fixture *f)
+{
+    disk_replace_file(&f->disks[NODE_B], DISK_CONFIG, bytes_of("appendonly yes\n"));
+    restart_with_options(f, (struct cluster_options){.options.nodes = 2});
+}
+
+static void assert_b_flushes_new_entry_within(struct fixture *f, int64_t duration_us)
+{
+    size_t old_size = get_host_file_size(f);
+
+    advance(f->cluster, duration_us);
+    assert_true(get_host_file_size(f) > old_size);
+    assert_int_equal(get_host_file_size(f), get_aof(f, NODE_B).size);
+}
+
+TEST_WITH(replication_and_expiry_are_persisted, set_up_disks, tear_down, struct fixture *f)
+{
+    assert_int_equal(host_file_load(&f->disks[NODE_B], DISK_JOBS, f->host_path), 0);
+    start_two_nodes_with_aof_on_b(f);
+
+    send_text(connect_client(f->cluster, "A"), "ADDJOB mail hello 0 REPLICATE 2 ASYNC TTL 1\r\n");
+
+    assert_b_flushes_new_entry_within(f, 2 * MILLISECONDS); /* the replica arrives */
+    assert_b_flushes_new_entry_within(f, 4 * SECONDS);      /* the replica expires */
+}
+
+/* Returns a job with arbitrary and possibly invalid fields, such as a remote node could send. */
+static struct job *new_random_job(struct node *node, struct rng *rng)
+{
+    enum { TEXT_SIZE = 4, FOUR_BIT_VALUES = 16 };
+    /* The job must neither expire nor be requeued during the test. */
+    enum { TTL_MIN_S = 1000, RETRY_MIN_S = 1000000, RETRY_RANGE_S = 1000 };
+    const struct bytes resp_syntax = LITERAL_BYTES("\r\n$*\0 1");
+    char queue_and_body[2 * TEXT_SIZE];
+    struct job_id id;
+
+    for (size_t i = 0; i < JOB_ID_SIZE; i++)
+        id.text[i] = (char)rng_next(rng);
+    for (size_t i = 0; i < sizeof(queue_and_body); i++)
+        queue_and_body[i] = resp_syntax.data[rng_next_below(rng, resp_syntax.size)];
+
+    struct bytes body = {queue_and_body + TEXT_SIZE, rng_next_below(rng, TEXT_SIZE)};
+    struct bytes queue = {queue_and_body, rng_next_below(rng, TEXT_SIZE)};
+    enum job_state state = (enum job_state)rng_next_below(rng, FOUR_BIT_VALUES);
+    struct job *job = job_new(node, &id, state, queue, body);
+
+    job->gc_count = (uint8_t)rng_next_below(rng, FOUR_BIT_VALUES);
+    job->repl = (uint16_t)rng_next(rng);
+    job->etime_s = (uint32_t)node_now_s(node) + TTL_MIN_S + (uint32_t)rng_next_below(rng, INT32_MAX);
+    job->delay_s = (uint32_t)rng_next(rng);
+    job->retry_s = RETRY_MIN_S + (uint32_t)rng_next_below(rng, RETRY_RANGE_S);
+    job->nacks = (uint16_t)rng_next(rng);
+    job->redeliveries = (uint16_t)rng_next(rng);
+    job->ctime_ns = (int64_t)rng_next(rng);
+    node_set_add(&job->holders, node->self->index);
+    return job;
+}
+
+/* Sends a message from A to B via the wire format, as a remote node would. Takes ownership of `message`. */
+static void send_to_b(struct fixture *f, struct message *message)
+{
+    struct node *sender = get_node(f, NODE_A);
+    struct peer *receiver = peer_find(sender, mockd_node_id(f->cluster, NODE_B));
+    struct buffer encoded = {0};
+
+    wire_write_message(&encoded, message);
+    message->base.free(&message->base);
+    message_send(sender, receiver, wire_read_message(buffer_bytes(&encoded)));
+    buffer_fini(&encoded);
+    advance(f->cluster, COMMAND_TIME_US);
+}
+
+TEST_WITH(randomly_generated_jobs_survive_restart, set_up_disks, tear_down, struct fixture *f)
+{
+    enum { JOBS = 200 };
+    struct rng rng = rng_derive_stream(1, "jobs", 0);
+
+    start_two_nodes_with_aof_on_b(f);
+    for (size_t i = 0; i < JOBS; i++) {
+        struct job *job = new_random_job(get_node(f, NODE_A), &rng);
+        struct message *repljob = message_new(MSG_REPLJOB);
+
+        wire_add_job_to_message(repljob, job);
+        send_to_b(f, message_clone(repljob));
+        repljob->base.free(&repljob->base);
+
+        /* Delete half of the jobs, so that the AOF also has DELJOB entries with arbitrary IDs. */
+        if (i % 2 == 0)
+            send_to_b(f, message_new_for_job(MSG_DELJOB, &job->id, 0, 0));
+        job_free(job);
+    }
+    assert_int_equal(get_node(f, NODE_B)->jobs.count, JOBS / 2);
+
+    run_steps(f->cluster, LINES("crash B", "restart B"));
+    assert_int_equal(get_node(f, NODE_B)->jobs.count, JOBS / 2);
 }
 
 RUN_TESTS

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/node/config.h"
+#include "tests/support/byte_strings.h"
 #include "tests/support/test.h"
 
 TEST_NO_FIXTURE(config_line_sets_parameter)
@@ -25,7 +26,7 @@ TEST_NO_FIXTURE(config_line_sets_parameter)
         config_init(&config);
         assert_null(config_parse(&config, bytes_of(rows[i].line)).data);
         config_format(&config, rows[i].name, &shown);
-        assert_true(bytes_equal_text(buffer_bytes(&shown), rows[i].shown));
+        assert_bytes_equal_text(buffer_bytes(&shown), rows[i].shown);
         buffer_fini(&shown);
         config_fini(&config);
     }
@@ -37,13 +38,11 @@ TEST_NO_FIXTURE(parser_returns_first_invalid_line)
 
     FOR_EACH_ROW (i, lines) {
         struct config config;
-        struct buffer text = {0};
+        const char *file = LINES("hz 20", lines[i], "hz 30");
 
         config_init(&config);
-        buffer_printf(&text, "hz 20\n%s\nhz 30\n", lines[i]);
-        assert_true(bytes_equal_text(config_parse(&config, buffer_bytes(&text)), lines[i]));
+        assert_bytes_equal_text(config_parse(&config, bytes_of(file)), lines[i]);
         assert_int_equal(config_get_number(&config, CONFIG_HZ), 20);
-        buffer_fini(&text);
         config_fini(&config);
     }
 }
@@ -56,9 +55,11 @@ TEST_NO_FIXTURE(saving_config_preserves_unrelated_lines)
     disk_replace_file(&disk, DISK_CONFIG, bytes_of("# mine\ntimeout 5\ntcp-backlog 9\nhz 10\n"));
     config_init(&config);
     assert_null(config_parse(&config, bytes_of("timeout 6\nrequirepass 'a b'")).data);
+
+    /* Known parameters are rewritten at the end, except for those with default values, such as hz. */
     assert_int_equal(config_save(&config, &disk), 0);
-    assert_true(bytes_equal_text(disk_get_contents(&disk, DISK_CONFIG),
-                                 "# mine\ntcp-backlog 9\nrequirepass \"a b\"\ntimeout \"6\"\n"));
+    assert_bytes_equal_text(disk_get_contents(&disk, DISK_CONFIG),
+                            "# mine\ntcp-backlog 9\nrequirepass \"a b\"\ntimeout \"6\"\n");
     config_fini(&config);
     disk_fini(&disk);
 }

@@ -1,31 +1,31 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/server/cli.h"
 #include "mockd/server/host_files.h"
+#include "tests/support/byte_strings.h"
 #include "tests/support/files.h"
 #include "tests/support/test.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 struct fixture {
     char directory[TEMP_DIR_SIZE];
-    char path[64];
+    const char *path; /* a file in `directory` that does not exist yet */
     struct disk disk;
+    struct disk rival; /* the disk of another server that uses the same path */
     struct rlimit saved_size_limit;
 };
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
 
     temp_dir_create(f->directory);
-    snprintf(f->path, sizeof(f->path), "%s/jobs", f->directory);
+    f->path = formatted("%s/jobs", f->directory);
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &f->saved_size_limit), 0);
     *state = f;
     return 0;
@@ -50,19 +50,43 @@ static int tear_down(void **state)
 
     unlimit_file_size(f);
     disk_fini(&f->disk);
+    disk_fini(&f->rival);
     temp_dir_remove(f->directory);
-    free(f);
     return 0;
 }
 
-/* Asserts that a new process would read `expected` from `path`. NULL means that the file must not exist. */
+/* Backs the disk's append-only file (DISK_JOBS) with the host file at `path`. */
+static void load_aof(struct disk *disk, const char *path)
+{
+    assert_int_equal(host_file_load(disk, DISK_JOBS, path), 0);
+}
+
+/* Releases the disk's files and locks, as if its server had exited. The disk can then be used again. */
+static void close_disk(struct disk *disk)
+{
+    disk_fini(disk);
+    *disk = (struct disk){0};
+}
+
+static void append(struct fixture *f, const char *text)
+{
+    buffer_add_bytes(disk_get_append_buffer(&f->disk, DISK_JOBS), bytes_of(text));
+}
+
+static void append_and_flush(struct fixture *f, const char *text)
+{
+    append(f, text);
+    assert_int_equal(disk_flush(&f->disk, DISK_JOBS), 0);
+}
+
+/* Asserts that a new process would read `expected` from `path`. */
 static void assert_file_contents(const char *path, const char *expected)
 {
     struct disk disk = {0};
 
-    assert_int_equal(host_file_load(&disk, DISK_JOBS, path), 0);
-    assert_int_equal(disk_file_exists(&disk, DISK_JOBS), expected != NULL);
-    assert_true(expected == NULL || bytes_equal(disk_get_contents(&disk, DISK_JOBS), bytes_of(expected)));
+    load_aof(&disk, path);
+    assert_true(disk_file_exists(&disk, DISK_JOBS));
+    assert_bytes_equal_text(disk_get_contents(&disk, DISK_JOBS), expected);
     disk_fini(&disk);
 }
 
@@ -72,119 +96,111 @@ static void assert_file_contents(const char *path, const char *expected)
 /* Replacing a file must not loosen its permissions or break a symbolic link to it. */
 TEST(disk_replace_preserves_mode_and_symlinks, struct fixture *f)
 {
-    char link[80];
-    struct stat before, after;
+    const mode_t unusual_mode = 0662;
+    const char *link = formatted("%s/link", f->directory);
+    struct stat file_status;
+    struct stat link_status;
 
-    snprintf(link, sizeof(link), "%s/link", f->directory);
     assert_int_equal(host_file_load(&f->disk, DISK_CONFIG, link), 0);
-    close(open(f->path, O_CREAT | O_WRONLY, 0600));
-    assert_int_equal(chmod(f->path, 0662), 0);
-    assert_int_equal(stat(f->path, &before), 0);
-    assert_int_equal(symlink("jobs", link), 0);
+    write_file(f->path, "");
+    assert_int_equal(chmod(f->path, unusual_mode), 0);
+    assert_int_equal(symlink("jobs", link), 0); /* points to f->path */
 
     assert_int_equal(disk_replace_file(&f->disk, DISK_CONFIG, bytes_of("new")), 0);
 
     assert_file_contents(f->path, "new");
-    assert_int_equal(stat(f->path, &after), 0);
-    assert_int_equal(after.st_mode, before.st_mode);
-    assert_int_equal(lstat(link, &after), 0);
-    assert_true(S_ISLNK(after.st_mode));
-    unlink(link);
+    assert_int_equal(stat(f->path, &file_status), 0);
+    assert_int_equal(file_status.st_mode, S_IFREG | unusual_mode);
+    assert_int_equal(lstat(link, &link_status), 0);
+    assert_true(S_ISLNK(link_status.st_mode));
 }
 
-TEST(file_without_path_stays_in_memory, struct fixture *f)
+TEST(file_without_path_stays_in_memory_until_deleted, struct fixture *f)
 {
-    struct disk *disk = &f->disk;
+    assert_false(disk_file_exists(&f->disk, DISK_JOBS));
 
-    assert_false(disk_file_exists(disk, DISK_JOBS));
-    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("ab"));
-    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("cd"));
-    assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-    disk_truncate_file(disk, DISK_JOBS, 3);
-    assert_true(bytes_equal(disk_get_contents(disk, DISK_JOBS), bytes_of("abc")));
-    assert_false(disk_file_exists(disk, DISK_NODES_CONF));
-    disk_delete_file(disk, DISK_JOBS);
-    assert_false(disk_file_exists(disk, DISK_JOBS));
-    assert_int_equal(disk_get_contents(disk, DISK_JOBS).size, 0);
+    append(f, "ab");
+    append_and_flush(f, "cd");
+    disk_truncate_file(&f->disk, DISK_JOBS, strlen("abc"));
+    assert_bytes_equal_text(disk_get_contents(&f->disk, DISK_JOBS), "abc");
+    assert_false(disk_file_exists(&f->disk, DISK_NODES_CONF));
+
+    disk_delete_file(&f->disk, DISK_JOBS);
+    assert_false(disk_file_exists(&f->disk, DISK_JOBS));
+    assert_int_equal(disk_get_contents(&f->disk, DISK_JOBS).size, 0);
 }
 
-TEST(flush_writes_appended_bytes, struct fixture *f)
+TEST(appended_bytes_are_not_written_until_flush, struct fixture *f)
 {
-    struct disk *disk = &f->disk;
+    load_aof(&f->disk, f->path);
+    assert_false(disk_file_exists(&f->disk, DISK_JOBS));
 
-    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("one\n"));
-    assert_file_contents(f->path, NULL);
-    assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("two\n"));
+    append(f, "one\n");
+    assert_int_equal(access(f->path, F_OK), -1);
+    assert_int_equal(disk_flush(&f->disk, DISK_JOBS), 0);
+
+    append(f, "two\n");
     assert_file_contents(f->path, "one\n");
-    assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
+    assert_int_equal(disk_flush(&f->disk, DISK_JOBS), 0);
     assert_file_contents(f->path, "one\ntwo\n");
-    disk_truncate_file(disk, DISK_JOBS, 5);
-    assert_file_contents(f->path, "one\nt");
 }
 
 TEST(reopening_file_preserves_its_contents, struct fixture *f)
 {
-    struct disk *disk = &f->disk;
+    load_aof(&f->disk, f->path);
+    append_and_flush(f, "one\n");
+    close_disk(&f->disk);
 
-    for (int i = 0; i < 2; i++) {
-        assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-        buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("line\n"));
-        assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-        disk_fini(disk);
-        *disk = (struct disk){0};
-    }
-    assert_file_contents(f->path, "line\nline\n");
+    load_aof(&f->disk, f->path);
+    append_and_flush(f, "two\n");
+    close_disk(&f->disk);
+
+    assert_file_contents(f->path, "one\ntwo\n");
 }
 
 TEST(disk_replace_overwrites_whole_file, struct fixture *f)
 {
-    struct disk *disk = &f->disk;
+    load_aof(&f->disk, f->path);
+    append_and_flush(f, "flushed");
+    append(f, "never flushed");
 
-    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("flushed"));
-    assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("never flushed"));
-
-    assert_int_equal(disk_replace_file(disk, DISK_JOBS, bytes_of("new\n")), 0);
+    assert_int_equal(disk_replace_file(&f->disk, DISK_JOBS, bytes_of("new\n")), 0);
     assert_file_contents(f->path, "new\n");
 
-    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("more\n"));
-    assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
+    append_and_flush(f, "more\n");
     assert_file_contents(f->path, "new\nmore\n");
 }
 
 TEST(next_flush_retries_failed_write, struct fixture *f)
 {
-    struct disk *disk = &f->disk;
+    load_aof(&f->disk, f->path);
+    append(f, "one\n");
 
-    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("one\n"));
+    /* The file cannot be created while its directory is missing. */
     assert_int_equal(rmdir(f->directory), 0);
-    assert_int_equal(disk_flush(disk, DISK_JOBS), ENOENT);
-    assert_int_equal(disk_replace_file(disk, DISK_JOBS, bytes_of("lost")), ENOENT);
-    assert_true(bytes_equal(disk_get_contents(disk, DISK_JOBS), bytes_of("one\n")));
-    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("two\n"));
+    assert_int_equal(disk_flush(&f->disk, DISK_JOBS), ENOENT);
+    assert_int_equal(disk_replace_file(&f->disk, DISK_JOBS, bytes_of("lost")), ENOENT);
+    assert_bytes_equal_text(disk_get_contents(&f->disk, DISK_JOBS), "one\n");
+
+    append(f, "two\n");
     assert_int_equal(mkdir(f->directory, 0755), 0);
-    assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
+    assert_int_equal(disk_flush(&f->disk, DISK_JOBS), 0);
     assert_file_contents(f->path, "one\ntwo\n");
 }
 
 /* A file size limit simulates a full disk. */
 TEST(partial_write_is_rolled_back, struct fixture *f)
 {
-    struct disk *disk = &f->disk;
+    load_aof(&f->disk, f->path);
+    append_and_flush(f, "one\n");
+    append(f, "two\n");
 
-    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("one\n"));
-    assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-    buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("two\n"));
     limit_file_size(f, strlen("one\ntw"));
-    assert_int_equal(disk_flush(disk, DISK_JOBS), EFBIG);
+    assert_int_equal(disk_flush(&f->disk, DISK_JOBS), EFBIG);
     unlimit_file_size(f);
     assert_file_contents(f->path, "one\n");
-    assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
+
+    assert_int_equal(disk_flush(&f->disk, DISK_JOBS), 0);
     assert_file_contents(f->path, "one\ntwo\n");
 }
 
@@ -195,82 +211,129 @@ TEST(load_rejects_directory, struct fixture *f)
 
 TEST(append_after_truncate_starts_at_new_end, struct fixture *f)
 {
-    struct disk *disk = &f->disk;
+    load_aof(&f->disk, f->path);
+    append_and_flush(f, "one\ntwo\n");
 
-    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-    for (int i = 0; i < 2; i++) {
-        buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("one\ntwo\n"));
-        assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-        disk_truncate_file(disk, DISK_JOBS, 4);
-        buffer_add_bytes(disk_get_append_buffer(disk, DISK_JOBS), bytes_of("three\n"));
-        assert_int_equal(disk_flush(disk, DISK_JOBS), 0);
-        assert_file_contents(f->path, "one\nthree\n");
-        disk_delete_file(disk, DISK_JOBS);
-        assert_file_contents(f->path, "");
-    }
+    disk_truncate_file(&f->disk, DISK_JOBS, strlen("one\nt"));
+    assert_file_contents(f->path, "one\nt");
+    append_and_flush(f, "hree\n");
+    assert_file_contents(f->path, "one\nthree\n");
 }
 
-TEST(file_lock_is_exclusive, struct fixture *f)
+TEST(delete_leaves_empty_host_file_that_can_be_reused, struct fixture *f)
 {
-    struct disk *disk = &f->disk, other = {0};
+    load_aof(&f->disk, f->path);
+    append_and_flush(f, "old\n");
 
+    disk_delete_file(&f->disk, DISK_JOBS);
+    assert_file_contents(f->path, "");
+
+    append_and_flush(f, "one\ntwo\n");
+    disk_truncate_file(&f->disk, DISK_JOBS, strlen("one\n"));
+    append_and_flush(f, "three\n");
+    assert_file_contents(f->path, "one\nthree\n");
+}
+
+/* Loads the same file into both disks, and asserts that a lock by f->disk excludes f->rival. */
+static void lock_out_rival(struct fixture *f)
+{
     write_file(f->path, "old\n");
-    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-    assert_int_equal(host_file_load(&other, DISK_JOBS, f->path), 0);
-    for (int i = 0; i < 2; i++) {
-        assert_true(disk_lock(disk, DISK_JOBS));
-        assert_false(disk_lock(&other, DISK_JOBS));
-        /* The lock also covers a replacement file at the same path. */
-        assert_int_equal(disk_replace_file(disk, DISK_JOBS, bytes_of("new\n")), 0);
-        assert_false(disk_lock(&other, DISK_JOBS));
-        unlink(f->path);
-    }
-    assert_true(disk_lock(&other, DISK_JOBS));
-    assert_false(disk_lock(disk, DISK_JOBS));
-    assert_int_equal(disk_replace_file(&other, DISK_JOBS, bytes_of("other\n")), 0);
-    assert_file_contents(f->path, "other\n");
-    disk_fini(&other);
-    assert_true(disk_lock(disk, DISK_JOBS));
-    temp_dir_remove(f->directory);
-    assert_true(disk_lock(disk, DISK_JOBS)); /* the file cannot be created, so there is no conflict */
-    temp_dir_create(f->directory);           /* for tear_down */
+    load_aof(&f->disk, f->path);
+    load_aof(&f->rival, f->path);
+
+    assert_true(disk_lock(&f->disk, DISK_JOBS));
+    assert_false(disk_lock(&f->rival, DISK_JOBS));
 }
 
-TEST(nodes_conf_is_locked_exclusively, struct fixture *f)
+TEST(lock_covers_replacement_file, struct fixture *f)
 {
-    struct disk disk = {0};
+    lock_out_rival(f);
 
-    assert_int_equal(host_file_load(&disk, DISK_NODES_CONF, "disk.none/nodes.conf"), ENOENT);
-    disk_fini(&disk);
-    for (int i = 0; i < 3; i++) {
-        struct disk other = {0};
+    assert_int_equal(disk_replace_file(&f->disk, DISK_JOBS, bytes_of("new\n")), 0);
+    assert_false(disk_lock(&f->rival, DISK_JOBS));
+}
 
-        disk = (struct disk){0};
-        assert_int_equal(host_file_load(&disk, DISK_NODES_CONF, f->path), 0);
-        assert_int_equal(disk_file_exists(&disk, DISK_NODES_CONF), i == 2);
-        assert_int_equal(access(f->path, F_OK), 0);
-        assert_int_equal(host_file_load(&other, DISK_NODES_CONF, f->path), EWOULDBLOCK);
-        if (i == 1)
-            assert_int_equal(disk_replace_file(&disk, DISK_NODES_CONF, bytes_of("an ID\n")), 0);
-        assert_int_equal(host_file_load(&other, DISK_NODES_CONF, f->path), EWOULDBLOCK);
-        disk_fini(&other);
-        disk_fini(&disk);
-    }
+TEST(owner_can_lock_unlinked_file_again, struct fixture *f)
+{
+    lock_out_rival(f);
+    unlink(f->path);
+
+    assert_true(disk_lock(&f->disk, DISK_JOBS));
+    assert_false(disk_lock(&f->rival, DISK_JOBS));
+
+    assert_int_equal(disk_replace_file(&f->disk, DISK_JOBS, bytes_of("new\n")), 0);
+    assert_false(disk_lock(&f->rival, DISK_JOBS));
+}
+
+TEST(rival_takes_over_unlinked_file_until_it_exits, struct fixture *f)
+{
+    lock_out_rival(f);
+    unlink(f->path);
+
+    assert_true(disk_lock(&f->rival, DISK_JOBS));
+    assert_false(disk_lock(&f->disk, DISK_JOBS));
+    assert_int_equal(disk_replace_file(&f->rival, DISK_JOBS, bytes_of("rival\n")), 0);
+    assert_file_contents(f->path, "rival\n");
+
+    close_disk(&f->rival);
+    assert_true(disk_lock(&f->disk, DISK_JOBS));
+}
+
+/* No server can create the file, so there is no conflict. */
+TEST(lock_succeeds_if_directory_is_missing, struct fixture *f)
+{
+    lock_out_rival(f);
+    temp_dir_remove(f->directory);
+
+    assert_true(disk_lock(&f->disk, DISK_JOBS));
+    temp_dir_create(f->directory); /* tear_down expects a directory */
+}
+
+TEST(nodes_conf_cannot_be_loaded_from_missing_directory, struct fixture *f)
+{
+    assert_int_equal(host_file_load(&f->disk, DISK_NODES_CONF, "missing-directory/nodes.conf"), ENOENT);
+}
+
+/* Loading nodes.conf locks it, which creates an empty host file if there is none. */
+static void load_nodes_conf_and_assert_locked(struct fixture *f)
+{
+    assert_int_equal(host_file_load(&f->disk, DISK_NODES_CONF, f->path), 0);
+    assert_int_equal(access(f->path, F_OK), 0);
+    assert_int_equal(host_file_load(&f->rival, DISK_NODES_CONF, f->path), EWOULDBLOCK);
+}
+
+TEST(nodes_conf_created_only_for_locking_counts_as_missing, struct fixture *f)
+{
+    load_nodes_conf_and_assert_locked(f);
+    assert_false(disk_file_exists(&f->disk, DISK_NODES_CONF));
+
+    close_disk(&f->disk);
+    load_nodes_conf_and_assert_locked(f);
+    assert_false(disk_file_exists(&f->disk, DISK_NODES_CONF));
+}
+
+TEST(replaced_nodes_conf_stays_locked_until_server_exits, struct fixture *f)
+{
+    load_nodes_conf_and_assert_locked(f);
+    assert_int_equal(disk_replace_file(&f->disk, DISK_NODES_CONF, bytes_of("an ID\n")), 0);
+    assert_int_equal(host_file_load(&f->rival, DISK_NODES_CONF, f->path), EWOULDBLOCK);
+
+    close_disk(&f->disk);
+    load_nodes_conf_and_assert_locked(f);
+    assert_true(disk_file_exists(&f->disk, DISK_NODES_CONF));
     assert_file_contents(f->path, "an ID\n");
 }
 
 TEST(failed_disk_replace_removes_temporary_file, struct fixture *f)
 {
-    struct disk *disk = &f->disk;
-    char temp_path[80];
-
     write_file(f->path, "old\n");
-    assert_int_equal(host_file_load(disk, DISK_JOBS, f->path), 0);
-    snprintf(temp_path, sizeof(temp_path), "%s.mockd-tmp", f->path);
-    limit_file_size(f, 2);
-    assert_int_equal(disk_replace_file(disk, DISK_JOBS, bytes_of("new\n")), EFBIG);
+    load_aof(&f->disk, f->path);
+
+    limit_file_size(f, strlen("ne"));
+    assert_int_equal(disk_replace_file(&f->disk, DISK_JOBS, bytes_of("new\n")), EFBIG);
     unlimit_file_size(f);
-    assert_int_equal(access(temp_path, F_OK), -1);
+
+    assert_int_equal(access(formatted("%s.mockd-tmp", f->path), F_OK), -1);
     assert_file_contents(f->path, "old\n");
 }
 
@@ -281,31 +344,42 @@ TEST(read_all_handles_short_reads)
     int fds[2];
 
     assert_int_equal(pipe2(fds, O_DIRECT | O_CLOEXEC), 0);
-    assert_int_equal(write(fds[1], "one, ", 5), 5);
-    assert_int_equal(write(fds[1], "two", 3), 3);
+    assert_int_equal(host_file_write(fds[1], bytes_of("one, ")), 0);
+    assert_int_equal(host_file_write(fds[1], bytes_of("two")), 0);
     close(fds[1]);
+
     assert_int_equal(host_file_read_all(fds[0], &text), 0);
-    assert_true(bytes_equal_text(buffer_bytes(&text), "one, two"));
+    assert_bytes_equal_text(buffer_bytes(&text), "one, two");
     close(fds[0]);
     buffer_fini(&text);
 }
 
 TEST(read_appends_whole_file_to_buffer, struct fixture *f)
 {
-    enum { LONG = 200000 };
+    enum { FILE_SIZE = 200000 }; /* needs several reads */
+    const struct bytes expected_start = LITERAL_BYTES("before \0");
     struct buffer text = {0};
-    int fd = open(f->path, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
 
+    write_file(f->path, "");
+    assert_int_equal(truncate(f->path, FILE_SIZE), 0); /* fills the file with NULs */
     buffer_add_text(&text, "before ");
-    assert_int_equal(cli_read_file(f->path, &text), 0); /* the file is still empty */
-    assert_int_equal(ftruncate(fd, LONG), 0);
+
     assert_int_equal(cli_read_file(f->path, &text), 0);
-    assert_int_equal(text.size, strlen("before ") + LONG);
-    assert_memory_equal(text.data, "before \0", 8);
-    close(fd);
-    unlink(f->path);
+    assert_int_equal(text.size, strlen("before ") + FILE_SIZE);
+    assert_memory_equal(text.data, expected_start.data, expected_start.size);
+    buffer_fini(&text);
+}
+
+TEST(reading_missing_or_empty_file_appends_nothing, struct fixture *f)
+{
+    struct buffer text = {0};
+
+    buffer_add_text(&text, "before");
     assert_int_equal(cli_read_file(f->path, &text), ENOENT);
-    assert_int_equal(text.size, strlen("before ") + LONG);
+    write_file(f->path, "");
+    assert_int_equal(cli_read_file(f->path, &text), 0);
+
+    assert_bytes_equal_text(buffer_bytes(&text), "before");
     buffer_fini(&text);
 }
 

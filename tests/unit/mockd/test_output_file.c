@@ -1,34 +1,31 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/base/bytes.h"
 #include "mockd/server/output_file.h"
+#include "tests/support/byte_strings.h"
 #include "tests/support/files.h"
 #include "tests/support/test.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
-#include <stdlib.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define OLDER "# My report\nall went well\n"
-#define NEWER "# My report\none thing failed\n"
-#define LOG   "1700000000.000000 cluster 1\n"
+#define OLD_REPORT "# My report\nall went well\n"
+#define NEW_REPORT "# My report\none thing failed\n"
+#define LOG        "1700000000.000000 cluster 1\n"
 
 static const struct output_kind report = {"^# My report\n", "file exists and is not a report"};
 
 struct fixture {
     char dir[TEMP_DIR_SIZE];
-    char path[64];
+    const char *path;
 };
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
 
     temp_dir_create(f->dir);
-    snprintf(f->path, sizeof(f->path), "%s/out", f->dir);
+    f->path = formatted("%s/out", f->dir);
     *state = f;
     return 0;
 }
@@ -40,7 +37,6 @@ static int tear_down(void **state)
 
     unlink(f->path);
     assert_int_equal(rmdir(f->dir), 0);
-    free(f);
     return 0;
 }
 
@@ -70,36 +66,41 @@ static const char *write_output(const char *path, const struct output_kind *kind
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(overwrites_only_files_of_same_kind, struct fixture *f)
+TEST(file_of_another_kind_is_preserved, struct fixture *f)
 {
-#define FILE_OF(text)                                                                                        \
-    {                                                                                                        \
-        text, sizeof(text) - 1                                                                               \
-    }
-    static const struct bytes others[] = {
-        FILE_OF("\0\0\0\040ftypisom, a film"),
-        FILE_OF("\0\0\1\0\1\0, an icon"),
-        FILE_OF("\0\1\0\0, a font"),
-        FILE_OF("\0"),
-        FILE_OF("# x y\n0.000000 1.000000\n0.100000 0.995004\n"),
-        FILE_OF("0.000000 1.000000\n"),
-        FILE_OF("# Notes\n"),
-        FILE_OF("\n" LOG),
-        FILE_OF(LOG "\0"),
-        FILE_OF("\n" OLDER),
-        FILE_OF(OLDER "\0"),
+    const struct bytes others[] = {
+        LITERAL_BYTES("\0\0\0\040ftypisom, a film"),
+        LITERAL_BYTES("\0\0\1\0\1\0, an icon"),
+        LITERAL_BYTES("\0\1\0\0, a font"),
+        LITERAL_BYTES("\0"),
+        LITERAL_BYTES("# x y\n0.000000 1.000000\n0.100000 0.995004\n"),
+        LITERAL_BYTES("0.000000 1.000000\n"),
+        LITERAL_BYTES("# Notes\n"),
+        /* These differ from a log or report by one leading or trailing byte. */
+        LITERAL_BYTES("\n" LOG),
+        LITERAL_BYTES(LOG "\0"),
+        LITERAL_BYTES("\n" OLD_REPORT),
+        LITERAL_BYTES(OLD_REPORT "\0"),
     };
 
     FOR_EACH_ROW (i, others) {
         write_file_bytes(f->path, others[i].data, others[i].size);
-        assert_string_equal(write_output(f->path, &report, NEWER), report.mismatch_error);
+        assert_string_equal(write_output(f->path, &report, NEW_REPORT), report.mismatch_error);
         assert_string_equal(write_output(f->path, &output_event_log, LOG), output_event_log.mismatch_error);
         assert_content(f->path, others[i]);
     }
+}
+
+TEST(report_overwrites_empty_file_or_older_report, struct fixture *f)
+{
     write_file(f->path, "");
-    assert_null(write_output(f->path, &report, OLDER));
-    assert_null(write_output(f->path, &report, NEWER));
-    assert_content(f->path, bytes_of(NEWER));
+    assert_null(write_output(f->path, &report, OLD_REPORT));
+    assert_null(write_output(f->path, &report, NEW_REPORT));
+    assert_content(f->path, bytes_of(NEW_REPORT));
+}
+
+TEST(event_log_overwrites_older_log, struct fixture *f)
+{
     write_file(f->path, "# a.scn\n# b.scn\n" LOG "1700000000.000000 A.1 connected\n");
     assert_null(write_output(f->path, &output_event_log, LOG));
     assert_content(f->path, bytes_of(LOG));
@@ -121,25 +122,30 @@ TEST(event_log_is_truncated_on_open, struct fixture *f)
 
 TEST(read_only_file_is_preserved, struct fixture *f)
 {
-    write_file(f->path, OLDER);
+    write_file(f->path, OLD_REPORT);
     assert_int_equal(chmod(f->path, 0444), 0);
-    assert_contains(write_output(f->path, &report, NEWER), "read-only");
-    assert_content(f->path, bytes_of(OLDER));
+    assert_contains(write_output(f->path, &report, NEW_REPORT), "read-only");
+    assert_content(f->path, bytes_of(OLD_REPORT));
 }
 
-TEST(write_errors_are_reported, struct fixture *f)
+TEST(check_requires_directory_but_creates_no_file, struct fixture *f)
 {
-    struct output output;
-    char missing[80];
-
-    snprintf(missing, sizeof(missing), "%s/none/out", f->dir);
-    assert_string_equal(output_check(missing, &report), strerror(ENOENT));
-    assert_int_equal(access(f->path, F_OK), -1);
+    assert_string_equal(output_check(formatted("%s/none/out", f->dir), &report), strerror(ENOENT));
     assert_null(output_check(f->path, &report));
     assert_int_equal(access(f->path, F_OK), -1);
-    assert_string_equal(write_output("/dev/full", &report, NEWER), strerror(ENOSPC));
+}
+
+TEST_NO_FIXTURE(close_reports_failed_flush)
+{
+    assert_string_equal(write_output("/dev/full", &report, NEW_REPORT), strerror(ENOSPC));
+}
+
+TEST_NO_FIXTURE(close_reports_earlier_failed_write)
+{
+    struct output output;
+
     assert_null(output_open(&output, "/dev/full", &output_event_log));
-    setvbuf(output.file, NULL, _IONBF, 0);
+    setvbuf(output.file, NULL, _IONBF, 0); /* leaves nothing for the close to flush */
     fputs(LOG, output.file);
     assert_contains(output_close(&output), "incomplete");
 }
@@ -159,25 +165,25 @@ TEST(output_appends_to_existing_file_by_default, struct fixture *f)
 /* Simulates `scn run --log /dev/stdout a.scn >>results`. */
 TEST(output_to_stdout_preserves_earlier_content, struct fixture *f)
 {
-    int out = dup(STDOUT_FILENO), file;
-
     write_file(f->path, "before\n");
-    file = open(f->path, O_WRONLY | O_APPEND | O_CLOEXEC);
+    int file = open(f->path, O_WRONLY | O_APPEND | O_CLOEXEC);
+    int saved_stdout = dup(STDOUT_FILENO);
+
     fflush(stdout);
     dup2(file, STDOUT_FILENO);
 
     /* A failed assertion here would leave stdout redirected. */
     const char *log_error = write_output("/dev/stdout", &output_event_log, LOG);
-    const char *report_error = write_output(f->path, &report, NEWER);
-    ssize_t written = write(STDOUT_FILENO, "after\n", 6);
+    const char *report_error = write_output(f->path, &report, NEW_REPORT);
+    ssize_t written = write(STDOUT_FILENO, "after\n", strlen("after\n"));
 
-    dup2(out, STDOUT_FILENO);
-    close(out);
+    dup2(saved_stdout, STDOUT_FILENO);
+    close(saved_stdout);
     close(file);
     assert_null(log_error);
     assert_null(report_error);
-    assert_int_equal(written, 6);
-    assert_content(f->path, bytes_of("before\n" LOG NEWER "after\n"));
+    assert_int_equal(written, strlen("after\n"));
+    assert_content(f->path, bytes_of("before\n" LOG NEW_REPORT "after\n"));
 }
 
 RUN_TESTS

@@ -5,10 +5,7 @@
 #include "tests/support/files.h"
 #include "tests/support/test.h"
 
-#include <fcntl.h>
 #include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,13 +17,11 @@ struct fixture {
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
 
     assert_non_null(getcwd(f->original_dir, sizeof(f->original_dir)));
     temp_dir_create(f->dir);
     assert_int_equal(chdir(f->dir), 0);
-    assert_int_equal(mkdir("dir.scn", 0755), 0);
-    write_file("empty.scn", "");
     f->cluster = mockd_new(&(struct mockd_options){.record = true});
     *state = f;
     return 0;
@@ -39,53 +34,58 @@ static int tear_down(void **state)
     mockd_free(f->cluster);
     assert_int_equal(chdir(f->original_dir), 0);
     temp_dir_remove(f->dir);
-    free(f);
     return 0;
 }
 
-static void create_unrelated_file(const char *path)
+static void assert_save_succeeds(const struct fixture *f, const char *path)
 {
-    int fd = open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0644);
+    assert_null(save_file_check(path));
+    assert_int_equal(mockd_save(f->cluster, path, NULL, 0), 0);
+}
 
-    assert_int_equal(write(fd, "mine\n", 5), 5);
-    close(fd);
+static void assert_save_fails(const struct fixture *f, const char *path, const char *reason)
+{
+    const char *check_error = save_file_check(path);
+    char message[SAVE_FILE_ERROR_SIZE];
+
+    assert_non_null(check_error);
+    assert_contains(check_error, reason);
+    assert_int_equal(mockd_save(f->cluster, path, message, sizeof(message)), MOCKD_FAILED);
+    assert_contains(message, path);
+    assert_contains(message, reason);
+
+    /* The user must be able to try again with another path. */
+    assert_save_succeeds(f, "other.scn");
 }
 
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-TEST(save_does_not_overwrite_unrelated_files, const struct fixture *f)
+TEST(save_overwrites_earlier_recording_or_empty_file, const struct fixture *f)
 {
-    static const struct {
-        const char *path, *error; /* error is NULL if saving must succeed */
-    } rows[] = {
-        {"new.scn", NULL},
-        {"new.scn", NULL}, /* overwrites the previous recording */
-        {"empty.scn", NULL},
-        {"mine.scn", "not a recording"},
-        {"dir.scn", "Is a directory"},
-        {"none/x.scn", "No such file or directory"},
-    };
+    assert_save_succeeds(f, "twice.scn");
+    assert_save_succeeds(f, "twice.scn");
+
+    write_file("empty.scn", "");
+    assert_save_succeeds(f, "empty.scn");
+}
+
+TEST(save_does_not_overwrite_unrelated_file, const struct fixture *f)
+{
     char text[16];
 
-    create_unrelated_file("mine.scn");
-    FOR_EACH_ROW (i, rows) {
-        const char *path = rows[i].path, *error = save_file_check(path);
-        char message[SAVE_FILE_ERROR_SIZE];
-
-        assert_int_equal(error != NULL, rows[i].error != NULL);
-        assert_int_equal(mockd_save(f->cluster, path, message, sizeof(message)),
-                         rows[i].error != NULL ? MOCKD_FAILED : 0);
-        if (error != NULL) {
-            assert_contains(error, rows[i].error);
-            assert_contains(message, path);
-            assert_contains(message, rows[i].error);
-        }
-        assert_int_equal(mockd_save(f->cluster, "new.scn", NULL, 0), 0);
-    }
+    write_file("mine.scn", "mine\n");
+    assert_save_fails(f, "mine.scn", "not a recording");
 
     assert_true(read_file("mine.scn", text, sizeof(text)));
     assert_string_equal(text, "mine\n");
+}
+
+TEST(save_reports_unusable_path, const struct fixture *f)
+{
+    assert_int_equal(mkdir("dir.scn", 0755), 0);
+    assert_save_fails(f, "dir.scn", "Is a directory");
+    assert_save_fails(f, "none/x.scn", "No such file or directory");
 }
 
 TEST(save_requires_recording_enabled)
