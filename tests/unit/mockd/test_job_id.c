@@ -2,6 +2,8 @@
 #include "mockd/node/job_id.h"
 #include "tests/support/test.h"
 
+enum { TTL_DIGITS = 4, TTL_OFFSET = JOB_ID_SIZE - TTL_DIGITS, ANY_TTL_S = 1000 };
+
 static const struct node_id creator = {"6b12a1d5aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"};
 
 static struct job_id new_job_id(int64_t ttl_s, bool at_most_once)
@@ -11,7 +13,7 @@ static struct job_id new_job_id(int64_t ttl_s, bool at_most_once)
     return job_id_new(&rng, &creator, ttl_s, at_most_once);
 }
 
-/* The expected values come from the table in §4. */
+/* The field is the TTL in minutes, in hexadecimal. Its lowest bit is 1 for at-least-once delivery (§4). */
 TEST_NO_FIXTURE(ttl_field_encodes_minutes_and_delivery_mode)
 {
     static const struct {
@@ -29,8 +31,8 @@ TEST_NO_FIXTURE(ttl_field_encodes_minutes_and_delivery_mode)
         struct job_id retried = new_job_id(rows[i].ttl_s, false);
         struct job_id once = new_job_id(rows[i].ttl_s, true);
 
-        assert_memory_equal(retried.text + 36, rows[i].at_least_once, 4);
-        assert_memory_equal(once.text + 36, rows[i].at_most_once, 4);
+        assert_memory_equal(retried.text + TTL_OFFSET, rows[i].at_least_once, TTL_DIGITS);
+        assert_memory_equal(once.text + TTL_OFFSET, rows[i].at_most_once, TTL_DIGITS);
         assert_true(job_id_is_at_least_once(&retried));
         assert_false(job_id_is_at_least_once(&once));
     }
@@ -38,10 +40,10 @@ TEST_NO_FIXTURE(ttl_field_encodes_minutes_and_delivery_mode)
 
 TEST_NO_FIXTURE(id_starts_with_creator_prefix)
 {
-    struct job_id id = new_job_id(1000, false);
+    struct job_id id = new_job_id(ANY_TTL_S, false);
 
-    assert_memory_equal(id.text, "D-6b12a1d5-", 11);
-    assert_int_equal(id.text[35], '-');
+    assert_memory_equal(id.text, "D-6b12a1d5-", JOB_ID_RANDOM_OFFSET);
+    assert_int_equal(id.text[TTL_OFFSET - 1], '-');
 }
 
 static int base64_value(char c)
@@ -51,20 +53,19 @@ static int base64_value(char c)
     return (int)(strchr(alphabet, c) - alphabet);
 }
 
-/* Bits 2-5 of a base64 group's fourth character repeat the low bits of the next group's first byte (S-03). */
+/* As in Disque, the last digit of a group and the first digit of the next come from the same random byte.
+ * They encode its low and high six bits respectively, so they have its middle four bits in common (S-03). */
 TEST_NO_FIXTURE(adjacent_base64_groups_share_four_bits)
 {
+    enum { SAMPLES = 50, GROUP_SIZE = 4 };
     struct rng rng = rng_derive_stream(9, "test", 0);
 
-    for (int n = 0; n < 50; n++) {
-        struct job_id id = job_id_new(&rng, &creator, 1000, false);
+    for (int i = 0; i < SAMPLES; i++) {
+        struct job_id id = job_id_new(&rng, &creator, ANY_TTL_S, false);
+        const char *digits = id.text + JOB_ID_RANDOM_OFFSET;
 
-        for (int group = 0; group < 5; group++) {
-            int fourth = base64_value(id.text[11 + 4 * group + 3]);
-            int next = base64_value(id.text[11 + 4 * group + 4]);
-
-            assert_int_equal(fourth >> 2, next & 15);
-        }
+        for (int boundary = GROUP_SIZE; boundary < JOB_ID_RANDOM_SIZE; boundary += GROUP_SIZE)
+            assert_int_equal(base64_value(digits[boundary - 1]) >> 2, base64_value(digits[boundary]) & 0xf);
     }
 }
 
@@ -73,7 +74,7 @@ TEST_NO_FIXTURE(parses_example_from_specification)
     struct job_id id;
 
     assert_true(job_id_parse(bytes_of("D-6b12a1d5-Mp5uLrTREerhoXq+/hbaWnFW-0011"), &id));
-    assert_int_equal(job_id_ttl_minutes(&id), 17);
+    assert_int_equal(job_id_ttl_minutes(&id), 0x0011);
     assert_true(job_id_is_at_least_once(&id));
 }
 
@@ -102,21 +103,30 @@ TEST_NO_FIXTURE(job_id_parser_checks_only_length_prefix_and_dashes)
     assert_false(job_id_parse(bytes_of(""), &id));
 }
 
-/* A salt makes node IDs differ between clusters with the same seed, but preserves a recognizable prefix. */
-TEST_NO_FIXTURE(salt_changes_node_id_except_prefix)
+static struct node_id new_salted_id(uint64_t salt)
 {
-    struct node_id ids[3];
+    struct rng rng = rng_derive_stream(1, "test", 0);
+    struct node_id id = node_id_new_salted(&rng, salt);
 
-    for (uint64_t salt = 0; salt < ARRAY_LEN(ids); salt++) {
-        struct rng rng = rng_derive_stream(1, "test", 0), same = rng;
-        struct node_id seeded = node_id_new(&same);
+    assert_int_equal(strspn(id.text, "0123456789abcdef"), NODE_ID_SIZE);
+    return id;
+}
 
-        ids[salt] = node_id_new_salted(&rng, salt);
-        assert_memory_equal(ids[salt].text, seeded.text, salt == 0 ? NODE_ID_SIZE : 3);
-        assert_int_equal(strspn(ids[salt].text, "0123456789abcdef"), NODE_ID_SIZE);
-    }
-    assert_memory_not_equal(ids[0].text + 3, ids[1].text + 3, 8);
-    assert_memory_not_equal(ids[1].text + 3, ids[2].text + 3, 8);
+/* A salt makes node IDs differ between clusters with the same seed, but preserves a recognizable prefix. */
+TEST_NO_FIXTURE(nonzero_salt_changes_node_id_except_prefix)
+{
+    enum { PREFIX_SIZE = 3, SAMPLE_SIZE = 8 };
+    struct rng same_rng = rng_derive_stream(1, "test", 0);
+    struct node_id unsalted = node_id_new(&same_rng);
+    struct node_id salt_0 = new_salted_id(0);
+    struct node_id salt_1 = new_salted_id(1);
+    struct node_id salt_2 = new_salted_id(2);
+
+    assert_string_equal(salt_0.text, unsalted.text);
+    assert_memory_equal(salt_1.text, unsalted.text, PREFIX_SIZE);
+    assert_memory_equal(salt_2.text, unsalted.text, PREFIX_SIZE);
+    assert_memory_not_equal(salt_1.text + PREFIX_SIZE, unsalted.text + PREFIX_SIZE, SAMPLE_SIZE);
+    assert_memory_not_equal(salt_2.text + PREFIX_SIZE, salt_1.text + PREFIX_SIZE, SAMPLE_SIZE);
 }
 
 RUN_TESTS

@@ -4,68 +4,130 @@
 #include "mockd/node/ack.h"
 #include "mockd/node/node.h"
 #include "mockd/node/replication.h"
+#include "tests/support/cluster.h"
 #include "tests/support/test.h"
 
-enum { JOBS = 2000 };
+enum { JOBS = 2000, RETRY_MS = 5000, FIRST_GC_DELAY_MS = 1000, LINK_DELAY_MS = 1 };
 
-struct range {
-    int64_t min_ms, max_ms;
+/* Node A queued the jobs LINK_DELAY_MS ago, and node B has just received their replicas. */
+struct fixture {
+    struct mockd *cluster;
+    struct node *a;
+    struct node *b;
+    int64_t min_jitter_ms;
+    int64_t max_jitter_ms;
 };
 
-static void extend_range(struct range *range, int64_t ms)
+static int set_up(void **state)
 {
-    range->min_ms = ms < range->min_ms ? ms : range->min_ms;
-    range->max_ms = ms > range->max_ms ? ms : range->max_ms;
+    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
+    const char *addjob = formatted("ADDJOB q x 0 RETRY %d REPLICATE 2 ASYNC\r\n", RETRY_MS / 1000);
+
+    f->cluster = mockd_new(&(struct mockd_options){.nodes = 2});
+    f->a = f->cluster->processes[NODE_A].node;
+    f->b = f->cluster->processes[NODE_B].node;
+
+    struct mockd_conn *producer = connect_client(f->cluster, "A");
+
+    for (int i = 0; i < JOBS; i++)
+        send_text(producer, addjob);
+    advance(f->cluster, LINK_DELAY_MS * MILLISECONDS);
+    run_steps(f->cluster, "freeze B");
+    assert_int_equal(f->b->jobs.count, JOBS);
+    *state = f;
+    return 0;
 }
 
-/* Asserts that the observed jitter comes within 5 ms of both ends of the allowed range. */
-static void assert_jitter(const struct range *range)
+static int tear_down(void **state)
 {
-    assert_in_range(range->min_ms + 250, 0, 5);
-    assert_in_range(249 - range->max_ms, 0, 5);
+    struct fixture *f = *state;
+
+    mockd_free(f->cluster);
+    return 0;
 }
 
-TEST_NO_FIXTURE(retry_and_ack_timers_have_jitter)
+/* Records how far a timer's deadline is from `nominal_delay_ms` in the future. */
+static void record_jitter(struct fixture *f, int64_t due_at_ms, int64_t nominal_delay_ms)
 {
-    static const char add[] = "ADDJOB q x 0 RETRY 5 REPLICATE 2 ASYNC\r\n";
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});
-    struct mockd_conn *conn = mockd_connect(cluster, "A");
-    struct node *a = cluster->processes[0].node, *b = cluster->processes[1].node;
-    struct range queued = {0}, replicated = {0}, working = {0}, acked = {0}, dummy = {0};
-    int64_t queued_at_ms[JOBS];
-    int collisions = 0, i = 0;
+    int64_t jitter_ms = due_at_ms - (node_now_ms(f->a) + nominal_delay_ms);
 
-    for (int k = 0; k < JOBS; k++)
-        mockd_send(conn, add, strlen(add));
-    assert_int_equal(mockd_advance(cluster, 1000), 0);
-    assert_int_equal(mockd_step(cluster, "freeze B", NULL), 0);
-    assert_int_equal(b->jobs.count, JOBS);
-    AGE_LIST_FOR_EACH (struct job, job, &a->jobs_by_age, by_age) {
-        queued_at_ms[i++] = job->qtime_ms;
-        extend_range(&queued, job->qtime_ms - node_now_ms(a) + 1 - 5000);
+    if (jitter_ms < f->min_jitter_ms)
+        f->min_jitter_ms = jitter_ms;
+    if (jitter_ms > f->max_jitter_ms)
+        f->max_jitter_ms = jitter_ms;
+}
+
+static void assert_jitter_spans_allowed_range(const struct fixture *f)
+{
+    enum { JITTER_MIN_MS = -250, JITTER_MAX_MS = 249, TOLERANCE_MS = 5 };
+
+    assert_in_range(f->min_jitter_ms - JITTER_MIN_MS, 0, TOLERANCE_MS);
+    assert_in_range(JITTER_MAX_MS - f->max_jitter_ms, 0, TOLERANCE_MS);
+}
+
+#define SET_UP    set_up
+#define TEAR_DOWN tear_down
+
+TEST(retry_timer_of_queued_job_has_jitter, struct fixture *f)
+{
+    /* These timers were already running while the replicas traveled to node B. */
+    AGE_LIST_FOR_EACH (const struct job, job, &f->a->jobs_by_age, by_age)
+        record_jitter(f, job->qtime_ms, RETRY_MS - LINK_DELAY_MS);
+    assert_jitter_spans_allowed_range(f);
+}
+
+TEST(retry_timer_of_replica_has_jitter, struct fixture *f)
+{
+    AGE_LIST_FOR_EACH (const struct job, replica, &f->b->jobs_by_age, by_age)
+        record_jitter(f, replica->qtime_ms, RETRY_MS);
+    assert_jitter_spans_allowed_range(f);
+}
+
+TEST(postponed_retry_timer_has_jitter, struct fixture *f)
+{
+    AGE_LIST_FOR_EACH (struct job, job, &f->a->jobs_by_age, by_age) {
         job_postpone_requeue(job);
-        extend_range(&working, job->qtime_ms - node_now_ms(a) - 5000);
-        assert_true(ack_job(a, &job->id));
-        extend_range(&acked, job->gc_at_ms - node_now_ms(a) - 1000);
+        record_jitter(f, job->qtime_ms, RETRY_MS);
     }
-    i = 0;
-    AGE_LIST_FOR_EACH (const struct job, job, &b->jobs_by_age, by_age) {
-        extend_range(&replicated, job->qtime_ms - node_now_ms(b) - 5000);
-        collisions += job->qtime_ms - 1 == queued_at_ms[i++]; /* the replica arrived 1 ms later */
-    }
-    assert_in_range(collisions, 0, JOBS / 50); /* holders must rarely requeue a job at the same time */
-    for (int k = 0; k < JOBS; k++) {
-        struct job_id id = job_id_new(&a->job_id_rng, &a->self->id, 600, false);
+    assert_jitter_spans_allowed_range(f);
+}
 
-        assert_false(ack_job(a, &id));
-        extend_range(&dummy, node_find_job(a, &id)->gc_at_ms - node_now_ms(a) - 1000);
+TEST(gc_timer_of_acked_job_has_jitter, struct fixture *f)
+{
+    AGE_LIST_FOR_EACH (struct job, job, &f->a->jobs_by_age, by_age) {
+        job_postpone_requeue(job); /* as if a worker had sent WORKING */
+        assert_true(ack_job(f->a, &job->id));
+        record_jitter(f, job->gc_at_ms, FIRST_GC_DELAY_MS);
     }
-    assert_jitter(&queued);
-    assert_jitter(&replicated);
-    assert_jitter(&working);
-    assert_jitter(&acked);
-    assert_jitter(&dummy);
-    mockd_free(cluster);
+    assert_jitter_spans_allowed_range(f);
+}
+
+/* A node creates a dummy ACK when it acknowledges a job that it does not hold. */
+TEST(gc_timer_of_dummy_ack_has_jitter, struct fixture *f)
+{
+    enum { TTL_S = 600 };
+
+    for (int i = 0; i < JOBS; i++) {
+        struct job_id unknown_id = job_id_new(&f->a->job_id_rng, &f->a->self->id, TTL_S, false);
+
+        assert_false(ack_job(f->a, &unknown_id));
+        record_jitter(f, node_find_job(f->a, &unknown_id)->gc_at_ms, FIRST_GC_DELAY_MS);
+    }
+    assert_jitter_spans_allowed_range(f);
+}
+
+TEST(holders_of_job_rarely_draw_same_jitter, struct fixture *f)
+{
+    enum { COLLISIONS_MAX_PERCENT = 2 };
+    int collisions = 0;
+
+    AGE_LIST_FOR_EACH (const struct job, job, &f->a->jobs_by_age, by_age) {
+        const struct job *replica = node_find_job(f->b, &job->id);
+
+        if (replica->qtime_ms == job->qtime_ms + LINK_DELAY_MS)
+            collisions++;
+    }
+    assert_in_range(collisions, 0, JOBS * COLLISIONS_MAX_PERCENT / 100);
 }
 
 RUN_TESTS

@@ -8,15 +8,15 @@
 #include "tests/support/nodes.h"
 #include "tests/support/test.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 /* Node A holds the job. Node B sends the messages and records the replies. */
 enum { A, B, NODES };
 
 enum { GONE = JOB_STATE_COUNT }; /* pseudo-state for a job that node A does not hold */
 
-enum { LOSES, WINS }; /* whether the sender keeps the job queued if both nodes queued it (§8.6) */
+enum { TTL_S = 1000, RETRY_S = 10, RETRY_MS = RETRY_S * 1000 };
+
+/* Determines which node keeps a job queued if both have queued it. */
+enum tiebreak { RECEIVER_WINS, SENDER_WINS };
 
 struct fixture {
     struct nodes *nodes;
@@ -34,97 +34,102 @@ static void record_reply(void *receiver, struct bus_message *base)
     const struct message *message = container_of(base, struct message, base);
 
     assert_non_null(names[message->type]);
-    buffer_printf(&f->replies, "%s", names[message->type]);
-    if (message->type == MSG_GOTACK)
-        buffer_printf(&f->replies, "(%u)", (unsigned)message->number);
-    if (message->type == MSG_YOURJOBS)
+    if (f->replies.size > 0)
+        buffer_add_char(&f->replies, ' ');
+    buffer_add_text(&f->replies, names[message->type]);
+    if (message->type == MSG_GOTACK || message->type == MSG_YOURJOBS)
         buffer_printf(&f->replies, "(%u)", message->number);
     base->free(base);
 }
 
-/* Returns a job ID that makes the sending node win (WINS) or lose (LOSES) the tie-break. */
-static struct job_id id_for_tiebreak(const struct fixture *f, int sender)
+/* Returns a job ID for which `winner` wins the tie-break. The rule is that the higher node ID wins, after
+ * both have been XORed with the random part of the job ID (§8.6). */
+static struct job_id make_job_id_favoring(const struct node *winner, const struct node *loser)
 {
-    const char *wins = f->nodes->at[sender == WINS ? B : A]->self->id.text;
-    const char *loses = f->nodes->at[sender == WINS ? A : B]->self->id.text;
+    const char *winner_id = winner->self->id.text;
+    const char *loser_id = loser->self->id.text;
     struct job_id id;
+    size_t first_difference = 0;
     char mask = 'A';
-    int first = 0;
+
+    while (winner_id[first_difference] == loser_id[first_difference])
+        first_difference++;
+    while ((winner_id[first_difference] ^ mask) < (loser_id[first_difference] ^ mask))
+        mask++;
 
     memcpy(id.text, "D-00000000-AAAAAAAAAAAAAAAAAAAAAAAA-05a1", JOB_ID_SIZE);
-    while (wins[first] == loses[first])
-        first++;
-    while ((wins[first] ^ mask) < (loses[first] ^ mask))
-        mask++;
-    memset(id.text + 11, mask, 24);
+    memset(id.text + JOB_ID_RANDOM_OFFSET, mask, JOB_ID_RANDOM_SIZE);
     return id;
 }
 
-static struct fixture *fixture_new(int sender)
+/* Replaces any existing nodes with new ones that hold no job. */
+static void reset_nodes(struct fixture *f, enum tiebreak tiebreak)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
-
-    f->nodes = nodes_new(NODES, 1);
-    nodes_join(f->nodes);
-    bus_attach(f->nodes->bus, B, record_reply, f);
-    f->id = id_for_tiebreak(f, sender);
-    return f;
-}
-
-static void fixture_free(struct fixture *f)
-{
-    if (f == NULL)
-        return;
     nodes_free(f->nodes);
     buffer_fini(&f->replies);
-    free(f);
+    *f = (struct fixture){.nodes = nodes_new(NODES, 1)};
+    nodes_join(f->nodes);
+    bus_attach(f->nodes->bus, B, record_reply, f);
+
+    if (tiebreak == SENDER_WINS)
+        f->id = make_job_id_favoring(f->nodes->at[B], f->nodes->at[A]);
+    else
+        f->id = make_job_id_favoring(f->nodes->at[A], f->nodes->at[B]);
+}
+
+static int set_up(void **state)
+{
+    *state = free_after_test(xcalloc(1, sizeof(struct fixture)));
+    reset_nodes(*state, RECEIVER_WINS);
+    return 0;
 }
 
 static int tear_down(void **state)
 {
-    fixture_free(*state);
+    struct fixture *f = *state;
+
+    nodes_free(f->nodes);
+    buffer_fini(&f->replies);
     return 0;
 }
 
-/* Creates the test job on `node`, listing both nodes as possible holders. */
-static struct job *new_job(struct fixture *f, int node, enum job_state state)
+/* Creates the test job on `node`, listing both nodes as holders. None of its timers fires during a test. */
+static struct job *new_job(struct fixture *f, struct node *node, enum job_state state)
 {
-    struct job *job = job_new(f->nodes->at[node], &f->id, state, bytes_of("q"), bytes_of("body"));
+    struct job *job = job_new(node, &f->id, state, bytes_of("q"), bytes_of("body"));
 
-    job->repl = NODES + 1;
-    job->etime_s = (uint32_t)node_now_s(f->nodes->at[node]) + 1000;
-    job->retry_s = 10;
-    job->qtime_ms = node_now_ms(f->nodes->at[node]) + 10000;
+    job->repl = NODES + 1; /* so that a GOTJOB cannot complete the replication */
+    job->etime_s = (uint32_t)node_now_s(node) + TTL_S;
+    job->retry_s = RETRY_S;
+    job->qtime_ms = node_now_ms(node) + RETRY_MS;
     if (state == JOB_ACKED)
-        job->gc_at_ms = node_now_ms(f->nodes->at[node]) + 10000;
-    node_set_add(&job->holders, 0);
-    node_set_add(&job->holders, 1);
+        job->gc_at_ms = job->qtime_ms;
+    for (size_t holder = 0; holder < NODES; holder++)
+        node_set_add(&job->holders, holder);
     return job;
 }
 
-/* Adds the test job to node A in the given state. Does nothing if `state` is GONE. */
-static void add_job(struct fixture *f, int state)
+/* Adds the test job to node A in the given state. */
+static struct job *add_job(struct fixture *f, enum job_state state)
 {
-    struct job *job;
+    struct job *job = new_job(f, f->nodes->at[A], state == JOB_QUEUED ? JOB_ACTIVE : state);
 
-    if (state == GONE)
-        return;
-    job = new_job(f, A, state == JOB_QUEUED ? JOB_ACTIVE : (enum job_state)state);
     node_add_job(job, ADDED_REPLICA);
     if (state == JOB_QUEUED)
         job_enqueue(job, QUEUED_BY_REQUEST);
+    return job;
 }
 
 static struct message *new_message(struct fixture *f, enum message_type type, uint32_t number)
 {
     struct message *message = message_new_for_job(type, &f->id, 0, number);
-    struct job *job;
 
-    if (type != MSG_REPLJOB && type != MSG_YOURJOBS)
-        return message;
-    job = new_job(f, B, JOB_ACTIVE);
-    wire_add_job_to_message(message, job);
-    job_free(job);
+    if (type == MSG_REPLJOB || type == MSG_YOURJOBS) {
+        struct job *job = new_job(f, f->nodes->at[B], JOB_ACTIVE);
+
+        wire_add_job_to_message(message, job);
+        job_free(job);
+    }
     return message;
 }
 
@@ -133,140 +138,184 @@ static void deliver(struct fixture *f, struct message *message)
 {
     uint64_t received = f->nodes->at[A]->messages_received;
 
-    message_send(f->nodes->at[B], f->nodes->at[B]->peers[1], message);
-    nodes_advance(f->nodes, 2);
+    message_send(f->nodes->at[B], nodes_find_peer(f->nodes, B, A), message);
+    nodes_advance(f->nodes, 2 * NODES_LINK_DELAY_MS);
     assert_int_equal(f->nodes->at[A]->messages_received, received + 1);
 }
 
-static const struct row {
-    enum message_type type;
-    int state;
-    int new_state;
-    const char *replies;
-    uint32_t number;
-    int sender;
-} rows[] = {
-    /* clang-format off */
-    {MSG_REPLJOB,   JOB_WAIT_REPL, JOB_WAIT_REPL, "GOTJOB",    0, 0},
-    {MSG_REPLJOB,   JOB_ACTIVE,    JOB_ACTIVE,    "GOTJOB",    0, 0},
-    {MSG_REPLJOB,   JOB_QUEUED,    JOB_QUEUED,    "GOTJOB",    0, 0},
-    {MSG_REPLJOB,   JOB_ACKED,     JOB_ACKED,     "GOTJOB",    0, 0},
-    {MSG_REPLJOB,   GONE,          JOB_ACTIVE,    "GOTJOB",    0, 0},
-    {MSG_GOTJOB,    JOB_WAIT_REPL, JOB_WAIT_REPL, "",          0, 0},
-    {MSG_GOTJOB,    JOB_ACTIVE,    JOB_ACTIVE,    "",          0, 0},
-    {MSG_GOTJOB,    GONE,          GONE,          "",          0, 0},
-    /* ENQUEUE has no wait-repl row, because only its sender can hold the job in that state. */
-    {MSG_ENQUEUE,   JOB_ACTIVE,    JOB_QUEUED,    "",          0, 0},
-    {MSG_ENQUEUE,   JOB_ACTIVE,    JOB_ACTIVE,    "",          5, 0},
-    {MSG_ENQUEUE,   JOB_QUEUED,    JOB_QUEUED,    "",          0, 0},
-    {MSG_ENQUEUE,   JOB_ACKED,     JOB_ACKED,     "",          0, 0},
-    {MSG_ENQUEUE,   GONE,          GONE,          "",          0, 0},
-    {MSG_QUEUED,    JOB_WAIT_REPL, JOB_WAIT_REPL, "",          0, 0},
-    {MSG_QUEUED,    JOB_ACTIVE,    JOB_ACTIVE,    "",          0, 0},
-    {MSG_QUEUED,    JOB_QUEUED,    JOB_ACTIVE,    "",          0, WINS},
-    {MSG_QUEUED,    JOB_QUEUED,    JOB_QUEUED,    "",          0, LOSES},
-    {MSG_QUEUED,    JOB_ACKED,     JOB_ACKED,     "SETACK",    0, 0},
-    {MSG_QUEUED,    GONE,          GONE,          "",          0, 0},
-    {MSG_WORKING,   JOB_WAIT_REPL, JOB_WAIT_REPL, "",          0, 0},
-    {MSG_WORKING,   JOB_ACTIVE,    JOB_ACTIVE,    "",          0, 0},
-    {MSG_WORKING,   JOB_QUEUED,    JOB_ACTIVE,    "",          0, LOSES},
-    {MSG_WORKING,   JOB_ACKED,     JOB_ACKED,     "SETACK",    0, 0},
-    {MSG_WORKING,   GONE,          GONE,          "",          0, 0},
-    {MSG_WILLQUEUE, JOB_WAIT_REPL, JOB_WAIT_REPL, "",          0, 0},
-    {MSG_WILLQUEUE, JOB_ACTIVE,    JOB_ACTIVE,    "",          0, 0},
-    {MSG_WILLQUEUE, JOB_QUEUED,    JOB_QUEUED,    "QUEUED",    0, 0},
-    {MSG_WILLQUEUE, JOB_ACKED,     JOB_ACKED,     "SETACK",    0, 0},
-    {MSG_WILLQUEUE, GONE,          GONE,          "",          0, 0},
-    {MSG_SETACK,    JOB_WAIT_REPL, JOB_ACKED,     "GOTACK(1)", 2, 0},
-    {MSG_SETACK,    JOB_ACTIVE,    JOB_ACKED,     "GOTACK(1)", 2, 0},
-    {MSG_SETACK,    JOB_QUEUED,    JOB_ACKED,     "GOTACK(1)", 2, 0},
-    {MSG_SETACK,    JOB_ACKED,     JOB_ACKED,     "GOTACK(1)", 2, 0},
-    {MSG_SETACK,    GONE,          GONE,          "GOTACK(0)", 2, 0},
-    /* Node A knows of more holders than node B, so A garbage-collects the job. */
-    {MSG_SETACK,    JOB_ACTIVE,    JOB_ACKED,     "SETACK",    1, 0},
-    {MSG_SETACK,    JOB_ACTIVE,    JOB_ACKED,     "GOTACK(1)SETACK", 0, 0},
-    {MSG_GOTACK,    JOB_WAIT_REPL, JOB_WAIT_REPL, "",          1, 0},
-    {MSG_GOTACK,    JOB_ACTIVE,    JOB_ACTIVE,    "",          1, 0},
-    {MSG_GOTACK,    JOB_QUEUED,    JOB_QUEUED,    "",          1, 0},
-    {MSG_GOTACK,    GONE,          GONE,          "",          1, 0},
-    {MSG_YOURJOBS,  JOB_ACTIVE,    JOB_QUEUED,    "",          0, 0},
-    {MSG_YOURJOBS,  JOB_QUEUED,    JOB_QUEUED,    "",          0, 0},
-    {MSG_YOURJOBS,  JOB_ACKED,     JOB_QUEUED,    "",          0, 0},
-    {MSG_YOURJOBS,  GONE,          JOB_QUEUED,    "",          0, 0},
-    {MSG_DELJOB,    JOB_WAIT_REPL, GONE,          "DELJOB",    0, 0},
-    {MSG_DELJOB,    JOB_ACTIVE,    GONE,          "",          0, 0},
-    {MSG_DELJOB,    JOB_QUEUED,    GONE,          "",          0, 0},
-    {MSG_DELJOB,    JOB_ACKED,     GONE,          "",          0, 0},
-    {MSG_DELJOB,    GONE,          GONE,          "",          0, 0},
-    /* clang-format on */
+/* The expected effect of one message on node A's job. */
+struct transition {
+    int from; /* an enum job_state, or GONE */
+    int to;
+    const char *replies; /* NULL if the node must not reply */
+    uint32_t number;     /* the message's argument; see struct message */
+    enum tiebreak tiebreak;
 };
 
-#define SET_UP    NULL
-#define TEAR_DOWN tear_down
+#define assert_transition(f, type, ...)                                                                      \
+    assert_transition_at(f, type, (struct transition){__VA_ARGS__}, __LINE__)
 
-TEST(state_transitions_match_specification)
+static void assert_transition_at(struct fixture *f, enum message_type type, struct transition transition,
+                                 int line)
 {
-    FOR_EACH_ROW (i, rows) {
-        struct fixture *f = *state = fixture_new(rows[i].sender);
-        struct job *job;
+    reset_nodes(f, transition.tiebreak);
+    if (transition.from != GONE)
+        add_job(f, (enum job_state)transition.from);
 
-        add_job(f, rows[i].state);
-        deliver(f, new_message(f, rows[i].type, rows[i].number));
+    deliver(f, new_message(f, type, transition.number));
 
-        job = node_find_job(f->nodes->at[A], &f->id);
-        buffer_add(&f->replies, "", 1);
-        if ((job != NULL ? job->state : GONE) != rows[i].new_state ||
-            strcmp(f->replies.data, rows[i].replies) != 0)
-            fail_msg("row %zu: got state %d and replies '%s'", i, job != NULL ? job->state : GONE,
-                     f->replies.data);
-        fixture_free(f);
-        *state = NULL;
-    }
+    const struct job *job = node_find_job(f->nodes->at[A], &f->id);
+    int new_state = job != NULL ? job->state : GONE;
+    const char *replies = buffer_bytes(&f->replies).data;
+    const char *expected_replies = transition.replies != NULL ? transition.replies : "";
+
+    if (new_state != transition.to || strcmp(replies, expected_replies) != 0)
+        fail_msg("line %d: got state %d and replies \"%s\"", line, new_state, replies);
 }
 
-TEST(queued_message_updates_retry_timer_and_counters)
-{
-    struct fixture *f = *state = fixture_new(LOSES);
-    struct message *message = new_message(f, MSG_QUEUED, 0);
-    struct job *job;
+#define SET_UP    set_up
+#define TEAR_DOWN tear_down
 
-    add_job(f, JOB_ACTIVE);
-    job = node_find_job(f->nodes->at[A], &f->id);
-    job->qtime_ms = 1;
+TEST(repljob_is_confirmed_in_every_state, struct fixture *f)
+{
+    assert_transition(f, MSG_REPLJOB, .from = JOB_WAIT_REPL, .to = JOB_WAIT_REPL, .replies = "GOTJOB");
+    assert_transition(f, MSG_REPLJOB, .from = JOB_ACTIVE, .to = JOB_ACTIVE, .replies = "GOTJOB");
+    assert_transition(f, MSG_REPLJOB, .from = JOB_QUEUED, .to = JOB_QUEUED, .replies = "GOTJOB");
+    assert_transition(f, MSG_REPLJOB, .from = JOB_ACKED, .to = JOB_ACKED, .replies = "GOTJOB");
+    assert_transition(f, MSG_REPLJOB, .from = GONE, .to = JOB_ACTIVE, .replies = "GOTJOB");
+}
+
+TEST(gotjob_that_does_not_complete_replication_keeps_state, struct fixture *f)
+{
+    assert_transition(f, MSG_GOTJOB, .from = JOB_WAIT_REPL, .to = JOB_WAIT_REPL);
+    assert_transition(f, MSG_GOTJOB, .from = JOB_ACTIVE, .to = JOB_ACTIVE);
+    assert_transition(f, MSG_GOTJOB, .from = GONE, .to = GONE);
+}
+
+/* JOB_WAIT_REPL is omitted, because only the sender of ENQUEUE can hold the job in that state. */
+TEST(enqueue_queues_active_job_unless_delayed, struct fixture *f)
+{
+    const uint32_t delay_s = 5;
+
+    assert_transition(f, MSG_ENQUEUE, .from = JOB_ACTIVE, .to = JOB_QUEUED);
+    assert_transition(f, MSG_ENQUEUE, .from = JOB_ACTIVE, .to = JOB_ACTIVE, .number = delay_s);
+    assert_transition(f, MSG_ENQUEUE, .from = JOB_QUEUED, .to = JOB_QUEUED);
+    assert_transition(f, MSG_ENQUEUE, .from = JOB_ACKED, .to = JOB_ACKED);
+    assert_transition(f, MSG_ENQUEUE, .from = GONE, .to = GONE);
+}
+
+TEST(queued_message_dequeues_job_only_if_sender_wins_tiebreak, struct fixture *f)
+{
+    assert_transition(f, MSG_QUEUED, .from = JOB_WAIT_REPL, .to = JOB_WAIT_REPL);
+    assert_transition(f, MSG_QUEUED, .from = JOB_ACTIVE, .to = JOB_ACTIVE);
+    assert_transition(f, MSG_QUEUED, .from = JOB_QUEUED, .to = JOB_ACTIVE, .tiebreak = SENDER_WINS);
+    assert_transition(f, MSG_QUEUED, .from = JOB_QUEUED, .to = JOB_QUEUED, .tiebreak = RECEIVER_WINS);
+    assert_transition(f, MSG_QUEUED, .from = JOB_ACKED, .to = JOB_ACKED, .replies = "SETACK");
+    assert_transition(f, MSG_QUEUED, .from = GONE, .to = GONE);
+}
+
+TEST(working_dequeues_job_even_if_receiver_wins_tiebreak, struct fixture *f)
+{
+    assert_transition(f, MSG_WORKING, .from = JOB_WAIT_REPL, .to = JOB_WAIT_REPL);
+    assert_transition(f, MSG_WORKING, .from = JOB_ACTIVE, .to = JOB_ACTIVE);
+    assert_transition(f, MSG_WORKING, .from = JOB_QUEUED, .to = JOB_ACTIVE, .tiebreak = RECEIVER_WINS);
+    assert_transition(f, MSG_WORKING, .from = JOB_ACKED, .to = JOB_ACKED, .replies = "SETACK");
+    assert_transition(f, MSG_WORKING, .from = GONE, .to = GONE);
+}
+
+TEST(willqueue_is_answered_only_for_queued_or_acked_job, struct fixture *f)
+{
+    assert_transition(f, MSG_WILLQUEUE, .from = JOB_WAIT_REPL, .to = JOB_WAIT_REPL);
+    assert_transition(f, MSG_WILLQUEUE, .from = JOB_ACTIVE, .to = JOB_ACTIVE);
+    assert_transition(f, MSG_WILLQUEUE, .from = JOB_QUEUED, .to = JOB_QUEUED, .replies = "QUEUED");
+    assert_transition(f, MSG_WILLQUEUE, .from = JOB_ACKED, .to = JOB_ACKED, .replies = "SETACK");
+    assert_transition(f, MSG_WILLQUEUE, .from = GONE, .to = GONE);
+}
+
+/* SETACK carries the number of holders that its sender knows. GOTACK says whether its sender has the job. */
+TEST(setack_is_confirmed_if_sender_knows_both_holders, struct fixture *f)
+{
+    assert_transition(f, MSG_SETACK, .from = JOB_WAIT_REPL, .to = JOB_ACKED, .number = 2,
+                      .replies = "GOTACK(1)");
+    assert_transition(f, MSG_SETACK, .from = JOB_ACTIVE, .to = JOB_ACKED, .number = 2,
+                      .replies = "GOTACK(1)");
+    assert_transition(f, MSG_SETACK, .from = JOB_QUEUED, .to = JOB_ACKED, .number = 2,
+                      .replies = "GOTACK(1)");
+    assert_transition(f, MSG_SETACK, .from = JOB_ACKED, .to = JOB_ACKED, .number = 2, .replies = "GOTACK(1)");
+    assert_transition(f, MSG_SETACK, .from = GONE, .to = GONE, .number = 2, .replies = "GOTACK(0)");
+}
+
+TEST(receiver_of_setack_takes_over_gc_if_sender_knows_fewer_holders, struct fixture *f)
+{
+    assert_transition(f, MSG_SETACK, .from = JOB_ACTIVE, .to = JOB_ACKED, .number = 1, .replies = "SETACK");
+
+    /* A sender that knows no holders has only a dummy ACK, which the GOTACK tells it to drop. */
+    assert_transition(f, MSG_SETACK, .from = JOB_ACTIVE, .to = JOB_ACKED, .number = 0,
+                      .replies = "GOTACK(1) SETACK");
+}
+
+TEST(gotack_is_ignored_for_unacked_job, struct fixture *f)
+{
+    const uint32_t sender_has_job = 1;
+
+    assert_transition(f, MSG_GOTACK, .from = JOB_WAIT_REPL, .to = JOB_WAIT_REPL, .number = sender_has_job);
+    assert_transition(f, MSG_GOTACK, .from = JOB_ACTIVE, .to = JOB_ACTIVE, .number = sender_has_job);
+    assert_transition(f, MSG_GOTACK, .from = JOB_QUEUED, .to = JOB_QUEUED, .number = sender_has_job);
+    assert_transition(f, MSG_GOTACK, .from = GONE, .to = GONE, .number = sender_has_job);
+}
+
+TEST(yourjobs_queues_job, struct fixture *f)
+{
+    assert_transition(f, MSG_YOURJOBS, .from = JOB_ACTIVE, .to = JOB_QUEUED);
+    assert_transition(f, MSG_YOURJOBS, .from = JOB_QUEUED, .to = JOB_QUEUED);
+    assert_transition(f, MSG_YOURJOBS, .from = JOB_ACKED, .to = JOB_QUEUED);
+    assert_transition(f, MSG_YOURJOBS, .from = GONE, .to = JOB_QUEUED);
+}
+
+TEST(deljob_deletes_job_in_every_state, struct fixture *f)
+{
+    assert_transition(f, MSG_DELJOB, .from = JOB_WAIT_REPL, .to = GONE, .replies = "DELJOB");
+    assert_transition(f, MSG_DELJOB, .from = JOB_ACTIVE, .to = GONE);
+    assert_transition(f, MSG_DELJOB, .from = JOB_QUEUED, .to = GONE);
+    assert_transition(f, MSG_DELJOB, .from = JOB_ACKED, .to = GONE);
+    assert_transition(f, MSG_DELJOB, .from = GONE, .to = GONE);
+}
+
+TEST(queued_message_updates_retry_timer_and_counters, struct fixture *f)
+{
+    enum { TOLERANCE_MS = 300 }; /* covers the jitter and the link delay */
+    struct job *job = add_job(f, JOB_ACTIVE);
+    struct message *message = new_message(f, MSG_QUEUED, 0);
+
+    job->qtime_ms = 1; /* far in the past, so that an update is visible */
     message->flags = MSG_INCR_NACKS | MSG_INCR_DELIV;
     deliver(f, message);
 
     assert_int_equal(job->nacks, 1);
     assert_int_equal(job->redeliveries, 1);
-    assert_true(job->qtime_ms > node_now_ms(f->nodes->at[A]) + 9700);
+    assert_true(job->qtime_ms > node_now_ms(f->nodes->at[A]) + RETRY_MS - TOLERANCE_MS);
 }
 
-TEST(repljob_merges_holders_of_known_job)
+TEST(repljob_merges_holders_of_known_job, struct fixture *f)
 {
-    struct fixture *f = *state = fixture_new(LOSES);
-    struct job *job;
+    struct job *job = add_job(f, JOB_ACTIVE);
 
-    add_job(f, JOB_ACTIVE);
-    job = node_find_job(f->nodes->at[A], &f->id);
     node_set_clear(&job->holders);
     node_set_add(&job->holders, A);
     deliver(f, new_message(f, MSG_REPLJOB, 0));
 
-    assert_int_equal(node_set_size(&job->holders), 2);
+    assert_int_equal(node_set_size(&job->holders), NODES);
 }
 
-TEST(willqueue_adds_sender_to_holders)
+TEST(willqueue_adds_sender_to_holders, struct fixture *f)
 {
-    struct fixture *f = *state = fixture_new(LOSES);
-    struct job *job;
+    struct job *job = add_job(f, JOB_ACTIVE);
 
-    add_job(f, JOB_ACTIVE);
-    job = node_find_job(f->nodes->at[A], &f->id);
     node_set_clear(&job->holders);
     deliver(f, new_message(f, MSG_WILLQUEUE, 0));
 
     assert_int_equal(node_set_size(&job->holders), 1);
-    assert_true(node_set_has(&job->holders, f->nodes->at[A]->peers[1]->index));
+    assert_true(node_set_has(&job->holders, nodes_find_peer(f->nodes, A, B)->index));
 }
 
 RUN_TESTS

@@ -3,13 +3,12 @@
 
 #include "mockd/cluster/cluster.h"
 #include "mockd/node/node.h"
+#include "tests/support/cluster.h"
 #include "tests/support/nodes.h"
 #include "tests/support/recording.h"
 #include "tests/support/test.h"
 
-#include <stdlib.h>
-
-enum { HEADER_SIZE = 144, FIRST_JOB = 152 };
+enum { HEADER_SIZE = 144, FIRST_JOB_OFFSET = 152 };
 
 static const char *const recordings[] = {
     "addjob-ackjob",        "async-fastack",   "fail",      "federation",
@@ -32,18 +31,30 @@ static char node_letter(const char *id)
     for (size_t i = 0; i < ARRAY_LEN(node_ids); i++)
         if (memcmp(id, node_ids[i], NODE_ID_SIZE) == 0)
             return (char)('A' + i);
-    fail_msg("unknown node %.40s", id);
+    fail_msg("unknown node %.*s", NODE_ID_SIZE, id);
     return '?';
 }
 
-/* Creates a node that has all of the recorded nodes as peers. */
-static struct nodes *new_reader(void)
+/* Returns a copy of a recorded message, which is valid until the test ends. */
+static struct buffer load_message(const char *recording_name, size_t index)
+{
+    struct recording recording = recording_load(recording_name);
+    struct buffer copy = {0};
+
+    buffer_add_bytes(&copy, buffer_bytes(&recording.messages[index].bytes));
+    free_after_test(copy.data);
+    recording_fini(&recording);
+    return copy;
+}
+
+/* Creates a node whose peers are the recorded nodes from `first` to `last`. */
+static struct nodes *new_reader_knowing(int first, int last)
 {
     struct nodes *nodes = nodes_new(1, 1);
     struct address no_address = {.bus_index = -1};
     struct node_id id = {0};
 
-    for (size_t i = 0; i < ARRAY_LEN(node_ids); i++) {
+    for (int i = first; i <= last; i++) {
         memcpy(id.text, node_ids[i], NODE_ID_SIZE);
         peer_add(nodes->at[0], &id, &no_address);
     }
@@ -52,26 +63,26 @@ static struct nodes *new_reader(void)
 
 static void describe_job(struct buffer *text, const struct job *job)
 {
-    buffer_printf(text, " %.40s state %u gc %u flags %u repl %u ttl %u", job->id.text, job->state,
+    buffer_printf(text, " %.*s state %u gc %u flags %u repl %u ttl %u", JOB_ID_SIZE, job->id.text, job->state,
                   job->gc_count, job->flags, job->repl, job->etime_s);
     buffer_printf(text, " ctime %lld delay %u retry %u nacks %u deliveries %u", (long long)job->ctime_ns,
                   job->delay_s, job->retry_s, job->nacks, job->redeliveries);
     buffer_printf(text, " %.*s ", BYTES_ARG(job_queue_name(job)));
-    buffer_add_quoted(text, job_body(job), 64);
+    buffer_add_quoted(text, job_body(job), SIZE_MAX);
     NODE_SET_FOR_EACH (index, &job->holders)
         buffer_printf(text, " %c", node_letter(job_node(job)->peers[index]->id.text));
 }
 
 static void describe_jobs(struct buffer *text, const struct message *message)
 {
-    struct nodes *reader = new_reader();
+    struct nodes *reader = new_reader_knowing(NODE_A, NODE_C);
     struct bytes jobs = buffer_bytes(&message->data);
 
     for (uint32_t i = 0; i < message->number; i++) {
         struct job *job = wire_read_job(reader->at[0], &jobs, 0);
 
         assert_non_null(job);
-        if (jobs.size == 0)
+        if (jobs.size == 0) /* the message carries the ID of its last job */
             assert_memory_equal(message->job_id.text, job->id.text, JOB_ID_SIZE);
         describe_job(text, job);
         job_free(job);
@@ -96,80 +107,92 @@ static void describe_body(struct buffer *text, const struct message *message)
         buffer_printf(text, " %s %u", message->data.data, message->number);
     else if (message->type == MSG_FAIL)
         buffer_printf(text, " %c", node_letter(message->node_id.text));
-    else if (message->type > MSG_MEET)
-        buffer_printf(text, " %.40s %u", message->job_id.text, message->number);
+    else if (!message_is_heartbeat(message))
+        buffer_printf(text, " %.*s %u", JOB_ID_SIZE, message->job_id.text, message->number);
 }
 
-/* Appends a description of the message's header and body to `text`. */
-static void describe(struct buffer *text, const struct message *message)
+/* Asserts that a recorded message decodes to `type` and to the description "SENDER:PORT flags N: BODY". */
+static void assert_decodes_to(struct buffer encoded, enum message_type type, const char *description)
 {
-    buffer_printf(text, "%c:%u%s flags %u:", node_letter(message->sender.text), message->sender_port,
+    struct message *message = wire_read_message(buffer_bytes(&encoded));
+    struct buffer text = {0};
+
+    buffer_printf(&text, "%c:%u%s flags %u:", node_letter(message->sender.text), message->sender_port,
                   message->sender_is_leaving ? " leaving" : "", message->flags);
-    describe_body(text, message);
+    describe_body(&text, message);
+
+    assert_string_equal(text.data, description);
+    assert_int_equal(message->type, type);
+    assert_int_equal(message->base.kind, type);
+    buffer_fini(&text);
+    message->base.free(&message->base);
 }
 
-TEST_NO_FIXTURE(decodes_every_message_type)
+TEST_NO_FIXTURE(decodes_membership_messages)
 {
-    static const struct {
-        const char *recording;
-        size_t number;
-        enum message_type type;
-        const char *text;
-    } rows[] = {
-        {"gossip", 0, MSG_MEET, "A:8650 flags 0: B 127.0.0.12:8651 flags 0 ping 0 pong 2255161002"},
-        {"gossip", 3, MSG_PONG, "A:8650 flags 0: B 127.0.0.12:8651 flags 0 ping 0 pong 2255161002"},
-        {"leaving-enqueue", 0, MSG_PING,
-         "A:8650 leaving flags 0: B 127.0.0.12:8651 flags 0 ping 2255172030 pong 2255171029"},
-        {"fail", 0, MSG_PING, "B:8651 flags 0: C 127.0.0.13:8652 flags 1 ping 2255175047 pong 2255174147"},
-        {"fail", 1, MSG_FAIL, "A:8650 flags 0: C"},
-        {"addjob-ackjob", 0, MSG_REPLJOB,
-         "A:8650 flags 0: D-c3d82b69-pVbIyPQFBRRS0nZ4uAC6usoU-003d state 0 gc 0 flags 0 repl 3 ttl 3601 "
-         "ctime 1797551493956000000 delay 0 retry 60 nacks 0 deliveries 0 mail \"hello\" A B C"},
-        {"async-fastack", 0, MSG_REPLJOB,
-         "A:8650 flags 1: D-c3d82b69-2gwJCf4xMYjkpORwMHosrBSA-0001 state 1 gc 0 flags 0 repl 2 ttl 101 "
-         "ctime 1797551494360000000 delay 30 retry 7 nacks 0 deliveries 0 mail \"\\x00\\xff\\r\\n\" A B"},
-        {"addjob-ackjob", 2, MSG_GOTJOB, "B:8651 flags 0: D-c3d82b69-pVbIyPQFBRRS0nZ4uAC6usoU-003d 0"},
-        {"leaving-enqueue", 5, MSG_ENQUEUE,
-         "A:8650 leaving flags 0: D-c3d82b69-ea/RkeOUFEWf30h9PQMT0zUY-05a1 3"},
-        {"working-nack-enqueue", 1, MSG_QUEUED, "A:8650 flags 2: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 0"},
-        {"working-nack-enqueue", 2, MSG_QUEUED, "A:8650 flags 4: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 0"},
-        {"addjob-ackjob", 4, MSG_SETACK, "A:8650 flags 0: D-c3d82b69-pVbIyPQFBRRS0nZ4uAC6usoU-003d 3"},
-        {"requeue", 4, MSG_WILLQUEUE, "B:8651 flags 0: D-c3d82b69-ka3xsZ209C3ubrkLi5mqqr6e-05a1 0"},
-        {"foreign-ack", 5, MSG_GOTACK, "C:8652 flags 0: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 1"},
-        {"async-fastack", 1, MSG_DELJOB, "A:8650 flags 0: D-c3d82b69-2gwJCf4xMYjkpORwMHosrBSA-0001 0"},
-        {"federation", 3, MSG_NEEDJOBS, "B:8651 flags 0: fed 5"},
-        {"federation", 2, MSG_YOURJOBS,
-         "A:8650 flags 0: D-c3d82b69-68Dd3cDe3tnCgktkpIos7GBG-05a1 state 1 gc 0 flags 3 repl 1 ttl 86401 "
-         "ctime 1797551494864000000 delay 0 retry 60 nacks 0 deliveries 0 fed \"job 0\" A"},
-        {"working-nack-enqueue", 0, MSG_WORKING,
-         "A:8650 flags 0: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 0"},
-        {"pause", 0, MSG_PAUSE, "A:8650 flags 0: mail 1"},
-    };
+    assert_decodes_to(load_message("gossip", 0), MSG_MEET,
+                      "A:8650 flags 0: B 127.0.0.12:8651 flags 0 ping 0 pong 2255161002");
+    assert_decodes_to(load_message("gossip", 3), MSG_PONG,
+                      "A:8650 flags 0: B 127.0.0.12:8651 flags 0 ping 0 pong 2255161002");
+    assert_decodes_to(load_message("leaving-enqueue", 0), MSG_PING,
+                      "A:8650 leaving flags 0: B 127.0.0.12:8651 flags 0 ping 2255172030 pong 2255171029");
+    assert_decodes_to(load_message("fail", 0), MSG_PING,
+                      "B:8651 flags 0: C 127.0.0.13:8652 flags 1 ping 2255175047 pong 2255174147");
+    assert_decodes_to(load_message("fail", 1), MSG_FAIL, "A:8650 flags 0: C");
+}
 
-    FOR_EACH_ROW (i, rows) {
-        struct recording recording = recording_load(rows[i].recording);
-        const struct buffer *bytes = &recording.messages[rows[i].number].bytes;
-        struct message *message = wire_read_message((struct bytes){bytes->data, bytes->size});
-        struct buffer text = {0};
+/* The description of a job ends with its queue, body and holders. */
+TEST_NO_FIXTURE(decodes_messages_that_carry_jobs)
+{
+    assert_decodes_to(
+        load_message("addjob-ackjob", 0), MSG_REPLJOB,
+        "A:8650 flags 0: D-c3d82b69-pVbIyPQFBRRS0nZ4uAC6usoU-003d state 0 gc 0 flags 0 repl 3 ttl 3601 "
+        "ctime 1797551493956000000 delay 0 retry 60 nacks 0 deliveries 0 mail \"hello\" A B C");
+    assert_decodes_to(
+        load_message("async-fastack", 0), MSG_REPLJOB,
+        "A:8650 flags 1: D-c3d82b69-2gwJCf4xMYjkpORwMHosrBSA-0001 state 1 gc 0 flags 0 repl 2 ttl 101 "
+        "ctime 1797551494360000000 delay 30 retry 7 nacks 0 deliveries 0 mail \"\\x00\\xff\\r\\n\" A B");
+    assert_decodes_to(
+        load_message("federation", 2), MSG_YOURJOBS,
+        "A:8650 flags 0: D-c3d82b69-68Dd3cDe3tnCgktkpIos7GBG-05a1 state 1 gc 0 flags 3 repl 1 ttl 86401 "
+        "ctime 1797551494864000000 delay 0 retry 60 nacks 0 deliveries 0 fed \"job 0\" A");
+}
 
-        assert_int_equal(message->type, rows[i].type);
-        assert_int_equal(message->base.kind, rows[i].type);
-        describe(&text, message);
-        assert_string_equal(text.data, rows[i].text);
-        buffer_fini(&text);
-        message->base.free(&message->base);
-        recording_fini(&recording);
-    }
+TEST_NO_FIXTURE(decodes_messages_with_job_id_and_number)
+{
+    assert_decodes_to(load_message("addjob-ackjob", 2), MSG_GOTJOB,
+                      "B:8651 flags 0: D-c3d82b69-pVbIyPQFBRRS0nZ4uAC6usoU-003d 0");
+    assert_decodes_to(load_message("leaving-enqueue", 5), MSG_ENQUEUE,
+                      "A:8650 leaving flags 0: D-c3d82b69-ea/RkeOUFEWf30h9PQMT0zUY-05a1 3");
+    assert_decodes_to(load_message("working-nack-enqueue", 0), MSG_WORKING,
+                      "A:8650 flags 0: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 0");
+    assert_decodes_to(load_message("working-nack-enqueue", 1), MSG_QUEUED,
+                      "A:8650 flags 2: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 0");
+    assert_decodes_to(load_message("working-nack-enqueue", 2), MSG_QUEUED,
+                      "A:8650 flags 4: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 0");
+    assert_decodes_to(load_message("requeue", 4), MSG_WILLQUEUE,
+                      "B:8651 flags 0: D-c3d82b69-ka3xsZ209C3ubrkLi5mqqr6e-05a1 0");
+    assert_decodes_to(load_message("addjob-ackjob", 4), MSG_SETACK,
+                      "A:8650 flags 0: D-c3d82b69-pVbIyPQFBRRS0nZ4uAC6usoU-003d 3");
+    assert_decodes_to(load_message("foreign-ack", 5), MSG_GOTACK,
+                      "C:8652 flags 0: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 1");
+    assert_decodes_to(load_message("async-fastack", 1), MSG_DELJOB,
+                      "A:8650 flags 0: D-c3d82b69-2gwJCf4xMYjkpORwMHosrBSA-0001 0");
+}
+
+TEST_NO_FIXTURE(decodes_messages_with_queue_name_and_number)
+{
+    assert_decodes_to(load_message("federation", 3), MSG_NEEDJOBS, "B:8651 flags 0: fed 5");
+    assert_decodes_to(load_message("pause", 0), MSG_PAUSE, "A:8650 flags 0: mail 1");
 }
 
 static void assert_roundtrip(const struct recorded *recorded)
 {
-    struct bytes bytes = {recorded->bytes.data, recorded->bytes.size};
-    struct message *message;
+    struct bytes bytes = buffer_bytes(&recorded->bytes);
+    struct message *message = wire_read_message(bytes);
     struct buffer encoded = {0};
 
     assert_int_equal(wire_message_size(bytes.data), bytes.size);
-    message = wire_read_message(bytes);
     assert_int_not_equal(message->type, MSG_IGNORED);
     wire_write_message(&encoded, message);
     if (!bytes_equal(buffer_bytes(&encoded), bytes))
@@ -180,6 +203,7 @@ static void assert_roundtrip(const struct recorded *recorded)
 
 TEST_NO_FIXTURE(recorded_messages_round_trip)
 {
+    enum { RECORDED_MESSAGES = 108 };
     size_t count = 0;
 
     FOR_EACH_ROW (i, recordings) {
@@ -190,7 +214,7 @@ TEST_NO_FIXTURE(recorded_messages_round_trip)
         count += recording.count;
         recording_fini(&recording);
     }
-    assert_int_equal(count, 108);
+    assert_int_equal(count, RECORDED_MESSAGES);
 }
 
 /* ---- Outgoing messages ---- */
@@ -209,13 +233,13 @@ static void capture_first_repljob(void *receiver, struct bus_message *base)
 static struct message *capture_repljob(const char *requests)
 {
     struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 3});
-    struct mockd_conn *conn = mockd_connect(cluster, "A");
+    struct mockd_conn *producer = connect_client(cluster, "A");
     struct message *copy = NULL;
 
-    bus_attach(cluster->processes[1].node->bus, 1, capture_first_repljob, &copy);
-    assert_int_equal(mockd_send(conn, requests, strlen(requests)), (ssize_t)strlen(requests));
-    assert_int_equal(mockd_advance(cluster, 10000), 0);
-    mockd_close(conn);
+    bus_attach(cluster->processes[NODE_B].node->bus, NODE_B, capture_first_repljob, &copy);
+    send_text(producer, requests);
+    advance(cluster, COMMAND_TIME_US);
+    mockd_close(producer);
     mockd_free(cluster);
     assert_non_null(copy);
     return copy;
@@ -237,8 +261,14 @@ TEST_NO_FIXTURE(repljob_includes_holders_and_original_delay)
         uint32_t ttl_s;
         uint32_t delay_s;
     } rows[] = {
-        {"ADDJOB mail hello 1000 REPLICATE 3 RETRY 60 TTL 3600\r\n", 365, true, 3601, 0},
-        {"CLUSTER LEAVING yes\r\nADDJOB ext x 1000 REPLICATE 2 DELAY 3 RETRY 60\r\n", 320, false, 86401, 3},
+        {.requests = "ADDJOB mail hello 1000 REPLICATE 3 RETRY 60 TTL 3600\r\n",
+         .size = 365,
+         .sender_is_holder = true,
+         .ttl_s = 3600},
+        {.requests = "CLUSTER LEAVING yes\r\nADDJOB ext x 1000 REPLICATE 2 DELAY 3 RETRY 60\r\n",
+         .size = 320,
+         .ttl_s = 24 * HOURS / SECONDS,
+         .delay_s = 3},
     };
 
     FOR_EACH_ROW (i, rows) {
@@ -251,7 +281,7 @@ TEST_NO_FIXTURE(repljob_includes_holders_and_original_delay)
         wire_write_message(&bytes, message);
         assert_int_equal(bytes.size, rows[i].size);
         assert_int_equal(contains_sender_id(message), rows[i].sender_is_holder);
-        assert_int_equal(job->etime_s, rows[i].ttl_s);
+        assert_int_equal(job->etime_s, rows[i].ttl_s + 1); /* a replica outlives the original by 1 s (§8.1) */
         assert_int_equal(job->delay_s, rows[i].delay_s);
         assert_int_equal(job->state, JOB_WAIT_REPL);
         assert_int_equal(job->flags, 0);
@@ -264,61 +294,43 @@ TEST_NO_FIXTURE(repljob_includes_holders_and_original_delay)
 
 TEST_NO_FIXTURE(job_decoder_skips_unknown_node_ids)
 {
-    struct recording recording = recording_load("addjob-ackjob"); /* the job is held by A, B and C */
-    const struct buffer *bytes = &recording.messages[0].bytes;
-    struct message *message = wire_read_message((struct bytes){bytes->data, bytes->size});
-    struct nodes *reader = nodes_new(1, 1);
-    struct bytes jobs = buffer_bytes(&message->data);
-    struct address no_address = {.bus_index = -1};
-    struct node_id id = {0};
-    struct job *job;
+    struct buffer repljob = load_message("addjob-ackjob", 0); /* the job is held by A, B and C */
+    struct bytes jobs = bytes_skip_prefix(buffer_bytes(&repljob), FIRST_JOB_OFFSET);
+    struct nodes *reader = new_reader_knowing(NODE_B, NODE_C);
+    struct job *job = wire_read_job(reader->at[0], &jobs, 0);
 
-    for (size_t i = 1; i < ARRAY_LEN(node_ids); i++) { /* skip node A */
-        memcpy(id.text, node_ids[i], NODE_ID_SIZE);
-        peer_add(reader->at[0], &id, &no_address);
-    }
-    job = wire_read_job(reader->at[0], &jobs, 0);
     assert_int_equal(node_set_size(&job->holders), 2);
     job_free(job);
     nodes_free(reader);
-    message->base.free(&message->base);
-    recording_fini(&recording);
 }
 
 /* ---- Malformed messages ---- */
 
+/* A message starts with the signature "DbuZ" and its size as a big-endian 32-bit integer. */
 TEST_NO_FIXTURE(message_size_is_zero_for_invalid_header)
 {
-    static const struct {
-        char start[WIRE_START_SIZE + 1];
-        size_t size;
-    } rows[] = {
-        {"DbuZ\x00\x00\x00\x90", 144}, {"DbuZ\x00\x00\x00\x8f", 0}, {"DbuZ\x00\x00\x00\x00", 0},
-        {"DbuX\x00\x00\x00\x90", 0},   {"*1\r\n$4\r\n", 0},         {"DbuZ\x20\x10\x00\x00", WIRE_SIZE_MAX},
-        {"DbuZ\x20\x10\x00\x01", 0},   {"DbuZ\xff\xff\xff\xff", 0},
-    };
+    assert_int_equal(wire_message_size("DbuZ\x00\x00\x00\x90"), HEADER_SIZE);
+    assert_int_equal(wire_message_size("DbuZ\x00\x00\x00\x8f"), 0); /* one byte too small */
+    assert_int_equal(wire_message_size("DbuZ\x00\x00\x00\x00"), 0);
 
-    FOR_EACH_ROW (i, rows)
-        assert_int_equal(wire_message_size(rows[i].start), rows[i].size);
+    assert_int_equal(wire_message_size("DbuZ\x20\x10\x00\x00"), WIRE_SIZE_MAX);
+    assert_int_equal(wire_message_size("DbuZ\x20\x10\x00\x01"), 0); /* one byte too large */
+    assert_int_equal(wire_message_size("DbuZ\xff\xff\xff\xff"), 0);
+
+    assert_int_equal(wire_message_size("DbuX\x00\x00\x00\x90"), 0); /* wrong signature */
+    assert_int_equal(wire_message_size("*1\r\n$4\r\n"), 0);         /* a client's request */
 }
 
 /* Parses an exact-size heap copy of the message so that ASan detects out-of-bounds reads. */
-static struct message *parse_copy(const char *data, size_t size)
+static bool is_ignored(const char *data, size_t size)
 {
     char *copy = xmemdup(data, size);
     struct message *message = wire_read_message((struct bytes){copy, size});
+    enum message_type type = message->type;
 
     free(copy);
-    return message;
-}
-
-static bool is_ignored(const char *data, size_t size)
-{
-    struct message *message = parse_copy(data, size);
-    bool is_ignored = message->type == MSG_IGNORED;
-
     message->base.free(&message->base);
-    return is_ignored;
+    return type == MSG_IGNORED;
 }
 
 TEST_NO_FIXTURE(truncated_or_padded_message_is_ignored)
@@ -331,66 +343,46 @@ TEST_NO_FIXTURE(truncated_or_padded_message_is_ignored)
 
             for (size_t size = HEADER_SIZE; size < bytes->size; size++)
                 assert_true(is_ignored(bytes->data, size));
-            buffer_add(bytes, "", 1);
+            buffer_add_char(bytes, '\0');
             assert_true(is_ignored(bytes->data, bytes->size));
         }
         recording_fini(&recording);
     }
 }
 
-/* Location of a numeric field in a recorded message. See docs/bus.md for the offsets. */
-struct field {
-    const char *name;
-    const char *recording;
-    size_t message;
-    size_t offset;
-    size_t size;
-};
-
-enum corruption { CORRUPT_DECREMENT, CORRUPT_INCREMENT, CORRUPT_MAX, CORRUPTION_COUNT };
-
-/* Parses the recorded message after corrupting the given field. */
-static struct message *parse_corrupted(const struct field *field, enum corruption corruption)
-{
-    struct recording recording = recording_load(field->recording);
-    const struct buffer *bytes = &recording.messages[field->message].bytes;
-    bool is_in_job = field->offset >= FIRST_JOB; /* job fields are little-endian */
-    char *number = bytes->data + field->offset;
-    char *low_byte = is_in_job ? number : number + field->size - 1;
-    struct message *message;
-
-    if (corruption == CORRUPT_MAX)
-        memset(number, 0xff, field->size);
-    else
-        *low_byte = (char)(*low_byte + (corruption == CORRUPT_INCREMENT ? 1 : -1));
-    message = parse_copy(bytes->data, bytes->size);
-    recording_fini(&recording);
-    return message;
-}
-
 TEST_NO_FIXTURE(message_with_corrupt_field_is_ignored)
 {
-    static const struct field fields[] = {
-        {"ver", "handshake", 0, 8, 2},
-        {"type", "pause", 0, 12, 2},
-        {"count", "gossip", 0, 14, 2},
-        {"name length", "pause", 0, 148, 4},
-        {"jobs", "addjob-ackjob", 0, 144, 4},
-        {"datasize", "addjob-ackjob", 0, 148, 4},
-        {"job length", "addjob-ackjob", 0, 152, 4},
-        {"queue length", "addjob-ackjob", 0, 224, 4},
-        {"body length", "addjob-ackjob", 0, 232, 4},
-        {"nodes", "addjob-ackjob", 0, 241, 4},
+    /* Numeric fields in the first message of a recording. See docs/bus.md for the offsets. */
+    static const struct {
+        const char *recording;
+        size_t offset;
+        size_t size;
+    } fields[] = {
+        {"handshake", .offset = 8, .size = 2},       /* version */
+        {"pause", .offset = 12, .size = 2},          /* message type */
+        {"gossip", .offset = 14, .size = 2},         /* gossip count */
+        {"pause", .offset = 148, .size = 4},         /* queue name length */
+        {"addjob-ackjob", .offset = 144, .size = 4}, /* job count */
+        {"addjob-ackjob", .offset = 148, .size = 4}, /* total size of the jobs */
+        {"addjob-ackjob", .offset = 152, .size = 4}, /* job length */
+        {"addjob-ackjob", .offset = 224, .size = 4}, /* queue name length */
+        {"addjob-ackjob", .offset = 232, .size = 4}, /* body length */
+        {"addjob-ackjob", .offset = 241, .size = 4}, /* holder count */
     };
 
     FOR_EACH_ROW (i, fields) {
-        for (enum corruption corruption = CORRUPT_DECREMENT; corruption < CORRUPTION_COUNT; corruption++) {
-            struct message *message = parse_corrupted(&fields[i], corruption);
+        struct buffer message = load_message(fields[i].recording, 0);
+        bool is_little_endian = fields[i].offset >= FIRST_JOB_OFFSET;
+        char *field = message.data + fields[i].offset;
+        char *low_byte = is_little_endian ? field : field + fields[i].size - 1;
+        char original = *low_byte;
 
-            if (message->type != MSG_IGNORED)
-                fail_msg("%s: corruption %d was not detected", fields[i].name, corruption);
-            message->base.free(&message->base);
-        }
+        *low_byte = (char)(original - 1);
+        assert_true(is_ignored(message.data, message.size));
+        *low_byte = (char)(original + 1);
+        assert_true(is_ignored(message.data, message.size));
+        memset(field, 0xff, fields[i].size);
+        assert_true(is_ignored(message.data, message.size));
     }
 }
 
