@@ -1,28 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/bytes.h"
 #include "mockd/sim/bus.h"
+#include "tests/support/durations.h"
+#include "tests/support/nodes.h"
 #include "tests/support/test.h"
 
-#include <stdlib.h>
+enum { A, B, C, NODES };
+enum { DELAY_US = 1000 };
 
-enum { NODES = 3, DELAY_US = 1000, MAILBOX_MAX = 8 };
-
-struct mailbox {
-    int count;
-    int kinds[MAILBOX_MAX]; /* kind of each received message, in arrival order */
-};
-
-/* A bus with three nodes and an open channel from node 0 to node 1. */
+/* A bus with three nodes and an open channel from A to B. A message's kind is a letter that identifies it. */
 struct net {
     struct clock *clock;
     struct bus *bus;
-    struct mailbox mailboxes[NODES];
     struct channel channel;
-    int lost;                       /* number of calls to on_lost */
-    bool auto_reply;                /* if true, receivers reply with a message of kind * 10 */
+    struct inbox inbox;             /* not attached to a node unless a test does so */
+    char received[NODES][16];       /* the letters that each node has received, in order */
     struct message_verdict verdict; /* verdict applied to every message */
     bool is_held;                   /* if true, all messages are held */
-    int freed;
+    int lost_channels;
+    int freed_messages;
 };
 
 struct item {
@@ -34,35 +30,31 @@ static void free_item(struct bus_message *base)
 {
     struct item *item = container_of(base, struct item, base);
 
-    item->net->freed++;
+    item->net->freed_messages++;
     free(item);
 }
 
-static struct bus_message *item_new(struct net *net, int kind)
+static void send_letter(struct net *net, struct channel *channel, char letter)
 {
     struct item *item = xcalloc(1, sizeof(*item));
 
     item->net = net;
-    item->base.kind = kind;
-    item->base.free = free_item;
-    return &item->base;
+    item->base = (struct bus_message){.kind = letter, .free = free_item};
+    bus_send(channel->connection, &item->base, false);
 }
 
-static void on_message(void *receiver, struct bus_message *base)
+static void on_message(void *receiver, struct bus_message *message)
 {
-    struct mailbox *mailbox = receiver;
-    struct net *net = container_of(base, struct item, base)->net;
+    char *letters = receiver;
 
-    mailbox->kinds[mailbox->count++] = base->kind;
-    if (net->auto_reply && !base->is_reverse)
-        bus_reply(base, item_new(net, base->kind * 10));
-    base->free(base);
+    letters[strlen(letters)] = (char)message->kind;
+    message->free(message);
 }
 
 static void on_lost(struct channel *channel)
 {
     assert_false(bus_is_open(channel));
-    container_of(channel, struct net, channel)->lost++;
+    container_of(channel, struct net, channel)->lost_channels++;
 }
 
 static struct message_verdict apply_faults(void *ctx, const struct bus_message *message, int64_t delay_us)
@@ -81,15 +73,16 @@ static const void *find_holder(void *ctx, const struct bus_message *message)
 
 static int set_up(void **state)
 {
-    struct net *net = xcalloc(1, sizeof(*net));
+    struct net *net = free_after_test(xcalloc(1, sizeof(*net)));
 
     net->clock = clock_new(0);
     net->bus = bus_new(net->clock, NODES, DELAY_US, NULL);
     net->channel.on_lost = on_lost;
+    inbox_init(&net->inbox);
     for (int i = 0; i < NODES; i++)
-        bus_attach(net->bus, i, on_message, &net->mailboxes[i]);
+        bus_attach(net->bus, i, on_message, net->received[i]);
     net->bus->faults = (struct bus_faults){.ctx = net, .find_holder = find_holder, .apply = apply_faults};
-    bus_open(net->bus, &net->channel, 0, 1);
+    bus_open(net->bus, &net->channel, A, B);
     *state = net;
     return 0;
 }
@@ -99,29 +92,24 @@ static int tear_down(void **state)
     struct net *net = *state;
 
     bus_close(&net->channel);
-    if (net->bus != NULL)
-        bus_free(net->bus);
+    inbox_fini(&net->inbox);
+    bus_free(net->bus);
     clock_free(net->clock);
-    free(net);
     return 0;
 }
 
-static void send(struct net *net, int kind)
+/* Reopens the channel while a fault holds all traffic, so that it cannot connect yet. */
+static void reopen_channel_during_hold(struct net *net)
 {
-    bus_send(net->channel.connection, item_new(net, kind), false);
+    bus_close(&net->channel);
+    net->is_held = true;
+    bus_open(net->bus, &net->channel, A, B);
 }
 
-static void advance(struct net *net, int64_t duration_us)
+static void end_hold(struct net *net)
 {
-    int64_t until_us = clock_now_us(net->clock) + duration_us;
-    int64_t next_us;
-
-    clock_fire_due_timers(net->clock);
-    while ((next_us = clock_next_deadline_us(net->clock)) <= until_us) {
-        clock_jump_to(net->clock, next_us);
-        clock_fire_due_timers(net->clock);
-    }
-    clock_jump_to(net->clock, until_us);
+    net->is_held = false;
+    bus_update_held_messages(net->bus);
 }
 
 #define SET_UP    set_up
@@ -129,83 +117,78 @@ static void advance(struct net *net, int64_t duration_us)
 
 TEST(node_crash_drops_messages_and_channels, struct net *net)
 {
-    send(net, 1);
-    bus_detach(net->bus, 1);
-    assert_int_equal(net->freed, 1);
+    send_letter(net, &net->channel, 'a');
+    bus_detach(net->bus, B);
+    assert_int_equal(net->freed_messages, 1);
     assert_true(bus_is_open(&net->channel));
-    advance(net, DELAY_US);
+    run_clock_for(net->clock, DELAY_US);
 
-    assert_int_equal(net->lost, 1);
+    assert_int_equal(net->lost_channels, 1);
     assert_false(bus_is_open(&net->channel));
 }
 
 TEST(restart_discards_unread_messages, struct net *net)
 {
-    struct inbox inbox;
+    inbox_stop(&net->inbox);
+    net->bus->nodes[B].inbox = &net->inbox;
+    send_letter(net, &net->channel, 'a');
+    run_clock_for(net->clock, DELAY_US);
+    assert_int_equal(net->freed_messages, 0);
 
-    inbox_init(&inbox);
-    inbox_stop(&inbox);
-    net->bus->nodes[1].inbox = &inbox;
-    send(net, 1);
-    advance(net, DELAY_US);
-    bus_detach(net->bus, 1);
-    advance(net, DELAY_US);
-    bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
-    bus_open(net->bus, &net->channel, 0, 1);
-    send(net, 2);
-    advance(net, DELAY_US);
+    bus_detach(net->bus, B);
+    assert_int_equal(net->freed_messages, 1);
 
-    assert_int_equal(net->mailboxes[1].count, 1);
-    assert_int_equal(net->mailboxes[1].kinds[0], 2);
-    inbox_fini(&inbox);
+    run_clock_for(net->clock, DELAY_US);
+    bus_attach(net->bus, B, on_message, net->received[B]);
+    bus_open(net->bus, &net->channel, A, B);
+    send_letter(net, &net->channel, 'b');
+    run_clock_for(net->clock, DELAY_US);
+
+    assert_string_equal(net->received[B], "b");
 }
 
 TEST(next_send_detects_unnoticed_disconnect, struct net *net)
 {
-    net->verdict = (struct message_verdict){.is_lost = true};
-    bus_detach(net->bus, 1);
-    bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
+    net->verdict = (struct message_verdict){.is_lost = true}; /* A misses the notification of B's crash */
+    bus_detach(net->bus, B);
+    bus_attach(net->bus, B, on_message, net->received[B]);
     net->verdict = (struct message_verdict){0};
-    advance(net, 10 * DELAY_US);
-    assert_int_equal(net->lost, 0);
-    send(net, 1);
-    advance(net, 2 * DELAY_US);
+    run_clock_for(net->clock, 10 * DELAY_US);
+    assert_int_equal(net->lost_channels, 0);
 
-    assert_int_equal(net->mailboxes[1].count, 0);
-    assert_int_equal(net->lost, 1);
+    send_letter(net, &net->channel, 'a');
+    run_clock_for(net->clock, 2 * DELAY_US);
+
+    assert_string_equal(net->received[B], "");
+    assert_int_equal(net->lost_channels, 1);
 }
 
 TEST(delayed_connection_succeeds_if_node_has_started, struct net *net)
 {
     bus_close(&net->channel);
-    bus_detach(net->bus, 1);
-    net->is_held = true;
-    bus_open(net->bus, &net->channel, 0, 1);
-    send(net, 1);
-    advance(net, 1000000);
-    assert_int_equal(net->lost, 0);
-    bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
-    net->is_held = false;
-    bus_update_held_messages(net->bus);
-    advance(net, DELAY_US);
+    bus_detach(net->bus, B);
+    reopen_channel_during_hold(net);
+    send_letter(net, &net->channel, 'a');
+    run_clock_for(net->clock, 1 * SECONDS);
+    assert_int_equal(net->lost_channels, 0);
+    bus_attach(net->bus, B, on_message, net->received[B]);
 
-    assert_int_equal(net->lost, 0);
-    assert_int_equal(net->mailboxes[1].count, 1);
+    end_hold(net);
+    run_clock_for(net->clock, DELAY_US);
+    assert_int_equal(net->lost_channels, 0);
+    assert_string_equal(net->received[B], "a");
 }
 
 TEST(delayed_connection_is_refused_if_node_is_down, struct net *net)
 {
-    bus_close(&net->channel);
-    net->is_held = true;
-    bus_open(net->bus, &net->channel, 0, 1);
-    bus_detach(net->bus, 1);
-    advance(net, 1000000);
-    assert_int_equal(net->lost, 0);
-    net->is_held = false;
-    bus_update_held_messages(net->bus);
-    advance(net, 0);
+    reopen_channel_during_hold(net);
+    bus_detach(net->bus, B);
+    run_clock_for(net->clock, 1 * SECONDS);
+    assert_int_equal(net->lost_channels, 0);
 
-    assert_int_equal(net->lost, 1);
+    end_hold(net);
+    run_clock_for(net->clock, 0);
+    assert_int_equal(net->lost_channels, 1);
 }
 
 static bool is_gateway(void *ctx, const char *host)
@@ -213,88 +196,89 @@ static bool is_gateway(void *ctx, const char *host)
     return strcmp(host, "10.0.0.1") == 0;
 }
 
-TEST(finds_node_by_address_or_alias)
+static void set_address(struct net *net, int node, const char *host, int port)
 {
-    struct bus *bus = ((struct net *)*state)->bus;
+    net->bus->nodes[node].host = host;
+    net->bus->nodes[node].port = port;
+}
 
-    for (int i = 0; i < NODES; i++) {
-        bus->nodes[i].host = i < 2 ? "127.0.0.1" : "127.0.0.2";
-        bus->nodes[i].port = 7711 + i % 2;
-    }
-    assert_int_equal(bus_find_or_add_node(bus, "127.0.0.1", 7712), 1);
-    assert_int_equal(bus_find_or_add_node(bus, "127.0.0.2", 7711), 2);
-    assert_int_equal(bus_find_or_add_node(bus, "127.0.0.2", 7712), -1);
-    assert_int_equal(bus_find_or_add_node(bus, "10.0.0.1", 7712), -1);
-    bus->is_alias = is_gateway;
-    assert_int_equal(bus_find_or_add_node(bus, "10.0.0.1", 7712), 1);
-    assert_int_equal(bus_find_or_add_node(bus, "10.0.0.2", 7712), -1);
+TEST(finds_node_by_address_or_alias, struct net *net)
+{
+    set_address(net, A, "127.0.0.1", 7711);
+    set_address(net, B, "127.0.0.1", 7712);
+    set_address(net, C, "127.0.0.2", 7711);
+
+    assert_int_equal(bus_find_or_add_node(net->bus, "127.0.0.1", 7712), B);
+    assert_int_equal(bus_find_or_add_node(net->bus, "127.0.0.2", 7711), C);
+    assert_int_equal(bus_find_or_add_node(net->bus, "127.0.0.2", 7712), -1);
+    assert_int_equal(bus_find_or_add_node(net->bus, "10.0.0.1", 7712), -1);
+
+    net->bus->is_alias = is_gateway;
+    assert_int_equal(bus_find_or_add_node(net->bus, "10.0.0.1", 7712), B);
+    assert_int_equal(bus_find_or_add_node(net->bus, "10.0.0.2", 7712), -1);
 }
 
 TEST(pending_messages_survive_receiver_restart, struct net *net)
 {
-    bus_close(&net->channel);
-    net->is_held = true;
-    bus_open(net->bus, &net->channel, 0, 1);
-    send(net, 1);
-    bus_detach(net->bus, 1);
-    bus_attach(net->bus, 1, on_message, &net->mailboxes[1]);
-    net->is_held = false;
-    bus_update_held_messages(net->bus);
-    advance(net, DELAY_US);
+    reopen_channel_during_hold(net);
+    send_letter(net, &net->channel, 'a');
+    bus_detach(net->bus, B);
+    bus_attach(net->bus, B, on_message, net->received[B]);
 
-    assert_int_equal(net->mailboxes[1].count, 1);
-    assert_int_equal(net->lost, 0);
+    end_hold(net);
+    run_clock_for(net->clock, DELAY_US);
+    assert_string_equal(net->received[B], "a");
+    assert_int_equal(net->lost_channels, 0);
 }
 
 TEST(close_discards_pending_messages, struct net *net)
 {
+    reopen_channel_during_hold(net);
+    send_letter(net, &net->channel, 'a');
     bus_close(&net->channel);
-    net->is_held = true;
-    bus_open(net->bus, &net->channel, 0, 1);
-    send(net, 1);
-    bus_close(&net->channel);
-    assert_int_equal(net->freed, 1);
-    net->is_held = false;
-    bus_update_held_messages(net->bus);
-    advance(net, DELAY_US);
+    assert_int_equal(net->freed_messages, 1);
 
-    assert_int_equal(net->mailboxes[1].count, 0);
+    end_hold(net);
+    run_clock_for(net->clock, DELAY_US);
+    assert_string_equal(net->received[B], "");
 }
 
+/* Connections are read in the order of their first unread message, except that new ones are read last. */
 TEST(resumed_node_reads_connections_in_order, struct net *net)
 {
-    struct channel others[2] = {{0}};
-    struct inbox inbox;
+    struct channel opened_before_stop = {0};
+    struct channel opened_after_stop = {0};
 
-    inbox_init(&inbox);
-    net->bus->nodes[1].inbox = &inbox;
-    bus_open(net->bus, &others[0], 2, 1);
-    inbox_stop(&inbox);
-    bus_open(net->bus, &others[1], 2, 1); /* new connections are read last */
-    bus_send(others[1].connection, item_new(net, 5), false);
-    send(net, 1);
-    send(net, 2);
-    advance(net, 2 * DELAY_US);
-    bus_send(others[0].connection, item_new(net, 4), false);
-    advance(net, 2 * DELAY_US);
-    send(net, 3);
-    advance(net, 2 * DELAY_US);
+    net->bus->nodes[B].inbox = &net->inbox;
+    bus_open(net->bus, &opened_before_stop, C, B);
+    inbox_stop(&net->inbox);
+    bus_open(net->bus, &opened_after_stop, C, B);
+
+    send_letter(net, &opened_after_stop, 'e');
+    send_letter(net, &net->channel, 'a');
+    send_letter(net, &net->channel, 'b');
+    run_clock_for(net->clock, 2 * DELAY_US);
+    send_letter(net, &opened_before_stop, 'd');
+    run_clock_for(net->clock, 2 * DELAY_US);
+    send_letter(net, &net->channel, 'c');
+    run_clock_for(net->clock, 2 * DELAY_US);
+
+    /* Ending faults reschedules messages, but must not disturb those that are waiting in the inbox. */
     bus_update_held_messages(net->bus);
     bus_cancel_delay(net->bus, NULL);
-    advance(net, 10 * DELAY_US);
-    assert_int_equal(net->mailboxes[1].count, 0);
-    while (inbox_read(&inbox))
-        ;
+    run_clock_for(net->clock, 10 * DELAY_US);
+    assert_string_equal(net->received[B], "");
 
-    assert_int_equal(net->mailboxes[1].count, 5);
-    for (int i = 0; i < 5; i++)
-        assert_int_equal(net->mailboxes[1].kinds[i], i + 1);
-    send(net, 6);
-    advance(net, DELAY_US);
-    assert_int_equal(net->mailboxes[1].count, 6);
-    bus_close(&others[0]);
-    bus_close(&others[1]);
-    inbox_fini(&inbox);
+    while (inbox_read(&net->inbox))
+        continue;
+    assert_string_equal(net->received[B], "abcde");
+
+    /* Now that the node has caught up, messages bypass the inbox. */
+    send_letter(net, &net->channel, 'f');
+    run_clock_for(net->clock, DELAY_US);
+    assert_string_equal(net->received[B], "abcdef");
+    bus_close(&opened_before_stop);
+    bus_close(&opened_after_stop);
 }
 
 /* ---- Inbox read order ---- */
@@ -303,7 +287,7 @@ struct reader {
     struct input input;
     struct inbox *inbox;
     char name;
-    int reads_left;     /* number of additional reads needed to drain the input */
+    int extra_reads;    /* number of additional reads needed to drain the input */
     bool stops_process; /* if true, reading this input stops the process */
 };
 
@@ -316,49 +300,70 @@ static void read_some(struct input *input)
     read_order[strlen(read_order)] = reader->name;
     if (reader->stops_process)
         inbox_stop(reader->inbox);
-    if (reader->reads_left-- > 0)
+    if (reader->extra_reads > 0) {
+        reader->extra_reads--;
         inbox_add(reader->inbox, input);
+    }
 }
 
-TEST_NO_FIXTURE(inbox_reads_connections_round_robin)
+/* Returns an input that behaves as `settings` specifies, and is valid until the test ends. */
+static struct input *new_input(struct inbox *inbox, struct reader settings)
 {
-    struct inbox inbox;
-    struct reader readers[] = {{.name = 'a', .reads_left = 2},
-                               {.name = 'b', .stops_process = true},
-                               {.name = 'c', .reads_left = 1},
-                               {.name = 'd'},
-                               {.name = 'e'}};
+    struct reader *reader = free_after_test(xmemdup(&settings, sizeof(settings)));
 
-    inbox_init(&inbox);
-    for (size_t i = 0; i < ARRAY_LEN(readers); i++) {
-        input_init(&readers[i].input, read_some);
-        readers[i].inbox = &inbox;
-    }
-    inbox_open(&inbox, &readers[4].input); /* the process is running, so the connection is not queued */
-    assert_true(list_is_empty(&readers[4].input.in_inbox));
-    inbox_stop(&inbox);
-    inbox_open(&inbox, &readers[3].input);
-    for (int i = 0; i < 3; i++)
-        inbox_add(&inbox, &readers[i].input);
-    inbox_add(&inbox, &readers[0].input);
+    reader->inbox = inbox;
+    input_init(&reader->input, read_some);
+    return &reader->input;
+}
 
-    assert_false(inbox_read(&inbox)); /* reader b stops the process mid-pass */
-    assert_string_equal(read_order, "ab");
-    assert_true(inbox.is_behind);
-    inbox_add(&inbox, &readers[4].input);
-    assert_true(inbox_read(&inbox));
-    assert_string_equal(read_order, "abc");
-    assert_true(inbox_read(&inbox));
-    assert_string_equal(read_order, "abcaecd");
-    assert_true(inbox_read(&inbox));
-    assert_string_equal(read_order, "abcaecda");
-    assert_false(inbox_read(&inbox)); /* the last pass has nothing to read */
-    assert_false(inbox.is_behind);
-    inbox_stop(&inbox);
-    inbox_open(&inbox, &readers[0].input);
-    inbox_add(&inbox, &readers[1].input);
-    inbox_fini(&inbox);
-    assert_true(list_is_empty(&readers[0].input.in_inbox) && list_is_empty(&readers[1].input.in_inbox));
+/* Asserts that one pass reads the named inputs in order. Returns true if the inbox asks for another pass. */
+static bool run_pass(struct inbox *inbox, const char *expected_order)
+{
+    memset(read_order, 0, sizeof(read_order));
+    bool needs_another_pass = inbox_read(inbox);
+
+    assert_string_equal(read_order, expected_order);
+    return needs_another_pass;
+}
+
+TEST(inbox_reads_connections_round_robin, struct net *net)
+{
+    struct input *a = new_input(&net->inbox, (struct reader){.name = 'a', .extra_reads = 2});
+
+    inbox_stop(&net->inbox);
+    inbox_open(&net->inbox, new_input(&net->inbox, (struct reader){.name = 'd'}));
+    inbox_add(&net->inbox, a);
+    inbox_add(&net->inbox, new_input(&net->inbox, (struct reader){.name = 'b', .stops_process = true}));
+    inbox_add(&net->inbox, new_input(&net->inbox, (struct reader){.name = 'c', .extra_reads = 1}));
+    inbox_add(&net->inbox, a); /* keeps its place */
+
+    /* b interrupts the first pass. Input that arrives before the pass resumes must wait for the next one. */
+    assert_false(run_pass(&net->inbox, "ab"));
+    assert_true(net->inbox.is_behind);
+    inbox_add(&net->inbox, new_input(&net->inbox, (struct reader){.name = 'e'}));
+    assert_true(run_pass(&net->inbox, "c"));
+
+    /* The new connection, d, was accepted at the end of the first pass. */
+    assert_true(run_pass(&net->inbox, "aecd"));
+    assert_true(run_pass(&net->inbox, "a"));
+    assert_false(run_pass(&net->inbox, ""));
+    assert_false(net->inbox.is_behind);
+}
+
+TEST(running_or_finalized_inbox_holds_no_inputs, struct net *net)
+{
+    struct input *opened = new_input(&net->inbox, (struct reader){0});
+    struct input *unread = new_input(&net->inbox, (struct reader){0});
+
+    inbox_open(&net->inbox, unread);
+    assert_true(list_is_empty(&unread->in_inbox));
+
+    inbox_stop(&net->inbox);
+    inbox_open(&net->inbox, opened);
+    inbox_add(&net->inbox, unread);
+    inbox_fini(&net->inbox);
+    assert_true(list_is_empty(&opened->in_inbox));
+    assert_true(list_is_empty(&unread->in_inbox));
 }
 
 RUN_TESTS

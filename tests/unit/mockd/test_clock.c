@@ -1,44 +1,31 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/sim/clock.h"
 #include "mockd/sim/rng.h"
+#include "tests/support/durations.h"
 #include "tests/support/test.h"
 
-#include <string.h>
-
 enum { START_US = 1000 };
-
-/* Fixture that records the names of the timers in the order they fire. */
-struct fixture {
-    struct clock *clock;
-    char fired[16];
-    struct timer *timer_to_arm;
-};
+enum { WAKE_MARGIN_US = 1 }; /* added to a real deadline, so that rounding cannot cause an early wake-up */
 
 struct named_timer {
     struct timer timer;
-    struct fixture *f;
     char name;
+    char *fired; /* the fixture's list */
+};
+
+struct fixture {
+    struct clock *clock;
+    struct named_timer a;
+    struct named_timer b;
+    struct named_timer c;
+    char fired[16]; /* names of the timers that have fired, in order */
 };
 
 static void on_timer(struct timer *timer)
 {
     struct named_timer *named = container_of(timer, struct named_timer, timer);
-    struct fixture *f = named->f;
 
-    f->fired[strlen(f->fired)] = named->name;
-    if (f->timer_to_arm != NULL)
-        clock_arm(f->clock, f->timer_to_arm, clock_now_us(f->clock));
-    f->timer_to_arm = NULL;
-}
-
-static struct named_timer make_timer(struct fixture *f, char name)
-{
-    return (struct named_timer){.timer = {.fire = on_timer}, .f = f, .name = name};
-}
-
-static void arm(struct fixture *f, struct named_timer *timer, int64_t at_us)
-{
-    clock_arm(f->clock, &timer->timer, at_us);
+    named->fired[strlen(named->fired)] = named->name;
 }
 
 static int setup(void **state)
@@ -46,6 +33,9 @@ static int setup(void **state)
     static struct fixture f;
 
     f = (struct fixture){.clock = clock_new(START_US)};
+    f.a = (struct named_timer){.timer.fire = on_timer, .name = 'a', .fired = f.fired};
+    f.b = (struct named_timer){.timer.fire = on_timer, .name = 'b', .fired = f.fired};
+    f.c = (struct named_timer){.timer.fire = on_timer, .name = 'c', .fired = f.fired};
     *state = &f;
     return 0;
 }
@@ -61,15 +51,11 @@ static int teardown(void **state)
 
 TEST(simultaneous_timers_fire_in_arming_order, struct fixture *f)
 {
-    struct named_timer a = make_timer(f, 'a');
-    struct named_timer b = make_timer(f, 'b');
-    struct named_timer c = make_timer(f, 'c');
-
-    arm(f, &b, 2000);
-    arm(f, &a, 2000);
-    arm(f, &c, 1500);
-    arm(f, &b, 2000);
-    clock_jump_to(f->clock, 2000);
+    clock_arm(f->clock, &f->b.timer, 2 * MILLISECONDS);
+    clock_arm(f->clock, &f->a.timer, 2 * MILLISECONDS);
+    clock_arm(f->clock, &f->c.timer, 3 * MILLISECONDS / 2);
+    clock_arm(f->clock, &f->b.timer, 2 * MILLISECONDS); /* rearming moves b behind a */
+    clock_jump_to(f->clock, 2 * MILLISECONDS);
 
     assert_int_equal(clock_fire_due_timers(f->clock), 3);
     assert_string_equal(f->fired, "cab");
@@ -77,22 +63,23 @@ TEST(simultaneous_timers_fire_in_arming_order, struct fixture *f)
 
 TEST(paused_group_defers_timers_in_order, struct fixture *f)
 {
-    struct named_timer a = make_timer(f, 'a'), b = make_timer(f, 'b'), c = make_timer(f, 'c');
     struct timer_group group = {0};
 
-    a.timer.group = b.timer.group = &group;
-    arm(f, &b, 2000);
-    arm(f, &a, 3000);
-    arm(f, &c, 4000);
+    f->a.timer.group = &group;
+    f->b.timer.group = &group;
+    clock_arm(f->clock, &f->b.timer, 2 * MILLISECONDS);
+    clock_arm(f->clock, &f->a.timer, 3 * MILLISECONDS);
+    clock_arm(f->clock, &f->c.timer, 4 * MILLISECONDS);
 
+    /* Pauses nest, so the first resume leaves the group paused. */
     timer_group_pause(&group);
     timer_group_pause(&group);
-    clock_jump_to(f->clock, 4000);
+    clock_jump_to(f->clock, 4 * MILLISECONDS);
     clock_fire_due_timers(f->clock);
     timer_group_resume(&group, f->clock);
     clock_fire_due_timers(f->clock);
     assert_string_equal(f->fired, "c");
-    assert_true(timer_is_armed(&a.timer));
+    assert_true(timer_is_armed(&f->a.timer));
 
     timer_group_resume(&group, f->clock);
     clock_fire_due_timers(f->clock);
@@ -102,82 +89,92 @@ TEST(paused_group_defers_timers_in_order, struct fixture *f)
 
 TEST(deferred_timer_can_be_disarmed_or_rearmed, struct fixture *f)
 {
-    struct named_timer a = make_timer(f, 'a'), b = make_timer(f, 'b');
     struct timer_group group = {0};
 
     timer_group_pause(&group);
-    a.timer.group = b.timer.group = &group;
-    arm(f, &a, 2000);
-    arm(f, &b, 2000);
-    clock_jump_to(f->clock, 2000);
+    f->a.timer.group = &group;
+    f->b.timer.group = &group;
+    clock_arm(f->clock, &f->a.timer, 2 * MILLISECONDS);
+    clock_arm(f->clock, &f->b.timer, 2 * MILLISECONDS);
+    clock_jump_to(f->clock, 2 * MILLISECONDS);
     clock_fire_due_timers(f->clock);
 
-    clock_disarm(f->clock, &a.timer);
-    arm(f, &b, 3000);
+    clock_disarm(f->clock, &f->a.timer);
+    clock_arm(f->clock, &f->b.timer, 3 * MILLISECONDS);
     timer_group_resume(&group, f->clock);
     clock_fire_due_timers(f->clock);
     assert_string_equal(f->fired, "");
-    assert_true(clock_next_deadline_us(f->clock) == 3000);
+    assert_int_equal(clock_next_deadline_us(f->clock), 3 * MILLISECONDS);
     timer_group_fini(&group);
 }
 
 struct ordered_timer {
     struct timer timer;
-    struct timer **last;
+    struct timer **last; /* the timer that fired most recently, shared by all timers */
 };
 
 static void on_ordered_timer(struct timer *timer)
 {
     struct timer **last = container_of(timer, struct ordered_timer, timer)->last;
 
-    if (*last != NULL)
-        assert_true((*last)->at_us < timer->at_us ||
-                    ((*last)->at_us == timer->at_us && (*last)->order < timer->order));
+    if (*last != NULL) {
+        assert_true((*last)->at_us <= timer->at_us);
+        if ((*last)->at_us == timer->at_us)
+            assert_true((*last)->order < timer->order);
+    }
     *last = timer;
 }
 
 TEST(timers_stay_ordered_after_rearm_and_disarm, struct fixture *f)
 {
-    enum { TIMERS = 500, MOVED = 250, DISARMED = 167 };
+    enum { TIMERS = 500, SPREAD_US = 50, REARM_EVERY = 2, DISARM_EVERY = 3 };
+    const int disarmed = (TIMERS + DISARM_EVERY - 1) / DISARM_EVERY;
     struct rng rng = rng_derive_stream(1, "test", 0);
     struct ordered_timer timers[TIMERS];
     struct timer *last = NULL;
 
     for (int i = 0; i < TIMERS; i++) {
         timers[i] = (struct ordered_timer){.timer = {.fire = on_ordered_timer}, .last = &last};
-        clock_arm(f->clock, &timers[i].timer, START_US + (int64_t)rng_next_below(&rng, 50));
+        clock_arm(f->clock, &timers[i].timer, START_US + (int64_t)rng_next_below(&rng, SPREAD_US));
     }
-    for (int i = 0; i < TIMERS; i += TIMERS / MOVED)
-        clock_arm(f->clock, &timers[i].timer, START_US + (int64_t)rng_next_below(&rng, 50));
-    for (int i = 0; i < TIMERS; i += 3)
+    for (int i = 0; i < TIMERS; i += REARM_EVERY)
+        clock_arm(f->clock, &timers[i].timer, START_US + (int64_t)rng_next_below(&rng, SPREAD_US));
+    for (int i = 0; i < TIMERS; i += DISARM_EVERY)
         clock_disarm(f->clock, &timers[i].timer);
-    clock_jump_to(f->clock, START_US + 50);
+    clock_jump_to(f->clock, START_US + SPREAD_US);
 
-    assert_int_equal(clock_fire_due_timers(f->clock), TIMERS - DISARMED);
+    assert_int_equal(clock_fire_due_timers(f->clock), TIMERS - disarmed);
 }
 
-TEST(clock_follows_real_time, struct fixture *f)
+TEST(clock_follows_real_time_at_current_speed, struct fixture *f)
 {
-    assert_false(clock_is_real(f->clock));
-    clock_follow_real_time(f->clock, START_US, 500, 100);
+    enum { SPEED = 100, REAL_START_US = 500, REAL_SLOWDOWN_US = 600 };
 
+    assert_false(clock_is_real(f->clock));
+    clock_follow_real_time(f->clock, START_US, REAL_START_US, SPEED);
     assert_true(clock_is_real(f->clock));
-    assert_int_equal(clock_read(f->clock, 510), START_US + 1000);
-    assert_int_equal(clock_to_real_time_us(f->clock, START_US + 1000000), 10501);
-    clock_follow_real_time(f->clock, START_US + 5000, 600, 0.5);
-    assert_int_equal(clock_read(f->clock, 2600), START_US + 6000);
+
+    assert_int_equal(clock_read(f->clock, REAL_START_US + 10), START_US + 10 * SPEED);
+    assert_int_equal(clock_to_real_time_us(f->clock, START_US + SECONDS),
+                     REAL_START_US + SECONDS / SPEED + WAKE_MARGIN_US);
+
+    clock_follow_real_time(f->clock, START_US + 5 * MILLISECONDS, REAL_SLOWDOWN_US, 0.5);
+    assert_int_equal(clock_read(f->clock, REAL_SLOWDOWN_US + 2 * MILLISECONDS), START_US + 6 * MILLISECONDS);
 }
 
 TEST(first_clock_reading_is_rounded_down_to_millisecond, struct fixture *f)
 {
-    clock_follow_real_time(f->clock, START_US, 0, 1);
-    clock_jump_to(f->clock, clock_read(f->clock, 4700));
-    assert_int_equal(clock_now_us(f->clock), START_US + 4000);
+    enum { REAL_US = 4700, ROUNDED_US = START_US + 4000 };
 
-    clock_jump_to(f->clock, clock_read(f->clock, 4720));
-    assert_int_equal(clock_now_us(f->clock), START_US + 4020);
-    assert_int_equal(clock_to_real_time_us(f->clock, START_US + 4040), 4741);
-    assert_int_equal(clock_read(f->clock, 5000), START_US + 5000);
+    clock_follow_real_time(f->clock, START_US, 0, 1);
+    clock_jump_to(f->clock, clock_read(f->clock, REAL_US));
+    assert_int_equal(clock_now_us(f->clock), ROUNDED_US);
+
+    /* Later readings continue from the rounded time, until the next millisecond begins. */
+    clock_jump_to(f->clock, clock_read(f->clock, REAL_US + 20));
+    assert_int_equal(clock_now_us(f->clock), ROUNDED_US + 20);
+    assert_int_equal(clock_to_real_time_us(f->clock, ROUNDED_US + 40), REAL_US + 40 + WAKE_MARGIN_US);
+    assert_int_equal(clock_read(f->clock, 5 * MILLISECONDS), START_US + 5 * MILLISECONDS);
 }
 
 /* With is_exact set, times are not rounded, because the time source pauses while events are processed. */
@@ -192,22 +189,25 @@ TEST(exact_clock_has_microsecond_precision, struct fixture *f)
 
 TEST(rejects_speed_out_of_range)
 {
-    assert_true(clock_is_valid_speed(0.001) && clock_is_valid_speed(1000));
-    assert_false(clock_is_valid_speed(0.0009) || clock_is_valid_speed(1001) || clock_is_valid_speed(0) ||
-                 clock_is_valid_speed(-1));
+    assert_true(clock_is_valid_speed(0.001));
+    assert_true(clock_is_valid_speed(1000));
+    assert_false(clock_is_valid_speed(0.0009));
+    assert_false(clock_is_valid_speed(1001));
+    assert_false(clock_is_valid_speed(0));
+    assert_false(clock_is_valid_speed(-1));
 }
 
 /* Distant timers are stored separately from those due soon, but must still fire in the correct order. */
 TEST(distant_timers_fire_in_order, struct fixture *f)
 {
-    struct named_timer a = make_timer(f, 'a'), b = make_timer(f, 'b'), c = make_timer(f, 'c');
+    const int64_t distant_us = START_US + 1 * SECONDS;
 
-    arm(f, &b, START_US + 1000500);
-    arm(f, &c, START_US + 1000600);
-    clock_jump_to(f->clock, START_US + 1000400);
-    arm(f, &a, START_US + 1000600);
-    assert_true(clock_next_deadline_us(f->clock) == START_US + 1000500);
-    clock_jump_to(f->clock, START_US + 1000600);
+    clock_arm(f->clock, &f->b.timer, distant_us + 500);
+    clock_arm(f->clock, &f->c.timer, distant_us + 600);
+    clock_jump_to(f->clock, distant_us + 400);
+    clock_arm(f->clock, &f->a.timer, distant_us + 600); /* no longer distant by now */
+    assert_int_equal(clock_next_deadline_us(f->clock), distant_us + 500);
+    clock_jump_to(f->clock, distant_us + 600);
     clock_fire_due_timers(f->clock);
 
     assert_string_equal(f->fired, "bca");
