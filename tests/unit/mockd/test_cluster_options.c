@@ -1,13 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/base/duration.h"
 #include "mockd/cluster/cluster.h"
 #include "mockd/node/membership.h"
 #include "mockd/steps/args.h"
+#include "tests/support/cluster.h"
 #include "tests/support/test.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 /* Creates a cluster from a line of options. Returns NULL if the line is invalid. */
@@ -51,23 +48,23 @@ TEST_NO_FIXTURE(error_reports_index_of_invalid_argument)
         const char *error; /* expected substring of the error message */
         int word;
     } lines[] = {
-        {"", "expected the number of nodes", 0},
-        {"0", "1 to 1000 nodes", 0},
-        {"1001 seed=1", "1 to 1000 nodes", 0},
-        {"3 seed=0", "from 1 to 2^64 - 1", 1},
-        {"3 seed=18446744073709551616", "from 1 to 2^64 - 1", 1},
-        {"3 joined=yes size=4", "got \"size=4\"", 2},
-        {"3 link_delay=5", "expected a duration", 1},
-        {"3 \"joined=yes", "quote", 0},
-        {"3 track_jobs=perhaps", "expected yes or no", 1},
-        {"3 config.port=1", "CONFIG SET", 1},
-        {"3 config.hz=20 config.hz=", "invalid CONFIG SET setting: hz ", 2},
-        {"3 config.hz", "expected config.NAME=VALUE, got \"config.hz\"", 1},
-        {"3 clock=sun", "expected wall, manual or auto, got \"sun\"", 1},
-        {"3 jitter=on", "expected yes or no, got \"jitter=on\"", 1},
-        {"3 seed=7x", "got \"7x\"", 1},
-        {"3 seed=-7", "got \"-7\"", 1},
-        {"seed=7", "expected the number of nodes as the first argument, got \"seed=7\"", 0},
+        {"", "expected the number of nodes", .word = 0},
+        {"0", "1 to 1000 nodes", .word = 0},
+        {"1001 seed=1", "1 to 1000 nodes", .word = 0},
+        {"3 seed=0", "from 1 to 2^64 - 1", .word = 1},
+        {"3 seed=18446744073709551616", "from 1 to 2^64 - 1", .word = 1},
+        {"3 joined=yes size=4", "got \"size=4\"", .word = 2},
+        {"3 link_delay=5", "expected a duration", .word = 1},
+        {"3 \"joined=yes", "quote", .word = 0},
+        {"3 track_jobs=perhaps", "expected yes or no", .word = 1},
+        {"3 config.port=1", "CONFIG SET", .word = 1},
+        {"3 config.hz=20 config.hz=", "invalid CONFIG SET setting: hz ", .word = 2},
+        {"3 config.hz", "expected config.NAME=VALUE, got \"config.hz\"", .word = 1},
+        {"3 clock=sun", "expected wall, manual or auto, got \"sun\"", .word = 1},
+        {"3 jitter=on", "expected yes or no, got \"jitter=on\"", .word = 1},
+        {"3 seed=7x", "got \"7x\"", .word = 1},
+        {"3 seed=-7", "got \"-7\"", .word = 1},
+        {"seed=7", "expected the number of nodes as the first argument, got \"seed=7\"", .word = 0},
     };
     struct step_outcome outcome;
 
@@ -78,28 +75,39 @@ TEST_NO_FIXTURE(error_reports_index_of_invalid_argument)
     }
 }
 
-/* As documented in mockd.h, zero selects the default, and a negative value disables the delay or timeout. */
-TEST_NO_FIXTURE(zero_selects_default_for_each_option)
+/* Asserts that a cluster created with `given` has the numeric options in `expected`. */
+static void assert_effective_options(const struct mockd_options *given, const struct mockd_options *expected)
 {
-    static const struct mockd_options given[] = {
-        {0},
-        {.nodes = 2, .seed = 3, .link_delay_us = 4, .idle_timeout_us = 5, .base_port = 6},
-        {.link_delay_us = -1, .idle_timeout_us = -1}};
-    static const struct mockd_options expected[] = {
-        {.nodes = 1, .seed = 1, .link_delay_us = 1000, .idle_timeout_us = 5000000, .base_port = 7711},
-        {.nodes = 2, .seed = 3, .link_delay_us = 4, .idle_timeout_us = 5, .base_port = 6},
-        {.nodes = 1, .seed = 1, .link_delay_us = 0, .idle_timeout_us = -1, .base_port = 7711}};
+    struct mockd *cluster = mockd_new(given);
 
-    FOR_EACH_ROW (i, given) {
-        struct mockd *cluster = mockd_new(&given[i]);
+    assert_int_equal(cluster->options.nodes, expected->nodes);
+    assert_int_equal(cluster->options.seed, expected->seed);
+    assert_int_equal(cluster->options.link_delay_us, expected->link_delay_us);
+    assert_int_equal(cluster->options.idle_timeout_us, expected->idle_timeout_us);
+    assert_int_equal(cluster->options.base_port, expected->base_port);
+    mockd_free(cluster);
+}
 
-        assert_int_equal(cluster->options.nodes, expected[i].nodes);
-        assert_int_equal(cluster->options.seed, expected[i].seed);
-        assert_int_equal(cluster->options.link_delay_us, expected[i].link_delay_us);
-        assert_int_equal(cluster->options.idle_timeout_us, expected[i].idle_timeout_us);
-        assert_int_equal(cluster->options.base_port, expected[i].base_port);
-        mockd_free(cluster);
-    }
+TEST_NO_FIXTURE(only_zero_selects_default_for_each_option)
+{
+    const struct mockd_options defaults = {.nodes = 1,
+                                           .seed = 1,
+                                           .link_delay_us = MILLISECONDS,
+                                           .idle_timeout_us = 5 * SECONDS,
+                                           .base_port = 7711};
+    const struct mockd_options custom = {
+        .nodes = 2, .seed = 3, .link_delay_us = 4, .idle_timeout_us = 5, .base_port = 6};
+
+    assert_effective_options(&(struct mockd_options){0}, &defaults);
+    assert_effective_options(&custom, &custom);
+}
+
+TEST_NO_FIXTURE(negative_value_disables_delay_and_timeout)
+{
+    const struct mockd_options expected = {
+        .nodes = 1, .seed = 1, .link_delay_us = 0, .idle_timeout_us = -1, .base_port = 7711};
+
+    assert_effective_options(&(struct mockd_options){.link_delay_us = -1, .idle_timeout_us = -1}, &expected);
 }
 
 TEST_NO_FIXTURE(omitted_options_keep_their_defaults)
@@ -110,7 +118,7 @@ TEST_NO_FIXTURE(omitted_options_keep_their_defaults)
     struct step_outcome outcome;
     char *config;
 
-    assert_int_equal(mockd_options_parse(&options, &config, 4, argv, &outcome), 0);
+    assert_int_equal(mockd_options_parse(&options, &config, ARRAY_LEN(argv), argv, &outcome), 0);
     assert_int_equal(options.nodes, 2);
     assert_true(options.seed == UINT64_MAX);
     assert_false(options.no_join);
@@ -119,67 +127,85 @@ TEST_NO_FIXTURE(omitted_options_keep_their_defaults)
     free(config);
 }
 
-TEST_NO_FIXTURE(each_argument_sets_its_option)
+static void assert_parses_to(const char *word, struct mockd_options options, struct mockd_options expected)
 {
-    static const struct {
-        const char *word, *options;
-    } rows[] = {
-        {"seed=1", "3 1 auto -7 8 101 hz 20"},
-        {"CLOCK=wall", "3 9 wall -7 8 101 hz 20"},
-        {"clock=manual", "3 9 manual -7 8 101 hz 20"},
-        {"clock=auto", "3 9 auto -7 8 101 hz 20"},
-        {"link_delay=5ms", "3 9 auto 5000 8 101 hz 20"},
-        {"link_delay=0ms", "3 9 auto -1 8 101 hz 20"}, /* -1 means no delay; 0 selects the default */
-        {"idle_timeout=2s", "3 9 auto -7 2000000 101 hz 20"},
-        {"idle_timeout=0s", "3 9 auto -7 -1 101 hz 20"},
-        {"jitter=yes", "3 9 auto -7 8 001 hz 20"},
-        {"jitter=no", "3 9 auto -7 8 101 hz 20"},
-        {"joined=no", "3 9 auto -7 8 111 hz 20"},
-        {"joined=yes", "3 9 auto -7 8 101 hz 20"},
-        {"track_jobs=no", "3 9 auto -7 8 100 hz 20"},
-        {"track_jobs=yes", "3 9 auto -7 8 101 hz 20"},
-        {"config.maxmemory=1mb", "3 9 auto -7 8 101 maxmemory 1mb\n"},
-    };
-    static const char *const clocks[] = {"wall", "manual", "auto"};
+    const char *const argv[] = {"3", word};
     struct step_outcome outcome;
-    char *config, options[100];
+    char *config;
 
-    FOR_EACH_ROW (i, rows) {
-        struct mockd_options o = {.seed = 9,
-                                  .clock = MOCKD_CLOCK_AUTO,
-                                  .link_delay_us = -7,
-                                  .idle_timeout_us = 8,
-                                  .no_jitter = true,
-                                  .track_jobs = true,
-                                  .config = "hz 20"};
-
-        assert_int_equal(
-            mockd_options_parse(&o, &config, 2, (const char *const[]){"3", rows[i].word}, &outcome), 0);
-        snprintf(options, sizeof(options), "%d %d %s %d %d %d%d%d %s", o.nodes, (int)o.seed, clocks[o.clock],
-                 (int)o.link_delay_us, (int)o.idle_timeout_us, o.no_jitter, o.no_join, o.track_jobs,
-                 o.config);
-        assert_string_equal(options, rows[i].options);
-        free(config);
-    }
+    assert_int_equal(mockd_options_parse(&options, &config, ARRAY_LEN(argv), argv, &outcome), 0);
+    assert_int_equal(options.nodes, 3);
+    assert_int_equal(options.seed, expected.seed);
+    assert_int_equal(options.clock, expected.clock);
+    assert_int_equal(options.link_delay_us, expected.link_delay_us);
+    assert_int_equal(options.idle_timeout_us, expected.idle_timeout_us);
+    assert_int_equal(options.no_jitter, expected.no_jitter);
+    assert_int_equal(options.no_join, expected.no_join);
+    assert_int_equal(options.track_jobs, expected.track_jobs);
+    assert_string_equal(options.config, expected.config);
+    free(config);
 }
 
-TEST_NO_FIXTURE(client_can_connect_through_socket)
+/* Asserts that `argument` sets one field and no other. It is applied to two sets of options that differ in
+ * every field, so at least one of them does not already have the expected value. */
+#define assert_sets_only(argument, field, value)                                                             \
+    FOR_EACH_ROW (i, initial_options) {                                                                      \
+        struct mockd_options expected = initial_options[i];                                                  \
+        expected.field = (value);                                                                            \
+        assert_parses_to(argument, initial_options[i], expected);                                            \
+    }
+
+static const struct mockd_options initial_options[] = {
+    {.clock = MOCKD_CLOCK_WALL, .no_join = true, .config = ""},
+    {.seed = 9,
+     .clock = MOCKD_CLOCK_AUTO,
+     .link_delay_us = -7,
+     .idle_timeout_us = 8,
+     .no_jitter = true,
+     .track_jobs = true,
+     .config = "hz 20"},
+};
+
+TEST_NO_FIXTURE(each_argument_sets_its_option)
 {
+    assert_sets_only("seed=1", seed, 1);
+    assert_sets_only("CLOCK=wall", clock, MOCKD_CLOCK_WALL);
+    assert_sets_only("clock=manual", clock, MOCKD_CLOCK_MANUAL);
+    assert_sets_only("clock=auto", clock, MOCKD_CLOCK_AUTO);
+    assert_sets_only("jitter=yes", no_jitter, false);
+    assert_sets_only("jitter=no", no_jitter, true);
+    assert_sets_only("joined=yes", no_join, false);
+    assert_sets_only("joined=no", no_join, true);
+    assert_sets_only("track_jobs=yes", track_jobs, true);
+    assert_sets_only("track_jobs=no", track_jobs, false);
+    assert_sets_only("config.maxmemory=1mb", config, "maxmemory 1mb\n");
+    assert_sets_only("link_delay=5ms", link_delay_us, 5 * MILLISECONDS);
+    assert_sets_only("idle_timeout=2s", idle_timeout_us, 2 * SECONDS);
+
+    /* A zero duration is stored as -1, because 0 would select the default. */
+    assert_sets_only("link_delay=0ms", link_delay_us, -1);
+    assert_sets_only("idle_timeout=0s", idle_timeout_us, -1);
+}
+
+TEST_NO_FIXTURE(socket_client_is_served_until_node_crashes)
+{
+    const char *pings = "PING\r\nPING\r\n";
+    const char *expected = "+HERE\r\n+PONG\r\n";
     struct mockd *cluster = mockd_new(NULL);
     int fd = mockd_connect_fd(cluster, "A.worker");
     char reply[100] = "";
 
     assert_true(fd >= 0);
-    assert_int_equal(mockd_step(cluster, "fault A.worker on PING : reply +HERE", NULL), 0);
-    assert_int_equal(write(fd, "PING\r\nPING\r\n", 12), 12);
-    assert_int_equal(mockd_advance(cluster, 0), 0);
-    assert_int_equal(read(fd, reply, sizeof(reply) - 1), 14);
-    assert_string_equal(reply, "+HERE\r\n+PONG\r\n");
+    run_steps(cluster, "fault A.worker on PING : reply +HERE");
+    assert_int_equal(write(fd, pings, strlen(pings)), strlen(pings));
+    advance(cluster, 0);
+    assert_int_equal(read(fd, reply, sizeof(reply) - 1), strlen(expected));
+    assert_string_equal(reply, expected);
 
-    assert_int_equal(mockd_step(cluster, "crash A", NULL), 0);
+    run_steps(cluster, "crash A");
     assert_int_equal(read(fd, reply, sizeof(reply)), 0);
     assert_int_equal(mockd_connect_fd(cluster, "A"), -1);
-    assert_int_equal(mockd_connect_fd(cluster, "B"), -1);
+    assert_int_equal(mockd_connect_fd(cluster, "B"), -1); /* there is no such node */
     close(fd);
     mockd_free(cluster);
 }

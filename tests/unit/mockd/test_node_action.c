@@ -2,9 +2,8 @@
 /* Tests that each fault in the table of node actions behaves as its row says. */
 #include "mockd/cluster/cluster.h"
 #include "mockd/cluster/node_action.h"
+#include "tests/support/cluster.h"
 #include "tests/support/test.h"
-
-#include <stdio.h>
 
 /* Returns the most recent change of a node's state. */
 static const struct log_event *get_last_node_event(const struct mockd *cluster)
@@ -18,42 +17,63 @@ static const struct log_event *get_last_node_event(const struct mockd *cluster)
     return &events[count - 1];
 }
 
-static void check_fault(const struct node_action *fault)
-{
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .on_event = ignore_event});
-    const struct process *process = &cluster->processes[0];
-    int64_t injected_at_us = mockd_now_us(cluster);
-    char line[32];
-
-    assert_false(fault->is_in_effect(process));
-    snprintf(line, sizeof(line), "%s A%s", fault->name, fault->undo_argument != NULL ? " +3s" : "");
-    assert_int_equal(mockd_step(cluster, line, NULL), 0);
-    assert_true(fault->is_in_effect(process));
-    assert_ptr_equal(node_outage_begun_by(get_last_node_event(cluster)), fault->outage);
-
-    assert_int_equal(mockd_step(cluster, "wait 1s", NULL), 0);
-    assert_int_equal(cluster_is_fault_free_since(cluster, mockd_now_us(cluster)), !fault->excuses_redelivery);
-
-    assert_int_equal(mockd_step(cluster, "settle\nwait 1s", NULL), 0);
-    assert_false(fault->is_in_effect(process));
-    assert_int_equal(node_outage_is_ended_by(get_last_node_event(cluster)), fault->outage != NULL);
-    assert_int_equal(cluster_is_fault_free_since(cluster, injected_at_us + 1), !fault->excuses_redelivery);
-    assert_true(cluster_is_fault_free_since(cluster, mockd_now_us(cluster)));
-
-    mockd_free(cluster);
-}
-
-TEST_NO_FIXTURE(every_fault_matches_its_row)
+/* Calls `check` for each fault, with a new cluster in which that fault has just been injected into node A. */
+static void for_each_fault(void (*check)(struct mockd *cluster, const struct node_action *fault))
 {
     int checked = 0;
 
     for (size_t i = 0; i < node_action_count; i++) {
-        if (node_actions[i].undo != NULL) {
-            check_fault(&node_actions[i]);
-            checked++;
-        }
+        const struct node_action *action = &node_actions[i];
+
+        if (action->undo == NULL)
+            continue; /* not a fault */
+
+        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .on_event = ignore_event});
+        const char *argument = action->undo_argument != NULL ? " +3s" : ""; /* `skew` needs an offset */
+
+        assert_false(action->is_in_effect(&cluster->processes[NODE_A]));
+        run_steps(cluster, formatted("%s A%s", action->name, argument));
+        check(cluster, action);
+        mockd_free(cluster);
+        checked++;
     }
     assert_true(checked > 0);
+}
+
+static void assert_fault_lasts_until_settle(struct mockd *cluster, const struct node_action *fault)
+{
+    bool causes_outage = fault->outage != NULL;
+
+    assert_true(fault->is_in_effect(&cluster->processes[NODE_A]));
+    assert_ptr_equal(node_outage_begun_by(get_last_node_event(cluster)), fault->outage);
+
+    run_steps(cluster, LINES("wait 1s", "settle", "wait 1s"));
+    assert_false(fault->is_in_effect(&cluster->processes[NODE_A]));
+    assert_int_equal(node_outage_is_ended_by(get_last_node_event(cluster)), causes_outage);
+}
+
+TEST_NO_FIXTURE(every_fault_and_its_outage_last_until_settle)
+{
+    for_each_fault(assert_fault_lasts_until_settle);
+}
+
+static void assert_disruption_is_tracked(struct mockd *cluster, const struct node_action *fault)
+{
+    bool is_harmless = !fault->excuses_redelivery;
+    int64_t after_injection_us = mockd_now_us(cluster) + 1;
+
+    run_steps(cluster, "wait 1s");
+    assert_int_equal(cluster_is_fault_free_since(cluster, mockd_now_us(cluster)), is_harmless);
+
+    /* Once the fault is cleared, it affects only the periods that overlap it. */
+    run_steps(cluster, LINES("settle", "wait 1s"));
+    assert_int_equal(cluster_is_fault_free_since(cluster, after_injection_us), is_harmless);
+    assert_true(cluster_is_fault_free_since(cluster, mockd_now_us(cluster)));
+}
+
+TEST_NO_FIXTURE(only_faults_that_excuse_redelivery_count_as_disruptions)
+{
+    for_each_fault(assert_disruption_is_tracked);
 }
 
 RUN_TESTS

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+/* Tests the names that stand for nodes and passwords in logs and recordings. */
 #include "mockd/base/node_name.h"
 #include "mockd/base/passwords.h"
 #include "tests/support/test.h"
@@ -20,28 +21,29 @@ TEST_NO_FIXTURE(nodes_are_named_like_spreadsheet_columns)
     }
 }
 
-TEST_NO_FIXTURE(node_name_must_be_alphabetic)
+TEST_NO_FIXTURE(node_name_is_case_insensitive)
 {
-    static const struct {
-        const char *name;
-        int index;
-    } rows[] = {{"a", 0},
-                {"aLl", 999},
-                {"", -1},
-                {"A1", -1},
-                {"1", -1},
-                {"A.b", -1},
-                {"A ", -1},
-                {"AAAAAA", 12356630},
-                {"AAAAAAAA", INT_MAX},
-                {"AAAAAAAA1", -1}};
-
-    FOR_EACH_ROW (i, rows)
-        if (node_name_parse(bytes_of(rows[i].name)) != rows[i].index)
-            fail_msg("%s was parsed as %d", rows[i].name, node_name_parse(bytes_of(rows[i].name)));
+    assert_int_equal(node_name_parse(bytes_of("a")), 0);
+    assert_int_equal(node_name_parse(bytes_of("aLl")), node_name_parse(bytes_of("ALL")));
 }
 
-/* In these commands, an argument is a password if and only if it contains "secret". */
+TEST_NO_FIXTURE(node_name_must_be_alphabetic)
+{
+    static const char *const names[] = {"", "A1", "1", "A.b", "A ", "AAAAAAAA1"};
+
+    FOR_EACH_ROW (i, names)
+        assert_int_equal(node_name_parse(bytes_of(names[i])), -1);
+}
+
+TEST_NO_FIXTURE(index_of_long_name_does_not_overflow)
+{
+    const int names_of_up_to_five_letters = 12356630; /* 26 + 26^2 + ... + 26^5 */
+
+    assert_int_equal(node_name_parse(bytes_of("AAAAAA")), names_of_up_to_five_letters);
+    assert_int_equal(node_name_parse(bytes_of("AAAAAAAA")), INT_MAX);
+}
+
+/* In these commands, an argument is a password if and only if it starts with "secret". */
 TEST_NO_FIXTURE(detects_password_arguments)
 {
     static const char *const rows[] = {
@@ -60,14 +62,15 @@ TEST_NO_FIXTURE(detects_password_arguments)
     };
 
     FOR_EACH_ROW (row, rows) {
-        struct bytes args[20], rest = bytes_of(rows[row]);
+        enum { ARGS_MAX = 20 };
+        struct bytes args[ARGS_MAX];
+        struct bytes rest = bytes_of(rows[row]);
         size_t count = 0;
 
         while (rest.size > 0)
             args[count++] = bytes_next_token(&rest, ' ');
         for (size_t i = 0; i < count; i++)
-            if (is_password(args, i) != (memmem(args[i].data, args[i].size, "secret", 6) != NULL))
-                fail_msg("%s: argument %zu was misclassified", rows[row], i);
+            assert_int_equal(is_password(args, i), bytes_has_prefix(args[i], "secret"));
     }
 }
 

@@ -1,141 +1,188 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/reply.h"
+#include "tests/support/byte_strings.h"
 #include "tests/support/test.h"
 
-/* Asserts that `out` contains exactly the expected bytes, then frees the buffer. */
-static void assert_written(struct buffer *out, const char *expected, size_t size)
+enum { INVALID = -1, INCOMPLETE = 0, PARSED = 1 };
+
+/* Asserts that `out` contains exactly the expected bytes, then empties the buffer. */
+static void assert_written(struct buffer *out, struct bytes expected)
 {
-    assert_int_equal(out->size, size);
-    assert_memory_equal(out->data, expected, size);
+    assert_int_equal(out->size, expected.size);
+    assert_memory_equal(out->data, expected.data, expected.size);
     buffer_fini(out);
 }
 
-#define ASSERT_WRITTEN(out, literal) assert_written(out, literal, sizeof(literal) - 1)
-
-TEST_NO_FIXTURE(encodes_each_reply_type)
+static int set_up(void **state)
 {
-    struct buffer out = {0};
-
-    reply_status(&out, "OK");
-    reply_status_bytes(&out, (struct bytes){"a\0b", 3});
-    reply_error(&out, "ERR %d\r\nand\n%s", 7, "more");
-    reply_error_bytes(&out, (struct bytes){"ERR a\0b", 7});
-    reply_bulk(&out, (struct bytes){"a\0\r\n", 4});
-    reply_bulk(&out, bytes_of(""));
-    reply_text(&out, "hello, world");
-    reply_bulk_integer(&out, -12);
-    reply_nil(&out);
-    reply_nil_array(&out);
-    reply_array(&out, 0);
-    reply_array(&out, 123);
-
-    ASSERT_WRITTEN(&out, "+OK\r\n+a\0b\r\n-ERR 7  and more\r\n-ERR a\0b\r\n$4\r\na\0\r\n\r\n$0\r\n\r\n"
-                         "$12\r\nhello, world\r\n$3\r\n-12\r\n$-1\r\n*-1\r\n*0\r\n*123\r\n");
+    *state = free_after_test(xcalloc(1, sizeof(struct buffer)));
+    return 0;
 }
 
-TEST_NO_FIXTURE(encodes_full_integer_range)
+#define SET_UP    set_up
+#define TEAR_DOWN NULL
+
+TEST(encodes_statuses_and_errors_as_single_lines, struct buffer *out)
+{
+    reply_status(out, "OK");
+    reply_status_bytes(out, LITERAL_BYTES("a\0b"));
+    reply_error(out, "ERR %d\r\nand\n%s", 7, "more");
+    reply_error_bytes(out, LITERAL_BYTES("ERR a\0b"));
+    assert_written(out, LITERAL_BYTES("+OK\r\n"
+                                      "+a\0b\r\n"
+                                      "-ERR 7  and more\r\n"
+                                      "-ERR a\0b\r\n"));
+}
+
+TEST(encodes_bulk_strings, struct buffer *out)
+{
+    reply_bulk(out, LITERAL_BYTES("a\0\r\n"));
+    reply_bulk(out, bytes_of(""));
+    reply_text(out, "hello, world");
+    reply_bulk_integer(out, -12);
+    assert_written(out, LITERAL_BYTES("$4\r\na\0\r\n\r\n"
+                                      "$0\r\n\r\n"
+                                      "$12\r\nhello, world\r\n"
+                                      "$3\r\n-12\r\n"));
+}
+
+TEST(encodes_nils_and_array_headers, struct buffer *out)
+{
+    reply_nil(out);
+    reply_nil_array(out);
+    reply_array(out, 0);
+    reply_array(out, 123);
+    assert_written(out, bytes_of("$-1\r\n*-1\r\n*0\r\n*123\r\n"));
+}
+
+TEST(encodes_field_as_name_and_value, struct buffer *out)
+{
+    reply_add_text_field(out, "id", "D-7");
+    reply_add_bytes_field(out, "body", LITERAL_BYTES("\0"));
+    reply_add_integer_field(out, "ttl", 10);
+    assert_written(out, LITERAL_BYTES("$2\r\nid\r\n$3\r\nD-7\r\n"
+                                      "$4\r\nbody\r\n$1\r\n\0\r\n"
+                                      "$3\r\nttl\r\n:10\r\n"));
+}
+
+TEST(encodes_lines_as_array, struct buffer *out)
+{
+    reply_lines(out, bytes_of("one\n\ntwo\n"));
+    reply_lines(out, bytes_of("one\n2"));
+    reply_lines(out, bytes_of(""));
+    assert_written(out, bytes_of("*3\r\n$3\r\none\r\n$0\r\n\r\n$3\r\ntwo\r\n"
+                                 "*2\r\n$3\r\none\r\n$1\r\n2\r\n"
+                                 "*0\r\n"));
+}
+
+TEST(encodes_full_integer_range, struct buffer *out)
 {
     static const int64_t integers[] = {0, 9, 10, -1, -10, 100, INT64_MAX, INT64_MIN};
-    struct buffer out = {0};
 
-    for (size_t i = 0; i < ARRAY_LEN(integers); i++)
-        reply_integer(&out, integers[i]);
-
-    ASSERT_WRITTEN(&out, ":0\r\n:9\r\n:10\r\n:-1\r\n:-10\r\n:100\r\n:9223372036854775807\r\n"
-                         ":-9223372036854775808\r\n");
-}
-
-TEST_NO_FIXTURE(array_header_wraps_existing_elements)
-{
-    struct bytes list[] = {bytes_of("GETJOB"), bytes_of("FROM")};
-    struct buffer out = {0};
-    size_t offset;
-
-    reply_status(&out, "before");
-    offset = out.size;
-    reply_integer(&out, 1);
-    reply_bulk_array(&out, list, ARRAY_LEN(list));
-    reply_nil(&out);
-    reply_wrap_in_array(&out, offset);
-    offset = out.size;
-    reply_wrap_in_array(&out, offset);
-    reply_text(&out, "a");
-    reply_insert_array_header(&out, offset, 2);
-
-    ASSERT_WRITTEN(&out, "+before\r\n*3\r\n:1\r\n*2\r\n$6\r\nGETJOB\r\n$4\r\nFROM\r\n$-1\r\n"
-                         "*2\r\n*0\r\n$1\r\na\r\n");
-}
-
-TEST_NO_FIXTURE(encodes_named_fields_and_lines)
-{
-    struct buffer out = {0};
-
-    reply_add_text_field(&out, "id", "D-7");
-    reply_add_bytes_field(&out, "body", (struct bytes){"\0", 1});
-    reply_add_integer_field(&out, "ttl", 10);
-    reply_lines(&out, bytes_of("one\n\ntwo\n"));
-    reply_lines(&out, bytes_of("one\n2"));
-    reply_lines(&out, bytes_of(""));
-
-    ASSERT_WRITTEN(&out, "$2\r\nid\r\n$3\r\nD-7\r\n$4\r\nbody\r\n$1\r\n\0\r\n$3\r\nttl\r\n:10\r\n"
-                         "*3\r\n$3\r\none\r\n$0\r\n\r\n$3\r\ntwo\r\n*2\r\n$3\r\none\r\n$1\r\n2\r\n*0\r\n");
-}
-
-TEST_NO_FIXTURE(parses_only_complete_tokens)
-{
-    static const struct {
-        const char *bytes;
-        int result;
-        char type;
-        int64_t number;
-        const char *text, *rest;
-    } rows[] = {
-        {"+OK\r\n:1\r\n", 1, '+', 0, "OK", ":1\r\n"},
-        {"-ERR a\nb\r\n", 1, '-', 0, "ERR a\nb", ""},
-        {":-12\r\n", 1, ':', -12, "-12", ""},
-        {"$3\r\na\r\n\r\nx", 1, '$', 3, "a\r\n", "x"},
-        {"$0\r\n\r\n", 1, '$', 0, "", ""},
-        {"$-1\r\nx", 1, '$', -1, "-1", "x"},
-        {"*2\r\n:1\r\n", 1, '*', 2, "2", ":1\r\n"},
-        {"", 0, 0, 0, NULL, ""},
-        {"+OK\r", 0, 0, 0, NULL, "+OK\r"},
-        {"$3\r\nabc", 0, 0, 0, NULL, "$3\r\nabc"},
-        {"$3\r\nabc\r", 0, 0, 0, NULL, "$3\r\nabc\r"},
-        {"x", -1, 0, 0, NULL, "x"},
-        {":\r\n", -1, 0, 0, NULL, ":\r\n"},
-        {"$x\r\n", -1, 0, 0, NULL, "$x\r\n"},
-        {"*1x\r\n", -1, 0, 0, NULL, "*1x\r\n"},
-    };
-
-    FOR_EACH_ROW (i, rows) {
-        struct bytes bytes = bytes_of(rows[i].bytes);
-        struct token token = {0};
-
-        assert_int_equal(token_parse(&bytes, &token), rows[i].result);
-        assert_true(bytes_equal_text(bytes, rows[i].rest));
-        if (rows[i].result != 1)
-            continue;
-        assert_int_equal(token.type, rows[i].type);
-        assert_true(token.number == rows[i].number);
-        assert_true(bytes_equal_text(token.text, rows[i].text));
+    FOR_EACH_ROW (i, integers) {
+        reply_integer(out, integers[i]);
+        assert_written(out, bytes_of(formatted(":%lld\r\n", (long long)integers[i])));
     }
 }
 
-TEST_NO_FIXTURE(reply_size_requires_complete_reply)
+TEST(wrap_counts_nested_array_as_one_element, struct buffer *out)
 {
-    static const char reply[] = "*4\r\n*2\r\n:1\r\n*0\r\n$2\r\nab\r\n*-1\r\n+x\r\n";
-    static const struct {
-        const char *bytes;
-        int size;
-    } others[] = {{"*2\r\n:1\r\n", 0}, {"*2\r\n:1\r\nx", -1}, {"*9000000000000000000\r\n:1\r\n", 0}};
-    size_t size = sizeof(reply) - 1;
+    struct bytes words[] = {bytes_of("GETJOB"), bytes_of("FROM")};
 
-    for (size_t i = 0; i < size; i++)
-        assert_int_equal(reply_size((struct bytes){reply, i}), 0);
-    assert_int_equal(reply_size(bytes_of(reply)), size);
-    assert_int_equal(reply_size((struct bytes){"+a\r\n+b\r\n", 8}), 4);
-    FOR_EACH_ROW (i, others)
-        assert_int_equal(reply_size(bytes_of(others[i].bytes)), others[i].size);
+    reply_status(out, "before");
+    size_t array_offset = out->size;
+
+    reply_integer(out, 1);
+    reply_bulk_array(out, words, ARRAY_LEN(words));
+    reply_nil(out);
+    reply_wrap_in_array(out, array_offset);
+
+    assert_written(out, bytes_of("+before\r\n"
+                                 "*3\r\n"
+                                 ":1\r\n"
+                                 "*2\r\n$6\r\nGETJOB\r\n$4\r\nFROM\r\n"
+                                 "$-1\r\n"));
+}
+
+TEST(array_header_is_inserted_before_existing_elements, struct buffer *out)
+{
+    reply_status(out, "before");
+    size_t array_offset = out->size;
+
+    reply_wrap_in_array(out, array_offset); /* there is nothing to wrap, so this adds an empty array */
+    reply_text(out, "a");
+    reply_insert_array_header(out, array_offset, 2);
+
+    assert_written(out, bytes_of("+before\r\n"
+                                 "*2\r\n"
+                                 "*0\r\n"
+                                 "$1\r\na\r\n"));
+}
+
+TEST_NO_FIXTURE(parser_consumes_one_token)
+{
+    static const struct {
+        const char *input;
+        char type;
+        int64_t number;
+        const char *text;
+        const char *rest;
+    } rows[] = {
+        {.input = "+OK\r\n:1\r\n", .type = '+', .text = "OK", .rest = ":1\r\n"},
+        {.input = "-ERR a\nb\r\n", .type = '-', .text = "ERR a\nb", .rest = ""},
+        {.input = ":-12\r\n", .type = ':', .number = -12, .text = "-12", .rest = ""},
+        {.input = "$3\r\na\r\n\r\nx", .type = '$', .number = 3, .text = "a\r\n", .rest = "x"},
+        {.input = "$0\r\n\r\n", .type = '$', .number = 0, .text = "", .rest = ""},
+        {.input = "$-1\r\nx", .type = '$', .number = -1, .text = "-1", .rest = "x"},
+        {.input = "*2\r\n:1\r\n", .type = '*', .number = 2, .text = "2", .rest = ":1\r\n"},
+    };
+
+    FOR_EACH_ROW (i, rows) {
+        struct bytes rest = bytes_of(rows[i].input);
+        struct token token = {0};
+
+        assert_int_equal(token_parse(&rest, &token), PARSED);
+        assert_int_equal(token.type, rows[i].type);
+        assert_int_equal(token.number, rows[i].number);
+        assert_bytes_equal_text(token.text, rows[i].text);
+        assert_bytes_equal_text(rest, rows[i].rest);
+    }
+}
+
+TEST_NO_FIXTURE(incomplete_or_invalid_token_is_not_consumed)
+{
+    static const struct {
+        const char *input;
+        int result;
+    } rows[] = {
+        {"", INCOMPLETE}, {"+OK\r", INCOMPLETE}, {"$3\r\nabc", INCOMPLETE}, {"$3\r\nabc\r", INCOMPLETE},
+        {"x", INVALID},   {":\r\n", INVALID},    {"$x\r\n", INVALID},       {"*1x\r\n", INVALID},
+    };
+
+    FOR_EACH_ROW (i, rows) {
+        struct bytes rest = bytes_of(rows[i].input);
+        struct token token;
+
+        assert_int_equal(token_parse(&rest, &token), rows[i].result);
+        assert_bytes_equal_text(rest, rows[i].input);
+    }
+}
+
+TEST_NO_FIXTURE(reply_size_measures_first_complete_reply)
+{
+    const char *reply = "*4\r\n*2\r\n:1\r\n*0\r\n$2\r\nab\r\n*-1\r\n+x\r\n"; /* [[1, []], "ab", nil, +x] */
+
+    for (size_t size = 0; size < strlen(reply); size++)
+        assert_int_equal(reply_size((struct bytes){reply, size}), INCOMPLETE);
+    assert_int_equal(reply_size(bytes_of(reply)), strlen(reply));
+    assert_int_equal(reply_size(bytes_of("+a\r\n+b\r\n")), strlen("+a\r\n"));
+}
+
+TEST_NO_FIXTURE(reply_size_distinguishes_missing_from_invalid_elements)
+{
+    assert_int_equal(reply_size(bytes_of("*2\r\n:1\r\n")), INCOMPLETE);
+    assert_int_equal(reply_size(bytes_of("*9000000000000000000\r\n:1\r\n")), INCOMPLETE);
+    assert_int_equal(reply_size(bytes_of("*2\r\n:1\r\nx")), INVALID);
 }
 
 RUN_TESTS
