@@ -235,7 +235,7 @@ TEST(locked_aof_is_not_modified, struct fixture *f)
 
     /* Enabling the AOF after startup must not bypass the lock. */
     restart_with_config(f, "appendonly no\n");
-    add_job(f, "mail");
+    add_job_with(f, "mail", "RETRY 60");
     assert_query(f, "CONFIG SET appendonly yes", "-ERR Unable to turn on AOF. Check server logs.");
     assert_int_equal(get_host_file_size(f), 0);
 }
@@ -279,7 +279,7 @@ TEST(deleted_jobs_keep_aof_size_bounded, struct fixture *f)
     const char *addjob = RESP_REQUEST("ADDJOB", "mail", large_body, "0");
     struct mockd_conn *producer = connect_client(f->cluster, "A");
 
-    add_job(f, "mail"); /* must survive the rewrites */
+    add_job_with(f, "mail", "RETRY 60"); /* must survive the rewrites */
     for (int i = 0; i < JOBS; i++) {
         send_text(producer, addjob);
         advance(f->cluster, 1 * MILLISECONDS);

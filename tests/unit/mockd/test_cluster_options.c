@@ -202,7 +202,7 @@ TEST_NO_FIXTURE(socket_client_is_served_until_node_crashes)
     assert_int_equal(read(fd, reply, sizeof(reply) - 1), strlen(expected));
     assert_string_equal(reply, expected);
 
-    run_steps(cluster, "crash A");
+    assert_int_equal(mockd_step(cluster, "crash A", NULL), 0);
     assert_int_equal(read(fd, reply, sizeof(reply)), 0);
     assert_int_equal(mockd_connect_fd(cluster, "A"), -1);
     assert_int_equal(mockd_connect_fd(cluster, "B"), -1); /* there is no such node */

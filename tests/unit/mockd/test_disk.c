@@ -224,6 +224,8 @@ TEST(delete_leaves_empty_host_file_that_can_be_reused, struct fixture *f)
 {
     load_aof(&f->disk, f->path);
     append_and_flush(f, "old\n");
+    disk_truncate_file(&f->disk, DISK_JOBS, strlen("old"));
+    append_and_flush(f, "er\n");
 
     disk_delete_file(&f->disk, DISK_JOBS);
     assert_file_contents(f->path, "");
@@ -245,30 +247,34 @@ static void lock_out_rival(struct fixture *f)
     assert_false(disk_lock(&f->rival, DISK_JOBS));
 }
 
+static void replace_and_assert_still_locked(struct fixture *f)
+{
+    assert_int_equal(disk_replace_file(&f->disk, DISK_JOBS, bytes_of("new\n")), 0);
+    assert_false(disk_lock(&f->rival, DISK_JOBS));
+}
+
 TEST(lock_covers_replacement_file, struct fixture *f)
 {
     lock_out_rival(f);
-
-    assert_int_equal(disk_replace_file(&f->disk, DISK_JOBS, bytes_of("new\n")), 0);
-    assert_false(disk_lock(&f->rival, DISK_JOBS));
+    replace_and_assert_still_locked(f);
 }
 
-TEST(owner_can_lock_unlinked_file_again, struct fixture *f)
+TEST(owner_can_lock_again_after_replacement_is_unlinked, struct fixture *f)
 {
     lock_out_rival(f);
-    unlink(f->path);
+    replace_and_assert_still_locked(f);
+    assert_int_equal(unlink(f->path), 0);
 
     assert_true(disk_lock(&f->disk, DISK_JOBS));
     assert_false(disk_lock(&f->rival, DISK_JOBS));
-
-    assert_int_equal(disk_replace_file(&f->disk, DISK_JOBS, bytes_of("new\n")), 0);
-    assert_false(disk_lock(&f->rival, DISK_JOBS));
+    replace_and_assert_still_locked(f);
 }
 
-TEST(rival_takes_over_unlinked_file_until_it_exits, struct fixture *f)
+TEST(rival_takes_over_unlinked_replacement_until_it_exits, struct fixture *f)
 {
     lock_out_rival(f);
-    unlink(f->path);
+    replace_and_assert_still_locked(f);
+    assert_int_equal(unlink(f->path), 0);
 
     assert_true(disk_lock(&f->rival, DISK_JOBS));
     assert_false(disk_lock(&f->disk, DISK_JOBS));
@@ -299,6 +305,9 @@ static void load_nodes_conf_and_assert_locked(struct fixture *f)
 {
     assert_int_equal(host_file_load(&f->disk, DISK_NODES_CONF, f->path), 0);
     assert_int_equal(access(f->path, F_OK), 0);
+    assert_int_equal(host_file_load(&f->rival, DISK_NODES_CONF, f->path), EWOULDBLOCK);
+
+    /* The failed attempt must not have released the lock. */
     assert_int_equal(host_file_load(&f->rival, DISK_NODES_CONF, f->path), EWOULDBLOCK);
 }
 

@@ -42,7 +42,7 @@ TEST_NO_FIXTURE(id_starts_with_creator_prefix)
 {
     struct job_id id = new_job_id(ANY_TTL_S, false);
 
-    assert_memory_equal(id.text, "D-6b12a1d5-", JOB_ID_RANDOM_OFFSET);
+    assert_memory_equal(id.text, "D-6b12a1d5-", strlen("D-6b12a1d5-"));
     assert_int_equal(id.text[TTL_OFFSET - 1], '-');
 }
 

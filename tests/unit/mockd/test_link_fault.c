@@ -210,8 +210,10 @@ TEST(only_remote_channel_has_backlog, struct net *net)
 
 TEST(loss_of_remote_connection_is_not_delayed_by_fault, struct net *net)
 {
+    struct connection *remote = open_remote_channel(net);
+
     add_fault(net, "delay", delay_rule(ANY_NODE, ANY_NODE, DELAY_US / 2));
-    bus_report_connection_lost(open_remote_channel(net));
+    bus_report_connection_lost(remote);
     assert_true(bus_is_peer_down(&net->remote_channel));
 
     run_clock_for(net->clock, 0);
@@ -257,11 +259,15 @@ TEST(only_numbered_message_to_downed_node_is_logged_as_lost, struct net *net)
     assert_events(net, "0.000000 A->B lost #2 by down\n");
 }
 
-TEST(closing_channel_loses_incoming_message, struct net *net)
+TEST(closing_channel_loses_only_its_own_incoming_message, struct net *net)
 {
+    send_message(net, A, B, MSG_SETACK);
     bus_send(net->channels[A][C].connection, new_message(net, MSG_GOTACK), /* is_reverse */ true);
     bus_close(&net->channels[A][C]);
-    assert_events(net, "0.000000 C->A lost #1 by closed\n");
+    assert_events(net, "0.000000 C->A lost #2 by closed\n");
+
+    run_clock_for(net->clock, DELAY_US);
+    assert_events(net, "0.001000 A=>B arrives #1\n");
 }
 
 TEST(reply_on_closed_connection_is_lost, struct net *net)

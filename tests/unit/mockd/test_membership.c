@@ -84,7 +84,7 @@ TEST_NO_FIXTURE(host_validation_rejects_ports_and_separators)
 
 TEST_NO_FIXTURE(host_is_limited_to_45_bytes)
 {
-    const char *long_name = repeated("a", 100);
+    const char *long_name = "a2345678901234567890123456789012345678901234567";
 
     assert_true(address_is_valid_host((struct bytes){long_name, 45}));
     assert_false(address_is_valid_host((struct bytes){long_name, 46}));

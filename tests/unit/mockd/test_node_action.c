@@ -47,7 +47,11 @@ static void assert_fault_lasts_until_settle(struct mockd *cluster, const struct 
     assert_true(fault->is_in_effect(&cluster->processes[NODE_A]));
     assert_ptr_equal(node_outage_begun_by(get_last_node_event(cluster)), fault->outage);
 
-    run_steps(cluster, LINES("wait 1s", "settle", "wait 1s"));
+    run_steps(cluster, "wait 1s");
+    assert_true(fault->is_in_effect(&cluster->processes[NODE_A]));
+    assert_ptr_equal(node_outage_begun_by(get_last_node_event(cluster)), fault->outage);
+
+    run_steps(cluster, LINES("settle", "wait 1s"));
     assert_false(fault->is_in_effect(&cluster->processes[NODE_A]));
     assert_int_equal(node_outage_is_ended_by(get_last_node_event(cluster)), causes_outage);
 }

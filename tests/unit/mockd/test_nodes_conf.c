@@ -96,10 +96,10 @@ TEST(failed_save_is_retried, struct nodes *nodes)
     const char *path = formatted("%s/nodes", directory);
 
     assert_int_equal(host_file_load(&nodes->disks[0], DISK_NODES_CONF, path), 0);
-    assert_true(load(nodes, SELF_LINE CONNECTED_PEER_LINE));
 
     /* A membership change triggers a save, which fails for as long as the directory is missing. */
     temp_dir_remove(directory);
+    assert_true(load(nodes, SELF_LINE CONNECTED_PEER_LINE));
     membership_invalidate(nodes->at[0]);
     nodes_advance(nodes, 3 * NODES_TICK_MS);
 

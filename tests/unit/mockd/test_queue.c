@@ -4,7 +4,7 @@
 #include "tests/support/nodes.h"
 #include "tests/support/test.h"
 
-enum { JOBS = 400, TTL_S = 1000 };
+enum { JOBS = 400, TTL_IN_ID_S = 60, TTL_S = 1000 };
 
 /* Numbers of possible creation times, which make ties between jobs common or rare. */
 enum { FEW_CTIMES = 40, MANY_CTIMES = 1000000 };
@@ -22,7 +22,7 @@ static void push_jobs(struct fixture *f, uint64_t distinct_ctimes)
     struct rng rng = rng_derive_stream(4, "test", 0);
 
     for (int i = 0; i < JOBS; i++) {
-        struct job_id id = job_id_new(&rng, &node->self->id, TTL_S, false);
+        struct job_id id = job_id_new(&rng, &node->self->id, TTL_IN_ID_S, false);
         struct job *job = job_new(node, &id, JOB_ACTIVE, bytes_of("q"), bytes_of(""));
 
         job->ctime_ns = (int64_t)rng_next_below(&rng, distinct_ctimes);

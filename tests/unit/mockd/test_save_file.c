@@ -39,8 +39,10 @@ static int tear_down(void **state)
 
 static void assert_save_succeeds(const struct fixture *f, const char *path)
 {
+    char message[SAVE_FILE_ERROR_SIZE];
+
     assert_null(save_file_check(path));
-    assert_int_equal(mockd_save(f->cluster, path, NULL, 0), 0);
+    assert_int_equal(mockd_save(f->cluster, path, message, sizeof(message)), 0);
 }
 
 static void assert_save_fails(const struct fixture *f, const char *path, const char *reason)
@@ -55,7 +57,7 @@ static void assert_save_fails(const struct fixture *f, const char *path, const c
     assert_contains(message, reason);
 
     /* The user must be able to try again with another path. */
-    assert_save_succeeds(f, "other.scn");
+    assert_int_equal(mockd_save(f->cluster, "other.scn", NULL, 0), 0);
 }
 
 #define SET_UP    set_up
