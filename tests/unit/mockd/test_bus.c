@@ -350,13 +350,18 @@ TEST(inbox_reads_connections_round_robin, struct net *net)
     assert_false(net->inbox.is_behind);
 }
 
-TEST(running_or_finalized_inbox_holds_no_inputs, struct net *net)
+TEST(running_process_does_not_queue_new_connection, struct net *net)
+{
+    struct input *opened = new_input(&net->inbox, (struct reader){0});
+
+    inbox_open(&net->inbox, opened);
+    assert_true(list_is_empty(&opened->in_inbox));
+}
+
+TEST(inbox_fini_unlinks_new_and_unread_inputs, struct net *net)
 {
     struct input *opened = new_input(&net->inbox, (struct reader){0});
     struct input *unread = new_input(&net->inbox, (struct reader){0});
-
-    inbox_open(&net->inbox, unread);
-    assert_true(list_is_empty(&unread->in_inbox));
 
     inbox_stop(&net->inbox);
     inbox_open(&net->inbox, opened);

@@ -133,17 +133,15 @@ TEST_NO_FIXTURE(printf_keeps_text_that_fills_or_exceeds_spare_capacity)
 
     FOR_EACH_ROW (i, lengths) {
         struct buffer buffer = {0};
-        char text[CAPACITY] = "";
+        const char *text = repeated("x", lengths[i]);
 
-        memset(text, 'x', lengths[i]);
         buffer_add_text(&buffer, "ab");
         assert_int_equal(buffer.capacity - buffer.size, SPARE);
 
         buffer_printf(&buffer, "%s", text);
 
         assert_int_equal(buffer.size, strlen("ab") + lengths[i]);
-        assert_memory_equal(buffer.data, "ab", strlen("ab"));
-        assert_string_equal(buffer.data + strlen("ab"), text);
+        assert_string_equal(buffer.data, formatted("ab%s", text));
         buffer_fini(&buffer);
     }
 }

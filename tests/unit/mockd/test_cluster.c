@@ -36,7 +36,6 @@ TEST_NO_FIXTURE(cluster_tracks_when_last_fault_ended)
 
     FOR_EACH_ROW (i, cases) {
         struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .track_jobs = true});
-        int64_t ended_at_us;
 
         advance(cluster, 1 * SECONDS);
         assert_true(cluster_is_fault_free_since(cluster, MOCKD_EPOCH_US + 1));
@@ -46,7 +45,8 @@ TEST_NO_FIXTURE(cluster_tracks_when_last_fault_ended)
         assert_int_equal(cluster_is_fault_free_since(cluster, mockd_now_us(cluster)), cases[i].is_harmless);
 
         run_steps(cluster, cases[i].end);
-        ended_at_us = mockd_now_us(cluster);
+        int64_t ended_at_us = mockd_now_us(cluster);
+
         assert_int_equal(cluster_is_fault_free_since(cluster, ended_at_us), cases[i].is_harmless);
         advance(cluster, 1 * SECONDS);
         assert_int_equal(cluster_is_fault_free_since(cluster, ended_at_us), cases[i].is_harmless);
@@ -77,9 +77,9 @@ TEST_NO_FIXTURE(meet_accepts_alternate_local_address)
                                                                   .local_host_ctx = "10.0.0."});
     struct mockd_conn *admin = connect_client(cluster, "A");
 
+    /* Only the first address belongs to this host, so the second does not reach node C. */
     assert_string_equal(run_command(cluster, admin, "CLUSTER MEET 10.0.0.7 7712"), "+OK");
-    assert_string_equal(run_command(cluster, admin, "CLUSTER MEET 10.0.1.7 7713"),
-                        "+OK"); /* on another host */
+    assert_string_equal(run_command(cluster, admin, "CLUSTER MEET 10.0.1.7 7713"), "+OK");
     mockd_close(admin);
     advance(cluster, 1 * SECONDS);
 

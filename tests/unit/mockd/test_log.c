@@ -43,23 +43,17 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void assert_logged(struct fixture *f, const char *lines)
-{
-    assert_string_equal(buffer_bytes(&f->lines).data, lines);
-}
-
 #define JOB_ID "D-01234567890123456789012345678901234567"
 
 #define SET_UP    set_up
 #define TEAR_DOWN tear_down
 
-/* Logs one event, and asserts that it produces `expected` after the timestamp. mockd.h documents the format.
- */
+/* Logs one event, and asserts that `expected` follows the timestamp. mockd.h documents the format. */
 #define assert_event_line(f, expected, ...)                                                                  \
     do {                                                                                                     \
         buffer_fini(&(f)->lines);                                                                            \
         log_event(&(f)->log, __VA_ARGS__);                                                                   \
-        assert_logged(f, formatted("1.500000 %s\n", expected));                                              \
+        assert_string_equal(f->lines.data, formatted("1.500000 %s\n", expected));                            \
     } while (0)
 
 TEST(formats_step_and_node_events, struct fixture *f)
@@ -120,11 +114,11 @@ TEST(job_event_shows_innermost_cause, struct fixture *f)
     log_event(log, EVENT_JOB, .node = "A", .job = JOB_ID, .word = "active", .queue = bytes_of("q"));
     log_end_cause(log);
 
-    assert_logged(f, "1.500000 A job " JOB_ID " queued in \"q\" by A.worker NACK\n"
-                     "1.500000 A job " JOB_ID " acked by SETACK #7\n"
-                     "1.500000 A frozen\n"
-                     "1.500000 A job " JOB_ID " gone by A.worker NACK\n"
-                     "1.500000 A job " JOB_ID " active in \"q\" by appendonly\n");
+    assert_string_equal(f->lines.data, "1.500000 A job " JOB_ID " queued in \"q\" by A.worker NACK\n"
+                                       "1.500000 A job " JOB_ID " acked by SETACK #7\n"
+                                       "1.500000 A frozen\n"
+                                       "1.500000 A job " JOB_ID " gone by A.worker NACK\n"
+                                       "1.500000 A job " JOB_ID " active in \"q\" by appendonly\n");
 }
 
 static void log_four_events(struct fixture *f)
@@ -165,14 +159,19 @@ TEST(log_retains_events_with_their_index_within_timestamp, struct fixture *f)
         assert_int_equal(events[i].nth, expected_nth[i]);
 }
 
-TEST(long_line_is_truncated_and_control_characters_become_spaces, struct fixture *f)
+TEST(control_characters_become_spaces, struct fixture *f)
+{
+    assert_event_line(f, "x (  )", EVENT_NOTE, .word = "x", .text = "(\n\x1f)");
+}
+
+TEST(long_line_is_truncated, struct fixture *f)
 {
     enum { LINE_MAX_SIZE = 1023 }; /* excludes the timestamp */
-    const char *filler = repeated("a", 2 * LINE_MAX_SIZE);
-    const char *text = formatted("\n\x1f%s", filler);
-    const char *full_line = formatted("x   %s", filler);
+    const char *text = formatted("\n\x1f%s", repeated("a", 2 * LINE_MAX_SIZE));
+    const char *start = "x   "; /* each control character becomes a space */
+    const char *rest = repeated("a", LINE_MAX_SIZE - strlen(start));
 
-    assert_event_line(f, formatted("%.*s", LINE_MAX_SIZE, full_line), EVENT_NOTE, .word = "x", .text = text);
+    assert_event_line(f, formatted("%s%s", start, rest), EVENT_NOTE, .word = "x", .text = text);
 }
 
 TEST(queue_name_is_truncated_to_64_bytes, struct fixture *f)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how a node handles each message type in each job state, as specified by the table in §6.2. */
 #include "mockd/node/job.h"
-#include "mockd/node/membership.h"
 #include "mockd/node/message.h"
 #include "mockd/node/replication.h"
 #include "mockd/node/wire.h"
@@ -235,14 +234,12 @@ TEST(willqueue_is_answered_only_for_queued_or_acked_job, struct fixture *f)
 /* SETACK carries the number of holders that its sender knows. GOTACK says whether its sender has the job. */
 TEST(setack_is_confirmed_if_sender_knows_both_holders, struct fixture *f)
 {
-    assert_transition(f, MSG_SETACK, .from = JOB_WAIT_REPL, .to = JOB_ACKED, .number = 2,
-                      .replies = "GOTACK(1)");
-    assert_transition(f, MSG_SETACK, .from = JOB_ACTIVE, .to = JOB_ACKED, .number = 2,
-                      .replies = "GOTACK(1)");
-    assert_transition(f, MSG_SETACK, .from = JOB_QUEUED, .to = JOB_ACKED, .number = 2,
-                      .replies = "GOTACK(1)");
-    assert_transition(f, MSG_SETACK, .from = JOB_ACKED, .to = JOB_ACKED, .number = 2, .replies = "GOTACK(1)");
-    assert_transition(f, MSG_SETACK, .from = GONE, .to = GONE, .number = 2, .replies = "GOTACK(0)");
+    static const int states[] = {JOB_WAIT_REPL, JOB_ACTIVE, JOB_QUEUED, JOB_ACKED};
+
+    FOR_EACH_ROW (i, states)
+        assert_transition(f, MSG_SETACK, .from = states[i], .to = JOB_ACKED, .number = NODES,
+                          .replies = "GOTACK(1)");
+    assert_transition(f, MSG_SETACK, .from = GONE, .to = GONE, .number = NODES, .replies = "GOTACK(0)");
 }
 
 TEST(receiver_of_setack_takes_over_gc_if_sender_knows_fewer_holders, struct fixture *f)

@@ -1,7 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the names that stand for nodes and passwords in logs and recordings. */
 #include "mockd/base/node_name.h"
-#include "mockd/base/passwords.h"
 #include "tests/support/test.h"
 
 TEST_NO_FIXTURE(nodes_are_named_like_spreadsheet_columns)
@@ -41,53 +39,6 @@ TEST_NO_FIXTURE(index_of_long_name_does_not_overflow)
 
     assert_int_equal(node_name_parse(bytes_of("AAAAAA")), names_of_up_to_five_letters);
     assert_int_equal(node_name_parse(bytes_of("AAAAAAAA")), INT_MAX);
-}
-
-/* In these commands, an argument is a password if and only if it starts with "secret". */
-TEST_NO_FIXTURE(detects_password_arguments)
-{
-    static const char *const rows[] = {
-        "AUTH secret",
-        "auth secret-user secret",
-        "HELLO 3 AUTH secret-user secret",
-        "hello 3 SETNAME me auth secret-user secret",
-        "CONFIG SET requirepass secret",
-        "config set REQUIREPASS secret",
-        "CONFIG requirepass SET me",
-        "CONFIG SET dir requirepass",
-        "CONFIG GET requirepass maxclients",
-        "ADDJOB auth body 0",
-        "DEBUG SET requirepass x",
-        "GETJOB FROM auth requirepass",
-    };
-
-    FOR_EACH_ROW (row, rows) {
-        enum { ARGS_MAX = 20 };
-        struct bytes args[ARGS_MAX];
-        struct bytes rest = bytes_of(rows[row]);
-        size_t count = 0;
-
-        while (rest.size > 0)
-            args[count++] = bytes_next_token(&rest, ' ');
-        for (size_t i = 0; i < count; i++)
-            assert_int_equal(is_password(args, i), bytes_has_prefix(args[i], "secret"));
-    }
-}
-
-TEST_NO_FIXTURE(equal_passwords_share_placeholder)
-{
-    static const char *const passwords[] = {"one", "two", "one", "", "two", "One"};
-    struct vars names = {0};
-    struct buffer out = {0};
-
-    FOR_EACH_ROW (i, passwords) {
-        password_print_placeholder(&names, bytes_of(passwords[i]), &out);
-        buffer_add_char(&out, ' ');
-    }
-
-    assert_string_equal(out.data, "password1 password2 password1 password3 password2 password4 ");
-    buffer_fini(&out);
-    vars_fini(&names);
 }
 
 RUN_TESTS

@@ -49,9 +49,9 @@ static void assert_saved(const struct nodes *nodes, const char *expected)
 
 TEST(load_and_save_round_trip, struct nodes *nodes)
 {
-    const char *file =
-        LINES(ID_A " 127.0.0.1:7711 myself,leaving 0 0 connected",
-              ID_B " 127.0.0.1:7712 fail,leaving 0 0 disconnected", ID_C " :0 noaddr 0 0 disconnected");
+    const char *leaving_self = ID_A " 127.0.0.1:7711 myself,leaving 0 0 connected\n";
+    const char *failed_peer = ID_B " 127.0.0.1:7712 fail,leaving 0 0 disconnected\n";
+    const char *file = formatted("%s%s%s", leaving_self, failed_peer, NO_ADDRESS_LINE);
 
     assert_true(load(nodes, file));
     assert_saved(nodes, file);
