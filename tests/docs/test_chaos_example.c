@@ -2,9 +2,12 @@
 /* Runs the example of `chaos` in docs/c-tests.md. */
 #include "disq/libevent.h"
 #include "mockd/cmocka.h"
+#include "tests/support/test.h"
 
-static struct disq *producer, *consumer;
-static struct disq_libevent *producer_adapter, *consumer_adapter;
+static struct disq *producer;
+static struct disq *consumer;
+static struct disq_libevent *producer_adapter;
+static struct disq_libevent *consumer_adapter;
 static struct disq_worker *worker;
 
 #include <chaos_example.h> /* extracted by CMakeLists.txt */
@@ -25,7 +28,10 @@ static int start_service(void **state)
     consumer = disq_new(&options);
     worker = disq_worker_new(consumer, &(struct disq_worker_options){.queue = "mail", .handler = send_mail});
     consumer_adapter = disq_libevent_new_worker(f->base, consumer, worker, NULL, NULL);
-    return producer_adapter != NULL && consumer_adapter != NULL ? 0 : -1;
+
+    assert_non_null(producer_adapter);
+    assert_non_null(consumer_adapter);
+    return 0;
 }
 
 static int stop_service(void **state)
@@ -45,5 +51,5 @@ int main(void)
                         .cluster.config = "appendonly yes"),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_test_list(tests, ARRAY_LEN(tests));
 }

@@ -2,11 +2,14 @@
 /* Runs the example in "Follow-up jobs" in docs/c-worker.md. */
 #include "disq/libevent.h"
 #include "mockd/cmocka.h"
+#include "tests/support/test.h"
 
 #include <follow_up_example.h> /* extracted by CMakeLists.txt */
 
-static struct disq *producer, *consumer;
-static struct disq_libevent *producer_adapter, *consumer_adapter;
+static struct disq *producer;
+static struct disq *consumer;
+static struct disq_libevent *producer_adapter;
+static struct disq_libevent *consumer_adapter;
 static struct disq_worker *worker;
 
 static int start_service(void **state)
@@ -21,7 +24,10 @@ static int start_service(void **state)
     worker = disq_worker_new(
         consumer, &(struct disq_worker_options){.queue = "orders", .handler = handle_order, .ctx = producer});
     consumer_adapter = disq_libevent_new_worker(f->base, consumer, worker, NULL, NULL);
-    return producer_adapter != NULL && consumer_adapter != NULL ? 0 : -1;
+
+    assert_non_null(producer_adapter);
+    assert_non_null(consumer_adapter);
+    return 0;
 }
 
 static int stop_service(void **state)
@@ -53,7 +59,8 @@ static void orders_drain_if_node_is_out_of_memory(void **state)
     struct mockd_fixture *f = *state;
 
     mockd_assert_step(f, "fault A on ADDJOB queue=invoices always : error \"-OOM no memory\"");
-    mockd_assert_step(f, "produce A queue=orders count=3\ndrain orders added=3 within 1m");
+    mockd_assert_step(f, "produce A queue=orders count=3");
+    mockd_assert_step(f, "drain orders added=3 within 1m");
     assert_int_equal(mockd_server_count_outstanding(f->server, "invoices", NULL), 3);
 }
 
@@ -62,7 +69,8 @@ static void orders_drain_if_disk_is_full(void **state)
     struct mockd_fixture *f = *state;
 
     mockd_assert_step(f, "fault A on ADDJOB queue=invoices always : error \"-MISCONF disk full\"");
-    mockd_assert_step(f, "produce A queue=orders count=3\ndrain orders added=3 within 1m");
+    mockd_assert_step(f, "produce A queue=orders count=3");
+    mockd_assert_step(f, "drain orders added=3 within 1m");
     assert_int_equal(mockd_server_count_outstanding(f->server, "invoices", NULL), 3);
 }
 
@@ -72,8 +80,10 @@ static void invoice_is_delivered_soon_after_crash(void **state)
     struct mockd_fixture *f = *state;
 
     mockd_server_command(f->server, "A", "ADDJOB orders tea 0");
-    mockd_assert_step(f, "drain orders added=1\ncrash A");
-    mockd_assert_step(f, "consume B queue=invoices count=1\ndrain invoices added=1 within 2m");
+    mockd_assert_step(f, "drain orders added=1");
+    mockd_assert_step(f, "crash A");
+    mockd_assert_step(f, "consume B queue=invoices count=1");
+    mockd_assert_step(f, "drain invoices added=1 within 2m");
 }
 
 /* The first invoice waits for replication until the teardown, and the second exceeds max_pending. */
@@ -90,19 +100,17 @@ static void orders_stay_outstanding_while_producer_is_blocked(void **state)
     assert_int_equal(mockd_server_count_outstanding(f->server, "orders", NULL), 2);
 }
 
+#define SERVICE_TEST(test) mockd_unit_test(test, .setup = start_service, .teardown = stop_service)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        mockd_unit_test(order_is_retried_until_invoice_is_added, .setup = start_service,
-                        .teardown = stop_service),
-        mockd_unit_test(orders_drain_if_node_is_out_of_memory, .setup = start_service,
-                        .teardown = stop_service),
-        mockd_unit_test(orders_drain_if_disk_is_full, .setup = start_service, .teardown = stop_service),
-        mockd_unit_test(invoice_is_delivered_soon_after_crash, .setup = start_service,
-                        .teardown = stop_service),
-        mockd_unit_test(orders_stay_outstanding_while_producer_is_blocked, .setup = start_service,
-                        .teardown = stop_service),
+        SERVICE_TEST(order_is_retried_until_invoice_is_added),
+        SERVICE_TEST(orders_drain_if_node_is_out_of_memory),
+        SERVICE_TEST(orders_drain_if_disk_is_full),
+        SERVICE_TEST(invoice_is_delivered_soon_after_crash),
+        SERVICE_TEST(orders_stay_outstanding_while_producer_is_blocked),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_test_list(tests, ARRAY_LEN(tests));
 }

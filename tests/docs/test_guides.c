@@ -3,7 +3,7 @@
 #include "disq/libevent.h"
 #include "mockd/cmocka.h"
 #include "mockd/lab.h"
-#include "tests/support/test.h"
+#include "tests/support/cluster.h"
 
 #include <fcntl.h>
 #include <pthread.h>
@@ -16,7 +16,7 @@ static int mail_worker_main(int argc, char **argv);
 
 static void sleep_seconds_in_lab(int64_t seconds)
 {
-    sleep_in_lab(seconds * 1000000);
+    sleep_in_lab(seconds * SECONDS);
 }
 
 /* Make the examples wait in virtual time. */
@@ -61,12 +61,7 @@ static void sleep_in_lab(int64_t duration_us)
 {
     sleeps++;
     assert_true(sleeps < MAX_SLEEPS);
-    assert_int_equal(mockd_advance(lab->cluster, duration_us), 0);
-}
-
-static void run_steps(const char *script)
-{
-    assert_int_equal(mockd_step(lab->cluster, script, NULL), 0);
+    advance(lab->cluster, duration_us);
 }
 
 static int open_lab(void **state)
@@ -84,17 +79,21 @@ static int close_lab(void **state)
     return mockd_lab_free(lab);
 }
 
-static void reminder_is_delayed_by_an_hour(void **state)
+#define SET_UP    open_lab
+#define TEAR_DOWN close_lab
+
+TEST(reminder_is_delayed_by_an_hour)
 {
     char id[DISQ_ID_LEN + 1];
     int64_t length;
 
     assert_int_equal(add_reminder(client, "hello", id), 0);
-    run_steps("wait 3599s");
+    run_steps(lab->cluster, "wait 3599s");
     assert_int_equal(disq_qlen(client, "mail", 0, &length), 0);
     assert_int_equal(length, 0);
 
-    run_steps("consume A queue=mail count=1\ndrain within 2s");
+    run_steps(lab->cluster, "consume A queue=mail count=1");
+    run_steps(lab->cluster, "drain within 2s");
 }
 
 static bool count_job(const struct disq_job *job)
@@ -106,72 +105,70 @@ static bool count_job(const struct disq_job *job)
 /* Adds one job, and consumes until a permanent error ends the loop after 100 polls. */
 static void consume_with_fault(const char *fault)
 {
-    run_steps(fault);
-    run_steps("produce A queue=mail retry=30s\nfault any on GETJOB after 100 : error \"-ERR stop\"");
+    run_steps(lab->cluster, fault);
+    run_steps(lab->cluster, "produce A queue=mail retry=30s");
+    run_steps(lab->cluster, "fault any on GETJOB after 100 : error \"-ERR stop\"");
     assert_int_equal(consume(client, count_job), DISQ_SERVER_ERROR);
     assert_true(sleeps > 0);
-    run_steps("drain added=1");
+    run_steps(lab->cluster, "drain added=1");
 }
 
-static void consume_survives_node_crash(void **state)
+TEST(consume_survives_node_crash)
 {
     consume_with_fault("fault A on GETJOB after 1 : crash A");
     assert_int_equal(processed, 1);
 }
 
-static void consume_survives_getjob_timeout(void **state)
+TEST(consume_survives_getjob_timeout)
 {
     consume_with_fault("fault A on GETJOB with-job : execute-then hang");
     assert_int_equal(processed, 1);
 }
 
-static void consume_repeats_job_after_failed_ack(void **state)
+TEST(consume_repeats_job_after_failed_ack)
 {
     consume_with_fault("fault any on ACKJOB always : hang for 20s");
     assert_int_equal(processed, 2);
 }
 
-static void add_with_retry_survives_node_crash(void **state)
+TEST(add_with_retry_survives_node_crash)
 {
-    run_steps("fault A on ADDJOB : crash A");
+    run_steps(lab->cluster, "fault A on ADDJOB : crash A");
     assert_int_equal(add_with_retry(client, "hello"), 0);
     assert_true(sleeps > 0);
 }
 
-static void add_with_retry_leaves_node_without_memory(void **state)
+TEST(add_with_retry_leaves_node_without_memory)
 {
-    run_steps("fault A on ADDJOB always : error \"-OOM no memory\"");
+    run_steps(lab->cluster, "fault A on ADDJOB always : error \"-OOM no memory\"");
     assert_int_equal(add_with_retry(client, "hello"), 0);
 }
 
-static void add_with_retry_leaves_node_with_full_disk(void **state)
+TEST(add_with_retry_leaves_node_with_full_disk)
 {
-    run_steps("fault A on ADDJOB always : error \"-MISCONF disk full\"");
+    run_steps(lab->cluster, "fault A on ADDJOB always : error \"-MISCONF disk full\"");
     assert_int_equal(add_with_retry(client, "hello"), 0);
 }
 
-static void add_with_retry_returns_permanent_error(void **state)
+TEST(add_with_retry_returns_permanent_error)
 {
-    run_steps("fault A on ADDJOB : error \"-ERR rejected\"");
+    run_steps(lab->cluster, "fault A on ADDJOB : error \"-ERR rejected\"");
     assert_int_equal(add_with_retry(client, "hello"), DISQ_SERVER_ERROR);
 }
 
-static void add_with_retry_gives_up_on_dead_cluster(void **state)
+TEST(add_with_retry_gives_up_on_dead_cluster)
 {
-    run_steps("crash A B C");
+    run_steps(lab->cluster, "crash A B C");
     assert_int_equal(add_with_retry(client, "hello"), DISQ_CANNOT_CONNECT);
 }
 
 /* Calls add_all with the bodies "0", "1", "2" and so on. */
 static int add_batch(void)
 {
-    char numbers[BATCH_SIZE][12];
     const char *bodies[BATCH_SIZE];
 
-    for (int i = 0; i < BATCH_SIZE; i++) {
-        snprintf(numbers[i], sizeof(numbers[i]), "%d", i);
-        bodies[i] = numbers[i];
-    }
+    for (int i = 0; i < BATCH_SIZE; i++)
+        bodies[i] = formatted("%d", i);
     return add_all(client, bodies, BATCH_SIZE, was_added);
 }
 
@@ -191,125 +188,131 @@ static void assert_batch_is_delivered(void)
         assert_true(was_delivered[i]);
 }
 
-static void add_all_continues_after_node_crash(void **state)
+TEST(add_all_continues_after_node_crash)
 {
-    run_steps("fault A on ADDJOB after 10 : crash A");
+    run_steps(lab->cluster, "fault A on ADDJOB after 10 : crash A");
     assert_int_equal(add_batch(), 0);
     assert_batch_is_delivered();
 }
 
-static void add_all_resends_jobs_in_flight_after_reset(void **state)
+TEST(add_all_resends_jobs_in_flight_after_reset)
 {
-    run_steps("fault any on ADDJOB after 10 : reset");
+    run_steps(lab->cluster, "fault any on ADDJOB after 10 : reset");
     assert_int_equal(add_batch(), 0);
     assert_int_equal(sleeps, 0);
     assert_batch_is_delivered();
 }
 
-static void add_all_resends_only_failed_job(void **state)
+TEST(add_all_resends_only_failed_job)
 {
-    run_steps("fault A on ADDJOB after 10 : error \"-NOREPL too few nodes\"");
+    run_steps(lab->cluster, "fault A on ADDJOB after 10 : error \"-NOREPL too few nodes\"");
     assert_int_equal(add_batch(), 0);
-    run_steps("expect any ADDJOB mail 10 ... x2\nconsume A queue=mail count=500\ndrain added=500");
+    run_steps(lab->cluster, "expect any ADDJOB mail 10 ... x2"); /* the body of the failed job is "10" */
+    run_steps(lab->cluster, formatted("consume A queue=mail count=%d", BATCH_SIZE));
+    run_steps(lab->cluster, formatted("drain added=%d", BATCH_SIZE));
 }
 
-static void add_all_leaves_node_with_full_disk(void **state)
+TEST(add_all_leaves_node_with_full_disk)
 {
-    run_steps("fault A on ADDJOB always : error \"-MISCONF disk full\"");
+    run_steps(lab->cluster, "fault A on ADDJOB always : error \"-MISCONF disk full\"");
     assert_int_equal(add_batch(), 0);
+    assert_batch_is_delivered();
 }
 
-static void add_all_sends_jobs_beyond_max_pending(void **state)
+TEST(add_all_sends_jobs_beyond_max_pending)
 {
     disq_free(client);
     client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env, .max_pending = 20});
 
     assert_int_equal(add_batch(), 0);
-    run_steps("expect any ADDJOB ... x500");
+    run_steps(lab->cluster, formatted("expect any ADDJOB ... x%d", BATCH_SIZE));
     assert_batch_is_delivered();
 }
 
-static void add_all_stops_at_permanent_error(void **state)
+TEST(add_all_stops_at_permanent_error)
 {
     /* Reject the first job, and also its resend, which follows the first chunk. */
-    run_steps("fault A on ADDJOB : error \"-ERR rejected\"");
-    run_steps("fault A on ADDJOB after 100 : error \"-ERR rejected\"");
+    run_steps(lab->cluster, "fault A on ADDJOB : error \"-ERR rejected\"");
+    run_steps(lab->cluster, "fault A on ADDJOB after 100 : error \"-ERR rejected\"");
     assert_int_equal(add_batch(), DISQ_SERVER_ERROR);
-    run_steps("expect any ADDJOB mail 0 ... x2");
+    run_steps(lab->cluster, "expect any ADDJOB mail 0 ... x2");
 
     /* Only the calls that were in flight behind the first one succeed. */
-    for (int i = 0; i < BATCH_SIZE; i++)
-        assert_int_equal(was_added[i], i > 0 && i < MAX_CHUNK_JOBS);
+    assert_false(was_added[0]);
+    for (int i = 1; i < BATCH_SIZE; i++)
+        assert_int_equal(was_added[i], i < MAX_CHUNK_JOBS);
 }
 
-static void add_all_limits_chunk_to_100_jobs(void **state)
+TEST(add_all_limits_chunk_to_100_jobs)
 {
-    run_steps("fault A on ADDJOB always : error \"-ERR rejected\"");
+    run_steps(lab->cluster, "fault A on ADDJOB always : error \"-ERR rejected\"");
     assert_int_equal(add_batch(), DISQ_SERVER_ERROR);
-    run_steps("expect any ADDJOB ... x101"); /* one chunk, and the resend of its first job */
+    run_steps(lab->cluster, "expect any ADDJOB ... x101"); /* one chunk, and the resend of its first job */
 }
 
-static void add_all_limits_chunk_to_one_megabyte(void **state)
+TEST(add_all_limits_chunk_to_one_megabyte)
 {
     enum { BODY_SIZE = 1000 * 1000 / 4 };
-    static char body[BODY_SIZE + 1];
+    const char *body = repeated("x", BODY_SIZE);
     const char *bodies[] = {body, body, body, body, body, body};
 
-    memset(body, 'x', BODY_SIZE);
-    run_steps("fault A on ADDJOB always : error \"-ERR rejected\"");
+    run_steps(lab->cluster, "fault A on ADDJOB always : error \"-ERR rejected\"");
     assert_int_equal(add_all(client, bodies, ARRAY_LEN(bodies), was_added), DISQ_SERVER_ERROR);
-    run_steps("expect any ADDJOB ... x5"); /* a chunk of four jobs, and the resend of the first */
+    run_steps(lab->cluster,
+              "expect any ADDJOB ... x5"); /* a chunk of four jobs, and the resend of the first */
 }
 
 static int64_t seconds_since(int64_t start_us)
 {
-    return (disq_now_us(client) - start_us) / 1000000;
+    return (disq_now_us(client) - start_us) / SECONDS;
 }
 
-static void add_all_gives_up_after_60_seconds_of_errors(void **state)
+TEST(add_all_gives_up_after_60_seconds_of_errors)
 {
     int64_t start_us = disq_now_us(client);
 
-    run_steps("fault any on ADDJOB always : error \"-NOREPL too few nodes\"");
+    run_steps(lab->cluster, "fault any on ADDJOB always : error \"-NOREPL too few nodes\"");
     assert_int_equal(add_batch(), DISQ_NOREPL);
     assert_int_equal(seconds_since(start_us), 60);
 }
 
 /* The peers ignore the replicas, so each ADDJOB in turn waits for its timeout. The chunk is canceled after
  * 30 s, and add_with_retry then tries for 60 s. Each notices its deadline only when a call fails. */
-static void add_all_gives_up_after_90_seconds_of_timeouts(void **state)
+TEST(add_all_gives_up_after_90_seconds_of_timeouts)
 {
     enum { ADDJOB_TIMEOUT_S = 5 };
     int64_t start_us = disq_now_us(client);
 
-    run_steps("link *->* loss=100% only=REPLJOB");
+    run_steps(lab->cluster, "link *->* loss=100% only=REPLJOB");
     assert_int_equal(add_batch(), DISQ_NOREPL);
-    assert_true(seconds_since(start_us) >= 90);
-    assert_true(seconds_since(start_us) <= 90 + 2 * ADDJOB_TIMEOUT_S);
+    assert_in_range(seconds_since(start_us), 90, 90 + 2 * ADDJOB_TIMEOUT_S);
 }
 
 /* Each job takes a round trip of 400 ms, so a chunk takes 40 s and outlasts its deadline. */
-static void add_all_does_not_cancel_slow_healthy_chunk(void **state)
+TEST(add_all_does_not_cancel_slow_healthy_chunk)
 {
-    run_steps("link *->* delay=200ms");
+    run_steps(lab->cluster, "link *->* delay=200ms");
     assert_int_equal(add_batch(), 0);
-    run_steps("expect any ADDJOB ... x500");
+    run_steps(lab->cluster, formatted("expect any ADDJOB ... x%d", BATCH_SIZE));
 }
 
 /* Each job takes a round trip of 200 ms, so the reset comes after 80 s. */
-static void add_all_resends_late_in_long_batch(void **state)
+TEST(add_all_resends_late_in_long_batch)
 {
-    run_steps("link *->* delay=100ms\nfault any on ADDJOB after 400 : reset");
+    run_steps(lab->cluster, "link *->* delay=100ms");
+    run_steps(lab->cluster, "fault any on ADDJOB after 400 : reset");
     assert_int_equal(add_batch(), 0);
+    assert_batch_is_delivered();
 }
 
-static void print_origins_shows_count(void **state)
+TEST(print_origins_shows_count)
 {
     char text[100] = "";
     FILE *out = fmemopen(text, sizeof(text), "w");
     struct disq_job *jobs;
 
-    run_steps("produce A queue=mail count=3\nwait 1s");
+    run_steps(lab->cluster, "produce A queue=mail count=3");
+    run_steps(lab->cluster, "wait 1s");
     assert_int_equal(disq_getjob(client, "mail", &(struct disq_getjob_options){.count = 3}, &jobs), 0);
     disq_job_list_free(client, jobs);
 
@@ -330,18 +333,18 @@ static enum disq_outcome handle_one_slow_job(void *ctx, struct disq_worker *work
     return outcome;
 }
 
-static void slow_job_is_not_requeued(void **state)
+TEST(slow_job_is_not_requeued)
 {
     const struct disq_worker_options options = {.queue = "mail", .handler = handle_one_slow_job};
     struct disq_worker *worker = disq_worker_new(client, &options);
 
-    run_steps("produce A queue=mail replicate=1 retry=20s");
+    run_steps(lab->cluster, "produce A queue=mail replicate=1 retry=20s");
     assert_int_equal(disq_worker_run(worker), 0);
     disq_worker_free(worker);
-    run_steps("drain added=1");
+    run_steps(lab->cluster, "drain added=1");
 }
 
-static void print_job_fails_if_output_cannot_be_written(void **state)
+TEST_NO_FIXTURE(print_job_fails_if_output_cannot_be_written)
 {
     int saved_stdout = dup(STDOUT_FILENO);
     int full_device = open("/dev/full", O_WRONLY);
@@ -356,12 +359,12 @@ static void print_job_fails_if_output_cannot_be_written(void **state)
     assert_int_equal(outcome, DISQ_JOB_FAILED);
 }
 
-static void created_worker_moves_job_to_dead_queue(void **state)
+TEST(created_worker_moves_job_to_dead_queue)
 {
-    enum { MAX_DELIVERIES = 25 };
+    enum { MAX_DELIVERIES = 25 }; /* as in the example */
     struct disq_worker *worker;
 
-    run_steps("produce A queue=mail");
+    run_steps(lab->cluster, "produce A queue=mail");
     for (int i = 0; i < MAX_DELIVERIES; i++) {
         struct disq_job *job;
 
@@ -370,11 +373,12 @@ static void created_worker_moves_job_to_dead_queue(void **state)
         disq_job_free(client, job);
     }
 
-    run_steps("fault any on GETJOB after 5 : error \"-ERR stop\"");
+    /* Only a permanent error stops the example's worker. */
+    run_steps(lab->cluster, "fault any on GETJOB after 5 : error \"-ERR stop\"");
     worker = create_worker(client);
     assert_int_equal(disq_worker_run(worker), DISQ_SERVER_ERROR);
     disq_worker_free(worker);
-    run_steps("expect A ADDJOB dead ... TTL 2678400 ..."); /* 31 days */
+    run_steps(lab->cluster, "expect A ADDJOB dead ... TTL 2678400 ..."); /* 31 days */
 }
 
 /* ---- Event-driven functions, in the fixture ---- */
@@ -400,7 +404,8 @@ static void wait_for_dead_letter_sees_later_job(void **state)
 {
     struct mockd_fixture *f = *state;
 
-    mockd_assert_step(f, "freeze A for 10s\nproduce A queue=dead replicate=1");
+    mockd_assert_step(f, "freeze A for 10s");
+    mockd_assert_step(f, "produce A queue=dead replicate=1");
     wait_for_dead_letter(f);
     assert_int_equal(mockd_server_count_outstanding(f->server, "dead", NULL), 1);
     mockd_assert_step(f, "wait 1s"); /* lets the producer finish */
@@ -411,6 +416,7 @@ static void wait_for_dead_letter_sees_later_job(void **state)
 static struct mockd_server *server;
 static char address[DISQ_ADDRESS_SIZE];
 static char *arguments[] = {"example", address, NULL};
+enum { ARGUMENT_COUNT = ARRAY_LEN(arguments) - 1 };
 
 static int start_server(void **state)
 {
@@ -425,36 +431,38 @@ static int stop_server(void **state)
     return mockd_server_free(server);
 }
 
-static void add_async_adds_job_while_node_is_down(void **state)
+TEST_WITH(add_async_adds_job_while_node_is_down, start_server, stop_server)
 {
     assert_int_equal(mockd_server_step(server, "crash C", NULL), 0);
-    assert_int_equal(add_async_main(2, arguments), 0);
+    assert_int_equal(add_async_main(ARGUMENT_COUNT, arguments), 0);
     assert_int_equal(mockd_server_count_outstanding(server, "mail", "hello"), 1);
 }
 
-static void add_async_reports_permanent_error(void **state)
+TEST_WITH(add_async_reports_permanent_error, start_server, stop_server)
 {
     assert_int_equal(mockd_server_step(server, "fault A on ADDJOB : error \"-ERR rejected\"", NULL), 0);
-    assert_int_equal(add_async_main(2, arguments), 1);
+    assert_int_equal(add_async_main(ARGUMENT_COUNT, arguments), 1);
 }
 
 static void *run_mail_worker(void *status)
 {
-    *(int *)status = mail_worker_main(2, arguments);
+    *(int *)status = mail_worker_main(ARGUMENT_COUNT, arguments);
     return NULL;
 }
 
-static void mail_worker_survives_crash_until_sigterm(void **state)
+TEST_WITH(mail_worker_survives_crash_until_sigterm, start_server, stop_server)
 {
+    const char *script =
+        LINES("hits crashed 1 within 30s", "produce B queue=mail replicate=1 retry=1s", "drain within 30s");
     pthread_t thread;
     int status = -1;
     int rc;
 
     assert_int_equal(mockd_server_step(server, "fault crashed = A on GETJOB : crash A", NULL), 0);
     assert_int_equal(pthread_create(&thread, NULL, run_mail_worker, &status), 0);
-    rc = mockd_server_step(
-        server, "hits crashed 1 within 30s\nproduce B queue=mail replicate=1 retry=1s\ndrain within 30s",
-        NULL);
+
+    /* Check the result only after the thread has ended, so that a failure does not leave it running. */
+    rc = mockd_server_step(server, script, NULL);
     pthread_kill(thread, SIGTERM);
     pthread_join(thread, NULL);
 
@@ -462,44 +470,16 @@ static void mail_worker_survives_crash_until_sigterm(void **state)
     assert_int_equal(status, 0);
 }
 
-#define lab_test(test)    cmocka_unit_test_setup_teardown(test, open_lab, close_lab)
-#define server_test(test) cmocka_unit_test_setup_teardown(test, start_server, stop_server)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        lab_test(reminder_is_delayed_by_an_hour),
-        lab_test(consume_survives_node_crash),
-        lab_test(consume_survives_getjob_timeout),
-        lab_test(consume_repeats_job_after_failed_ack),
-        lab_test(add_with_retry_survives_node_crash),
-        lab_test(add_with_retry_leaves_node_without_memory),
-        lab_test(add_with_retry_leaves_node_with_full_disk),
-        lab_test(add_with_retry_returns_permanent_error),
-        lab_test(add_with_retry_gives_up_on_dead_cluster),
-        lab_test(add_all_continues_after_node_crash),
-        lab_test(add_all_resends_jobs_in_flight_after_reset),
-        lab_test(add_all_resends_only_failed_job),
-        lab_test(add_all_leaves_node_with_full_disk),
-        lab_test(add_all_sends_jobs_beyond_max_pending),
-        lab_test(add_all_stops_at_permanent_error),
-        lab_test(add_all_limits_chunk_to_100_jobs),
-        lab_test(add_all_limits_chunk_to_one_megabyte),
-        lab_test(add_all_gives_up_after_60_seconds_of_errors),
-        lab_test(add_all_gives_up_after_90_seconds_of_timeouts),
-        lab_test(add_all_does_not_cancel_slow_healthy_chunk),
-        lab_test(add_all_resends_late_in_long_batch),
-        lab_test(print_origins_shows_count),
-        lab_test(slow_job_is_not_requeued),
-        cmocka_unit_test(print_job_fails_if_output_cannot_be_written),
-        lab_test(created_worker_moves_job_to_dead_queue),
+    const struct CMUnitTest fixture_tests[] = {
         mockd_unit_test(worker_in_loop_reads_both_queues_after_crash),
         mockd_unit_test(partitioned_node_rejects_job),
         mockd_unit_test(wait_for_dead_letter_sees_later_job),
-        server_test(add_async_adds_job_while_node_is_down),
-        server_test(add_async_reports_permanent_error),
-        server_test(mail_worker_survives_crash_until_sigterm),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    /* TEST cannot define a test that uses mockd's own fixture, so register those here. */
+    for (size_t i = 0; i < ARRAY_LEN(fixture_tests); i++)
+        test_list[test_count++] = fixture_tests[i];
+    return run_test_list(test_list, test_count);
 }
