@@ -4,74 +4,88 @@
 #include "disq/libevent.h"
 #include "mockd/lab.h"
 #include "mockd/serve.h"
-#include "tests/support/test.h"
+#include "tests/support/durations.h"
+#include "tests/support/replies.h"
 
 #include <poll.h>
-#include <stdio.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define NODE "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
-#define ID   "D-aaaaaaaa-000000000000000000000007-05a1"
+#define SET_UP    setup
+#define TEAR_DOWN teardown
 
-enum { CONNECTIONS = 8 };
-
-/* Timeout that stops the event loop if a test hangs. */
-static const struct timeval loop_timeout = {.tv_sec = 60};
+enum {
+    CONNECTIONS_MAX = 8,
+    TIMEOUT_S = 60,     /* ends a test that hangs */
+    NO_EVENTS_LEFT = 1, /* result of event_base_loop and event_base_dispatch */
+};
 
 struct fixture {
     struct event_base *base;
     struct disq_env env;
-    struct event *peers[CONNECTIONS];
+    struct event *peers[CONNECTIONS_MAX]; /* the stub server's end of each connection */
     int peer_count;
-    int refusals;       /* number of initial connection attempts to refuse */
+    int refusals_left;  /* number of connection attempts that the stub server will refuse */
     int closed;         /* number of descriptors that the clients have closed */
     int closed_watched; /* number of those that libevent was still watching */
-    struct disq *clients[2];
-    struct disq_libevent *adapters[2];
+
+    struct disq *client;
+    struct disq_libevent *adapter;
+    struct disq *other_client;
+    struct disq_libevent *other_adapter;
     struct disq_worker *worker;
-    int done;
-    int rc;
-    int (*next)(struct disq *client); /* called by finish_and_start_next, or NULL */
-    const struct disq_job *pending;
+
+    int pongs;
+    int awaited_pongs;  /* on_pong stops the loop when `pongs` reaches this number */
+    int done_callbacks; /* number of times that the adapter has invoked its on_done callback */
+    int handled_jobs;
+    const struct disq_job *pending_job;
 };
 
-/* Canned replies, selected by the command name found in the request. */
-static const struct {
-    const char *command;
-    const char *reply;
-} replies[] = {
-    {"HELLO",
-     "*3\r\n:1\r\n$40\r\n" NODE "\r\n*4\r\n$40\r\n" NODE "\r\n$9\r\n127.0.0.1\r\n$1\r\n1\r\n$1\r\n1\r\n"},
-    {"PING", "+PONG\r\n"},
-    {"GETJOB", "*1\r\n*3\r\n$1\r\nq\r\n$40\r\n" ID "\r\n$1\r\nx\r\n"},
-    {"ACKJOB", ":1\r\n"},
-    {"NACK", ":1\r\n"},
-};
+/* ---- The stub server ---- */
 
-/* Sends a canned reply to each request. Requests are short enough to arrive in a single read. */
+/* Returns the reply to a command, or NULL if `word` is any other part of a request. */
+static const char *get_canned_reply(const char *word)
+{
+    if (strcmp(word, "HELLO") == 0)
+        return HELLO_REPLY('a', hello_row('a', "127.0.0.1", "1", "1"));
+    if (strcmp(word, "PING") == 0)
+        return "+PONG\r\n";
+    if (strcmp(word, "GETJOB") == 0)
+        return RESP_ARRAY(job_row("q", JOB_ID(7), "x"));
+    if (strcmp(word, "ACKJOB") == 0 || strcmp(word, "NACK") == 0)
+        return ":1\r\n";
+    return NULL;
+}
+
+static void send_replies(int fd, char *requests)
+{
+    while (requests != NULL) {
+        const char *word = strsep(&requests, "\r\n");
+        const char *reply = get_canned_reply(word);
+
+        if (reply != NULL)
+            send(fd, reply, strlen(reply), MSG_NOSIGNAL); /* the client may be gone */
+    }
+}
+
+static void stop_watching_peer(struct fixture *f, int fd)
+{
+    for (int i = 0; i < f->peer_count; i++) {
+        if (event_get_fd(f->peers[i]) == fd)
+            event_del(f->peers[i]);
+    }
+}
+
+/* Requests are short enough to arrive in a single read. */
 static void on_request(evutil_socket_t fd, short what, void *ctx)
 {
-    struct fixture *f = ctx;
-    char bytes[4096];
-    ssize_t size = read(fd, bytes, sizeof(bytes) - 1);
+    char requests[4096] = "";
 
-    if (size <= 0) {
-        for (int i = 0; i < f->peer_count; i++) {
-            if (event_get_fd(f->peers[i]) == fd)
-                event_del(f->peers[i]);
-        }
-        return;
-    }
-    bytes[size] = '\0';
-    for (const char *at = bytes; *at != '\0'; at++) {
-        FOR_EACH_ROW (i, replies) {
-            if (strncmp(at, replies[i].command, strlen(replies[i].command)) == 0)
-                send(fd, replies[i].reply, strlen(replies[i].reply),
-                     MSG_NOSIGNAL); /* the client may be gone */
-        }
-    }
+    if (read(fd, requests, sizeof(requests) - 1) > 0)
+        send_replies(fd, requests);
+    else
+        stop_watching_peer(ctx, fd);
 }
 
 static int connect_to_stub(void *ctx, const char *address)
@@ -80,10 +94,13 @@ static int connect_to_stub(void *ctx, const char *address)
     struct event *peer;
     int ends[2];
 
-    if (f->refusals-- > 0)
+    if (f->refusals_left > 0) {
+        f->refusals_left--;
         return DISQ_REFUSED;
+    }
+
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends), 0);
-    assert_true(f->peer_count < CONNECTIONS);
+    assert_true(f->peer_count < CONNECTIONS_MAX);
     peer = event_new(f->base, ends[1], EV_READ | EV_PERSIST, on_request, f);
     event_add(peer, NULL);
     f->peers[f->peer_count++] = peer;
@@ -126,9 +143,12 @@ static int serve_and_wait(void *ctx, struct disq_ready *ready, size_t count, int
     return default_env.wait(ctx, ready, count, deadline_us);
 }
 
+/* ---- The fixture ---- */
+
 static int setup(void **state)
 {
     struct fixture *f = calloc(1, sizeof(*f));
+    const struct disq_options options = {.nodes = "127.0.0.1:1", .env = &f->env, .backoff_initial_ms = 1};
 
     *state = f;
     f->base = event_base_new();
@@ -138,22 +158,28 @@ static int setup(void **state)
     f->env.close = close_and_count;
     f->env.wait = serve_and_wait;
     f->env.resolve = NULL;
-    f->rc = -1;
-    for (int i = 0; i < 2; i++)
-        f->clients[i] =
-            disq_new(&(struct disq_options){.nodes = "127.0.0.1:1", .env = &f->env, .backoff_initial_ms = 1});
+
+    f->client = disq_new(&options);
+    f->other_client = disq_new(&options);
     return 0;
+}
+
+static void free_worker_and_client(struct fixture *f)
+{
+    disq_worker_free(f->worker);
+    disq_free(f->client);
+    f->worker = NULL;
+    f->client = NULL;
 }
 
 static int teardown(void **state)
 {
     struct fixture *f = *state;
 
-    for (int i = 0; i < 2; i++)
-        disq_libevent_free(f->adapters[i]);
-    disq_worker_free(f->worker);
-    for (int i = 0; i < 2; i++)
-        disq_free(f->clients[i]);
+    disq_libevent_free(f->adapter);
+    disq_libevent_free(f->other_adapter);
+    free_worker_and_client(f);
+    disq_free(f->other_client);
     for (int i = 0; i < f->peer_count; i++) {
         close(event_get_fd(f->peers[i]));
         event_free(f->peers[i]);
@@ -163,95 +189,125 @@ static int teardown(void **state)
     return 0;
 }
 
-/* ---- Calls ---- */
-
-static void attach_and_ping(struct fixture *f, int index, disq_libevent_done *on_done)
+/* Runs the loop until a callback stops it. */
+static void run_loop(struct fixture *f)
 {
-    f->adapters[index] = disq_libevent_new(f->base, f->clients[index], on_done, f);
-    assert_int_equal(disq_ping_start(f->clients[index]), 0);
+    event_base_loopexit(f->base, &(struct timeval){.tv_sec = TIMEOUT_S});
+    event_base_dispatch(f->base);
+    assert_true(event_base_got_break(f->base));
 }
 
-static void finish_completed_calls(void *ctx, int rc)
+/* Runs the loop until no event is ready. The stub replies at once, so every exchange is then complete. */
+static void run_ready_events(struct fixture *f)
+{
+    enum { ITERATIONS = 20 }; /* more than the longest exchange needs */
+
+    for (int i = 0; i < ITERATIONS; i++)
+        event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
+}
+
+static void run_until_pongs(struct fixture *f, int count)
+{
+    f->awaited_pongs = count;
+    run_loop(f);
+    assert_int_equal(f->pongs, count);
+}
+
+static void on_pong(void *ctx, struct disq *client)
 {
     struct fixture *f = ctx;
 
-    for (int i = 0; i < 2; i++) {
-        if (disq_pending(f->clients[i]) > 0 && disq_is_done(f->clients[i]))
-            f->done += disq_finish(f->clients[i]) == 0;
-    }
-    if (f->done == 2)
+    assert_int_equal(disq_finish(client), 0);
+    f->pongs++;
+    if (f->pongs == f->awaited_pongs)
         event_base_loopbreak(f->base);
 }
 
-#define SET_UP    setup
-#define TEAR_DOWN teardown
+static void start_ping(struct fixture *f, struct disq *client, void (*callback)(void *, struct disq *))
+{
+    int rc = disq_ping_start(client);
+
+    assert_int_equal(disq_on_done(client, rc, callback, f), 0);
+}
+
+/* ---- Calls ---- */
+
+static void on_client_done(void *ctx, int rc)
+{
+    struct fixture *f = ctx;
+
+    on_pong(f, f->client);
+}
+
+static void on_other_client_done(void *ctx, int rc)
+{
+    struct fixture *f = ctx;
+
+    on_pong(f, f->other_client);
+}
 
 TEST(multiple_clients_share_event_loop, struct fixture *f)
 {
-    attach_and_ping(f, 0, finish_completed_calls);
-    attach_and_ping(f, 1, finish_completed_calls);
-    event_base_dispatch(f->base);
+    f->adapter = disq_libevent_new(f->base, f->client, on_client_done, f);
+    f->other_adapter = disq_libevent_new(f->base, f->other_client, on_other_client_done, f);
+    assert_int_equal(disq_ping_start(f->client), 0);
+    assert_int_equal(disq_ping_start(f->other_client), 0);
 
-    assert_int_equal(f->done, 2);
+    run_until_pongs(f, 2);
     assert_int_equal(f->peer_count, 2);
 }
 
 TEST(reconnect_backoff_uses_timer_event, struct fixture *f)
 {
-    f->done = 1;
-    f->refusals = 3;
-    attach_and_ping(f, 0, finish_completed_calls);
-    event_base_dispatch(f->base);
+    f->refusals_left = 3;
+    f->adapter = disq_libevent_new(f->base, f->client, on_client_done, f);
+    assert_int_equal(disq_ping_start(f->client), 0);
 
-    assert_int_equal(f->done, 2);
+    run_until_pongs(f, 1);
+    assert_int_equal(f->refusals_left, 0);
     assert_int_equal(f->peer_count, 1);
 }
 
-static void free_all(void *ctx, int rc)
+static void stop_loop(void *ctx, int rc)
 {
     struct fixture *f = ctx;
 
-    f->done++;
-    f->rc = rc;
-    disq_libevent_free(f->adapters[0]);
-    disq_worker_free(f->worker);
-    disq_free(f->clients[0]);
-    f->adapters[0] = NULL;
-    f->worker = NULL;
-    f->clients[0] = NULL;
+    assert_int_equal(rc, 0);
+    f->done_callbacks++;
     event_base_loopbreak(f->base);
 }
 
-TEST(callback_may_free_adapter_and_client, struct fixture *f)
-{
-    assert_int_equal(disq_ping_start(f->clients[0]), 0);
-    attach_and_ping(f, 0, free_all);
-    event_base_dispatch(f->base);
-
-    assert_int_equal(f->done, 1);
-}
-
-static void finish_and_count(void *ctx, struct disq *client)
+static void free_all_and_stop_loop(void *ctx, int rc)
 {
     struct fixture *f = ctx;
 
-    f->rc = disq_finish(client);
-    if (++f->done == 3)
-        event_base_loopbreak(f->base);
+    disq_libevent_free(f->adapter);
+    f->adapter = NULL;
+    free_worker_and_client(f);
+    stop_loop(f, rc);
+}
+
+/* The first call's callback frees everything, so the second call must not be dispatched. */
+TEST(callback_may_free_adapter_and_client, struct fixture *f)
+{
+    assert_int_equal(disq_ping_start(f->client), 0);
+    f->adapter = disq_libevent_new(f->base, f->client, free_all_and_stop_loop, f);
+    assert_int_equal(disq_ping_start(f->client), 0);
+
+    run_loop(f);
+    assert_int_equal(f->done_callbacks, 1);
 }
 
 TEST(per_call_callbacks_are_invoked, struct fixture *f)
 {
-    event_base_loopexit(f->base, &loop_timeout);
-    for (int i = 0; i < 2; i++)
-        assert_int_equal(disq_on_done(f->clients[0], disq_ping_start(f->clients[0]), finish_and_count, f), 0);
-    attach_and_ping(f, 0, NULL); /* also starts a call that has no callback */
-    assert_int_equal(disq_on_done(f->clients[0], disq_ping_start(f->clients[0]), finish_and_count, f), 0);
-    event_base_dispatch(f->base);
+    start_ping(f, f->client, on_pong);
+    start_ping(f, f->client, on_pong);
+    f->adapter = disq_libevent_new(f->base, f->client, NULL, NULL);
+    assert_int_equal(disq_ping_start(f->client), 0); /* has no callback, so its result is discarded */
+    start_ping(f, f->client, on_pong);
 
-    assert_int_equal(f->done, 3);
-    assert_int_equal(f->rc, 0);
-    assert_int_equal(disq_pending(f->clients[0]), 0);
+    run_until_pongs(f, 3);
+    assert_int_equal(disq_pending(f->client), 0);
 }
 
 TEST(rejects_client_with_lab_environment, struct fixture *f)
@@ -273,76 +329,95 @@ static int cancel(struct disq *client)
     return 0;
 }
 
-/* Finishes the current call. If `f->next` is set, starts a PING and then calls `f->next` to complete it. */
-static void finish_and_start_next(void *ctx, int rc)
-{
-    struct fixture *f = ctx;
-    struct disq *client = f->clients[0];
+/* A way to complete a call without running the event loop. */
+struct shortcut {
+    struct fixture *fixture;
+    int (*complete)(struct disq *client);
+    int expected_rc; /* result of the completed call */
+};
 
-    assert_int_equal(disq_finish(client), f->rc);
-    f->done++;
-    if (f->next == NULL) {
+static void start_and_complete_ping(const struct shortcut *shortcut)
+{
+    assert_int_equal(disq_ping_start(shortcut->fixture->client), 0);
+    assert_int_equal(shortcut->complete(shortcut->fixture->client), 0);
+}
+
+/* After the first call, completes a second one from within this callback. After that, stops the loop. */
+static void on_shortcut_done(void *ctx, int rc)
+{
+    const struct shortcut *shortcut = ctx;
+    struct fixture *f = shortcut->fixture;
+
+    assert_int_equal(disq_finish(f->client), shortcut->expected_rc);
+    f->done_callbacks++;
+    if (f->done_callbacks == 1)
+        start_and_complete_ping(shortcut);
+    else
         event_base_loopbreak(f->base);
-        return;
-    }
-    assert_int_equal(disq_ping_start(client), 0);
-    assert_int_equal(f->next(client), 0);
-    f->next = NULL;
 }
 
 TEST(calls_completed_outside_loop_invoke_callback, struct fixture *f)
 {
-    static const struct {
-        int (*complete)(struct disq *client);
-        int rc;
-    } cases[] = {{disq_ping, 0}, {cancel, DISQ_CANCELLED}};
+    struct shortcut shortcuts[] = {
+        {.fixture = f, .complete = disq_ping, .expected_rc = 0}, /* also waits for earlier calls */
+        {.fixture = f, .complete = cancel, .expected_rc = DISQ_CANCELLED},
+    };
 
-    event_base_loopexit(f->base, &loop_timeout);
-    for (int i = 0; i < 2; i++) {
-        f->rc = cases[i].rc;
-        f->next = cases[i].complete;
-        attach_and_ping(f, 0, finish_and_start_next);
-        assert_int_equal(cases[i].complete(f->clients[0]), 0);
-        event_base_dispatch(f->base);
-        assert_int_equal(f->done, 2 * (i + 1));
-        disq_libevent_free(f->adapters[0]);
-        f->adapters[0] = NULL;
+    FOR_EACH_ROW (i, shortcuts) {
+        struct disq_libevent *adapter =
+            disq_libevent_new(f->base, f->client, on_shortcut_done, &shortcuts[i]);
+
+        f->done_callbacks = 0;
+        start_and_complete_ping(&shortcuts[i]);
+
+        run_loop(f);
+        assert_int_equal(f->done_callbacks, 2);
+        disq_libevent_free(adapter);
     }
 }
 
 /* ---- Workers ---- */
 
-static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const struct disq_job *job)
+static void attach_worker(struct fixture *f, struct disq_worker_options options, disq_libevent_done *on_done)
+{
+    options.queue = "q";
+    options.ctx = f;
+    f->worker = disq_worker_new(f->client, &options);
+    f->adapter = disq_libevent_new_worker(f->base, f->client, f->worker, on_done, f);
+}
+
+static enum disq_outcome handle_two_jobs(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
     struct fixture *f = ctx;
 
     assert_string_equal(job->body, "x");
-    if (f->done++ == 0)
-        return DISQ_JOB_UNACKED; /* the stub server always delivers the same job */
+    f->handled_jobs++;
+
+    /* The stub server always delivers the same job, which the worker would skip if it were done. */
+    if (f->handled_jobs == 1)
+        return DISQ_JOB_UNACKED;
     disq_worker_stop(worker);
     return DISQ_JOB_DONE;
 }
 
 TEST(worker_runs_in_event_loop, struct fixture *f)
 {
-    f->worker = disq_worker_new(
-        f->clients[0],
-        &(struct disq_worker_options){.queue = "q", .handler = handle_job, .ctx = f, .max_batch = 1});
-    f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, free_all, f);
-    event_base_dispatch(f->base);
+    const struct disq_worker_options options = {.handler = handle_two_jobs, .max_batch = 1};
 
-    assert_int_equal(f->rc, 0);
-    assert_int_equal(f->done, 3);
+    attach_worker(f, options, free_all_and_stop_loop);
+    run_loop(f);
+
+    assert_int_equal(f->handled_jobs, 2);
+    assert_int_equal(f->done_callbacks, 1);
 }
 
 TEST(worker_done_callback_is_optional, struct fixture *f)
 {
-    f->worker = disq_worker_new(
-        f->clients[0],
-        &(struct disq_worker_options){.queue = "q", .handler = handle_job, .ctx = f, .max_batch = 1});
-    f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, NULL, NULL);
-    while (f->done < 2 || disq_worker_get_counts(f->worker).held > 0)
-        event_base_loop(f->base, EVLOOP_ONCE);
+    attach_worker(f, (struct disq_worker_options){.handler = handle_two_jobs, .max_batch = 1}, NULL);
+    run_ready_events(f);
+
+    assert_int_equal(f->handled_jobs, 2);
+    assert_int_equal(disq_worker_get_counts(f->worker).held, 0);
 }
 
 static enum disq_outcome stop_worker(void *ctx, struct disq_worker *worker, const struct disq_job *job)
@@ -351,36 +426,26 @@ static enum disq_outcome stop_worker(void *ctx, struct disq_worker *worker, cons
     return DISQ_JOB_UNACKED; /* leaves nothing to send, so the worker stops in this step */
 }
 
-static void count_stop(void *ctx, int rc)
-{
-    struct fixture *f = ctx;
-
-    f->done++;
-    event_base_loopbreak(f->base);
-}
-
 TEST(stop_is_reported_only_once, struct fixture *f)
 {
-    f->worker =
-        disq_worker_new(f->clients[0], &(struct disq_worker_options){.queue = "q", .handler = stop_worker});
-    f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, count_stop, f);
-    event_base_dispatch(f->base);
-    assert_int_equal(f->done, 1);
+    attach_worker(f, (struct disq_worker_options){.handler = stop_worker}, stop_loop);
+    event_base_dispatch(f->base); /* run_loop would leave its timeout in the loop */
+    assert_int_equal(f->done_callbacks, 1);
 
     /* Without the stub server's event, the loop ends unless the adapter has registered one. */
     event_del(f->peers[0]);
     disq_worker_free(f->worker);
     f->worker = NULL;
-    assert_int_equal(disq_ping_start(f->clients[0]), 0);
+    assert_int_equal(disq_ping_start(f->client), 0);
     event_base_dispatch(f->base);
-    assert_int_equal(f->done, 1);
+    assert_int_equal(f->done_callbacks, 1);
 }
 
 static enum disq_outcome defer_job(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
     struct fixture *f = ctx;
 
-    f->pending = job;
+    f->pending_job = job;
     disq_worker_stop(worker);
     return DISQ_JOB_PENDING;
 }
@@ -389,122 +454,110 @@ static void complete_pending_job(evutil_socket_t fd, short what, void *ctx)
 {
     struct fixture *f = ctx;
 
-    if (f->pending == NULL)
+    if (f->pending_job == NULL)
         return;
-    assert_int_equal(disq_worker_done(f->worker, f->pending, DISQ_JOB_DONE), 0);
-    f->pending = NULL;
+    assert_int_equal(disq_worker_done(f->worker, f->pending_job, DISQ_JOB_DONE), 0);
+    f->pending_job = NULL;
 }
 
 /* The worker cannot accept another job, so only the timer callback can wake it. */
 TEST(timer_callback_can_complete_pending_job, struct fixture *f)
 {
+    const struct disq_worker_options options = {.handler = defer_job, .max_batch = 1, .no_heartbeat = true};
     struct event *tick = event_new(f->base, -1, EV_PERSIST, complete_pending_job, f);
 
-    event_add(tick, &(struct timeval){.tv_usec = 1000});
-    event_base_loopexit(f->base, &loop_timeout);
-    f->worker = disq_worker_new(
-        f->clients[0],
-        &(struct disq_worker_options){
-            .queue = "q", .handler = defer_job, .ctx = f, .max_batch = 1, .no_heartbeat = true});
-    f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, free_all, f);
-    event_base_dispatch(f->base);
+    event_add(tick, &(struct timeval){.tv_usec = 1 * MILLISECONDS});
+    attach_worker(f, options, free_all_and_stop_loop);
 
-    assert_int_equal(f->rc, 0);
-    assert_int_equal(f->done, 1);
+    run_loop(f);
+    assert_int_equal(f->done_callbacks, 1);
     event_free(tick);
 }
 
-static void on_pong(void *ctx, struct disq *client)
-{
-    struct fixture *f = ctx;
+/* ---- Real sockets ---- */
 
-    f->rc = disq_finish(client);
-    event_base_loopbreak(f->base);
+static struct disq *new_tcp_client(struct mockd_server *server)
+{
+    const char *address = formatted("127.0.0.1:%d", mockd_server_port(server, 0));
+
+    return disq_new(&(struct disq_options){.nodes = address, .call_timeout_ms = TIMEOUT_S * 1000});
 }
 
 /* Tests run in libevent's debug mode, which aborts if the adapter watches a blocking descriptor. */
+static void assert_socket_is_nonblocking(struct fixture *f, struct disq *client)
+{
+    struct disq_libevent *adapter = disq_libevent_new(f->base, client, NULL, NULL);
+
+    start_ping(f, client, on_pong);
+    run_until_pongs(f, f->pongs + 1);
+    assert_int_equal(disq_ping(client), 0); /* blocking calls still work */
+    disq_libevent_free(adapter);
+}
+
 TEST(default_environment_uses_nonblocking_sockets, struct fixture *f)
 {
-    static const bool connects_before_adapter[] = {false, true};
     struct mockd_server *server = mockd_serve(NULL, NULL, 0);
-    char address[32];
+    struct disq *unconnected = new_tcp_client(server);
+    struct disq *connected = new_tcp_client(server);
 
-    snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(server, 0));
-    FOR_EACH_ROW (i, connects_before_adapter) {
-        struct disq *client = disq_new(&(struct disq_options){.nodes = address, .call_timeout_ms = 60000});
-        struct disq_libevent *adapter;
+    assert_int_equal(disq_ping(connected), 0);
 
-        if (connects_before_adapter[i])
-            assert_int_equal(disq_ping(client), 0);
-        adapter = disq_libevent_new(f->base, client, NULL, NULL);
+    assert_socket_is_nonblocking(f, unconnected);
+    assert_socket_is_nonblocking(f, connected);
 
-        f->rc = -1;
-        disq_on_done(client, disq_ping_start(client), on_pong, f);
-        event_base_dispatch(f->base);
-        assert_int_equal(f->rc, 0);
-        assert_int_equal(disq_ping(client), 0); /* blocking calls still work */
-
-        disq_libevent_free(adapter);
-        disq_free(client);
-    }
+    disq_free(unconnected);
+    disq_free(connected);
     assert_int_equal(mockd_server_free(server), 0);
 }
 
 /* ---- Wakeups ---- */
 
-/* Runs the loop until no event is ready. The stub replies at once, so every exchange is then complete. */
-static void run_ready_events(struct fixture *f)
-{
-    for (int i = 0; i < 20; i++)
-        event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
-}
-
 static int get_watched_descriptor(const struct fixture *f)
 {
     struct disq_ready ready;
 
-    assert_int_equal(disq_poll_handles(f->clients[0], &ready, 1), 1);
+    assert_int_equal(disq_poll_handles(f->client, &ready, 1), 1);
     assert_true(is_watched(f, ready.handle));
     return ready.handle;
 }
 
-static void ping_second_client(void *ctx, struct disq *client)
+static void ping_other_client(void *ctx, struct disq *client)
 {
     struct fixture *f = ctx;
 
-    assert_int_equal(disq_on_done(f->clients[1], disq_ping_start(f->clients[1]), finish_and_count, f), 0);
+    start_ping(f, f->other_client, on_pong);
 }
 
 TEST(earlier_call_is_sent_and_its_callback_wakes_another_adapter, struct fixture *f)
 {
-    disq_on_done(f->clients[0], disq_ping_start(f->clients[0]), ping_second_client, f);
-    for (int i = 0; i < 2; i++)
-        f->adapters[i] = disq_libevent_new(f->base, f->clients[i], NULL, NULL);
+    start_ping(f, f->client, ping_other_client);
+    f->adapter = disq_libevent_new(f->base, f->client, NULL, NULL);
+    f->other_adapter = disq_libevent_new(f->base, f->other_client, NULL, NULL);
     run_ready_events(f);
 
-    assert_int_equal(f->done, 1);
-    assert_int_equal(f->rc, 0);
+    assert_int_equal(f->pongs, 1);
 }
 
 TEST(idle_client_does_not_keep_loop_running, struct fixture *f)
 {
-    f->adapters[0] = disq_libevent_new(f->base, f->clients[0], NULL, NULL);
-    assert_int_equal(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK), 1 /* no events */);
+    f->adapter = disq_libevent_new(f->base, f->client, NULL, NULL);
+    assert_int_equal(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK), NO_EVENTS_LEFT);
 
-    assert_int_equal(disq_ping(f->clients[0]), 0);
-    event_del(f->peers[0]);
+    assert_int_equal(disq_ping(f->client), 0);
+    event_del(f->peers[0]); /* the stub server's event would keep the loop running */
     run_ready_events(f);
-    assert_int_equal(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK), 1);
+    assert_int_equal(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK), NO_EVENTS_LEFT);
 }
 
+/* event_base_priority_init fails while an event is active, so the wakeup must use a timer. */
 TEST(wakeup_allows_setting_priorities, struct fixture *f)
 {
-    f->adapters[0] = disq_libevent_new(f->base, f->clients[0], NULL, NULL);
-    disq_on_done(f->clients[0], disq_ping_start(f->clients[0]), finish_and_count, f);
+    f->adapter = disq_libevent_new(f->base, f->client, NULL, NULL);
+    start_ping(f, f->client, on_pong);
     assert_int_equal(event_base_priority_init(f->base, 3), 0);
     run_ready_events(f);
 
-    assert_int_equal(f->done, 1);
+    assert_int_equal(f->pongs, 1);
 }
 
 static void *fail_realloc(void *memory, size_t size)
@@ -515,13 +568,13 @@ static void *fail_realloc(void *memory, size_t size)
 /* libevent allocates its timer heap with realloc when the first timer is added. */
 TEST(wakeup_survives_lack_of_memory, struct fixture *f)
 {
-    f->adapters[0] = disq_libevent_new(f->base, f->clients[0], NULL, NULL);
+    f->adapter = disq_libevent_new(f->base, f->client, NULL, NULL);
     event_set_mem_functions(NULL, fail_realloc, NULL);
-    disq_on_done(f->clients[0], disq_ping_start(f->clients[0]), finish_and_count, f);
+    start_ping(f, f->client, on_pong);
     event_set_mem_functions(NULL, NULL, NULL);
     run_ready_events(f);
 
-    assert_int_equal(f->done, 1);
+    assert_int_equal(f->pongs, 1);
 }
 
 static int wait_for_oldest(struct disq *client)
@@ -533,25 +586,27 @@ static int wait_for_oldest(struct disq *client)
 /* Stops the loop with one call awaiting its reply and another unsent. */
 static void leave_calls_in_progress(void *ctx, struct disq *client)
 {
+    struct fixture *f = ctx;
+
     disq_ping_start(client);
     disq_process(client);
     disq_ping_start(client);
-    event_base_loopbreak(((struct fixture *)ctx)->base);
+    event_base_loopbreak(f->base);
 }
 
 TEST(descriptor_is_unwatched_before_it_is_closed, struct fixture *f)
 {
     static int (*const operations[])(struct disq *) = {disq_ping, wait_for_oldest, cancel, disq_process};
 
-    f->adapters[0] = disq_libevent_new(f->base, f->clients[0], NULL, NULL);
-    event_base_loopexit(f->base, &loop_timeout);
+    f->adapter = disq_libevent_new(f->base, f->client, NULL, NULL);
     FOR_EACH_ROW (i, operations) {
-        disq_on_done(f->clients[0], disq_ping_start(f->clients[0]), leave_calls_in_progress, f);
-        event_base_dispatch(f->base);
+        start_ping(f, f->client, leave_calls_in_progress);
+        run_loop(f);
 
+        /* Break the connection, so that the operation has to close it. */
         f->closed = 0;
         shutdown(get_watched_descriptor(f), SHUT_RDWR);
-        operations[i](f->clients[0]);
+        operations[i](f->client);
         assert_true(f->closed > 0);
         assert_int_equal(f->closed_watched, 0);
     }
@@ -559,7 +614,9 @@ TEST(descriptor_is_unwatched_before_it_is_closed, struct fixture *f)
 
 static enum disq_outcome hold_job(void *ctx, struct disq_worker *worker, const struct disq_job *job)
 {
-    *(const struct disq_job **)ctx = job;
+    const struct disq_job **pending = ctx;
+
+    *pending = job;
     return DISQ_JOB_PENDING;
 }
 
@@ -574,12 +631,12 @@ static struct disq_worker *new_holding_worker(struct disq *client, const struct 
 
 TEST(retry_wakes_worker, struct fixture *f)
 {
-    f->worker = new_holding_worker(f->clients[0], &f->pending);
-    f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, NULL, NULL);
+    f->worker = new_holding_worker(f->client, &f->pending_job);
+    f->adapter = disq_libevent_new_worker(f->base, f->client, f->worker, NULL, NULL);
     run_ready_events(f);
     assert_int_equal(disq_worker_next_deadline(f->worker), DISQ_NEVER);
 
-    disq_worker_retry(f->worker, f->pending, 0);
+    disq_worker_retry(f->worker, f->pending_job, /* delay_s */ 0);
     run_ready_events(f);
     assert_int_equal(disq_worker_get_counts(f->worker).failed, 1);
 }
@@ -588,49 +645,50 @@ TEST(retry_wakes_worker, struct fixture *f)
 
 TEST(second_adapter_is_refused, struct fixture *f)
 {
-    f->adapters[0] = disq_libevent_new(f->base, f->clients[0], NULL, NULL);
-    assert_null(disq_libevent_new(f->base, f->clients[0], NULL, NULL));
-    assert_contains(disq_error_text(f->clients[0]), "already has an adapter");
+    f->adapter = disq_libevent_new(f->base, f->client, NULL, NULL);
+    assert_null(disq_libevent_new(f->base, f->client, NULL, NULL));
+    assert_contains(disq_error_text(f->client), "already has an adapter");
 
-    disq_on_done(f->clients[0], disq_ping_start(f->clients[0]), finish_and_count, f);
+    start_ping(f, f->client, on_pong);
     run_ready_events(f);
-    assert_int_equal(f->done, 1);
+    assert_int_equal(f->pongs, 1);
 }
 
 static void replace_adapter(void *ctx, int rc)
 {
     struct fixture *f = ctx;
-    struct disq_libevent *old = f->adapters[0];
+    struct disq_libevent *old = f->adapter;
 
-    f->adapters[0] = disq_libevent_new(f->base, f->clients[0], NULL, NULL);
-    assert_non_null(f->adapters[0]);
+    f->adapter = disq_libevent_new(f->base, f->client, NULL, NULL);
+    assert_non_null(f->adapter);
     disq_libevent_free(old);
 }
 
 TEST(stopped_worker_releases_client, struct fixture *f)
 {
-    f->worker = new_holding_worker(f->clients[0], &f->pending);
-    f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, replace_adapter, f);
+    f->worker = new_holding_worker(f->client, &f->pending_job);
+    f->adapter = disq_libevent_new_worker(f->base, f->client, f->worker, replace_adapter, f);
     disq_worker_stop(f->worker);
     run_ready_events(f);
     disq_worker_free(f->worker);
     f->worker = NULL;
 
-    disq_on_done(f->clients[0], disq_ping_start(f->clients[0]), finish_and_count, f);
+    start_ping(f, f->client, on_pong);
     run_ready_events(f);
-    assert_int_equal(f->done, 1);
+    assert_int_equal(f->pongs, 1);
 }
 
+/* Only the worker can finish its GETJOB, so an adapter that drives just the client must leave it pending. */
 TEST(client_adapter_does_not_spin_on_worker_call, struct fixture *f)
 {
-    f->worker = new_holding_worker(f->clients[0], &f->pending);
+    f->worker = new_holding_worker(f->client, &f->pending_job);
     assert_int_equal(disq_worker_step(f->worker), DISQ_AGAIN);
-    f->adapters[0] = disq_libevent_new(f->base, f->clients[0], NULL, NULL);
+    f->adapter = disq_libevent_new(f->base, f->client, NULL, NULL);
     run_ready_events(f);
-    assert_int_equal(disq_pending(f->clients[0]), 1);
+    assert_int_equal(disq_pending(f->client), 1);
 
-    event_del(f->peers[0]);
-    assert_int_equal(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK), 1 /* no events */);
+    event_del(f->peers[0]); /* the stub server's event would keep the loop running */
+    assert_int_equal(event_base_loop(f->base, EVLOOP_ONCE | EVLOOP_NONBLOCK), NO_EVENTS_LEFT);
 }
 
 /* A forked child may free both, and shares the parent's epoll set. */
@@ -638,36 +696,32 @@ TEST(freeing_worker_and_client_leaves_loop_alone, struct fixture *f)
 {
     int fd;
 
-    f->worker = new_holding_worker(f->clients[0], &f->pending);
-    f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, NULL, NULL);
+    f->worker = new_holding_worker(f->client, &f->pending_job);
+    f->adapter = disq_libevent_new_worker(f->base, f->client, f->worker, NULL, NULL);
     event_base_loop(f->base, EVLOOP_ONCE);
     fd = get_watched_descriptor(f);
 
-    disq_worker_free(f->worker);
-    disq_free(f->clients[0]);
-    f->worker = NULL;
-    f->clients[0] = NULL;
+    free_worker_and_client(f);
     assert_true(is_watched(f, fd));
 }
 
 TEST(scheduled_step_ignores_freed_client, struct fixture *f)
 {
-    f->worker = new_holding_worker(f->clients[0], &f->pending);
-    f->adapters[0] = disq_libevent_new_worker(f->base, f->clients[0], f->worker, NULL, NULL);
-    disq_worker_free(f->worker);
-    disq_free(f->clients[0]);
-    f->worker = NULL;
-    f->clients[0] = NULL;
+    f->worker = new_holding_worker(f->client, &f->pending_job);
+    f->adapter = disq_libevent_new_worker(f->base, f->client, f->worker, NULL, NULL);
+    free_worker_and_client(f);
 
-    assert_int_equal(event_base_dispatch(f->base), 1 /* no events */);
+    assert_int_equal(event_base_dispatch(f->base), NO_EVENTS_LEFT);
     assert_int_equal(f->peer_count, 0);
 }
 
 /* ---- A plain poll loop ---- */
 
 struct poll_loop {
+    struct mockd_server *server;
     struct disq *client; /* NULL once it has been freed */
     struct disq_worker *worker;
+    const struct disq_job *pending_job;
     bool is_woken;
 };
 
@@ -681,19 +735,31 @@ static void on_wakeup(void *ctx, bool is_closing)
         loop->is_woken = true;
 }
 
-/* If the loop has been woken, steps the worker until it waits only for the application. */
+static void poll_client(struct disq *client, int64_t deadline_us)
+{
+    struct disq_ready ready[CONNECTIONS_MAX];
+    struct pollfd fds[CONNECTIONS_MAX];
+    size_t count = disq_poll_handles(client, ready, CONNECTIONS_MAX);
+    int64_t wait_us = deadline_us - disq_now_us(client);
+    int timeout_ms = wait_us > 0 ? (int)(wait_us / MILLISECONDS + 1) : 0; /* rounded up */
+
+    assert_true(count <= CONNECTIONS_MAX);
+    for (size_t i = 0; i < count; i++) {
+        fds[i] = (struct pollfd){.fd = ready[i].handle, .events = POLLIN};
+        if (ready[i].events & DISQ_WRITABLE)
+            fds[i].events |= POLLOUT;
+    }
+    poll(fds, count, timeout_ms);
+}
+
+/* Asserts that the loop has been woken, and steps the worker until it waits only for the application. */
 static void run_poll_loop(struct poll_loop *loop)
 {
-    enum { HANDLES_MAX = 4, STEPS_MAX = 100 };
+    enum { STEPS_MAX = 100 };
 
-    if (!loop->is_woken)
-        return;
-
+    assert_true(loop->is_woken);
     for (int step = 0; step < STEPS_MAX; step++) {
-        struct disq_ready ready[HANDLES_MAX];
-        struct pollfd fds[HANDLES_MAX];
-        int64_t deadline_us, wait_us;
-        size_t count;
+        int64_t deadline_us;
 
         disq_worker_step(loop->worker);
         loop->is_woken = false; /* ignore the step's own wakeups */
@@ -701,50 +767,66 @@ static void run_poll_loop(struct poll_loop *loop)
         deadline_us = disq_worker_next_deadline(loop->worker);
         if (deadline_us == DISQ_NEVER)
             return;
-
-        count = disq_poll_handles(loop->client, ready, HANDLES_MAX);
-        assert_true(count <= HANDLES_MAX);
-        for (size_t i = 0; i < count; i++) {
-            fds[i] = (struct pollfd){.fd = ready[i].handle, .events = POLLIN};
-            if (ready[i].events & DISQ_WRITABLE)
-                fds[i].events |= POLLOUT;
-        }
-        wait_us = deadline_us - disq_now_us(loop->client);
-        poll(fds, count, wait_us > 0 ? (int)(wait_us / 1000 + 1) : 0);
+        poll_client(loop->client, deadline_us);
     }
     fail_msg("the loop is spinning");
 }
 
-TEST_NO_FIXTURE(wakeups_drive_poll_loop)
+/* Adds two jobs, and runs a worker until the first of them is pending. */
+static int open_poll_loop(void **state)
 {
-    struct mockd_server *server =
-        mockd_serve(&(struct mockd_serve_options){.cluster = {.track_jobs = true}}, NULL, 0);
-    const struct disq_job *pending = NULL;
-    struct poll_loop loop = {0};
-    char address[32];
+    struct poll_loop *loop = free_after_test(calloc(1, sizeof(*loop)));
 
-    snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(server, 0));
-    loop.client = disq_new(&(struct disq_options){.nodes = address, .call_timeout_ms = 60000});
-    loop.worker = new_holding_worker(loop.client, &pending);
-    assert_int_equal(disq_use_event_loop(loop.client), 0);
-    assert_int_equal(disq_set_wakeup(loop.client, on_wakeup, &loop), 0);
+    *state = loop;
+    loop->server = mockd_serve(&(struct mockd_serve_options){.cluster.track_jobs = true}, NULL, 0);
+    loop->client = new_tcp_client(loop->server);
+    loop->worker = new_holding_worker(loop->client, &loop->pending_job);
+    assert_int_equal(disq_use_event_loop(loop->client), 0);
+    assert_int_equal(disq_set_wakeup(loop->client, on_wakeup, loop), 0);
 
     for (int i = 0; i < 2; i++)
-        assert_int_equal(disq_addjob(loop.client, "q", "x", 1, NULL, NULL), 0);
-    run_poll_loop(&loop);
-    assert_int_equal(disq_worker_done(loop.worker, pending, DISQ_JOB_DONE), 0);
-    run_poll_loop(&loop);
-    assert_int_equal(mockd_server_count_outstanding(server, "q", NULL), 1);
+        assert_int_equal(disq_addjob(loop->client, "q", "x", 1, NULL, NULL), 0);
+    run_poll_loop(loop);
+    return 0;
+}
 
-    disq_worker_stop(loop.worker);
-    assert_false(loop.is_woken);
-    disq_move(loop.client);
-    assert_true(loop.is_woken);
+static int close_poll_loop(void **state)
+{
+    struct poll_loop *loop = *state;
 
-    disq_worker_free(loop.worker);
-    disq_free(loop.client);
-    assert_null(loop.client);
-    assert_int_equal(mockd_server_free(server), 0);
+    disq_worker_free(loop->worker);
+    disq_free(loop->client);
+    return mockd_server_free(loop->server);
+}
+
+TEST_WITH(outcome_wakes_poll_loop, open_poll_loop, close_poll_loop, struct poll_loop *loop)
+{
+    assert_int_equal(disq_worker_done(loop->worker, loop->pending_job, DISQ_JOB_DONE), 0);
+
+    run_poll_loop(loop);
+    assert_int_equal(mockd_server_count_outstanding(loop->server, "q", NULL), 1);
+}
+
+/* disq_worker_stop may run in a signal handler or another thread, where the callback would be unsafe. */
+TEST_WITH(stop_does_not_wake_poll_loop, open_poll_loop, close_poll_loop, struct poll_loop *loop)
+{
+    disq_worker_stop(loop->worker);
+    assert_false(loop->is_woken);
+}
+
+TEST_WITH(move_wakes_poll_loop, open_poll_loop, close_poll_loop, struct poll_loop *loop)
+{
+    disq_move(loop->client);
+    assert_true(loop->is_woken);
+}
+
+TEST_WITH(freeing_client_notifies_poll_loop, open_poll_loop, close_poll_loop, struct poll_loop *loop)
+{
+    disq_worker_free(loop->worker);
+    loop->worker = NULL;
+
+    disq_free(loop->client);
+    assert_null(loop->client); /* cleared by on_wakeup */
 }
 
 RUN_TESTS
