@@ -413,7 +413,10 @@ TEST(worker_runs_in_event_loop, struct fixture *f)
 
 TEST(worker_done_callback_is_optional, struct fixture *f)
 {
-    attach_worker(f, (struct disq_worker_options){.handler = handle_two_jobs, .max_batch = 1}, NULL);
+    /* On a slow machine, the worker would send a heartbeat, which the stub server does not answer. */
+    struct disq_worker_options options = {.handler = handle_two_jobs, .max_batch = 1, .no_heartbeat = true};
+
+    attach_worker(f, options, NULL);
     run_ready_events(f);
 
     assert_int_equal(f->handled_jobs, 2);
@@ -814,8 +817,9 @@ TEST_WITH(stop_does_not_wake_poll_loop, open_poll_loop, close_poll_loop, struct 
     assert_false(loop->is_woken);
 }
 
-TEST_WITH(move_wakes_poll_loop, open_poll_loop, close_poll_loop, struct poll_loop *loop)
+TEST_WITH(move_wakes_poll_loop_after_stop, open_poll_loop, close_poll_loop, struct poll_loop *loop)
 {
+    disq_worker_stop(loop->worker);
     disq_move(loop->client);
     assert_true(loop->is_woken);
 }

@@ -115,8 +115,12 @@ static const struct disq_job *start_pending_job(struct worker_fixture *f)
     produce_job(f, "x");
     set_first_outcomes(f, DISQ_JOB_PENDING);
     start_worker(f);
-    while (f->handler.calls == 0)
-        step_worker(f); /* the lab advances its clock for a client that polls */
+
+    /* No wait is needed between steps, because the lab advances its clock for a client that polls. */
+    while (f->handler.calls == 0) {
+        assert_in_range(elapsed_us(f), 0, 1 * SECONDS);
+        step_worker(f);
+    }
     return f->handler.last_job;
 }
 

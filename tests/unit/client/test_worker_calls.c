@@ -96,6 +96,15 @@ CLUSTER_TEST(redelivered_finished_job_is_only_acknowledged, struct worker_fixtur
 
 /* ---- Fetching ---- */
 
+CLUSTER_TEST(queue_size_limits_queue_name, struct worker_fixture *f)
+{
+    produce_job(f, "x");
+    start_worker(f, .queue = "mail from Ada", .queue_size = strlen("mail"));
+
+    run_until_handled(f, 1);
+    assert_string_equal(f->handler.bodies, "x|");
+}
+
 SCRIPTED_TEST(immediate_empty_reply_delays_next_getjob, struct worker_fixture *f)
 {
     const int64_t min_fetch_interval_us = 100 * MILLISECONDS;
@@ -207,14 +216,13 @@ CLUSTER_TEST(worker_fetches_from_multiple_queues, struct worker_fixture *f)
 {
     const char binary_name[] = {'a', '\0', 'b'};
     const struct disq_addjob_options binary_options = {.queue_size = sizeof(binary_name)};
-    char first_queue[] = "mail from Ada";
+    char first_queue[] = "mail";
     struct disq_bytes other_queues[] = {{binary_name, sizeof(binary_name)}, {"", 0}};
 
     produce_job(f, "x");
     assert_int_equal(disq_addjob(f->client, binary_name, "y", 1, &binary_options, NULL), 0);
     assert_int_equal(disq_addjob(f->client, "", "z", 1, NULL, NULL), 0);
-    start_worker(f, .queue = first_queue, .queue_size = strlen("mail"), .queues = other_queues,
-                 .queue_count = ARRAY_LEN(other_queues));
+    start_worker(f, .queue = first_queue, .queues = other_queues, .queue_count = ARRAY_LEN(other_queues));
 
     /* The worker has copied the names, so changing them has no effect. */
     first_queue[0] = 'x';

@@ -356,15 +356,23 @@ static void run_batch_with_each_outcome(struct worker_fixture *f, struct counter
     assert_counts(f, .done = 1, .failed = 1, .unacked = 1, .dead = 1);
 }
 
-/* The dead letter uses a second connection, which starts with HELLO. */
+/* Asserts all of the requests that run_batch_with_each_outcome causes. The dead letter's `addjob` uses a
+ * second connection, which starts with HELLO. */
+static void assert_outcome_requests(struct worker_fixture *f, const char *ack_command, const char *addjob)
+{
+    const char *getjob = "GETJOB TIMEOUT 1000 COUNT 16 WITHCOUNTERS FROM mail";
+    const char *ack_done = formatted("%s %s", ack_command, JOB_ID(1));
+    const char *ack_poison = formatted("%s %s", ack_command, JOB_ID(4));
+
+    assert_request_log(f->a, getjob, ack_done, "NACK " JOB_ID(2), "HELLO", addjob, ack_poison);
+}
+
 SCRIPTED_TEST(each_outcome_sends_matching_command, struct worker_fixture *f)
 {
     start_connected_worker(f, .max_deliveries = 3, .dead_queue = "dead");
 
     run_batch_with_each_outcome(f, (struct counters){.nacks = 2, .additional = 1});
-    assert_request_log(f->a, "GETJOB TIMEOUT 1000 COUNT 16 WITHCOUNTERS FROM mail", "ACKJOB " JOB_ID(1),
-                       "NACK " JOB_ID(2), "HELLO", "ADDJOB dead poison 5000 REPLICATE 2",
-                       "ACKJOB " JOB_ID(4));
+    assert_outcome_requests(f, "ACKJOB", "ADDJOB dead poison 5000 REPLICATE 2");
 }
 
 SCRIPTED_TEST(fastack_applies_to_done_and_dead_jobs, struct worker_fixture *f)
@@ -372,9 +380,7 @@ SCRIPTED_TEST(fastack_applies_to_done_and_dead_jobs, struct worker_fixture *f)
     start_connected_worker(f, .max_deliveries = 3, .dead_queue = "dead", .fastack = true);
 
     run_batch_with_each_outcome(f, (struct counters){.nacks = 3});
-    assert_request_log(f->a, "GETJOB TIMEOUT 1000 COUNT 16 WITHCOUNTERS FROM mail", "FASTACK " JOB_ID(1),
-                       "NACK " JOB_ID(2), "HELLO", "ADDJOB dead poison 5000 REPLICATE 2",
-                       "FASTACK " JOB_ID(4));
+    assert_outcome_requests(f, "FASTACK", "ADDJOB dead poison 5000 REPLICATE 2");
 }
 
 SCRIPTED_TEST(delivery_limit_includes_additional_deliveries, struct worker_fixture *f)
@@ -382,7 +388,7 @@ SCRIPTED_TEST(delivery_limit_includes_additional_deliveries, struct worker_fixtu
     start_connected_worker(f, .max_deliveries = 3, .dead_queue = "dead");
 
     run_batch_with_each_outcome(f, (struct counters){.additional = 3});
-    assert_contains(scripted_requests(f->a), "|ADDJOB dead poison ");
+    assert_outcome_requests(f, "ACKJOB", "ADDJOB dead poison 5000 REPLICATE 2");
 }
 
 SCRIPTED_TEST(dead_options_apply_except_for_queue_size_and_delay, struct worker_fixture *f)
@@ -391,9 +397,9 @@ SCRIPTED_TEST(dead_options_apply_except_for_queue_size_and_delay, struct worker_
         int replicate;
         const char *request;
     } rows[] = {
-        {.replicate = 0, .request = "|ADDJOB dead poison 30 REPLICATE 2 RETRY 7|"}, /* the default */
-        {.replicate = 1, .request = "|ADDJOB dead poison 30 REPLICATE 1 RETRY 7|"},
-        {.replicate = 3, .request = "|ADDJOB dead poison 30 REPLICATE 3 RETRY 7|"},
+        {.replicate = 0, .request = "ADDJOB dead poison 30 REPLICATE 2 RETRY 7"}, /* the default */
+        {.replicate = 1, .request = "ADDJOB dead poison 30 REPLICATE 1 RETRY 7"},
+        {.replicate = 3, .request = "ADDJOB dead poison 30 REPLICATE 3 RETRY 7"},
     };
 
     FOR_EACH_ROW (i, rows) {
@@ -402,7 +408,7 @@ SCRIPTED_TEST(dead_options_apply_except_for_queue_size_and_delay, struct worker_
 
         start_connected_worker(f, .max_deliveries = 3, .dead_queue = "dead", .dead_options = options);
         run_batch_with_each_outcome(f, (struct counters){.nacks = 3});
-        assert_contains(scripted_requests(f->a), rows[i].request);
+        assert_outcome_requests(f, "ACKJOB", rows[i].request);
     }
 }
 
