@@ -258,8 +258,7 @@ TEST(add_all_limits_chunk_to_one_megabyte)
 
     run_steps(lab->cluster, "fault A on ADDJOB always : error \"-ERR rejected\"");
     assert_int_equal(add_all(client, bodies, ARRAY_LEN(bodies), was_added), DISQ_SERVER_ERROR);
-    run_steps(lab->cluster,
-              "expect any ADDJOB ... x5"); /* a chunk of four jobs, and the resend of the first */
+    run_steps(lab->cluster, "expect any ADDJOB ... x5"); /* a chunk of four jobs, and one resend */
 }
 
 static int64_t seconds_since(int64_t start_us)

@@ -40,7 +40,6 @@ SCRIPTED_TEST(running_worker_retries_ack_indefinitely, struct worker_fixture *f)
     enum { FAILURES = 5 };
 
     start_connected_worker(f, .no_heartbeat = true);
-
     scripted_reply_job(f->a, 'a', 1);
     for (int i = 0; i < FAILURES; i++) {
         scripted_reply(f->a, MISCONF_ERROR); /* for ACKJOB */
@@ -108,9 +107,8 @@ CLUSTER_TEST(queue_size_limits_queue_name, struct worker_fixture *f)
 SCRIPTED_TEST(immediate_empty_reply_delays_next_getjob, struct worker_fixture *f)
 {
     const int64_t min_fetch_interval_us = 100 * MILLISECONDS;
-    const char *null_array = "*-1\r\n";
     const char *empty_array = "*0\r\n";
-    const char *empty_replies[] = {null_array, empty_array, null_array, empty_array, null_array};
+    const char *empty_replies[] = {NO_JOBS_REPLY, empty_array, NO_JOBS_REPLY, empty_array, NO_JOBS_REPLY};
 
     start_connected_worker(f);
     FOR_EACH_ROW (i, empty_replies)
@@ -196,7 +194,8 @@ static const char *run_busy_step_after(struct worker_fixture *f, int64_t delay_u
     return scripted_requests(f->a);
 }
 
-/* The critical moment depends on how often the worker reads the clock, so try a range of times. */
+/* An overdue heartbeat must not give GETJOB a timeout of 0, which would block forever. When that can happen
+ * depends on how often the worker reads the clock, so try a range of times. */
 SCRIPTED_TEST(getjob_has_timeout_if_heartbeat_becomes_due_during_step, struct worker_fixture *f)
 {
     const int64_t earliest_us = FIRST_HEARTBEAT_US - 30 * MILLISECONDS;

@@ -535,8 +535,8 @@ SCRIPTED_TEST(unreachable_home_node_is_replaced_after_dead_letter, struct worker
 {
     set_first_outcomes(f, DISQ_JOB_UNACKED, DISQ_JOB_DEAD, DISQ_JOB_DEAD);
     create_connected_client(f, .count_origins = true, .move_min_jobs = 1);
-
     start_worker(f, .max_batch = 1, .dead_queue = "dead");
+
     scripted_reply_job(f->a, 'b', 1); /* the job's origin makes the worker read from b */
     scripted_reply_job(f->b, 'b', 2);
     scripted_unreachable(f->a); /* the first dead letter */

@@ -159,7 +159,6 @@ SCRIPTED_TEST(heartbeats_end_after_toolate, struct worker_fixture *f)
 
     run_until(f, 10 * SECONDS);
     step_worker(f);
-
     assert_request_log(f->a, "GETJOB TIMEOUT 1000 COUNT 1 WITHCOUNTERS FROM mail", "WORKING " JOB_ID(1),
                        "WORKING " JOB_ID(1));
     assert_int_equal(disq_worker_next_deadline(f->worker), DISQ_NEVER);
@@ -397,7 +396,7 @@ CLUSTER_TEST(fast_pending_job_ends_expedited_heartbeats, struct worker_fixture *
 }
 
 /* The jobs overlap, so that only the first takes longer than FAST_JOB_US. Both end before the next fetch. */
-CLUSTER_TEST(next_batch_is_expedited_even_if_fast_job_ends_before_it, struct worker_fixture *f)
+CLUSTER_TEST(slow_job_expedites_next_batch_even_if_fast_job_ends_last, struct worker_fixture *f)
 {
     const struct disq_job *slow;
     const struct disq_job *fast;

@@ -160,8 +160,8 @@ SCRIPTED_TEST(stopping_worker_acks_job_after_outage, struct worker_fixture *f)
 
 /* ---- Unresponsive nodes ---- */
 
-/* Stops the worker `delay_us` from now, and returns the time that stopping takes. Like a request from another
- * thread, this one does not interrupt the worker's wait. */
+/* Stops the worker `delay_us` from now, and returns the time that stopping takes. As with a stop from another
+ * thread, the worker notices it only when its current wait ends. */
 static int64_t measure_stop_us(struct worker_fixture *f, int64_t delay_us)
 {
     int64_t stop_at_us = elapsed_us(f) + delay_us;
@@ -192,14 +192,14 @@ static const struct disq_job *start_job_from(struct worker_fixture *f, const cha
     return start_next_job(f);
 }
 
-/* Runs the step `freeze` just before the job's outcome is reported, and stops the worker `delay_us` later. */
-static void assert_timely_stop_for_each_outcome(const char *origin, const char *freeze, int64_t delay_us)
+/* Runs `freeze_step` just before the job's outcome is reported, and stops the worker `delay_us` later. */
+static void assert_timely_stop_for_each_outcome(const char *origin, const char *freeze_step, int64_t delay_us)
 {
     for (enum disq_outcome outcome = DISQ_JOB_DONE; outcome <= DISQ_JOB_DEAD; outcome++) {
         struct worker_fixture *f = new_cluster_fixture();
         const struct disq_job *job = start_job_from(f, origin);
 
-        run_steps(f->cluster, freeze);
+        run_steps(f->cluster, freeze_step);
         assert_int_equal(disq_worker_done(f->worker, job, outcome), 0);
 
         assert_in_range(measure_stop_us(f, delay_us), 0, DEFAULT_POLL_US + DEFAULT_STOP_GRACE_US);
@@ -241,8 +241,7 @@ CLUSTER_TEST(stopping_worker_acks_on_another_node, struct worker_fixture *f)
 SCRIPTED_TEST(worker_stops_on_time_if_all_nodes_freeze, struct worker_fixture *f)
 {
     f->handler.stop_after_calls = 1;
-    create_connected_client(f);
-    start_worker(f);
+    start_connected_worker(f);
     scripted_reply_job(f->a, 'a', 1);
     run_until_handled(f, 1);
     scripted_freeze(f->a);
