@@ -3,9 +3,12 @@
 
 #include "tests/support/test.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+static void append_to_log(struct client_fixture *f, const char *separator, const char *word)
+{
+    assert_true(strlen(f->events) + strlen(separator) + strlen(word) < sizeof(f->events));
+    strcat(f->events, separator);
+    strcat(f->events, word);
+}
 
 static void on_event(void *ctx, const struct disq_event *event)
 {
@@ -15,16 +18,19 @@ static void on_event(void *ctx, const struct disq_event *event)
         [DISQ_EVENT_RESENT] = "resent",
     };
     struct client_fixture *f = ctx;
-    size_t used = strlen(f->events);
 
     f->last[event->kind] = *event;
     if (event->kind == DISQ_EVENT_DONE)
         return;
-    snprintf(f->events + used, sizeof(f->events) - used, "%s%s%s%s%s%s%s|", kinds[event->kind],
-             event->from != NULL ? " " : "", event->from != NULL ? event->from : "",
-             event->to != NULL ? " " : "", event->to != NULL ? event->to : "", event->error != 0 ? " " : "",
-             event->error != 0 ? disq_error_name(event->error) : "");
-    assert_true(strlen(f->events) < sizeof(f->events) - 1); /* otherwise, the event may have been truncated */
+
+    append_to_log(f, "", kinds[event->kind]);
+    if (event->from != NULL)
+        append_to_log(f, " ", event->from);
+    if (event->to != NULL)
+        append_to_log(f, " ", event->to);
+    if (event->error != 0)
+        append_to_log(f, " ", disq_error_name(event->error));
+    append_to_log(f, "", "|");
 }
 
 int fixture_setup(void **state)
@@ -35,10 +41,19 @@ int fixture_setup(void **state)
     f->a = scripted_listen(f->net, "a:1", 'a');
     f->b = scripted_listen(f->net, "b:1", 'b');
     f->c = scripted_listen(f->net, "c:1", 'c');
+
+    /* Each row has an ID, a host, a port and a priority. Every node lists itself first. */
     scripted_set_node_list(f->a, "a a 1 1,b b 1 1,c c 1 1");
     scripted_set_node_list(f->b, "b b 1 1,a a 1 1,c c 1 1");
     scripted_set_node_list(f->c, "c c 1 1,a a 1 1,b b 1 1");
     *state = f;
+    return 0;
+}
+
+int fixture_setup_connected(void **state)
+{
+    fixture_setup(state);
+    fixture_connected_client(*state, (struct disq_options){0});
     return 0;
 }
 
@@ -75,6 +90,12 @@ struct disq *fixture_connected_client(struct client_fixture *f, struct disq_opti
     return client;
 }
 
+int fixture_wait_and_finish(struct client_fixture *f)
+{
+    disq_wait(f->client);
+    return disq_finish(f->client);
+}
+
 void fixture_clear_events(struct client_fixture *f)
 {
     f->events[0] = '\0';
@@ -82,5 +103,5 @@ void fixture_clear_events(struct client_fixture *f)
 
 int64_t fixture_elapsed_ms(const struct client_fixture *f)
 {
-    return (scripted_now_us(f->net) - SCRIPTED_START_US) / 1000;
+    return (scripted_now_us(f->net) - SCRIPTED_START_US) / MILLISECONDS;
 }

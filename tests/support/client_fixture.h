@@ -19,7 +19,11 @@ struct client_fixture {
 
 /* cmocka setup and teardown functions. `*state` points to a struct client_fixture. */
 int fixture_setup(void **state);
+int fixture_setup_connected(void **state);
 int fixture_teardown(void **state);
+
+/* Defines a test that starts with a client from fixture_connected_client, with default options. */
+#define TEST_CONNECTED(name, parameter) TEST_WITH(name, fixture_setup_connected, fixture_teardown, parameter)
 
 /* Creates the fixture's client, freeing any previous client. `options.nodes` defaults to "a:1". */
 struct disq *fixture_client(struct client_fixture *f, struct disq_options options);
@@ -27,6 +31,7 @@ struct disq *fixture_client(struct client_fixture *f, struct disq_options option
 /* Like fixture_client, but also connects to node a, then clears that node's request log and the event log. */
 struct disq *fixture_connected_client(struct client_fixture *f, struct disq_options options);
 
+int fixture_wait_and_finish(struct client_fixture *f); /* returns the result of the oldest pending call */
 void fixture_clear_events(struct client_fixture *f);
 
 /* Returns the virtual time in milliseconds since the fixture was created. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/support/scripted_env.h"
 
+#include "tests/support/durations.h"
 #include "tests/support/scripted_server.h"
 
 #include <inttypes.h>
@@ -24,7 +25,7 @@ static uint64_t env_random(void *ctx)
 
 static void log_connect_attempt(struct scripted *net, const char *address)
 {
-    int64_t now_ms = (net->now_us - SCRIPTED_START_US) / 1000;
+    int64_t now_ms = (net->now_us - SCRIPTED_START_US) / MILLISECONDS;
     size_t used = strlen(net->dial_log);
     int size = snprintf(net->dial_log + used, sizeof(net->dial_log) - used, "%" PRId64 ".%03d %s|",
                         now_ms / 1000, (int)(now_ms % 1000), address);
@@ -50,6 +51,7 @@ static int env_connect(void *ctx, const char *address)
     log_connect_attempt(net, address);
     if (server == NULL || server->mode == SERVER_REFUSES)
         return DISQ_REFUSED;
+
     while (handle < SCRIPTED_HANDLES && net->wires[handle] != NULL)
         handle++;
     scripted_require(handle < SCRIPTED_HANDLES, "too many connections");
@@ -68,7 +70,8 @@ static int env_resolve(void *ctx, const char *address, char (*found)[DISQ_ADDRES
         size_t length = strcspn(at, ",");
 
         snprintf(found[count++], DISQ_ADDRESS_SIZE, "%.*s", (int)length, at);
-        at += length + (at[length] == ',');
+        at += length;
+        at += strspn(at, ",");
     }
     return count;
 }
@@ -81,16 +84,19 @@ static size_t limit_to_chunk(const struct scripted *net, size_t size)
 /* Returns how many bytes the server receives. Resets the connection when `break_after` is reached. */
 static size_t apply_break_limit(struct wire *wire, size_t size)
 {
-    size_t *break_after = &wire->server->break_after;
+    size_t limit = wire->server->break_after;
 
-    if (*break_after == 0 || *break_after > size) {
-        *break_after -= *break_after > 0 ? size : 0;
+    if (limit == 0) /* no break is scheduled */
+        return size;
+
+    if (size < limit) {
+        wire->server->break_after -= size;
         return size;
     }
-    size = *break_after;
-    *break_after = 0;
+
+    wire->server->break_after = 0;
     wire->is_reset = true;
-    return size;
+    return limit;
 }
 
 static ssize_t env_send(void *ctx, int handle, const void *bytes, size_t size)
@@ -103,12 +109,14 @@ static ssize_t env_send(void *ctx, int handle, const void *bytes, size_t size)
         return DISQ_REFUSED;
     if (wire->is_reset)
         return DISQ_RESET;
+
     if (net->send_buffer_size > 0) {
         size = size < net->send_buffer_free ? size : net->send_buffer_free;
         net->send_buffer_free -= size;
         if (size == 0)
             return DISQ_AGAIN;
     }
+
     size = apply_break_limit(wire, limit_to_chunk(net, size));
     scripted_require(wire->in_size + size <= sizeof(wire->in), "request is too long");
     memcpy(wire->in + wire->in_size, bytes, size);
@@ -122,10 +130,13 @@ static ssize_t env_recv(void *ctx, int handle, void *bytes, size_t size)
     struct scripted *net = ctx;
     struct wire *wire = net->wires[handle];
 
-    if (wire->is_refused || wire->is_reset)
-        return wire->is_refused ? DISQ_REFUSED : DISQ_RESET;
+    if (wire->is_refused)
+        return DISQ_REFUSED;
+    if (wire->is_reset)
+        return DISQ_RESET;
+
     if (wire_is_flooded(wire))
-        net->now_us += 1000;
+        net->now_us += 1 * MILLISECONDS; /* otherwise, a client that keeps reading would never time out */
     return wire_receive(wire, net->now_us, bytes, limit_to_chunk(net, size));
 }
 
@@ -144,6 +155,7 @@ static unsigned ready_events(struct scripted *net, const struct disq_ready *read
     const struct wire *wire = net->wires[ready->handle];
     unsigned revents = ready->events & DISQ_WRITABLE;
 
+    /* The send buffer drains as soon as the client waits for it. */
     if (revents != 0)
         net->send_buffer_free = net->send_buffer_size;
     if (wire->is_refused || wire->is_reset)
@@ -155,13 +167,14 @@ static unsigned ready_events(struct scripted *net, const struct disq_ready *read
 
 static int poll_handles(struct scripted *net, struct disq_ready *ready, size_t count)
 {
-    int n = 0;
+    int ready_count = 0;
 
     for (size_t i = 0; i < count; i++) {
         ready[i].revents = ready_events(net, &ready[i]);
-        n += ready[i].revents != 0;
+        if (ready[i].revents != 0)
+            ready_count++;
     }
-    return n;
+    return ready_count;
 }
 
 /* Advances the clock to the next packet's arrival time or the deadline, whichever is earlier. */
@@ -184,12 +197,14 @@ static void advance_to_next_event(struct scripted *net, const struct disq_ready 
 static int env_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
     struct scripted *net = ctx;
-    int n;
+    int ready_count;
 
     if (net->wait_rc != 0)
         return net->wait_rc;
-    if ((n = poll_handles(net, ready, count)) > 0)
-        return n;
+
+    ready_count = poll_handles(net, ready, count);
+    if (ready_count > 0)
+        return ready_count;
     advance_to_next_event(net, ready, count, deadline_us);
     return poll_handles(net, ready, count);
 }
@@ -259,7 +274,8 @@ void scripted_advance(struct scripted *net, int64_t duration_us)
 
 void scripted_set_send_buffer(struct scripted *net, size_t size)
 {
-    net->send_buffer_size = net->send_buffer_free = size;
+    net->send_buffer_size = size;
+    net->send_buffer_free = size;
 }
 
 int64_t scripted_now_us(const struct scripted *net)
@@ -283,7 +299,8 @@ int scripted_open_count(const struct scripted *net)
     int count = 0;
 
     for (int i = 0; i < SCRIPTED_HANDLES; i++)
-        count += net->wires[i] != NULL;
+        if (net->wires[i] != NULL)
+            count++;
     return count;
 }
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/support/scripted_server.h"
 
+#include "tests/support/test.h"
+
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 static const char *node_id(char c)
 {
@@ -61,22 +61,22 @@ static void queue_reply(const struct reply *reply, struct wire *wire, int64_t no
 
 void server_serve(struct scripted_server *server, struct wire *wire)
 {
-    int64_t now_us = server->net->now_us;
-    size_t size;
+    const struct reply hello = {.bytes = server->hello, .size = strlen(server->hello)};
 
     while (server->mode != SERVER_IS_FROZEN && wire->in_size > 0) {
-        char *request = server->requests + strlen(server->requests);
+        size_t log_length = strlen(server->requests);
+        char *request = server->requests + log_length;
+        size_t size = wire_format_request(wire, request, sizeof(server->requests) - log_length);
 
-        size = wire_format_request(wire, request,
-                                   (size_t)(server->requests + sizeof(server->requests) - request));
         if (size == 0) {
-            request[0] = '\0';
+            request[0] = '\0'; /* remove the incomplete request from the log */
             return;
         }
+
         if (strcmp(request, "HELLO|") == 0)
-            queue_reply(&(struct reply){.bytes = server->hello, .size = strlen(server->hello)}, wire, now_us);
+            queue_reply(&hello, wire, server->net->now_us);
         else if (server->reply_next < server->reply_count)
-            queue_reply(&server->replies[server->reply_next++], wire, now_us);
+            queue_reply(&server->replies[server->reply_next++], wire, server->net->now_us);
         wire_consume_input(wire, size);
     }
 }
@@ -135,91 +135,92 @@ void scripted_set_hello(struct scripted_server *server, const char *bytes)
     server->hello = scripted_memdup(bytes, strlen(bytes));
 }
 
-void scripted_set_node_list(struct scripted_server *server, const char *rows)
+static void write_bulk(FILE *out, const char *text)
 {
-    char text[4096];
-    char *at = text;
-    int count = 1;
-
-    for (const char *c = rows; *c != '\0'; c++)
-        count += *c == ',';
-    at += sprintf(at, "*%d\r\n:1\r\n$40\r\n%s\r\n", count + 2, node_id(rows[0]));
-    for (const char *row = rows; count-- > 0; row += strcspn(row, ",") + 1) {
-        char id, ip[200], port[8], priority[8];
-
-        scripted_require(sscanf(row, "%c %199s %7s %7[0-9]", &id, ip, port, priority) == 4, "invalid row");
-        if (strcmp(ip, "-") == 0)
-            ip[0] = '\0';
-        at += sprintf(at, "*4\r\n$40\r\n%s\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n", node_id(id),
-                      strlen(ip), ip, strlen(port), port, strlen(priority), priority);
-    }
-    scripted_set_hello(server, text);
+    fprintf(out, "$%zu\r\n%s\r\n", strlen(text), text);
 }
 
-static void add_reply(struct scripted_server *server, struct reply reply)
+/* Encodes a row such as "a 10.0.0.1 7711 1", ignoring anything after the priority. */
+static void write_node_row(FILE *out, const char *row)
+{
+    char id;
+    char ip[200];
+    char port[8];
+    char priority[8];
+    int field_count = sscanf(row, "%c %199s %7s %7[0-9]", &id, ip, port, priority);
+
+    scripted_require(field_count == 4, "invalid row");
+    fprintf(out, "*%d\r\n", field_count);
+    write_bulk(out, node_id(id));
+    write_bulk(out, strcmp(ip, "-") == 0 ? "" : ip);
+    write_bulk(out, port);
+    write_bulk(out, priority);
+}
+
+void scripted_set_node_list(struct scripted_server *server, const char *rows)
+{
+    int row_count = count_occurrences(rows, ",") + 1;
+    char *reply;
+    size_t size;
+    FILE *out = open_memstream(&reply, &size);
+
+    /* Two elements precede the rows: the version and the server's own ID. */
+    fprintf(out, "*%d\r\n:1\r\n", 2 + row_count);
+    write_bulk(out, node_id(rows[0]));
+    write_node_row(out, rows);
+    for (const char *comma = strchr(rows, ','); comma != NULL; comma = strchr(comma + 1, ','))
+        write_node_row(out, comma + 1);
+    fclose(out);
+
+    scripted_set_hello(server, reply);
+    free(reply);
+}
+
+/* Appends a copy of `bytes` to the script. `reply` supplies the timing and the ending. */
+static void add_reply(struct scripted_server *server, const char *bytes, struct reply reply)
 {
     size_t count = server->reply_count + 1;
 
     server->replies = realloc(server->replies, count * sizeof(*server->replies));
     scripted_require(server->replies != NULL, "out of memory");
-    reply.bytes = scripted_memdup(reply.bytes, reply.size);
+    reply.size = strlen(bytes);
+    reply.bytes = scripted_memdup(bytes, reply.size);
     server->replies[server->reply_count++] = reply;
-}
-
-/* Returns a reply that borrows `bytes`. Casting away const is safe because add_reply makes a copy. */
-static struct reply make_reply(const char *bytes)
-{
-    return (struct reply){.bytes = (char *)(uintptr_t)bytes, .size = strlen(bytes)};
 }
 
 void scripted_reply(struct scripted_server *server, const char *bytes)
 {
-    add_reply(server, make_reply(bytes));
+    add_reply(server, bytes, (struct reply){0});
 }
 
 void scripted_reply_after(struct scripted_server *server, int64_t delay_us, const char *bytes)
 {
-    struct reply reply = make_reply(bytes);
-
-    reply.delay_us = delay_us;
-    add_reply(server, reply);
+    add_reply(server, bytes, (struct reply){.delay_us = delay_us});
 }
 
 void scripted_dribble(struct scripted_server *server, int64_t interval_us, const char *bytes)
 {
-    struct reply reply = make_reply(bytes);
-
-    reply.interval_us = interval_us;
-    add_reply(server, reply);
+    add_reply(server, bytes, (struct reply){.interval_us = interval_us});
 }
 
 void scripted_reply_and_close(struct scripted_server *server, const char *bytes)
 {
-    struct reply reply = make_reply(bytes);
-
-    reply.ending = PACKET_END;
-    add_reply(server, reply);
+    add_reply(server, bytes, (struct reply){.ending = PACKET_END});
 }
 
 void scripted_reset(struct scripted_server *server)
 {
-    struct reply reply = make_reply("");
-
-    reply.ending = PACKET_RESET;
-    add_reply(server, reply);
+    add_reply(server, "", (struct reply){.ending = PACKET_RESET});
 }
 
 void scripted_unreachable(struct scripted_server *server)
 {
-    struct reply reply = make_reply("");
-
-    reply.ending = PACKET_REFUSED;
-    add_reply(server, reply);
+    add_reply(server, "", (struct reply){.ending = PACKET_REFUSED});
 }
 
 void scripted_no_reply(struct scripted_server *server)
 {
-    add_reply(server, make_reply(""));
+    add_reply(server, "", (struct reply){0});
 }
 
 void scripted_flood(struct scripted_server *server, const char *bytes)

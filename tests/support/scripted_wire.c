@@ -90,8 +90,11 @@ ssize_t wire_receive(struct wire *wire, int64_t now_us, char *bytes, size_t size
         return read_flood(packet, bytes, size);
     if (packet->kind == PACKET_REFUSED)
         return DISQ_REFUSED;
-    if (packet->kind != PACKET_BYTES)
-        return packet->kind == PACKET_END ? 0 : DISQ_RESET;
+    if (packet->kind == PACKET_RESET)
+        return DISQ_RESET;
+    if (packet->kind == PACKET_END)
+        return 0;
+
     if (size > packet->size - packet->offset)
         size = packet->size - packet->offset;
     memcpy(bytes, packet->bytes + packet->offset, size);
@@ -119,27 +122,44 @@ static size_t parse_header(const char *bytes, size_t size, char type, size_t *nu
     return (size_t)(end - bytes) + 1;
 }
 
+/* Parses a bulk string into `word`. Returns its encoded length in bytes, or 0 if it is incomplete. */
+static size_t parse_bulk(const char *bytes, size_t size, struct disq_bytes *word)
+{
+    size_t header_size = parse_header(bytes, size, '$', &word->size);
+    size_t bulk_size;
+
+    if (header_size == 0)
+        return 0;
+    word->data = bytes + header_size;
+    bulk_size = header_size + word->size + strlen("\r\n");
+    return bulk_size <= size ? bulk_size : 0;
+}
+
 size_t wire_format_request(const struct wire *wire, char *text, size_t text_size)
 {
-    const char *bytes = wire->in;
-    size_t count = 0, word_size = 0, used = 0;
-    size_t at = parse_header(bytes, wire->in_size, '*', &count);
+    size_t word_count = 0;
+    size_t parsed = parse_header(wire->in, wire->in_size, '*', &word_count);
+    size_t written = 0;
 
-    for (size_t i = 0; at > 0 && i < count; i++) {
-        size_t head = parse_header(bytes + at, wire->in_size - at, '$', &word_size);
+    if (parsed == 0)
+        return 0;
 
-        if (head == 0 || wire->in_size - at - head < word_size + 2)
+    for (size_t i = 0; i < word_count; i++) {
+        struct disq_bytes word = {0};
+        size_t bulk_size = parse_bulk(wire->in + parsed, wire->in_size - parsed, &word);
+
+        if (bulk_size == 0)
             return 0;
-        scripted_require(used + word_size + 3 < text_size, "request log is full");
+        parsed += bulk_size;
+
+        scripted_require(written + strlen(" ") + word.size + sizeof("|") < text_size, "request log is full");
         if (i > 0)
-            text[used++] = ' ';
-        memcpy(text + used, bytes + at + head, word_size);
-        used += word_size;
-        at += head + word_size + 2;
+            text[written++] = ' ';
+        memcpy(text + written, word.data, word.size);
+        written += word.size;
     }
-    if (at > 0)
-        strcpy(text + used, "|");
-    return at;
+    strcpy(text + written, "|");
+    return parsed;
 }
 
 void wire_consume_input(struct wire *wire, size_t size)

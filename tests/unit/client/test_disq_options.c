@@ -1,0 +1,398 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests how the client's options are parsed and validated. */
+#include "client/base/options.h"
+#include "tests/support/client_fixture.h"
+#include "tests/support/test.h"
+
+#define SET_UP    fixture_setup
+#define TEAR_DOWN fixture_teardown
+
+/* Asserts that an option accepts `value`, and returns options in which nothing else is set. */
+static struct disq_options parse_option(const char *name, const char *value)
+{
+    struct disq_options options = {0};
+
+    assert_int_equal(disq_options_set(&options, name, value), 0);
+    assert_int_equal(disq_options_check(&options, NULL, 0), 0);
+    return options;
+}
+
+static void assert_option_rejects(const char *name, const char *value)
+{
+    if (disq_options_set(&(struct disq_options){0}, name, value) != DISQ_INVALID)
+        fail_msg("%s should reject \"%s\"", name, value);
+}
+
+static int check_nodes(const char *nodes)
+{
+    return disq_options_check(&(struct disq_options){.nodes = nodes}, NULL, 0);
+}
+
+TEST(options_are_set_by_name)
+{
+    struct disq_options options = {0};
+
+    assert_int_equal(disq_options_set(&options, "nodes", "A:1"), 0);
+    assert_int_equal(disq_options_set(&options, "password", "x"), 0);
+    assert_int_equal(disq_options_set(&options, "call_timeout", "2s"), 0);
+    assert_int_equal(disq_options_set(&options, "connect_timeout", "100ms"), 0);
+    assert_int_equal(disq_options_set(&options, "backoff_initial", "5ms"), 0);
+    assert_int_equal(disq_options_set(&options, "backoff_max", "1m"), 0);
+    assert_int_equal(disq_options_set(&options, "connect_attempts", "3"), 0);
+    assert_int_equal(disq_options_set(&options, "hello_interval", "1h"), 0);
+    assert_int_equal(disq_options_set(&options, "max_reply_bytes", "1000"), 0);
+    assert_int_equal(disq_options_set(&options, "count_origins", "yes"), 0);
+    assert_int_equal(disq_options_set(&options, "origin_window", "1d"), 0);
+    assert_int_equal(disq_options_set(&options, "move_margin_percent", "10"), 0);
+    assert_int_equal(disq_options_set(&options, "move_min_jobs", "2"), 0);
+    assert_int_equal(disq_options_set(&options, "move_dwell", "7ms"), 0);
+    assert_int_equal(disq_options_set(&options, "ack_origin", "no"), 0);
+    assert_int_equal(disq_options_set(&options, "start_in_order", "yes"), 0);
+    assert_int_equal(disq_options_set(&options, "max_reply_elements", "100"), 0);
+
+    /* A rejected setting leaves the options unchanged. */
+    assert_int_equal(disq_options_set(&options, "colour", "red"), DISQ_UNKNOWN_OPTION);
+    assert_int_equal(disq_options_set(&options, "nodes", NULL), DISQ_INVALID); /* getenv may return NULL */
+
+    assert_string_equal(options.nodes, "A:1");
+    assert_string_equal(options.password, "x");
+    assert_int_equal(options.call_timeout_ms, 2000);
+    assert_int_equal(options.connect_timeout_ms, 100);
+    assert_int_equal(options.backoff_initial_ms, 5);
+    assert_int_equal(options.backoff_max_ms, 1 * MINUTES / MILLISECONDS);
+    assert_int_equal(options.connect_attempts, 3);
+    assert_int_equal(options.hello_interval_ms, 1 * HOURS / MILLISECONDS);
+    assert_int_equal(options.max_reply_bytes, 1000);
+    assert_int_equal(options.max_reply_elements, 100);
+    assert_true(options.count_origins);
+    assert_int_equal(options.origin_window_ms, 24 * HOURS / MILLISECONDS);
+    assert_int_equal(options.move_margin_percent, 10);
+    assert_int_equal(options.move_min_jobs, 2);
+    assert_int_equal(options.move_dwell_ms, 7);
+    assert_true(options.no_ack_origin);
+    assert_true(options.start_in_order);
+    assert_int_equal(disq_options_check(&options, NULL, 0), 0);
+}
+
+TEST(options_accept_all_address_formats)
+{
+    static const char *const valid[] = {
+        "a:1",         "a.example:65535,b:2", "[::1]:7711", "[fe80::1%eth0]:7711", "10.0.0.1:7711",
+        "unix:/tmp/s", "disque://a:1,b:2/",   "a",          "10.0.0.1,[::1]",      "disque://a",
+        "unix:/a@b"};
+
+    FOR_EACH_ROW (i, valid)
+        assert_int_equal(check_nodes(valid[i]), 0);
+}
+
+TEST(malformed_addresses_are_rejected)
+{
+    static const char *const bad_lists[] = {"", "a:1,", "a:1, b:1", "a:1\n"};
+    static const char *const bad_hosts[] = {":1", "[::1", "[]:1", "unix:"};
+    static const char *const bad_ports[] = {"a:", "a:b", "a:0", "a:65536", "a:99999999999999999999"};
+
+    FOR_EACH_ROW (i, bad_lists)
+        assert_int_equal(check_nodes(bad_lists[i]), DISQ_INVALID);
+    FOR_EACH_ROW (i, bad_hosts)
+        assert_int_equal(check_nodes(bad_hosts[i]), DISQ_INVALID);
+    FOR_EACH_ROW (i, bad_ports)
+        assert_int_equal(check_nodes(bad_ports[i]), DISQ_INVALID);
+}
+
+TEST(option_validation_rejects_invalid_values)
+{
+    static const struct disq_options invalid[] = {
+        /* URLs with a user, a path, an unsupported parameter or an invalid escape sequence */
+        {.nodes = "disque://user:p@a:1"},
+        {.nodes = "disque://a:1/db"},
+        {.nodes = "disque://a:1/?nodes=b"},
+        {.nodes = "disque://a:1/?password=b"},
+        {.nodes = "disque://a:1/?call_timeout"},
+        {.nodes = "disque://a:1/?call_timeout=%zz"},
+        {.nodes = "disque://:%00@a:1"},
+        {.nodes = "disque://:p%4xy@a:1"},
+
+        /* Numbers out of range. Some options give -1 a meaning, so they are tested with -2. */
+        {.call_timeout_ms = -2},
+        {.connect_timeout_ms = INT64_MAX},
+        {.backoff_initial_ms = -1},
+        {.backoff_max_ms = -1},
+        {.connect_attempts = -1},
+        {.hello_interval_ms = -1},
+        {.origin_window_ms = -1},
+        {.move_min_jobs = -2},
+        {.move_margin_percent = 40000},
+        {.move_dwell_ms = -2},
+        {.max_pending = -1},
+
+        /* Names that CLIENT SETNAME would reject */
+        {.name = "two words"},
+        {.name = "caf\xc3\xa9"},
+    };
+
+    FOR_EACH_ROW (i, invalid)
+        assert_int_equal(disq_options_check(&invalid[i], NULL, 0), DISQ_INVALID);
+}
+
+TEST(address_must_fit_in_buffer)
+{
+    const char *longest = formatted("%s:1", repeated("0", DISQ_ADDRESS_SIZE - sizeof(":1")));
+
+    assert_int_equal(check_nodes(longest), 0);
+    assert_int_equal(check_nodes(formatted("0%s", longest)), DISQ_INVALID);
+}
+
+TEST(mistyped_url_is_rejected_without_quoting_password)
+{
+    static const char *const urls[] = {
+        "redis://:SECRET@a:1",   "rediss://user:SECRET@a:1/0", " disque://:SECRET@a:1",
+        "redis://:SECRET,x@a:1", "redis://:SECRET:a:1",        "SECRET@a:1",
+        "a:1,password=SECRET",   "disque://:SECRET:a:1",       "disque://:x?y=SECRET@a:1",
+    };
+    char message[200];
+
+    FOR_EACH_ROW (i, urls) {
+        const struct disq_options options = {.nodes = urls[i]};
+
+        assert_int_equal(disq_options_check(&options, message, sizeof(message)), DISQ_INVALID);
+        assert_not_contains(message, "SECRET");
+    }
+}
+
+TEST(option_validation_describes_error)
+{
+    const struct {
+        struct disq_options options;
+        const char *message;
+    } rows[] = {
+        {{.call_timeout_ms = -2}, "call_timeout_ms must be from -1 to 1000000000000, got -2"},
+        {{.move_margin_percent = -2}, "move_margin_percent must be from -1 to 32767, got -2"},
+        {{.nodes = "a:1,b:,c:1"}, "nodes: expected host, host:port, [ipv6]:port or unix:/path, got \"b:\""},
+        {{.nodes = "a:1;b:2"}, "nodes: expected host, host:port, [ipv6]:port or unix:/path, got \"a:1;b:2\""},
+        {{.nodes = "a:1,"}, "missing address"},
+        {{.nodes = "disque://a:1/?call_timeout=5x"}, "call_timeout=5x"},
+        {{.nodes = "disque://a:1/?call_timeout=5"}, "duration such as 500ms"},
+        {{.nodes = "disque://a:1/?max_pending=0"}, "positive integer"},
+        {{.nodes = "disque://a:1/?move_dwell=1s&colour=red"}, "colour=red"},
+        {{.nodes = "disque://me:secret@a:1/"}, "disque://:password@"},
+        {{.env = &(struct disq_env){0}}, "env: "},
+    };
+    char message[200];
+
+    FOR_EACH_ROW (i, rows) {
+        assert_int_equal(disq_options_check(&rows[i].options, message, sizeof(message)), DISQ_INVALID);
+        assert_contains(message, rows[i].message);
+    }
+}
+
+TEST(valid_options_clear_earlier_message)
+{
+    const struct disq_options *const valid[] = {
+        &(struct disq_options){.nodes = "disque://:secret@a:1/?move_dwell=1s"},
+        &(struct disq_options){0},
+        NULL,
+    };
+
+    FOR_EACH_ROW (i, valid) {
+        char message[] = "earlier error";
+
+        assert_int_equal(disq_options_check(valid[i], NULL, 0), 0);
+        assert_int_equal(disq_options_check(valid[i], message, sizeof(message)), 0);
+        assert_string_equal(message, "");
+    }
+}
+
+TEST(option_error_is_truncated_to_fit)
+{
+    const struct disq_options invalid = {.call_timeout_ms = -2};
+    char message[sizeof("call")];
+
+    assert_int_equal(disq_options_check(&invalid, message, sizeof(message)), DISQ_INVALID);
+    assert_string_equal(message, "call");
+}
+
+TEST(custom_env_accepts_any_nonempty_address, struct client_fixture *f)
+{
+    static const char *const with_empty_address[] = {"A,,B", "A,", ",A"};
+    struct disq_options options = {.nodes = "A,any thing", .env = scripted_env(f->net)};
+
+    assert_int_equal(disq_options_check(&options, NULL, 0), 0);
+    FOR_EACH_ROW (i, with_empty_address) {
+        options.nodes = with_empty_address[i];
+        assert_int_equal(disq_options_check(&options, NULL, 0), DISQ_INVALID);
+    }
+}
+
+TEST(env_requires_mandatory_callbacks)
+{
+    enum { NOW_US, RANDOM, CONNECT, SEND, RECV, CLOSE, WAIT, EVERYTHING, CASE_COUNT };
+    struct disq_env env_without[CASE_COUNT];
+
+    FOR_EACH_ROW (i, env_without)
+        disq_env_default(&env_without[i]);
+    env_without[NOW_US].now_us = NULL;
+    env_without[RANDOM].random = NULL;
+    env_without[CONNECT].connect = NULL;
+    env_without[SEND].send = NULL;
+    env_without[RECV].recv = NULL;
+    env_without[CLOSE].close = NULL;
+    env_without[WAIT].wait = NULL;
+    env_without[EVERYTHING] = (struct disq_env){0};
+
+    FOR_EACH_ROW (i, env_without) {
+        const struct disq_options options = {.env = &env_without[i]};
+
+        assert_int_equal(disq_options_check(&options, NULL, 0), DISQ_INVALID);
+    }
+}
+
+TEST(env_does_not_require_resolve)
+{
+    struct disq_env env;
+
+    disq_env_default(&env);
+    env.resolve = NULL;
+    assert_int_equal(disq_options_check(&(struct disq_options){.env = &env}, NULL, 0), 0);
+}
+
+/* Returns the callbacks that a client uses if it is given `env`. */
+static struct disq_env get_effective_env(const struct disq_env *env)
+{
+    struct disq_settings settings;
+    struct disq_env effective;
+
+    assert_int_equal(disq_settings_init(&settings, &(struct disq_options){.env = env}, NULL), 0);
+    effective = settings.env;
+    disq_settings_fini(&settings);
+    return effective;
+}
+
+/* The default recv_until reads the socket directly, so it would bypass a custom recv or wait. */
+TEST(custom_io_callbacks_disable_default_recv_until, struct client_fixture *f)
+{
+    struct disq_env env;
+
+    disq_env_default(&env);
+    assert_true(get_effective_env(&env).recv_until == env.recv_until);
+
+    env.recv = scripted_env(f->net)->recv;
+    assert_null(get_effective_env(&env).recv_until);
+
+    disq_env_default(&env);
+    env.wait = scripted_env(f->net)->wait;
+    assert_null(get_effective_env(&env).recv_until);
+}
+
+TEST(client_reads_options_from_url, struct client_fixture *f)
+{
+    struct disq *client = fixture_client(
+        f, (struct disq_options){.nodes = "disque://:p@%40%2fss@a:1,b:1?call_timeout=1s&connect_attempts=1"});
+
+    scripted_reply(f->a, "+OK\r\n");
+
+    assert_int_equal(disq_ping(client), DISQ_TIMEOUT);
+    assert_int_equal(fixture_elapsed_ms(f), 1000);
+    assert_string_equal(scripted_requests(f->a), "AUTH p@@/ss|HELLO|PING|");
+
+    /* With connect_attempts=1, the client gives up without waiting for a second round. */
+    scripted_refuse(f->a, false);
+    scripted_refuse(f->b, false);
+    scripted_refuse(f->c, false);
+    assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
+    assert_int_equal(fixture_elapsed_ms(f), 1000);
+}
+
+TEST(malformed_or_overflowing_duration_is_rejected)
+{
+    static const char *const malformed[] = {"", "-", "1 ", "1sm", "+1", "-1"};
+
+    FOR_EACH_ROW (i, malformed)
+        assert_option_rejects("call_timeout", malformed[i]);
+
+    assert_option_rejects("call_timeout", "99999999999999999999");
+    assert_option_rejects("call_timeout", "9999999999999d");
+    assert_option_rejects("call_timeout", "213503982335d"); /* would wrap around to less than a day */
+}
+
+TEST(boolean_options_accept_digits_and_words)
+{
+    struct disq_options options = {0};
+
+    assert_false(parse_option("count_origins", "0").count_origins);
+    assert_true(parse_option("count_origins", "1").count_origins);
+
+    assert_int_equal(disq_options_set(&options, "ack_origin", "no"), 0);
+    assert_true(options.no_ack_origin);
+    assert_int_equal(disq_options_set(&options, "ack_origin", "yes"), 0);
+    assert_false(options.no_ack_origin);
+}
+
+TEST(duration_options_accept_units)
+{
+    assert_int_equal(parse_option("call_timeout", "500ms").call_timeout_ms, 500);
+    assert_int_equal(parse_option("call_timeout", "10s").call_timeout_ms, 10 * SECONDS / MILLISECONDS);
+    assert_int_equal(parse_option("call_timeout", "5m").call_timeout_ms, 5 * MINUTES / MILLISECONDS);
+    assert_int_equal(parse_option("call_timeout", "1h").call_timeout_ms, 1 * HOURS / MILLISECONDS);
+    assert_int_equal(parse_option("call_timeout", "1d").call_timeout_ms, 24 * HOURS / MILLISECONDS);
+}
+
+TEST(durations_require_time_unit_and_counts_reject_it)
+{
+    assert_option_rejects("call_timeout", "5");
+    assert_option_rejects("move_dwell", "5");
+    assert_option_rejects("move_dwell", "0x");
+
+    assert_option_rejects("connect_attempts", "1s");
+    assert_option_rejects("move_margin_percent", "0s");
+}
+
+TEST(zero_is_rejected_where_it_would_select_default)
+{
+    assert_option_rejects("call_timeout", "0");
+    assert_option_rejects("connect_timeout", "0s");
+    assert_option_rejects("backoff_initial", "0");
+    assert_option_rejects("max_pending", "0");
+    assert_option_rejects("connect_attempts", "0");
+}
+
+/* In the struct, 0 selects the default, so -1 stands for zero. Text must not use that encoding. */
+TEST(meaningful_zero_is_stored_as_minus_one)
+{
+    assert_int_equal(parse_option("move_margin_percent", "0").move_margin_percent, -1);
+    assert_int_equal(parse_option("move_min_jobs", "0").move_min_jobs, -1);
+    assert_int_equal(parse_option("move_dwell", "0s").move_dwell_ms, -1);
+
+    assert_option_rejects("move_margin_percent", "-1");
+    assert_option_rejects("move_dwell", "-1ms");
+}
+
+TEST(none_is_valid_for_timeout_but_not_for_interval)
+{
+    assert_int_equal(parse_option("call_timeout", "none").call_timeout_ms, DISQ_NO_TIMEOUT);
+    assert_option_rejects("move_dwell", "none");
+    assert_option_rejects("hello_interval", "none");
+}
+
+static void assert_maximum(const char *name, const char *largest, const char *too_large)
+{
+    parse_option(name, largest);
+    assert_option_rejects(name, too_large);
+}
+
+TEST(numeric_options_enforce_maximum)
+{
+    assert_maximum("call_timeout", "1000000000000ms", "1000000000001ms");
+    assert_maximum("connect_timeout", "1000000000s", "1000000001s");
+    assert_maximum("backoff_initial", "1000000000000ms", "1000000000001ms");
+    assert_maximum("backoff_max", "1000000000000ms", "1000000000001ms");
+    assert_maximum("connect_attempts", "2147483647", "2147483648");
+    assert_maximum("hello_interval", "1000000000000ms", "1000000000001ms");
+    assert_maximum("max_reply_bytes", "9223372036854775807", "9223372036854775808");
+    assert_maximum("max_reply_elements", "9223372036854775807", "9223372036854775810");
+    assert_maximum("origin_window", "2147483647ms", "2147483648ms");
+    assert_maximum("move_margin_percent", "32767", "32768");
+    assert_maximum("move_min_jobs", "2147483647", "2147483648");
+    assert_maximum("move_dwell", "1000000000000ms", "1000000000001ms");
+}
+
+RUN_TESTS
