@@ -5,8 +5,11 @@
  *
  * Queue replies on node a, with an optional repeat count (3x) or delay. b2 is the ID of a job created by b:
  *     a: :1 | -OOM no | job b1 | +b2 | after 10ms :1 | reply-and-close -ERR no | reset | no-reply
+ * A delay cannot be combined with reply-and-close, reset or no-reply.
  * Set the nodes that node a lists in its HELLO reply, each with an optional priority or address:
  *     a knows b=100 c@x
+ * Replace its HELLO reply:
+ *     a hello -LOADING not now
  * Change how node a handles connections:
  *     a refuses, a refuses late, a accepts, a freezes, a closes
  * Set the addresses that the host "name" resolves to. d is a second address of a, scripted separately:
@@ -20,403 +23,524 @@
  * Advance the clock, set the next random number, or print the connection attempts:
  *     wait 1s, random 1, dials */
 #include "tests/support/client_fixture.h"
+#include "tests/support/files.h"
+#include "tests/support/replies.h"
 #include "tests/support/test.h"
 
 #include <glob.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 struct script_runner {
     struct client_fixture *fixture;
-    FILE *out; /* script text with regenerated output lines */
-    char home[2], node[2];
     struct scripted_server *d; /* second address of node a, or NULL */
+    FILE *out;                 /* script text with regenerated output lines */
+    char home_node;            /* letter of the home node when it was last reported, or NUL for none */
+    char reading_node;         /* the same for the node that the client reads jobs from */
 };
 
-/* ---- Output ---- */
+/* ---- Parsing ---- */
 
-/* Prints `text` with job IDs shortened to the form "b3", ports removed, and "|" replaced by a comma. */
-static void print_abbreviated(FILE *out, const char *text)
+/* Removes and returns the part of `*text` before `separator`, or all of it if there is no separator. */
+static char *take_until(char **text, const char *separator)
 {
-    char node;
-    int number, size;
+    char *part = *text;
+    char *end = strstr(part, separator);
 
-    for (; *text != '\0'; text++)
-        if (sscanf(text, "D-%c%*7c-%d-05a1%n", &node, &number, &size) == 2) {
-            fprintf(out, "%c%d", node, number);
-            text += size - 1;
-        } else if (strncmp(text, ":1", 2) == 0 && strchr(" |", text[2]) != NULL) {
-            text++;
-        } else if (*text != '|') {
-            fputc(*text, out);
-        } else if (text[1] != '\0') {
-            fputs(", ", out);
-        }
-}
-
-static void print_node_change(FILE *out, const char *label, char previous[2], const char *id)
-{
-    if (previous[0] != id[0])
-        fprintf(out, "; %s %s", label, id[0] != '\0' ? (char[]){id[0], '\0'} : "none");
-    previous[0] = id[0];
-}
-
-/* Prints the requests each node received, the client's events, any change of node, and the elapsed time. */
-static void print_changes(struct script_runner *runner, FILE *out, int64_t since_ms)
-{
-    struct client_fixture *f = runner->fixture;
-    struct scripted_server *servers[] = {f->a, f->b, f->c, runner->d};
-
-    for (int i = 0; i < 4; i++) {
-        if (servers[i] == NULL || scripted_requests(servers[i])[0] == '\0')
-            continue;
-        fprintf(out, "; %c: ", 'a' + i);
-        print_abbreviated(out, scripted_requests(servers[i]));
-        scripted_clear_requests(servers[i]);
+    if (end == NULL) {
+        *text += strlen(part);
+        return part;
     }
-    if (f->events[0] != '\0')
-        fputs("; ", out);
-    print_abbreviated(out, f->events);
-    fixture_clear_events(f);
-    print_node_change(out, "home", runner->home, disq_home_node_id(f->client));
-    print_node_change(out, "reads from", runner->node, disq_reading_node_id(f->client));
-    if (fixture_elapsed_ms(f) != since_ms)
-        fprintf(out, "; %d ms", (int)(fixture_elapsed_ms(f) - since_ms));
+    *end = '\0';
+    *text = end + strlen(separator);
+    return part;
 }
 
-static void print_call_error(struct disq *client, FILE *out, int rc)
+static bool starts_with(const char *text, const char *prefix)
 {
-    bool has_detail = strcmp(disq_error_text(client), disq_strerror(rc)) != 0;
-
-    fprintf(out, "%s%s%s", disq_error_name(rc), has_detail ? ": " : "",
-            has_detail ? disq_error_text(client) : "");
+    return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-/* ---- Calls ---- */
-
-enum { NOT_CALLED = 1 }; /* calls return 0 or a negative code */
-
-typedef int ids_call(struct disq *client, const char *const *ids, size_t count, int64_t *number);
-typedef int ids_start(struct disq *client, const char *const *ids, size_t count);
-
-static const struct {
-    const char *name;
-    ids_call *call;
-    ids_start *start;
-} ids_calls[] = {{"ackjob", disq_ackjob, disq_ackjob_start},
-                 {"nack", disq_nack, disq_nack_start},
-                 {"deljob", disq_deljob, disq_deljob_start}};
-
-static void print_jobs(FILE *out, struct disq *client, struct disq_job *jobs)
+/* Removes `prefix` and any spaces after it from `*text`. Returns false if the text starts differently. */
+static bool take_prefix(char **text, const char *prefix)
 {
-    for (const struct disq_job *job = jobs; job != NULL; job = job->next) {
-        print_abbreviated(out, job->id);
-        fputs(job->next != NULL ? " " : "", out);
-    }
-    if (jobs == NULL)
-        fputs("nil", out);
-    disq_job_list_free(client, jobs);
+    if (!starts_with(*text, prefix))
+        return false;
+    *text += strlen(prefix);
+    *text += strspn(*text, " ");
+    return true;
 }
 
-/* Makes a call and prints its result. If `is_start` is true, starts the call without waiting for it. */
-static void make_call(struct script_runner *runner, FILE *out, char **word, size_t count, bool is_start)
+/* Removes and returns a repeat count such as "3x". Returns 1 if there is none. */
+static int take_repeat_count(char **text)
 {
-    struct disq *client = runner->fixture->client;
-    const struct disq_addjob_options add_options = {.allow_resend = count > 1};
-    char id[DISQ_ID_LEN + 1] = "", copies[16][DISQ_ID_LEN + 1];
-    struct disq_job *jobs = NULL;
-    const char *ids[16];
-    int64_t number = 0;
-    int rc = NOT_CALLED;
+    char *rest;
+    int count = (int)strtol(*text, &rest, 10);
 
-    for (size_t i = 1; i < count && word[i][1] <= '9'; i++)
-        ids[i - 1] = strcpy(copies[i], scripted_job_id(runner->fixture->net, word[i][0], atoi(word[i] + 1)));
-    for (size_t i = 0; i < 3; i++)
-        if (strcmp(word[0], ids_calls[i].name) == 0)
-            rc = is_start ? ids_calls[i].start(client, ids, count - 1)
-                          : ids_calls[i].call(client, ids, count - 1, &number);
-    if (strcmp(word[0], "addjob") == 0)
-        rc = is_start ? disq_addjob_start(client, "q", "x", 1, &add_options)
-                      : disq_addjob(client, "q", "x", 1, &add_options, id);
-    else if (strcmp(word[0], "getjob") == 0)
-        rc = is_start ? disq_getjob_start(client, "q", NULL) : disq_getjob(client, "q", NULL, &jobs);
-    else if (strcmp(word[0], "qlen") == 0)
-        rc = is_start ? disq_qlen_start(client, "q", 0) : disq_qlen(client, "q", 0, &number);
-    else if (strcmp(word[0], "hello") == 0)
-        rc = is_start ? disq_hello_start(client) : disq_hello(client, NULL);
-    else if (strcmp(word[0], "ping") == 0)
-        rc = is_start ? disq_ping_start(client) : disq_ping(client);
-    else if (strcmp(word[0], "command") == 0)
-        rc = disq_command(client, &(struct disq_bytes){"X", 1}, 1, NULL);
-    else if (strcmp(word[0], "finish") == 0) {
-        disq_wait(client);
-        rc = disq_finish(client);
-    }
-    if (rc == NOT_CALLED)
-        fail_msg("expected a call such as ping, got \"%s\"", word[0]);
-
-    if (is_start)
-        assert_int_equal(rc, 0);
-    else if (rc != 0)
-        print_call_error(client, out, rc);
-    else if (strcmp(word[0], "getjob") == 0)
-        print_jobs(out, client, jobs);
-    else if (id[0] != '\0')
-        print_abbreviated(out, id);
-    else
-        fprintf(out, "%d", (int)number);
+    if (rest == *text)
+        return 1;
+    if (count < 1 || !take_prefix(&rest, "x"))
+        fail_msg("expected a repeat count of 1x or more, got \"%s\"", *text);
+    *text = rest;
+    return count;
 }
 
-/* Makes a call `times` times, pausing after each one. Consecutive identical results are printed only once. */
-static void repeat_call(struct script_runner *runner, char **word, size_t count, int times, int64_t pause_us)
+/* Removes a short job ID such as "b2", and returns the full ID. */
+static const char *take_job_id(struct script_runner *runner, char **text)
 {
-    char *last = NULL, *text;
-    int repeats = 0;
+    const char *word = take_until(text, " ");
+    char origin = word[0];
 
-    for (int i = 0; i <= times; i++) {
-        int64_t before_ms = fixture_elapsed_ms(runner->fixture);
-        size_t size;
-        FILE *out = open_memstream(&text, &size);
-
-        if (i < times) {
-            make_call(runner, out, word, count, false);
-            print_changes(runner, out, before_ms);
-            scripted_advance(runner->fixture->net, pause_us);
-        }
-        fclose(out);
-        if (last != NULL && strcmp(last, text) != 0) {
-            if (repeats > 1)
-                fprintf(runner->out, "  %dx %s\n", repeats, last);
-            else
-                fprintf(runner->out, "  %s\n", last);
-            repeats = 0;
-        }
-        repeats++;
-        free(last);
-        last = text;
-    }
-    free(last);
+    return scripted_job_id(runner->fixture->net, origin, atoi(word + 1));
 }
 
-/* ---- Other steps ---- */
-
-static int64_t duration_us(const char *text)
+static int64_t parse_duration_us(const char *text)
 {
     char *unit;
     int64_t number = strtoll(text, &unit, 10);
 
-    assert_true(unit != text);
+    assert_ptr_not_equal(unit, text);
     if (strcmp(unit, "us") == 0)
         return number;
     if (strcmp(unit, "ms") == 0)
         return number * MILLISECONDS;
     if (strcmp(unit, "m") == 0)
-        return number * 60 * SECONDS;
+        return number * MINUTES;
     assert_string_equal(unit, "s");
     return number * SECONDS;
 }
 
-/* Parses a repeat count such as "3x" at the start of `text`. Returns its length, or 0 if there is none. */
-static int parse_repeat(const char *text, int *times)
+/* Removes an optional phrase such as "after 1s", and returns its duration, or 0 if it is absent. */
+static int64_t take_duration_us(char **text, const char *keyword)
 {
-    int size = 0;
-
-    if (sscanf(text, "%dx %n", times, &size) == 1 && (size == 0 || *times < 1))
-        fail_msg("expected a repeat count of 1x or more, got \"%s\"", text);
-    return size;
+    if (!take_prefix(text, keyword))
+        return 0;
+    return parse_duration_us(take_until(text, " "));
 }
 
-static int count_words(const char *text)
-{
-    int count = 1;
+/* ---- Output ---- */
 
-    for (; *text != '\0'; text++)
-        count += *text == ' ';
-    return count;
+/* Prints `text` with job IDs shortened to the form "b3", ports removed, and "|" replaced by a comma. A final
+ * "|" is omitted. */
+static void print_abbreviated(FILE *out, const char *text)
+{
+    while (*text != '\0' && strcmp(text, "|") != 0) {
+        char origin;
+        int number;
+        int id_length = 0; /* stays 0 unless a whole job ID matches */
+
+        if (sscanf(text, "D-%c%*7c-%d-05a1%n", &origin, &number, &id_length) == 2 && id_length > 0) {
+            fprintf(out, "%c%d", origin, number);
+            text += id_length;
+        } else if (starts_with(text, ":1 ") || starts_with(text, ":1|")) {
+            text += strlen(":1");
+        } else if (*text == '|') {
+            fputs(", ", out);
+            text++;
+        } else {
+            fputc(*text, out);
+            text++;
+        }
+    }
+}
+
+/* Prints and clears the server's request log, unless it is empty. */
+static void report_requests(FILE *out, const char *name, struct scripted_server *server)
+{
+    if (server == NULL || scripted_requests(server)[0] == '\0')
+        return;
+    fprintf(out, "; %s: ", name);
+    print_abbreviated(out, scripted_requests(server));
+    scripted_clear_requests(server);
+}
+
+static void report_node_change(FILE *out, const char *label, char *last_letter, const char *node_id)
+{
+    char letter = node_id[0];
+
+    if (letter != *last_letter)
+        fprintf(out, "; %s %s", label, letter != '\0' ? formatted("%c", letter) : "none");
+    *last_letter = letter;
+}
+
+/* Prints the requests each node received, the client's events, any change of node, and the elapsed time. */
+static void report_changes(struct script_runner *runner, FILE *out, int64_t since_ms)
+{
+    struct client_fixture *f = runner->fixture;
+
+    report_requests(out, "a", f->a);
+    report_requests(out, "b", f->b);
+    report_requests(out, "c", f->c);
+    report_requests(out, "d", runner->d);
+
+    if (f->events[0] != '\0')
+        fputs("; ", out);
+    print_abbreviated(out, f->events);
+    fixture_clear_events(f);
+
+    report_node_change(out, "home", &runner->home_node, disq_home_node_id(f->client));
+    report_node_change(out, "reads from", &runner->reading_node, disq_reading_node_id(f->client));
+    if (fixture_elapsed_ms(f) != since_ms)
+        fprintf(out, "; %d ms", (int)(fixture_elapsed_ms(f) - since_ms));
+}
+
+static void print_jobs(FILE *out, const struct disq_job *jobs)
+{
+    if (jobs == NULL)
+        fputs("nil", out);
+    for (const struct disq_job *job = jobs; job != NULL; job = job->next) {
+        print_abbreviated(out, job->id);
+        fputs(job->next != NULL ? " " : "", out);
+    }
+}
+
+/* ---- Calls ---- */
+
+/* A parsed call, such as "ackjob a1 b2" or "addjob repeat". */
+struct call {
+    const char *name;
+    const char *ids[16];
+    size_t id_count;
+    struct disq_addjob_options addjob_options;
+};
+
+/* Each call sets at most one of these fields. */
+struct call_result {
+    char id[DISQ_ID_LEN + 1];
+    struct disq_job *jobs;
+    int64_t number;
+};
+
+static struct call parse_call(struct script_runner *runner, char *text)
+{
+    struct call call = {0};
+
+    call.name = take_until(&text, " ");
+    call.addjob_options.allow_resend = take_prefix(&text, "repeat");
+    while (*text != '\0') {
+        assert_true(call.id_count < ARRAY_LEN(call.ids));
+        call.ids[call.id_count++] = take_job_id(runner, &text);
+    }
+    return call;
+}
+
+static int start_call(struct disq *client, const struct call *call)
+{
+    if (strcmp(call->name, "ackjob") == 0)
+        return disq_ackjob_start(client, call->ids, call->id_count);
+    if (strcmp(call->name, "nack") == 0)
+        return disq_nack_start(client, call->ids, call->id_count);
+    if (strcmp(call->name, "deljob") == 0)
+        return disq_deljob_start(client, call->ids, call->id_count);
+    if (strcmp(call->name, "addjob") == 0)
+        return disq_addjob_start(client, "q", "x", 1, &call->addjob_options);
+    if (strcmp(call->name, "getjob") == 0)
+        return disq_getjob_start(client, "q", NULL);
+    if (strcmp(call->name, "qlen") == 0)
+        return disq_qlen_start(client, "q", 0);
+    if (strcmp(call->name, "hello") == 0)
+        return disq_hello_start(client);
+
+    assert_string_equal(call->name, "ping");
+    return disq_ping_start(client);
+}
+
+static int make_blocking_call(struct disq *client, const struct call *call, struct call_result *result)
+{
+    if (strcmp(call->name, "ackjob") == 0)
+        return disq_ackjob(client, call->ids, call->id_count, &result->number);
+    if (strcmp(call->name, "nack") == 0)
+        return disq_nack(client, call->ids, call->id_count, &result->number);
+    if (strcmp(call->name, "deljob") == 0)
+        return disq_deljob(client, call->ids, call->id_count, &result->number);
+    if (strcmp(call->name, "addjob") == 0)
+        return disq_addjob(client, "q", "x", 1, &call->addjob_options, result->id);
+    if (strcmp(call->name, "getjob") == 0)
+        return disq_getjob(client, "q", NULL, &result->jobs);
+    if (strcmp(call->name, "qlen") == 0)
+        return disq_qlen(client, "q", 0, &result->number);
+    if (strcmp(call->name, "hello") == 0)
+        return disq_hello(client, NULL);
+    if (strcmp(call->name, "ping") == 0)
+        return disq_ping(client);
+    if (strcmp(call->name, "command") == 0)
+        return disq_command(client, &(struct disq_bytes){"X", 1}, 1, NULL);
+
+    assert_string_equal(call->name, "finish");
+    disq_wait(client);
+    return disq_finish(client);
+}
+
+/* Makes a blocking call, and returns a line that describes its result and its effects. */
+static const char *capture_call(struct script_runner *runner, const struct call *call)
+{
+    struct disq *client = runner->fixture->client;
+    int64_t started_at_ms = fixture_elapsed_ms(runner->fixture);
+    struct call_result result = {0};
+    int rc = make_blocking_call(client, call, &result);
+    bool has_detail = strcmp(disq_error_text(client), disq_strerror(rc)) != 0;
+    char *line;
+    size_t size;
+    FILE *out = open_memstream(&line, &size);
+
+    if (rc != 0 && has_detail)
+        fprintf(out, "%s: %s", disq_error_name(rc), disq_error_text(client));
+    else if (rc != 0)
+        fputs(disq_error_name(rc), out);
+    else if (strcmp(call->name, "getjob") == 0)
+        print_jobs(out, result.jobs);
+    else if (strcmp(call->name, "addjob") == 0)
+        print_abbreviated(out, result.id);
+    else
+        fprintf(out, "%d", (int)result.number);
+    disq_job_list_free(client, result.jobs);
+
+    report_changes(runner, out, started_at_ms);
+    fclose(out);
+    return free_after_test(line);
+}
+
+static void print_repeated(FILE *out, const char *line, int count)
+{
+    if (count == 1)
+        fprintf(out, "  %s\n", line);
+    else if (count > 1)
+        fprintf(out, "  %dx %s\n", count, line);
+}
+
+/* Runs a line such as "ping" or "5x every 1s getjob". Consecutive identical results are printed only once. */
+static void run_call_line(struct script_runner *runner, char *line)
+{
+    int count = take_repeat_count(&line);
+    int64_t pause_us = take_duration_us(&line, "every");
+    struct call call = parse_call(runner, line);
+    const char *last_output = "";
+    int repeats = 0;
+
+    for (int i = 0; i < count; i++) {
+        const char *output = capture_call(runner, &call);
+
+        if (strcmp(output, last_output) != 0) {
+            print_repeated(runner->out, last_output, repeats);
+            last_output = output;
+            repeats = 0;
+        }
+        repeats++;
+        scripted_advance(runner->fixture->net, pause_us);
+    }
+    print_repeated(runner->out, last_output, repeats);
+}
+
+/* Starts each call in a list such as "ackjob a7, nack a7", and then sends them together. */
+static void start_calls(struct script_runner *runner, char *list)
+{
+    while (*list != '\0') {
+        char *text = take_until(&list, ", ");
+        struct call call = parse_call(runner, text);
+
+        assert_int_equal(start_call(runner->fixture->client, &call), 0);
+    }
+    disq_process(runner->fixture->client);
+}
+
+/* ---- Nodes ---- */
+
+/* Converts a reply such as "job b1 b2", "+b2" or "-OOM no" to RESP. */
+static const char *encode_reply(struct script_runner *runner, char *text)
+{
+    if (take_prefix(&text, "job ")) {
+        const char *rows = "";
+        int count;
+
+        for (count = 0; *text != '\0'; count++)
+            rows = formatted("%s%s", rows, job_row("q", take_job_id(runner, &text), "x"));
+        return formatted("*%d\r\n%s", count, rows);
+    }
+
+    if (take_prefix(&text, "+")) {
+        bool is_job_id = strspn(text, "abc") == 1;
+        const char *status = is_job_id ? take_job_id(runner, &text) : text;
+
+        return formatted("+%s\r\n", status);
+    }
+    return formatted("%s\r\n", text);
 }
 
 /* Queues a reply such as "-OOM no", "job b1 b2" or "reset", optionally prefixed by "3x" and "after 1s". */
-static void add_reply(struct script_runner *runner, struct scripted_server *server, char *text)
+static void queue_reply(struct script_runner *runner, struct scripted_server *server, char *text)
 {
-    int times = 1, size = 0;
-    char delay[16] = "0s", reply[2048], *at = reply;
+    int count = take_repeat_count(&text);
+    int64_t delay_us = take_duration_us(&text, "after");
+    bool resets = strcmp(text, "reset") == 0;
+    bool is_silent = strcmp(text, "no-reply") == 0;
+    bool closes = take_prefix(&text, "reply-and-close");
+    bool is_fault = resets || is_silent || closes;
+    const char *reply = encode_reply(runner, text);
 
-    text += parse_repeat(text, &times);
-    if (sscanf(text, "after %15s %n", delay, &size) == 1)
-        text += size;
-    if (strncmp(text, "job ", 4) == 0) {
-        at += sprintf(at, "*%d\r\n", count_words(text + 4));
-        for (char *job = strtok(text + 4, " "); job != NULL; job = strtok(NULL, " "))
-            at += sprintf(at, "*3\r\n$1\r\nq\r\n$40\r\n%s\r\n$1\r\nx\r\n",
-                          scripted_job_id(runner->fixture->net, job[0], atoi(job + 1)));
-    } else if (text[0] == '+' && strchr("abc", text[1]) != NULL) {
-        sprintf(reply, "+%s\r\n", scripted_job_id(runner->fixture->net, text[1], atoi(text + 2)));
-    } else {
-        sprintf(reply, "%s\r\n", text);
-    }
-    while (times-- > 0)
-        if (strcmp(text, "reset") == 0)
+    if (is_fault && delay_us != 0)
+        fail_msg("reset, no-reply and reply-and-close cannot be delayed");
+
+    for (int i = 0; i < count; i++) {
+        if (resets)
             scripted_reset(server);
-        else if (strcmp(text, "no-reply") == 0)
+        else if (is_silent)
             scripted_no_reply(server);
-        else if (strncmp(text, "reply-and-close ", 16) == 0)
-            scripted_reply_and_close(server, reply + 16);
+        else if (closes)
+            scripted_reply_and_close(server, reply);
         else
-            scripted_reply_after(server, duration_us(delay), reply);
+            scripted_reply_after(server, delay_us, reply);
+    }
 }
 
-static struct scripted_server *find_server(struct script_runner *runner, char name)
+/* Removes a node such as "b", "b=100" or "b@host" from `list`, and returns it as "ID HOST PORT PRIORITY". */
+static const char *take_node_row(char **list)
 {
-    if (name == 'd' && runner->d == NULL) {
+    char *node = take_until(list, " ");
+    char name = node[0];
+    char *suffix = node + 1;
+
+    if (take_prefix(&suffix, "@"))
+        return formatted("%c %s 1 1", name, suffix);
+    if (take_prefix(&suffix, "="))
+        return formatted("%c %c 1 %s", name, name, suffix);
+    return formatted("%c %c 1 1", name, name);
+}
+
+static void set_known_nodes(struct scripted_server *server, char name, char *list)
+{
+    /* The first row must describe the node itself, which the script may leave out. */
+    const char *rows = list[0] == name ? take_node_row(&list) : formatted("%c %c 1 1", name, name);
+
+    while (*list != '\0')
+        rows = formatted("%s,%s", rows, take_node_row(&list));
+    scripted_set_node_list(server, rows);
+}
+
+static struct scripted_server *get_server(struct script_runner *runner, char name)
+{
+    if (name == 'a')
+        return runner->fixture->a;
+    if (name == 'b')
+        return runner->fixture->b;
+    if (name == 'c')
+        return runner->fixture->c;
+
+    /* Node a listens on its second address only if the script mentions it. */
+    if (runner->d == NULL) {
         runner->d = scripted_listen(runner->fixture->net, "d:1", 'a');
         scripted_set_node_list(runner->d, "a a 1 1,b b 1 1,c c 1 1");
     }
-    return name == 'a'   ? runner->fixture->a
-           : name == 'b' ? runner->fixture->b
-           : name == 'c' ? runner->fixture->c
-                         : runner->d;
+    return runner->d;
 }
 
 /* Runs a line that controls a node, such as "a: REPLY | REPLY", "a knows b=100 c" or "a refuses". */
 static void run_node_line(struct script_runner *runner, char *line)
 {
-    struct scripted_server *server = find_server(runner, line[0]);
-    char rows[1024], *at = rows, *rest;
+    const char *subject = take_until(&line, " ");
+    char name = subject[0];
+    struct scripted_server *server = get_server(runner, name);
 
-    if (line[1] == ':') {
-        for (rest = line + 3; rest != NULL;) {
-            char *reply = rest, *end = strstr(rest, " | ");
-
-            rest = end != NULL ? end + 3 : NULL;
-            if (end != NULL)
-                *end = '\0';
-            add_reply(runner, server, reply);
-        }
-    } else if (strncmp(line + 2, "knows", 5) == 0) {
-        if (line[8] != line[0])
-            at += sprintf(at, "%c %c 1 1", line[0], line[0]);
-        for (char *node = strtok(line + 7, " "); node != NULL; node = strtok(NULL, " "))
-            at +=
-                sprintf(at, "%s%c %s 1 %s", at > rows ? "," : "", node[0],
-                        node[1] == '@' ? node + 2 : (char[]){node[0], '\0'}, node[1] == '=' ? node + 2 : "1");
-        scripted_set_node_list(server, rows);
-    } else if (strncmp(line + 2, "hello", 5) == 0) {
-        snprintf(rows, sizeof(rows), "%s\r\n", line + 8);
-        scripted_set_hello(server, rows);
-    } else if (strcmp(line + 2, "refuses") == 0 || strcmp(line + 2, "refuses late") == 0) {
-        scripted_refuse(server, line[9] != '\0');
-    } else if (strcmp(line + 2, "freezes") == 0) {
+    if (strchr(subject, ':') != NULL) {
+        while (*line != '\0')
+            queue_reply(runner, server, take_until(&line, " | "));
+    } else if (take_prefix(&line, "knows")) {
+        set_known_nodes(server, name, line);
+    } else if (take_prefix(&line, "hello")) {
+        scripted_set_hello(server, formatted("%s\r\n", line));
+    } else if (strcmp(line, "refuses") == 0) {
+        scripted_refuse(server, false /* is_late */);
+    } else if (strcmp(line, "refuses late") == 0) {
+        scripted_refuse(server, true /* is_late */);
+    } else if (strcmp(line, "freezes") == 0) {
         scripted_freeze(server);
-    } else if (strcmp(line + 2, "closes") == 0) {
+    } else if (strcmp(line, "closes") == 0) {
         scripted_close_all(server);
     } else {
-        assert_string_equal(line + 2, "accepts");
+        assert_string_equal(line, "accepts");
         scripted_accept(server);
     }
 }
 
-/* Creates a client from OPTION=VALUE arguments and, unless `is_new` is true, connects it to node a. */
-static void create_client(struct script_runner *runner, char **word, size_t count, bool is_new)
+/* ---- Other lines ---- */
+
+/* Parses a list of OPTION=VALUE words. String options point into `list`. */
+static struct disq_options parse_options(char *list)
 {
     struct disq_options options = {0};
 
-    for (size_t i = 1; i < count; i++) {
-        char *value = strchr(word[i], '=');
+    while (*list != '\0') {
+        const char *name = take_until(&list, "=");
+        const char *value = take_until(&list, " ");
 
-        *value = '\0';
-        assert_int_equal(disq_options_set(&options, word[i], value + 1), 0);
+        assert_int_equal(disq_options_set(&options, name, value), 0);
     }
-    (is_new ? fixture_client : fixture_connected_client)(runner->fixture, options);
-    runner->home[0] = disq_home_node_id(runner->fixture->client)[0];
-    runner->node[0] = disq_reading_node_id(runner->fixture->client)[0];
+    return options;
 }
 
-/* Starts each call in a comma-separated list such as "ackjob a7, nack a7". */
-static void start_calls(struct script_runner *runner, char **word, size_t count)
+/* Records the nodes that a new client starts with, so that only later changes are reported. */
+static void track_client(struct script_runner *runner, struct disq *client)
 {
-    for (size_t first = 0, i = 0; i < count; i++) {
-        char *comma = strchr(word[i], ',');
-
-        if (comma != NULL)
-            *comma = '\0';
-        else if (i + 1 < count)
-            continue;
-        make_call(runner, NULL, word + first, i + 1 - first, true);
-        first = i + 1;
-    }
-    disq_process(runner->fixture->client);
+    runner->home_node = disq_home_node_id(client)[0];
+    runner->reading_node = disq_reading_node_id(client)[0];
 }
 
-/* Sets the addresses that "name:1" resolves to. */
-static void set_addresses(struct script_runner *runner, char **word, size_t count)
+/* Makes "name:1" resolve to port 1 of each host in a list such as "a b". */
+static void set_addresses(struct scripted *net, char *hosts)
 {
-    char addresses[64] = "";
+    const char *addresses = "";
 
-    for (size_t i = 0; i < count; i++)
-        sprintf(addresses + strlen(addresses), "%s%s:1", i > 0 ? "," : "", word[i]);
-    scripted_set_host(runner->fixture->net, "name:1", addresses);
+    while (*hosts != '\0')
+        addresses = formatted("%s%s:1,", addresses, take_until(&hosts, " "));
+    scripted_set_host(net, "name:1", addresses);
+}
+
+/* Runs a line that needs a client, and creates one if the script has not. */
+static void run_client_line(struct script_runner *runner, char *line)
+{
+    struct client_fixture *f = runner->fixture;
+
+    if (f->client == NULL)
+        track_client(runner, fixture_connected_client(f, (struct disq_options){0}));
+
+    if (take_prefix(&line, "start ")) {
+        start_calls(runner, line);
+    } else if (strcmp(line, "process") == 0) {
+        disq_process(f->client);
+    } else if (strcmp(line, "move") == 0) {
+        disq_move(f->client);
+    } else if (strcmp(line, "cancel") == 0) {
+        disq_cancel(f->client);
+    } else if (strcmp(line, "dials") == 0) {
+        fputs("  ", runner->out);
+        print_abbreviated(runner->out, scripted_dials(f->net));
+        fputs("\n", runner->out);
+    } else {
+        run_call_line(runner, line);
+    }
 }
 
 static void run_line(struct script_runner *runner, char *line)
 {
-    int64_t pause_us = 0;
-    char *word[64];
-    size_t count = 0;
-    int times = 1;
+    struct client_fixture *f = runner->fixture;
+    bool starts_with_node = strchr("abcd", line[0]) != NULL && strchr(": ", line[1]) != NULL;
 
-    if (strchr("abcd", line[0]) != NULL && strchr(": ", line[1]) != NULL) {
+    if (starts_with_node) {
         run_node_line(runner, line);
-        return;
-    }
-    for (char *at = strtok(line, " "); at != NULL; at = strtok(NULL, " "))
-        word[count++] = at;
-    if (strcmp(word[0], "client") == 0 || strcmp(word[0], "new") == 0) {
-        bool is_new = word[0][0] == 'n';
-
-        create_client(runner, word + is_new, count - is_new, is_new);
-        return;
-    }
-    if (strcmp(word[0], "wait") == 0) {
-        assert_int_equal(count, 2);
-        scripted_advance(runner->fixture->net, duration_us(word[1]));
-        return;
-    }
-    if (strcmp(word[0], "name") == 0) {
-        set_addresses(runner, word + 2, count - 2);
-        return;
-    }
-    if (strcmp(word[0], "random") == 0) {
-        assert_int_equal(count, 2);
-        assert_int_equal(strspn(word[1], "0123456789"), strlen(word[1]));
-        scripted_set_random(runner->fixture->net, (uint64_t)atoi(word[1]));
-        return;
-    }
-    if (runner->fixture->client == NULL)
-        create_client(runner, NULL, 0, false);
-    if (strcmp(word[0], "start") == 0) {
-        start_calls(runner, word + 1, count - 1);
-    } else if (strcmp(word[0], "process") == 0) {
-        disq_process(runner->fixture->client);
-    } else if (strcmp(word[0], "move") == 0) {
-        disq_move(runner->fixture->client);
-    } else if (strcmp(word[0], "cancel") == 0) {
-        disq_cancel(runner->fixture->client);
-    } else if (strcmp(word[0], "dials") == 0) {
-        fputs("  ", runner->out);
-        print_abbreviated(runner->out, scripted_dials(runner->fixture->net));
-        fputs("\n", runner->out);
-    } else { /* a call, optionally prefixed by "5x" or "5x every 1s" */
-        size_t first = parse_repeat(word[0], &times) > 0 ? 1 : 0;
-
-        if (first == 1 && strcmp(word[1], "every") == 0) {
-            pause_us = duration_us(word[2]);
-            first = 3;
-        }
-        repeat_call(runner, word + first, count - first, times, pause_us);
+    } else if (take_prefix(&line, "client")) {
+        track_client(runner, fixture_connected_client(f, parse_options(line)));
+    } else if (take_prefix(&line, "new client")) {
+        track_client(runner, fixture_client(f, parse_options(line)));
+    } else if (take_prefix(&line, "wait ")) {
+        scripted_advance(f->net, parse_duration_us(line));
+    } else if (take_prefix(&line, "name is")) {
+        set_addresses(f->net, line);
+    } else if (take_prefix(&line, "random ")) {
+        assert_int_equal(strspn(line, "0123456789"), strlen(line));
+        scripted_set_random(f->net, (uint64_t)atoi(line));
+    } else {
+        run_client_line(runner, line);
     }
 }
 
@@ -428,36 +552,46 @@ static struct position {
     int line;
 } * position;
 
-/* Runs the blank-line-separated scripts in a file and returns its regenerated text. The caller frees it. */
-static char *run_script_file(const char *path, FILE *file)
+/* Runs the next script in `file`, which ends at a blank line, and copies it to `out` with its actual output.
+ */
+static void run_script(FILE *file, FILE *out)
 {
-    char line[1024], *text;
-    size_t size;
-    struct script_runner runner = {.out = open_memstream(&text, &size)};
+    struct script_runner runner = {.out = out};
+    char line[1024];
 
-    snprintf(position->path, sizeof(position->path), "%s", path);
-    position->line = 0;
+    fixture_setup((void **)&runner.fixture);
     while (fgets(line, sizeof(line), file) != NULL) {
         position->line++;
-        if (line[0] == ' ')
+        if (line[0] == ' ') /* expected output */
             continue;
-        fputs(line, runner.out);
+        fputs(line, out);
+
         line[strcspn(line, "\n")] = '\0';
-        if (runner.fixture == NULL)
-            fixture_setup((void **)&runner.fixture);
-        if (line[0] == '\0') {
-            fixture_teardown((void **)&runner.fixture);
-            runner.fixture = NULL;
-            runner.d = NULL;
-        } else if (line[0] != '#') {
+        if (line[0] == '\0')
+            break;
+        if (line[0] != '#')
             run_line(&runner, line);
-        }
     }
-    if (runner.fixture != NULL)
-        fixture_teardown((void **)&runner.fixture);
-    position->path[0] = '\0';
-    fclose(runner.out);
-    return text;
+    fixture_teardown((void **)&runner.fixture);
+}
+
+/* Runs every script in a file, and returns the file's regenerated text. */
+static const char *run_script_file(const char *path)
+{
+    FILE *file = fopen(path, "r");
+    char *text;
+    size_t size;
+    FILE *out = open_memstream(&text, &size);
+
+    assert_non_null(file);
+    snprintf(position->path, sizeof(position->path), "%s", path);
+    while (!feof(file) && !ferror(file))
+        run_script(file, out);
+    *position = (struct position){0};
+
+    fclose(file);
+    fclose(out);
+    return free_after_test(text);
 }
 
 TEST_NO_FIXTURE(client_scripts_produce_expected_output)
@@ -467,20 +601,16 @@ TEST_NO_FIXTURE(client_scripts_produce_expected_output)
 
     assert_int_equal(glob("tests/client_scripts/*.txt", 0, NULL, &files), 0);
     for (size_t i = 0; i < files.gl_pathc; i++) {
-        FILE *file = fopen(files.gl_pathv[i], "r+"), *diff;
-        char *text = run_script_file(files.gl_pathv[i], file), command[300];
+        const char *path = files.gl_pathv[i];
+        const char *text = run_script_file(path);
+        FILE *diff = popen(formatted("diff -U2 %s -", path), "w");
 
-        snprintf(command, sizeof(command), "diff -U2 %s -", files.gl_pathv[i]);
-        diff = popen(command, "w");
+        assert_non_null(diff);
         fputs(text, diff);
-        mismatches += pclose(diff) != 0;
-        if (getenv("WRITE") != NULL) {
-            rewind(file);
-            fputs(text, file);
-            assert_int_equal(ftruncate(fileno(file), ftell(file)), 0);
-        }
-        fclose(file);
-        free(text);
+        if (pclose(diff) != 0)
+            mismatches++;
+        if (getenv("WRITE") != NULL)
+            write_file(path, text);
     }
     globfree(&files);
     assert_int_equal(mismatches, 0);
