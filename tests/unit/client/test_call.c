@@ -4,22 +4,20 @@
 #include "mockd/lab.h"
 #include "mockd/serve.h"
 #include "tests/support/client_fixture.h"
-#include "tests/support/test.h"
+#include "tests/support/cluster.h"
+#include "tests/support/replies.h"
 
 #include <malloc.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/resource.h>
 
-#define ID   "D-aaaaaaaa-000000000000000000000007-05a1"
-#define ID_B "D-bbbbbbbb-000000000000000000000007-05a1"
+#define ID JOB_ID(7)
 
 #define SET_UP    fixture_setup
 #define TEAR_DOWN fixture_teardown
 
-TEST(pipelined_calls_share_one_write, struct client_fixture *f)
+TEST_CONNECTED(pipelined_calls_share_one_write, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const char *id = ID;
     struct disq_job *job;
     int sends = scripted_send_count(f->net);
@@ -27,137 +25,138 @@ TEST(pipelined_calls_share_one_write, struct client_fixture *f)
 
     scripted_reply(f->a, ":1\r\n");
     scripted_reply_job(f->a, 'a', 8);
-    assert_int_equal(disq_ackjob_start(client, &id, 1), 0);
-    assert_int_equal(disq_getjob_start(client, "mail", NULL), 0);
-    disq_wait(client);
+    assert_int_equal(disq_ackjob_start(f->client, &id, 1), 0);
+    assert_int_equal(disq_getjob_start(f->client, "mail", NULL), 0);
+    disq_wait(f->client);
 
-    assert_int_equal(disq_finish_number(client, &number), 0);
+    assert_int_equal(disq_finish_number(f->client, &number), 0);
     assert_int_equal(number, 1);
-    disq_wait(client);
-    assert_int_equal(disq_finish_jobs(client, &job), 0);
+    disq_wait(f->client);
+    assert_int_equal(disq_finish_jobs(f->client, &job), 0);
     assert_int_equal(scripted_send_count(f->net) - sends, 1);
     assert_string_equal(scripted_requests(f->a), "ACKJOB " ID "|GETJOB FROM mail|");
-    disq_job_free(client, job);
+    disq_job_free(f->client, job);
 }
 
 /* Writes are limited to a few bytes, so later requests are queued while the first is partially sent. */
-TEST(partial_writes_deliver_complete_requests, struct client_fixture *f)
+TEST_CONNECTED(partial_writes_deliver_complete_requests, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
+    const char *body = "and a body";
     struct disq_ready ready = {0};
 
-    scripted_set_send_buffer(f->net, 50);
+    scripted_set_send_buffer(f->net, 50); /* smaller than the ADDJOB request */
     scripted_reply(f->a, "+" ID "\r\n");
     scripted_reply(f->a, "+PONG\r\n");
     scripted_reply(f->a, ":3\r\n");
-    assert_int_equal(disq_addjob_start(client, "a queue with a long name", "and a body", 10, NULL), 0);
-    assert_int_equal(disq_process(client), DISQ_AGAIN);
-    assert_int_equal(disq_poll_handles(client, &ready, 1), 1);
+    assert_int_equal(disq_addjob_start(f->client, "a queue with a long name", body, strlen(body), NULL), 0);
+    assert_int_equal(disq_process(f->client), DISQ_AGAIN);
+    assert_int_equal(disq_poll_handles(f->client, &ready, 1), 1);
     assert_int_equal(ready.events, DISQ_READABLE | DISQ_WRITABLE);
     assert_string_equal(scripted_requests(f->a), "");
-    assert_int_equal(disq_ping_start(client), 0);
-    assert_int_equal(disq_qlen_start(client, "q", 0), 0);
+    assert_int_equal(disq_ping_start(f->client), 0);
+    assert_int_equal(disq_qlen_start(f->client, "q", 0), 0);
 
-    for (int i = 0; i < 3; i++) {
-        disq_wait(client);
-        assert_int_equal(disq_finish(client), 0);
-    }
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(fixture_wait_and_finish(f), 0);
     assert_string_equal(scripted_requests(f->a),
                         "ADDJOB a queue with a long name and a body 5000|PING|QLEN q|");
 }
 
 /* The first request is partially sent before the others are queued. The connection then breaks in the middle
  * of the third request, so only the fourth is safe to retry. */
-TEST(only_unsent_request_is_retried, struct client_fixture *f)
+TEST_CONNECTED(only_unsent_request_is_retried, struct client_fixture *f)
 {
-    enum { LONG = 300, PART = 250, REST = 341 - PART, SHORT = 40 };
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    char body[LONG + 1], requests[2 * LONG], id[DISQ_ID_LEN + 1];
+    enum { FIRST_WRITE_SIZE = 250, LONG_BODY_SIZE = 300 };
+    const char *long_body = repeated("0", LONG_BODY_SIZE);
+    size_t rest_of_first = strlen(RESP_REQUEST("ADDJOB", "q", long_body, "5000")) - FIRST_WRITE_SIZE;
+    size_t short_request_size = strlen(RESP_REQUEST("ADDJOB", "q", "x", "5000"));
+    size_t part_of_third = short_request_size / 4;
+    char id[DISQ_ID_LEN + 1];
 
-    snprintf(body, sizeof(body), "%0*d", LONG, 0);
-    scripted_set_send_buffer(f->net, PART);
-    assert_int_equal(disq_addjob_start(client, "q", body, LONG, NULL), 0);
-    assert_int_equal(disq_process(client), DISQ_AGAIN);
+    scripted_set_send_buffer(f->net, FIRST_WRITE_SIZE);
+    assert_int_equal(disq_addjob_start(f->client, "q", long_body, LONG_BODY_SIZE, NULL), 0);
+    assert_int_equal(disq_process(f->client), DISQ_AGAIN);
     for (int i = 0; i < 3; i++)
-        assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
-    scripted_set_send_buffer(f->net, 0);
-    scripted_break_after(f->a, REST + SHORT + 10);
+        assert_int_equal(disq_addjob_start(f->client, "q", "x", 1, NULL), 0);
+
+    scripted_set_send_buffer(f->net, 0); /* no limit */
+    scripted_break_after(f->a, rest_of_first + short_request_size + part_of_third);
     scripted_no_reply(f->a);
     scripted_no_reply(f->a);
     scripted_reply(f->a, "+" ID "\r\n");
 
-    for (int i = 0; i < 4; i++) {
-        disq_wait(client);
-        assert_int_equal(disq_finish_id(client, id), i < 3 ? DISQ_MAYBE_SENT : 0);
+    for (int i = 0; i < 3; i++) {
+        disq_wait(f->client);
+        assert_int_equal(disq_finish_id(f->client, id), DISQ_MAYBE_SENT);
     }
+    disq_wait(f->client);
+    assert_int_equal(disq_finish_id(f->client, id), 0);
     assert_string_equal(id, ID);
-    snprintf(requests, sizeof(requests), "ADDJOB q %s 5000|ADDJOB q x 5000|HELLO|ADDJOB q x 5000|", body);
-    assert_string_equal(scripted_requests(f->a), requests);
+    assert_string_equal(scripted_requests(f->a),
+                        formatted("ADDJOB q %s 5000|ADDJOB q x 5000|HELLO|ADDJOB q x 5000|", long_body));
 }
 
-TEST(each_pipelined_call_returns_its_own_reply, struct client_fixture *f)
+TEST_CONNECTED(each_pipelined_call_returns_its_own_reply, struct client_fixture *f)
 {
-    const struct disq_bytes time = {"TIME", 4};
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
+    static const char *const texts[] = {"abc", "bbc", "cbc"};
+    const struct disq_bytes command = {"TIME", strlen("TIME")};
     const struct disq_reply *reply;
 
-    for (int i = 0; i < 3; i++) {
-        char text[] = "$3\r\nabc\r\n";
-
-        text[4] += (char)i;
-        scripted_reply(f->a, text);
-        assert_int_equal(disq_command_start(client, &time, 1), 0);
+    FOR_EACH_ROW (i, texts) {
+        scripted_reply(f->a, resp_bulk(texts[i]));
+        assert_int_equal(disq_command_start(f->client, &command, 1), 0);
     }
-    for (int i = 0; i < 3; i++) {
-        disq_wait(client);
-        assert_int_equal(disq_finish_reply(client, &reply), 0);
-        assert_int_equal(reply->text[0], 'a' + i);
-        assert_string_equal(reply->text + 1, "bc");
+
+    FOR_EACH_ROW (i, texts) {
+        disq_wait(f->client);
+        assert_int_equal(disq_finish_reply(f->client, &reply), 0);
+        assert_string_equal(reply->text, texts[i]);
     }
 }
 
-TEST(disq_process_reports_status_of_first_call, struct client_fixture *f)
+TEST_CONNECTED(disq_process_reports_status_of_first_call, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-
     scripted_reply(f->a, "+PONG\r\n");
     scripted_reply_after(f->a, 1 * SECONDS, "+PONG\r\n");
     for (int i = 0; i < 2; i++)
-        assert_int_equal(disq_ping_start(client), 0);
-    assert_int_equal(disq_process(client), DISQ_AGAIN); /* sends both requests */
-    assert_int_equal(disq_process(client), 0);
-    assert_true(disq_is_done(client));
-    assert_int_equal(disq_pending(client), 2);
-    assert_int_equal(disq_next_deadline(client), SCRIPTED_START_US + 5 * SECONDS); /* second call */
-    scripted_advance(f->net, 1 * SECONDS);
+        assert_int_equal(disq_ping_start(f->client), 0);
+
+    assert_int_equal(disq_process(f->client), DISQ_AGAIN); /* sends both requests */
+    assert_int_equal(disq_process(f->client), 0);
+    assert_true(disq_is_done(f->client));
+    assert_int_equal(disq_pending(f->client), 2);
+    assert_int_equal(disq_next_deadline(f->client),
+                     SCRIPTED_START_US + 5 * SECONDS); /* second call's timeout */
+
     /* The client reads the second reply even though the first call has not been finished. */
-    assert_int_equal(disq_process(client), 0);
-    assert_int_equal(disq_next_deadline(client), DISQ_NEVER);
-    assert_int_equal(disq_finish(client), 0);
-    assert_int_equal(disq_finish(client), 0);
-    assert_int_equal(disq_pending(client), 0);
-    assert_int_equal(disq_process(client), 0);
+    scripted_advance(f->net, 1 * SECONDS);
+    assert_int_equal(disq_process(f->client), 0);
+    assert_int_equal(disq_next_deadline(f->client), DISQ_NEVER);
+    assert_int_equal(disq_finish(f->client), 0);
+    assert_int_equal(disq_finish(f->client), 0);
+    assert_int_equal(disq_pending(f->client), 0);
+    assert_int_equal(disq_process(f->client), 0);
 }
 
 /* Pending connections to hundreds of frozen nodes must not delay a PING on the older connection to A. */
 TEST(unresponsive_nodes_do_not_delay_call)
 {
-    enum { SILENT = 300 };
-    struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 1 + SILENT});
+    enum { FROZEN_NODES = 300 };
+    struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 1 + FROZEN_NODES});
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-    char ids[SILENT][DISQ_ID_LEN + 1], freeze[64];
-    const char *jobs[SILENT];
+    const char *jobs[FROZEN_NODES];
     int64_t started_at_us;
 
     assert_int_equal(disq_ping(client), 0);
-    for (int i = 0; i < SILENT; i++) {
-        snprintf(ids[i], sizeof(ids[i]), "D-%.8s-000000000000000000000007-05a1",
-                 mockd_node_id(lab->cluster, 1 + i));
-        jobs[i] = ids[i];
-        snprintf(freeze, sizeof(freeze), "freeze %s", mockd_node_name(lab->cluster, 1 + i));
-        assert_int_equal(mockd_step(lab->cluster, freeze, NULL), 0);
+    for (int i = 0; i < FROZEN_NODES; i++) {
+        int node = NODE_B + i;
+
+        jobs[i] = formatted("D-%.8s-000000000000000000000007-05a1", mockd_node_id(lab->cluster, node));
+        run_steps(lab->cluster, formatted("freeze %s", mockd_node_name(lab->cluster, node)));
     }
-    assert_int_equal(disq_ackjob_start(client, jobs, SILENT), 0);
+
+    /* Acknowledging a job makes the client connect to the node that created it. */
+    assert_int_equal(disq_ackjob_start(client, jobs, FROZEN_NODES), 0);
     started_at_us = mockd_now_us(lab->cluster);
     assert_int_equal(disq_ping(client), 0);
 
@@ -183,9 +182,9 @@ TEST(commands_for_held_jobs_go_to_delivering_node)
     }
     disq_move(client);
     assert_int_equal(disq_ping(client), 0);
-    assert_string_equal(disq_home_node_id(client), mockd_node_id(lab->cluster, 1));
+    assert_string_equal(disq_home_node_id(client), mockd_node_id(lab->cluster, NODE_B));
 
-    assert_int_equal(mockd_step(lab->cluster, "freeze B", NULL), 0);
+    run_steps(lab->cluster, "freeze B");
     for (int i = 0; i < JOBS; i++) {
         assert_int_equal(disq_working(client, jobs[i]->id, NULL), 0);
         assert_int_equal(disq_nack(client, &jobs[i]->id, 1, NULL), 0);
@@ -198,24 +197,25 @@ TEST(commands_for_held_jobs_go_to_delivering_node)
     assert_int_equal(mockd_lab_free(lab), 0);
 }
 
-TEST(event_sets_only_relevant_fields, struct client_fixture *f)
+TEST_CONNECTED(event_sets_only_relevant_fields, struct client_fixture *f)
 {
     static const struct {
-        bool has_from, has_to, has_command;
+        bool has_from;
+        bool has_to;
+        bool has_command;
         int error;
     } rows[] = {
-        [DISQ_EVENT_CONNECTED] = {false, true, false, 0},
-        [DISQ_EVENT_DISCONNECTED] = {true, false, false, DISQ_CLOSED},
-        [DISQ_EVENT_UNREACHABLE] = {false, true, false, DISQ_REFUSED},
-        [DISQ_EVENT_MOVED] = {true, true, false, DISQ_CLOSED},
-        [DISQ_EVENT_RESENT] = {false, true, false, DISQ_CLOSED},
-        [DISQ_EVENT_DONE] = {false, false, true, 0},
+        [DISQ_EVENT_CONNECTED] = {.has_to = true},
+        [DISQ_EVENT_DISCONNECTED] = {.has_from = true, .error = DISQ_CLOSED},
+        [DISQ_EVENT_UNREACHABLE] = {.has_to = true, .error = DISQ_REFUSED},
+        [DISQ_EVENT_MOVED] = {.has_from = true, .has_to = true, .error = DISQ_CLOSED},
+        [DISQ_EVENT_RESENT] = {.has_to = true, .error = DISQ_CLOSED},
+        [DISQ_EVENT_DONE] = {.has_command = true},
     };
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
 
     scripted_refuse(f->a, false);
     scripted_reply_after(f->b, 40 * MILLISECONDS, "+PONG\r\n");
-    assert_int_equal(disq_ping(client), 0);
+    assert_int_equal(disq_ping(f->client), 0);
 
     assert_string_equal(f->events, "disconnected a:1 closed|unreachable a:1 refused|connected b:1|"
                                    "moved a:1 b:1 closed|resent b:1 closed|");
@@ -236,48 +236,55 @@ TEST(event_sets_only_relevant_fields, struct client_fixture *f)
 TEST(client_works_without_optional_env_callbacks, struct client_fixture *f)
 {
     struct disq_env env = *scripted_env(f->net);
-    struct disq *client;
     int64_t length = 0;
 
     env.resolve = NULL;
     env.recv_until = NULL;
-    client = disq_new(&(struct disq_options){.nodes = "a:1", .env = &env});
+    f->client = disq_new(&(struct disq_options){.nodes = "a:1", .env = &env});
     scripted_reply_after(f->a, 1 * SECONDS, ":7\r\n");
 
-    assert_int_equal(disq_qlen(client, "q", 0, &length), 0);
+    assert_int_equal(disq_qlen(f->client, "q", 0, &length), 0);
     assert_int_equal(length, 7);
-    assert_int_equal(disq_ping(client), DISQ_TIMEOUT);
-    assert_int_equal(fixture_elapsed_ms(f), 1000 + 5000);
-    disq_free(client);
+    assert_int_equal(disq_ping(f->client), DISQ_TIMEOUT);
+    assert_int_equal(fixture_elapsed_ms(f), 1000 + 5000); /* the reply's delay and the default timeout */
 }
 
-TEST(error_text_tracks_latest_call, struct client_fixture *f)
+TEST_CONNECTED(error_text_tracks_latest_call, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-
     scripted_reply(f->a, "-ERR first\r\n");
+    assert_int_equal(disq_ping(f->client), DISQ_SERVER_ERROR);
+    assert_string_equal(disq_error_text(f->client), "ERR first");
+
     scripted_reply(f->a, "+PONG\r\n");
+    assert_int_equal(disq_ping(f->client), 0);
+    assert_string_equal(disq_error_text(f->client), "");
+
     scripted_no_reply(f->a);
-    scripted_reply(f->b, "+PONG\r\n");
+    assert_int_equal(disq_ping(f->client), DISQ_TIMEOUT);
+    assert_string_equal(disq_error_text(f->client), disq_strerror(DISQ_TIMEOUT));
+}
 
-    assert_int_equal(disq_ping(client), DISQ_SERVER_ERROR);
-    assert_string_equal(disq_error_text(client), "ERR first");
-    assert_int_equal(disq_ping(client), 0);
-    assert_string_equal(disq_error_text(client), "");
-    assert_int_equal(disq_ping(client), DISQ_TIMEOUT);
-    assert_string_equal(disq_error_text(client), disq_strerror(DISQ_TIMEOUT));
+TEST_CONNECTED(successful_start_restores_error_text_of_last_finished_call, struct client_fixture *f)
+{
+    assert_int_equal(disq_ping(f->client), DISQ_TIMEOUT);
+    assert_int_equal(disq_qlen_start(f->client, NULL, 0), DISQ_INVALID);
+    assert_contains(disq_error_text(f->client), "argument 1 of QLEN");
 
+    assert_int_equal(disq_ping_start(f->client), 0);
+    assert_string_equal(disq_error_text(f->client), disq_strerror(DISQ_TIMEOUT));
+}
+
+TEST_CONNECTED(successful_finish_clears_earlier_error_texts, struct client_fixture *f)
+{
+    assert_int_equal(disq_ping(f->client), DISQ_TIMEOUT);
     scripted_refuse(f->a, false);
-    assert_int_equal(disq_qlen_start(client, NULL, 0), DISQ_INVALID);
-    assert_contains(disq_error_text(client), "argument 1 of QLEN");
-    assert_int_equal(disq_ping_start(client), 0);
-    /* Successfully starting a call restores the error text of the last finished call. */
-    assert_string_equal(disq_error_text(client), disq_strerror(DISQ_TIMEOUT));
-    assert_int_equal(disq_qlen_start(client, NULL, 0), DISQ_INVALID);
-    assert_contains(disq_error_text(client), "argument 1 of QLEN");
-    disq_wait(client);
-    assert_int_equal(disq_finish(client), 0);
-    assert_string_equal(disq_error_text(client), "");
+    scripted_reply(f->b, "+PONG\r\n");
+    assert_int_equal(disq_ping_start(f->client), 0);
+    assert_int_equal(disq_qlen_start(f->client, NULL, 0), DISQ_INVALID);
+    assert_contains(disq_error_text(f->client), "argument 1 of QLEN");
+
+    assert_int_equal(fixture_wait_and_finish(f), 0);
+    assert_string_equal(disq_error_text(f->client), "");
 }
 
 /* ---- Memory ---- */
@@ -295,22 +302,22 @@ static size_t get_pending_call_bytes(const struct disq *client)
 /* The small calls reuse the memory of calls that had large commands and large replies. */
 TEST(backlog_of_small_calls_does_not_keep_large_buffers)
 {
-    enum { CALLS = 500, LARGE = 4000, SMALL = 100 };
-    static const char body[LARGE];
+    enum { CALLS = 500, LARGE_SIZE = 4000, SMALL_SIZE = 100 };
+    static const char body[LARGE_SIZE];
     struct mockd_lab *lab = mockd_lab_new(NULL);
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-    const struct disq_bytes ping[] = {{"PING", 4}, {body, LARGE}};
+    const struct disq_bytes ping[] = {{"PING", 4}, {body, LARGE_SIZE}};
 
     for (int i = 0; i < CALLS; i++)
         assert_int_equal(disq_command_start(client, ping, 2), 0);
     assert_int_equal(disq_flush(client, 1000), 0);
     for (int i = 0; i < CALLS; i++) {
         assert_int_equal(disq_finish(client), 0);
-        assert_int_equal(disq_addjob_start(client, "q", body, SMALL, NULL), 0);
+        assert_int_equal(disq_addjob_start(client, "q", body, SMALL_SIZE, NULL), 0);
     }
 
-    /* This is the bound documented for max_pending. */
-    assert_in_range(get_pending_call_bytes(client), CALLS * SMALL, CALLS * (1024 + 4 * SMALL));
+    /* The documentation of max_pending allows each call 1 KiB plus four times the size of its command. */
+    assert_in_range(get_pending_call_bytes(client), CALLS * SMALL_SIZE, CALLS * (1024 + 4 * SMALL_SIZE));
 
     assert_int_equal(disq_flush(client, 1000), 0);
     for (int i = 0; i < CALLS; i++)
@@ -334,6 +341,7 @@ static struct disq_job *add_and_fetch_jobs(struct disq *client, int count, size_
 
 TEST(memory_of_freed_jobs_is_bounded)
 {
+    enum { LARGE_JOBS = 100, LARGE_SIZE = 30000, SMALL_SIZE = 100, SMALL_BLOCK_MAX = 1024 };
     struct mockd_lab *lab = mockd_lab_new(NULL);
     struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
     struct disq_job *small_job;
@@ -342,13 +350,14 @@ TEST(memory_of_freed_jobs_is_bounded)
     client->reuses_jobs = true; /* even under AddressSanitizer */
 
     /* Each of these jobs takes a block of 32 KiB, so 32 of them fit in the documented 1 MiB. */
-    disq_job_list_free(client, add_and_fetch_jobs(client, 100, 30000));
+    disq_job_list_free(client, add_and_fetch_jobs(client, LARGE_JOBS, LARGE_SIZE));
     for (const struct disq_job *job = client->spare_jobs; job != NULL; job = job->next)
         spare_blocks++;
-    small_job = add_and_fetch_jobs(client, 1, 100);
-
     assert_int_equal(spare_blocks, 32);
-    assert_in_range(malloc_usable_size(small_job), 100, 1024);
+
+    /* A small job must not take one of those large blocks. */
+    small_job = add_and_fetch_jobs(client, 1, SMALL_SIZE);
+    assert_in_range(malloc_usable_size(small_job), SMALL_SIZE, SMALL_BLOCK_MAX);
 
     disq_job_free(client, small_job);
     disq_free(client);
@@ -383,58 +392,60 @@ static void on_ping(void *ctx, struct disq *client)
     log_callback(ctx, "ping", (int64_t)disq_pending(client));
 }
 
-TEST(each_call_invokes_its_own_callback, struct client_fixture *f)
+TEST_CONNECTED(each_call_invokes_its_own_callback, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    struct callback_log first = {{0}}, second = {{0}};
+    struct callback_log first = {{0}};
+    struct callback_log second = {{0}};
 
     scripted_reply(f->a, ":2\r\n");
     scripted_reply(f->a, "+PONG\r\n");
     scripted_reply(f->a, "+PONG\r\n");
     scripted_reply(f->a, ":3\r\n");
-    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &first), 0);
-    assert_int_equal(disq_on_done(client, disq_ping_start(client), on_ping, &second), 0);
-    assert_int_equal(disq_ping_start(client), 0);
-    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &second), 0);
-    assert_false(disq_dispatch(client));
-    assert_int_equal(disq_ping(client), DISQ_TIMEOUT); /* also completes the earlier calls */
+    assert_int_equal(disq_on_done(f->client, disq_qlen_start(f->client, "q", 0), on_qlen, &first), 0);
+    assert_int_equal(disq_on_done(f->client, disq_ping_start(f->client), on_ping, &second), 0);
+    assert_int_equal(disq_ping_start(f->client), 0);
+    assert_int_equal(disq_on_done(f->client, disq_qlen_start(f->client, "q", 0), on_qlen, &second), 0);
+
+    /* A blocking call completes the earlier calls, but does not invoke their callbacks. */
+    assert_false(disq_dispatch(f->client));
+    assert_int_equal(disq_ping(f->client), DISQ_TIMEOUT);
     assert_string_equal(first.text, "");
 
-    assert_true(disq_dispatch(client)); /* stops at the second PING, which has no callback */
+    assert_true(disq_dispatch(f->client)); /* stops at the second PING, which has no callback */
     assert_string_equal(first.text, "qlen 2|");
-    assert_string_equal(second.text, "ping 3|");
-    assert_int_equal(disq_finish(client), 0);
-    assert_false(disq_dispatch(client));
+    assert_string_equal(second.text, "ping 3|"); /* on_ping logs the number of pending calls */
+
+    assert_int_equal(disq_finish(f->client), 0);
+    assert_false(disq_dispatch(f->client));
     assert_string_equal(second.text, "ping 3|qlen 3|");
-    assert_int_equal(disq_pending(client), 0);
+    assert_int_equal(disq_pending(f->client), 0);
 }
 
-TEST(failed_start_registers_no_callback, struct client_fixture *f)
+TEST_CONNECTED(failed_start_registers_no_callback, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct callback_log log = {{0}};
 
     scripted_reply(f->a, ":2\r\n");
-    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &log), 0);
-    assert_int_equal(disq_on_done(client, disq_qlen_start(client, NULL, 0), on_ping, &log), DISQ_INVALID);
-    disq_wait(client);
-    disq_dispatch(client);
+    assert_int_equal(disq_on_done(f->client, disq_qlen_start(f->client, "q", 0), on_qlen, &log), 0);
+    assert_int_equal(disq_on_done(f->client, disq_qlen_start(f->client, NULL, 0), on_ping, &log),
+                     DISQ_INVALID);
+    disq_wait(f->client);
+    disq_dispatch(f->client);
 
     assert_string_equal(log.text, "qlen 2|");
 }
 
-TEST(failed_start_does_not_hide_previous_call, struct client_fixture *f)
+TEST_CONNECTED(failed_start_does_not_hide_previous_call, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct callback_log log = {{0}};
     const char *id = "not an ID";
-    int rc = disq_qlen_start(client, "q", 0);
+    int rc = disq_qlen_start(f->client, "q", 0);
 
-    assert_int_not_equal(disq_ackjob_start(client, &id, 1), 0);
-    assert_int_equal(disq_on_done(client, rc, on_qlen, &log), 0);
+    assert_int_not_equal(disq_ackjob_start(f->client, &id, 1), 0);
+    assert_int_equal(disq_on_done(f->client, rc, on_qlen, &log), 0);
 
     scripted_reply(f->a, ":2\r\n");
-    assert_int_equal(disq_flush(client, 1000), 0);
+    assert_int_equal(disq_flush(f->client, 1000), 0);
     assert_string_equal(log.text, "qlen 2|");
 }
 
@@ -444,31 +455,29 @@ static void reattach_callback(void *ctx, struct disq *client)
     on_qlen(ctx, client);
 }
 
-TEST(callback_cannot_be_replaced, struct client_fixture *f)
+TEST_CONNECTED(callback_cannot_be_replaced, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct callback_log log = {{0}};
 
     scripted_reply(f->a, ":2\r\n");
-    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), reattach_callback, &log), 0);
-    assert_int_equal(disq_on_done(client, 0, on_ping, &log), DISQ_INVALID);
-    assert_contains(disq_error_text(client), "disq_on_done");
+    assert_int_equal(disq_on_done(f->client, disq_qlen_start(f->client, "q", 0), reattach_callback, &log), 0);
+    assert_int_equal(disq_on_done(f->client, 0, on_ping, &log), DISQ_INVALID);
+    assert_contains(disq_error_text(f->client), "disq_on_done");
 
-    assert_int_equal(disq_flush(client, 1000), 0);
+    assert_int_equal(disq_flush(f->client, 1000), 0);
     assert_string_equal(log.text, "qlen 2|");
 }
 
-TEST(callback_after_blocking_call_is_refused, struct client_fixture *f)
+TEST_CONNECTED(callback_after_blocking_call_is_refused, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct callback_log log = {{0}};
 
     scripted_reply(f->a, ":2\r\n");
     scripted_reply(f->a, "+PONG\r\n");
-    assert_int_equal(disq_qlen_start(client, "q", 0), 0);
-    assert_int_equal(disq_on_done(client, disq_ping(client), on_ping, &log), DISQ_INVALID);
+    assert_int_equal(disq_qlen_start(f->client, "q", 0), 0);
+    assert_int_equal(disq_on_done(f->client, disq_ping(f->client), on_ping, &log), DISQ_INVALID);
 
-    assert_true(disq_dispatch(client));
+    assert_true(disq_dispatch(f->client));
     assert_string_equal(log.text, "");
 }
 
@@ -482,21 +491,20 @@ static void retry_ping(void *ctx, struct disq *client)
     log_callback(ctx, "start", disq_on_done(client, disq_ping_start(client), retry_ping, ctx));
 }
 
-TEST(free_invokes_remaining_callbacks, struct client_fixture *f)
+TEST_CONNECTED(free_invokes_remaining_callbacks, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct callback_log log = {{0}};
 
     scripted_reply(f->a, ":2\r\n");
-    assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &log), 0);
-    disq_wait(client);
-    assert_int_equal(disq_on_done(client, disq_ping_start(client), retry_ping, &log), 0);
-    disq_process(client);
-    assert_int_equal(disq_ping_start(client), 0);
-    disq_free(client);
+    assert_int_equal(disq_on_done(f->client, disq_qlen_start(f->client, "q", 0), on_qlen, &log), 0);
+    disq_wait(f->client);
+    assert_int_equal(disq_on_done(f->client, disq_ping_start(f->client), retry_ping, &log), 0);
+    disq_process(f->client);
+    assert_int_equal(disq_ping_start(f->client), 0);
+    disq_free(f->client);
     f->client = NULL;
 
-    assert_string_equal(log.text, "qlen 2|finish -12|start -12|"); /* -12 is DISQ_CANCELLED */
+    assert_string_equal(log.text, formatted("qlen 2|finish %d|start %d|", DISQ_CANCELLED, DISQ_CANCELLED));
     assert_int_equal(scripted_open_count(f->net), 0);
 }
 
@@ -514,7 +522,7 @@ TEST(callback_can_dispatch_and_free_client, struct client_fixture *f)
     struct callback_log log = {{0}};
 
     scripted_no_reply(f->a);
-    scripted_reply(f->a, "+PONG\r\n:2\r\n");
+    scripted_reply(f->a, "+PONG\r\n:2\r\n"); /* both replies arrive together */
     assert_int_equal(disq_on_done(client, disq_ping_start(client), dispatch_and_free, &log), 0);
     assert_int_equal(disq_on_done(client, disq_qlen_start(client, "q", 0), on_qlen, &log), 0);
     disq_wait(client);
@@ -558,7 +566,7 @@ TEST(client_can_be_freed_after_longjmp_from_callback, struct client_fixture *f)
     }
 
     assert_free_leaves_stack_intact(client);
-    assert_string_equal(log.text, "qlen -12|"); /* -12 is DISQ_CANCELLED */
+    assert_string_equal(log.text, formatted("qlen %d|", DISQ_CANCELLED));
     assert_int_equal(scripted_open_count(f->net), 0);
 }
 
@@ -583,76 +591,77 @@ TEST(call_timeout_starts_when_request_is_sent, struct client_fixture *f)
     assert_int_equal(disq_ping_start(client), 0);
     scripted_advance(f->net, 2 * SECONDS);
 
-    disq_wait(client);
-    assert_int_equal(disq_finish(client), 0);
+    assert_int_equal(fixture_wait_and_finish(f), 0);
 }
 
-TEST(flush_waits_for_calls_started_by_callbacks, struct client_fixture *f)
+TEST_CONNECTED(flush_waits_for_calls_started_by_callbacks, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct callback_log log = {{0}};
 
     scripted_reply_after(f->a, 10 * MILLISECONDS, "+PONG\r\n");
     scripted_reply_after(f->a, 20 * MILLISECONDS, ":2\r\n");
-    assert_int_equal(disq_on_done(client, disq_ping_start(client), start_qlen, &log), 0);
+    assert_int_equal(disq_on_done(f->client, disq_ping_start(f->client), start_qlen, &log), 0);
 
-    assert_int_equal(disq_flush(client, DISQ_NO_TIMEOUT), 0);
+    assert_int_equal(disq_flush(f->client, DISQ_NO_TIMEOUT), 0);
     assert_string_equal(log.text, "qlen 2|");
-    assert_int_equal(disq_pending(client), 0);
+    assert_int_equal(disq_pending(f->client), 0);
     assert_int_equal(fixture_elapsed_ms(f), 30);
 }
 
-TEST(flush_timeout_leaves_calls_pending, struct client_fixture *f)
+TEST_CONNECTED(flush_timeout_leaves_calls_pending, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-
     scripted_reply(f->a, "+PONG\r\n");
     scripted_reply_after(f->a, 1 * SECONDS, "-ERR no\r\n");
-    assert_int_equal(disq_ping_start(client), 0);
-    assert_int_equal(disq_ping_start(client), 0);
+    assert_int_equal(disq_ping_start(f->client), 0);
+    assert_int_equal(disq_ping_start(f->client), 0);
 
-    assert_int_equal(disq_flush(client, 0), DISQ_TIMEOUT);
+    assert_int_equal(disq_flush(f->client, 0), DISQ_TIMEOUT);
     assert_string_equal(scripted_requests(f->a), "PING|PING|");
-    assert_int_equal(disq_flush(client, 300), DISQ_TIMEOUT);
+
+    assert_int_equal(disq_flush(f->client, 300), DISQ_TIMEOUT);
     assert_int_equal(fixture_elapsed_ms(f), 300);
-    assert_int_equal(disq_flush(client, 5000), 0);
+
+    assert_int_equal(disq_flush(f->client, 5000), 0);
     assert_int_equal(fixture_elapsed_ms(f), 1000);
-    assert_int_equal(disq_finish(client), 0);
-    assert_int_equal(disq_finish(client), DISQ_SERVER_ERROR);
+    assert_int_equal(disq_finish(f->client), 0);
+    assert_int_equal(disq_finish(f->client), DISQ_SERVER_ERROR);
 }
 
-TEST(flush_stops_when_callback_frees_client, struct client_fixture *f)
+TEST_CONNECTED(flush_rejects_invalid_arguments, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-
     assert_int_equal(disq_flush(NULL, 0), DISQ_INVALID);
-    assert_int_equal(disq_flush(client, -2), DISQ_INVALID);
-    scripted_reply(f->a, "+PONG\r\n");
-    assert_int_equal(disq_on_done(client, disq_ping_start(client), free_client, f), 0);
-    assert_int_equal(disq_ping_start(client), 0);
-    assert_int_equal(disq_flush(client, 1000), DISQ_CANCELLED);
+    assert_int_equal(disq_flush(f->client, -2), DISQ_INVALID);
 }
 
-TEST(poll_failure_during_flush_aborts_calls, struct client_fixture *f)
+TEST_CONNECTED(flush_stops_when_callback_frees_client, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-
-    assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
-    scripted_fail_wait(f->net, DISQ_NO_MEMORY);
-    assert_int_equal(disq_flush(client, 1000), 0);
-    assert_int_equal(disq_finish(client), DISQ_MAYBE_SENT);
+    scripted_reply(f->a, "+PONG\r\n");
+    assert_int_equal(disq_on_done(f->client, disq_ping_start(f->client), free_client, f), 0);
+    assert_int_equal(disq_ping_start(f->client), 0);
+    assert_int_equal(disq_flush(f->client, 1000), DISQ_CANCELLED);
 }
 
-/* Takes 10 s to fail for every address except a:1. */
+TEST_CONNECTED(poll_failure_during_flush_aborts_calls, struct client_fixture *f)
+{
+    assert_int_equal(disq_addjob_start(f->client, "q", "x", 1, NULL), 0);
+    scripted_fail_wait(f->net, DISQ_NO_MEMORY);
+    assert_int_equal(disq_flush(f->client, 1000), 0);
+    assert_int_equal(disq_finish(f->client), DISQ_MAYBE_SENT);
+}
+
+enum { LOOKUP_MS = 10000 };
+
+/* Takes LOOKUP_MS to fail for every address except a:1. */
 static int resolve_during_outage(void *net, const char *address, char (*found)[DISQ_ADDRESS_SIZE], int size)
 {
     if (strcmp(address, "a:1") == 0)
         return scripted_env(net)->resolve(net, address, found, size);
 
-    scripted_advance(net, 10 * SECONDS);
+    scripted_advance(net, LOOKUP_MS * MILLISECONDS);
     return DISQ_UNRESOLVED;
 }
 
+/* Node a lists no peers, so the client probes its other addresses, but stops after the first slow lookup. */
 TEST(slow_lookup_ends_probe_without_failing_call, struct client_fixture *f)
 {
     struct disq_env env = *scripted_env(f->net);
@@ -663,7 +672,7 @@ TEST(slow_lookup_ends_probe_without_failing_call, struct client_fixture *f)
     scripted_reply_after(f->a, 1 * MILLISECONDS, "+" ID "\r\n");
 
     assert_int_equal(disq_addjob(f->client, "q", "x", 1, NULL, NULL), 0);
-    assert_int_equal(fixture_elapsed_ms(f), 10001);
+    assert_int_equal(fixture_elapsed_ms(f), LOOKUP_MS + 1);
 
     /* After reconnecting, the client probes again, this time with a PING in its output buffer. */
     scripted_close_all(f->a);
@@ -674,53 +683,61 @@ TEST(slow_lookup_ends_probe_without_failing_call, struct client_fixture *f)
     assert_int_equal(disq_ping_start(f->client), 0);
     assert_int_equal(disq_addjob(f->client, "q", "x", 1, NULL, NULL), 0);
     assert_int_equal(disq_finish(f->client), 0);
-    assert_int_equal(fixture_elapsed_ms(f), 21002);
+    assert_int_equal(fixture_elapsed_ms(f), 2 * (LOOKUP_MS + 1) + 1000);
 }
 
-static void count_descriptor_errors(void *count, const struct disq_event *event)
+static void count_descriptor_errors(void *ctx, const struct disq_event *event)
 {
+    int *count = ctx;
+
     if (event->kind == DISQ_EVENT_UNREACHABLE && event->error == DISQ_NO_DESCRIPTORS)
-        ++*(int *)count;
+        (*count)++;
 }
 
-static void assert_recovers_from_lack_of_descriptors(const char *host, int port, bool uses_event_loop)
+static int ping_without_descriptors(struct disq *client)
 {
-    char address[DISQ_ADDRESS_SIZE];
     struct rlimit saved;
-    struct disq *client;
-    int errors = 0;
     int rc;
 
-    snprintf(address, sizeof(address), "%s:%d", host, port);
-    client = disq_new(&(struct disq_options){.nodes = address,
-                                             .connect_attempts = 2,
-                                             .backoff_initial_ms = 1,
-                                             .on_event = count_descriptor_errors,
-                                             .event_ctx = &errors});
-    if (uses_event_loop)
-        assert_int_equal(disq_use_event_loop(client), 0);
-
     getrlimit(RLIMIT_NOFILE, &saved);
-    setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, saved.rlim_max});
+    setrlimit(RLIMIT_NOFILE, &(struct rlimit){.rlim_cur = 0, .rlim_max = saved.rlim_max});
     rc = disq_ping(client);
     setrlimit(RLIMIT_NOFILE, &saved);
-
-    assert_int_equal(rc, DISQ_CANNOT_CONNECT);
-    assert_contains(disq_error_text(client), "file descriptors");
-    assert_int_equal(errors, 2);
-    assert_int_equal(disq_ping(client), 0);
-    disq_free(client);
+    return rc;
 }
 
-/* The three cases fail in socket, getaddrinfo and socketpair, respectively. */
 TEST_NO_FIXTURE(error_names_lack_of_descriptors)
 {
+    static const struct {
+        const char *host;
+        bool uses_event_loop;
+    } rows[] = {
+        {.host = "127.0.0.1"},                          /* fails in socket */
+        {.host = "localhost"},                          /* fails in getaddrinfo */
+        {.host = "localhost", .uses_event_loop = true}, /* fails in socketpair */
+    };
     struct mockd_server *server = mockd_serve(&(struct mockd_serve_options){.cluster.nodes = 1}, NULL, 0);
-    int port = mockd_server_port(server, 0);
 
-    assert_recovers_from_lack_of_descriptors("127.0.0.1", port, false);
-    assert_recovers_from_lack_of_descriptors("localhost", port, false);
-    assert_recovers_from_lack_of_descriptors("localhost", port, true);
+    FOR_EACH_ROW (i, rows) {
+        int errors = 0;
+        const struct disq_options options = {
+            .nodes = formatted("%s:%d", rows[i].host, mockd_server_port(server, NODE_A)),
+            .connect_attempts = 2,
+            .backoff_initial_ms = 1,
+            .on_event = count_descriptor_errors,
+            .event_ctx = &errors,
+        };
+        struct disq *client = disq_new(&options);
+
+        if (rows[i].uses_event_loop)
+            assert_int_equal(disq_use_event_loop(client), 0);
+
+        assert_int_equal(ping_without_descriptors(client), DISQ_CANNOT_CONNECT);
+        assert_contains(disq_error_text(client), "file descriptors");
+        assert_int_equal(errors, options.connect_attempts);
+        assert_int_equal(disq_ping(client), 0);
+        disq_free(client);
+    }
     assert_int_equal(mockd_server_free(server), 0);
 }
 

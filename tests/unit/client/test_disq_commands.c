@@ -3,18 +3,49 @@
 #include "client/state/call.h"
 #include "mockd/lab.h"
 #include "tests/support/client_fixture.h"
-#include "tests/support/test.h"
+#include "tests/support/replies.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
-#define ID "D-aaaaaaaa-000000000000000000000007-05a1"
-
-/* ---- Scans against an in-process cluster ---- */
+#define ID JOB_ID(7)
 
 #define SET_UP    fixture_setup
 #define TEAR_DOWN fixture_teardown
+
+/* ---- Scans against an in-process cluster ---- */
+
+struct lab_fixture {
+    struct mockd_lab *lab;
+    struct disq *client;
+};
+
+enum { NUMBERED_QUEUES = 20, BINARY_QUEUE_JOBS = 2 };
+
+#define BINARY_QUEUE "t\0o"
+
+/* Creates a node with one job in each of the queues q0, q1 and so on, and more in BINARY_QUEUE. */
+static int set_up_queues(void **state)
+{
+    const struct disq_addjob_options binary_name = {.queue_size = sizeof(BINARY_QUEUE) - 1};
+    struct lab_fixture *f = free_after_test(malloc(sizeof(*f)));
+
+    f->lab = mockd_lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
+    f->client = disq_new(&(struct disq_options){.nodes = "A", .env = &f->lab->env});
+    for (int i = 0; i < NUMBERED_QUEUES; i++)
+        assert_int_equal(disq_addjob(f->client, formatted("q%d", i), "x", 1, NULL, NULL), 0);
+    for (int i = 0; i < BINARY_QUEUE_JOBS; i++)
+        assert_int_equal(disq_addjob(f->client, BINARY_QUEUE, "x", 1, &binary_name, NULL), 0);
+    *state = f;
+    return 0;
+}
+
+static int tear_down_lab(void **state)
+{
+    struct lab_fixture *f = *state;
+
+    disq_free(f->client);
+    return mockd_lab_free(f->lab);
+}
 
 /* Returns the next item, or NULL at the end of the scan. */
 static const struct disq_reply *next_item(struct disq_scan *scan)
@@ -25,92 +56,90 @@ static const struct disq_reply *next_item(struct disq_scan *scan)
     return item;
 }
 
-TEST_NO_FIXTURE(scan_returns_every_queue_and_job)
+/* Asserts that a scan returns exactly `count` job IDs, and frees it. */
+static void expect_job_ids(struct disq_scan *scan, int count)
 {
-    struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-    const struct disq_jscan_options filter = {
-        .queue = "q7 and more", .queue_size = 2, .states = DISQ_STATE_QUEUED, .full_jobs = true};
-    const struct disq_addjob_options with_size = {.queue_size = 3};
-    const struct disq_reply *item;
-    struct disq_scan *scan;
-    struct disq_show_result show;
-    char name[8], nul_name[] = "t\0o";
-    int64_t length;
-    int count = 0;
+    for (int i = 0; i < count; i++)
+        assert_int_equal(next_item(scan)->size, DISQ_ID_LEN);
+    assert_null(next_item(scan));
+    disq_scan_free(scan);
+}
 
-    for (int i = 0; i < 20; i++) {
-        snprintf(name, sizeof(name), "q%d", i);
-        assert_int_equal(disq_addjob(client, name, "x", 1, NULL, NULL), 0);
-    }
-    for (int i = 0; i < 2; i++)
-        assert_int_equal(disq_addjob(client, "t\0o", "x", 1, &with_size, NULL), 0);
-    scan = disq_qscan(client, &(struct disq_qscan_options){.count = 3, .min_length = 1, .max_length = 1});
-    while ((item = next_item(scan)) != NULL) {
-        assert_int_equal(disq_qlen(client, item->text, item->size, &length),
-                         0); /* `item` must remain valid */
+TEST_WITH(qscan_returns_every_matching_queue, set_up_queues, tear_down_lab, struct lab_fixture *f)
+{
+    const struct disq_qscan_options with_one_job = {.count = 3, .min_length = 1, .max_length = 1};
+    struct disq_scan *scan = disq_qscan(f->client, &with_one_job);
+
+    for (int i = 0; i < NUMBERED_QUEUES; i++) {
+        const struct disq_reply *name = next_item(scan); /* must remain valid during other calls */
+        int64_t length;
+
+        assert_int_equal(disq_qlen(f->client, name->text, name->size, &length), 0);
         assert_int_equal(length, 1);
-        count++;
     }
-    disq_scan_free(scan);
-    assert_int_equal(count, 20);
-
-    scan = disq_jscan(client, &filter);
-    assert_int_equal(disq_show_parse(next_item(scan), &show), 0);
-    assert_string_equal(show.queue.data, "q7");
-    assert_null(next_item(scan));
     assert_null(next_item(scan));
     disq_scan_free(scan);
+}
 
-    scan = disq_jscan(client, &(struct disq_jscan_options){.queue = nul_name, .queue_size = 3});
-    nul_name[0] = 'x'; /* the scan keeps its own copy of the name */
-    for (count = 0; next_item(scan) != NULL; count++)
-        continue;
+TEST_WITH(jscan_returns_every_job, set_up_queues, tear_down_lab, struct lab_fixture *f)
+{
+    expect_job_ids(disq_jscan(f->client, NULL), NUMBERED_QUEUES + BINARY_QUEUE_JOBS);
+}
+
+TEST_WITH(jscan_returns_full_jobs_of_one_queue, set_up_queues, tear_down_lab, struct lab_fixture *f)
+{
+    const struct disq_jscan_options filter = {
+        .queue = "q7 and more", .queue_size = strlen("q7"), .states = DISQ_STATE_QUEUED, .full_jobs = true};
+    struct disq_scan *scan = disq_jscan(f->client, &filter);
+    struct disq_show_result job;
+
+    assert_int_equal(disq_show_parse(next_item(scan), &job), 0);
+    assert_string_equal(job.queue.data, "q7");
+    assert_null(next_item(scan));
+    assert_null(next_item(scan)); /* a finished scan does not restart */
     disq_scan_free(scan);
-    assert_int_equal(count, 2);
+}
 
-    scan = disq_jscan(client, &(struct disq_jscan_options){.queue = name});
+TEST_WITH(jscan_copies_queue_name, set_up_queues, tear_down_lab, struct lab_fixture *f)
+{
+    char name[] = "q19";
+    struct disq_scan *scan = disq_jscan(f->client, &(struct disq_jscan_options){.queue = name});
+
     name[0] = 'x';
-    for (count = 0; next_item(scan) != NULL; count++)
-        continue;
-    disq_scan_free(scan);
-    assert_int_equal(count, 1);
+    expect_job_ids(scan, 1);
+}
 
-    scan = disq_jscan(client, NULL);
-    for (count = 0; (item = next_item(scan)) != NULL; count++)
-        assert_int_equal(item->size, DISQ_ID_LEN);
-    disq_scan_free(scan);
-    assert_int_equal(count, 22);
-    disq_free(client);
-    mockd_lab_free(lab);
+TEST_WITH(jscan_copies_binary_queue_name, set_up_queues, tear_down_lab, struct lab_fixture *f)
+{
+    char name[] = BINARY_QUEUE;
+    const struct disq_jscan_options filter = {.queue = name, .queue_size = sizeof(name) - 1};
+    struct disq_scan *scan = disq_jscan(f->client, &filter);
+
+    name[0] = 'x';
+    expect_job_ids(scan, BINARY_QUEUE_JOBS);
 }
 
 /* ---- Memory ---- */
 
-TEST_NO_FIXTURE(large_request_buffer_is_freed)
+TEST_WITH(large_request_buffer_is_freed, set_up_queues, tear_down_lab, struct lab_fixture *f)
 {
-    enum { BODY_SIZE = 1 << 20, SMALL = 1 << 17 };
-    struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-    char *body = calloc(1, BODY_SIZE);
+    enum { BODY_SIZE = 1 << 20, RETAINED_SIZE_MAX = BODY_SIZE / 8 };
+    const char *body = free_after_test(calloc(1, BODY_SIZE));
 
-    assert_int_equal(disq_addjob(client, "mail", body, BODY_SIZE, NULL, NULL), 0);
-    free(body);
+    assert_int_equal(disq_addjob(f->client, "mail", body, BODY_SIZE, NULL, NULL), 0);
 
-    assert_in_range(client->conns->out_capacity, 0, SMALL);
-    assert_non_null(client->spare_requests);
-    for (const struct disq_request *request = client->spare_requests; request != NULL;
-         request = request->next)
-        assert_in_range(request->writer.capacity, 0, SMALL);
-    disq_free(client);
-    mockd_lab_free(lab);
+    assert_in_range(f->client->conns->out_capacity, 0, RETAINED_SIZE_MAX);
+    assert_non_null(f->client->spare_requests);
+    for (const struct disq_request *spare = f->client->spare_requests; spare != NULL; spare = spare->next)
+        assert_in_range(spare->writer.capacity, 0, RETAINED_SIZE_MAX);
 }
 
 TEST(free_lists_stay_bounded_after_burst, struct client_fixture *f)
 {
     enum { SPARE_MAX = 4096, BURST = 3 * SPARE_MAX };
     struct disq *client = fixture_client(f, (struct disq_options){0});
-    size_t calls = 0, requests = 0;
+    size_t calls = 0;
+    size_t requests = 0;
 
     for (int i = 0; i < BURST; i++)
         assert_int_equal(disq_ping_start(client), 0);
@@ -120,8 +149,7 @@ TEST(free_lists_stay_bounded_after_burst, struct client_fixture *f)
 
     for (const struct disq_call *call = client->spare_calls; call != NULL; call = call->next)
         calls++;
-    for (const struct disq_request *request = client->spare_requests; request != NULL;
-         request = request->next)
+    for (const struct disq_request *spare = client->spare_requests; spare != NULL; spare = spare->next)
         requests++;
     assert_in_range(calls, 1, SPARE_MAX);
     assert_in_range(requests, 1, SPARE_MAX);
@@ -131,9 +159,7 @@ TEST(free_lists_stay_bounded_after_burst, struct client_fixture *f)
 
 static int show(struct disq *client)
 {
-    struct disq_show_result unused;
-
-    return disq_show(client, ID, &unused);
+    return disq_show(client, ID, &(struct disq_show_result){0});
 }
 
 static int qstat(struct disq *client)
@@ -178,41 +204,53 @@ static int scan(struct disq *client)
 
 TEST(malformed_reply_is_protocol_error, struct client_fixture *f)
 {
-    static const struct {
+    const char *text = resp_bulk("x");
+    const struct {
         int (*call)(struct disq *client);
         const char *reply;
     } cases[] = {
+        /* SHOW must return pairs of names and values that include the ID and the state. */
         {show, "+OK\r\n"},
         {show, "*0\r\n"},
-        {show, "*4\r\n$2\r\nid\r\n$1\r\nx\r\n$5\r\nstate\r\n:1\r\n"},
-        {show, "*4\r\n$2\r\nid\r\n$1\r\nx\r\n$5\r\nqueue\r\n:1\r\n"},
-        {show, "*2\r\n$2\r\nid\r\n$1\r\nx\r\n"},
-        {show, "*2\r\n$5\r\nstate\r\n$1\r\nx\r\n"},
-        {show, "*2\r\n$3\r\nttl\r\n+x\r\n"},
-        {show, "*8\r\n+id\r\n$1\r\nx\r\n+state\r\n$1\r\nx\r\n+ttl\r\n+x\r\n+retry\r\n:1\r\n"},
-        {show, "*2\r\n$15\r\nnodes-delivered\r\n:1\r\n"},
+        {show, RESP_ARRAY(resp_bulk("id"), text)},
+        {show, RESP_ARRAY(resp_bulk("state"), text)},
+        {show, RESP_ARRAY(resp_bulk("ttl"), "+x\r\n")},
+
+        /* The state, queue, nodes-delivered and ttl fields, respectively, have the wrong type. */
+        {show, RESP_ARRAY(resp_bulk("id"), text, resp_bulk("state"), ":1\r\n")},
+        {show, RESP_ARRAY("+id\r\n", text, "+state\r\n", text, resp_bulk("queue"), ":1\r\n")},
+        {show, RESP_ARRAY("+id\r\n", text, "+state\r\n", text, resp_bulk("nodes-delivered"), ":1\r\n")},
+        {show, RESP_ARRAY("+id\r\n", text, "+state\r\n", text, "+ttl\r\n", "+x\r\n", "+retry\r\n", ":1\r\n")},
+
+        /* In QSTAT's array, len is a 64-bit number, pause and name are strings, and import-from is a list. */
         {qstat, "$-1\r\n"},
-        {qstat, "*2\r\n$3\r\nlen\r\n*0\r\n"},
-        {qstat, "*2\r\n$3\r\nlen\r\n$0\r\n\r\n"},
-        {qstat, "*2\r\n$3\r\nlen\r\n$19\r\n9999999999999999999\r\n"},
-        {qstat, "*2\r\n$5\r\npause\r\n:1\r\n"},
-        {qstat, "*2\r\n$4\r\nname\r\n:1\r\n"},
-        {qstat, "*2\r\n$11\r\nimport-from\r\n$-1\r\n"},
+        {qstat, RESP_ARRAY(resp_bulk("len"), "*0\r\n")},
+        {qstat, RESP_ARRAY(resp_bulk("len"), resp_bulk(""))},
+        {qstat, RESP_ARRAY(resp_bulk("len"), resp_bulk("9999999999999999999"))},
+        {qstat, RESP_ARRAY(resp_bulk("pause"), ":1\r\n")},
+        {qstat, RESP_ARRAY(resp_bulk("name"), ":1\r\n")},
+        {qstat, RESP_ARRAY(resp_bulk("import-from"), "$-1\r\n")},
+
+        /* TIME must return seconds and microseconds, both within range. */
+        {node_time, RESP_ARRAY(resp_bulk("1"))},
+        {node_time, RESP_ARRAY(resp_bulk("1"), resp_bulk("1"), resp_bulk("1"))},
+        {node_time, RESP_ARRAY(resp_bulk("1"), resp_bulk("1000000"))},
+        {node_time, RESP_ARRAY(resp_bulk("1"), ":-1\r\n")},
+        {node_time, RESP_ARRAY(":-1\r\n", resp_bulk("1"))},
+        {node_time, RESP_ARRAY(resp_bulk("999999999999999999"), resp_bulk("1"))},
+
+        /* A scan must return a 64-bit cursor and an array of items. */
+        {scan, RESP_ARRAY(resp_bulk("0"))},
+        {scan, RESP_ARRAY(text, "*0\r\n")},
+        {scan, RESP_ARRAY(resp_bulk("0"), ":1\r\n")},
+        {scan, RESP_ARRAY(resp_bulk("111111111111111111111111"), "*0\r\n")},
+
+        /* These replies have the wrong type or an unknown status. */
         {qpeek, ":1\r\n"},
         {pause_queue, "+maybe\r\n"},
-        {node_time, "*1\r\n$1\r\n1\r\n"},
-        {node_time, "*3\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n1\r\n"},
-        {node_time, "*2\r\n$1\r\n1\r\n$7\r\n1000000\r\n"},
-        {node_time, "*2\r\n$1\r\n1\r\n:-1\r\n"},
-        {node_time, "*2\r\n:-1\r\n$1\r\n1\r\n"},
-        {node_time, "*2\r\n$18\r\n999999999999999999\r\n$1\r\n1\r\n"},
         {info, "*0\r\n"},
         {info, "+#\r\n"},
         {change_password, "+KO\r\n"},
-        {scan, "*1\r\n$1\r\n0\r\n"},
-        {scan, "*2\r\n$1\r\nx\r\n*0\r\n"},
-        {scan, "*2\r\n$1\r\n0\r\n:1\r\n"},
-        {scan, "*2\r\n$24\r\n111111111111111111111111\r\n*0\r\n"},
     };
 
     FOR_EACH_ROW (i, cases) {
@@ -225,41 +263,42 @@ TEST(malformed_reply_is_protocol_error, struct client_fixture *f)
     }
 }
 
-TEST(disq_time_returns_microseconds, struct client_fixture *f)
+TEST_CONNECTED(disq_time_returns_microseconds, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     int64_t unix_us = 0;
 
-    scripted_reply(f->a, "*2\r\n$10\r\n1700000000\r\n$6\r\n999999\r\n");
+    scripted_reply(f->a, RESP_ARRAY(resp_bulk("1700000000"), resp_bulk("999999")));
+    assert_int_equal(disq_time(f->client, &unix_us), 0);
+    assert_int_equal(unix_us, 1700000000 * SECONDS + 999999);
 
-    scripted_reply(f->a, "*2\r\n$10\r\n4102444800\r\n$1\r\n1\r\n"); /* January 1, 2100 */
-
-    assert_int_equal(disq_time(client, &unix_us), 0);
-    assert_int_equal(unix_us, 1700000000999999);
-    assert_int_equal(disq_time(client, &unix_us), 0);
-    assert_int_equal(unix_us, 4102444800000001);
+    scripted_reply(f->a, RESP_ARRAY(resp_bulk("4102444800"), resp_bulk("1"))); /* January 1, 2100 */
+    assert_int_equal(disq_time(f->client, &unix_us), 0);
+    assert_int_equal(unix_us, 4102444800 * SECONDS + 1);
 }
 
-TEST(invalid_arguments_send_nothing, struct client_fixture *f)
+TEST_CONNECTED(invalid_arguments_send_nothing, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const struct disq_reply *item;
     struct disq_show_result unused;
 
-    assert_int_equal(disq_show(client, "x", &unused), DISQ_BADID);
-    assert_int_equal(disq_show(client, NULL, &unused), DISQ_INVALID);
-    assert_int_equal(disq_qstat(client, NULL, 0, NULL), DISQ_INVALID);
-    assert_int_equal(disq_qpeek(client, NULL, 0, 1, NULL), DISQ_INVALID);
-    assert_int_equal(disq_pause(client, NULL, 0, DISQ_PAUSE_IN, false, NULL), DISQ_INVALID);
-    assert_int_equal(disq_pause(client, "q", 0, 5, false, NULL), DISQ_INVALID);
-    assert_int_equal(disq_qscan_start(client, NULL, NULL), DISQ_INVALID);
-    assert_int_equal(disq_qscan_start(client, "", NULL), DISQ_INVALID);
-    assert_int_equal(disq_qscan_start(client, "0", &(struct disq_qscan_options){.count = -1}), DISQ_INVALID);
-    assert_int_equal(disq_qscan_start(client, "0", &(struct disq_qscan_options){.max_length = -1}),
+    assert_int_equal(disq_show(f->client, "x", &unused), DISQ_BADID);
+    assert_int_equal(disq_show(f->client, NULL, &unused), DISQ_INVALID);
+    assert_int_equal(disq_qstat(f->client, NULL, 0, NULL), DISQ_INVALID);
+    assert_int_equal(disq_qpeek(f->client, NULL, 0, 1, NULL), DISQ_INVALID);
+    assert_int_equal(disq_pause(f->client, NULL, 0, DISQ_PAUSE_IN, false, NULL), DISQ_INVALID);
+    assert_int_equal(disq_pause(f->client, "q", 0, DISQ_PAUSE_ASK + 1, false, NULL), DISQ_INVALID);
+    assert_int_equal(disq_qscan_start(f->client, NULL, NULL), DISQ_INVALID);
+    assert_int_equal(disq_qscan_start(f->client, "", NULL), DISQ_INVALID);
+    assert_int_equal(disq_qscan_start(f->client, "0", &(struct disq_qscan_options){.count = -1}),
                      DISQ_INVALID);
-    assert_int_equal(disq_jscan_start(client, "x", NULL), DISQ_INVALID);
-    assert_int_equal(disq_jscan_start(client, "0", &(struct disq_jscan_options){.states = 16}), DISQ_INVALID);
-    assert_int_equal(disq_auth(client, NULL), DISQ_INVALID);
+    assert_int_equal(disq_qscan_start(f->client, "0", &(struct disq_qscan_options){.max_length = -1}),
+                     DISQ_INVALID);
+    assert_int_equal(disq_jscan_start(f->client, "x", NULL), DISQ_INVALID);
+    assert_int_equal(
+        disq_jscan_start(f->client, "0", &(struct disq_jscan_options){.states = DISQ_STATE_ALL + 1}),
+        DISQ_INVALID);
+    assert_int_equal(disq_auth(f->client, NULL), DISQ_INVALID);
+
     assert_int_equal(disq_auth(NULL, "x"), DISQ_INVALID);
     assert_int_equal(disq_scan_next(NULL, &item), DISQ_INVALID);
     assert_null(disq_qscan(NULL, NULL));
@@ -272,20 +311,19 @@ TEST(invalid_arguments_send_nothing, struct client_fixture *f)
     assert_string_equal(scripted_requests(f->a), "");
 }
 
-TEST(calls_send_expected_commands, struct client_fixture *f)
+TEST_CONNECTED(calls_send_expected_commands, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const struct disq_jscan_options jobs = {
         .count = 7, .queue = "q", .states = DISQ_STATE_WAIT_REPL | DISQ_STATE_ACKED, .busyloop = true};
     const struct disq_qscan_options queues = {
         .count = 3, .min_length = 1, .max_length = 9, .import_rate = 1, .busyloop = true};
 
     scripted_reply(f->a, "+in\r\n");
-    assert_int_equal(pause_queue(client), 0);
-    assert_int_equal(disq_jscan_start(client, "12", &jobs), 0);
-    assert_int_equal(disq_qscan_start(client, "0", &queues), 0);
-    assert_int_equal(disq_qpeek_start(client, "q", 0, -3), 0);
-    assert_int_equal(disq_process(client), DISQ_AGAIN);
+    assert_int_equal(pause_queue(f->client), 0);
+    assert_int_equal(disq_jscan_start(f->client, "12", &jobs), 0);
+    assert_int_equal(disq_qscan_start(f->client, "0", &queues), 0);
+    assert_int_equal(disq_qpeek_start(f->client, "q", 0, -3), 0);
+    assert_int_equal(disq_process(f->client), DISQ_AGAIN);
 
     assert_string_equal(scripted_requests(f->a),
                         "PAUSE q in bcast|"
@@ -294,21 +332,35 @@ TEST(calls_send_expected_commands, struct client_fixture *f)
                         "QPEEK q -3|");
 }
 
-/* Every field has a distinct value, so that the test detects swapped fields. */
-TEST(show_and_qstat_parse_all_fields, struct client_fixture *f)
+/* Encodes a reply from words such as "name=q len=:7". A value is a bulk string unless it starts with a RESP
+ * type character. */
+static const char *field_reply(const char *fields)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    struct disq_show_result show;
-    struct disq_qstat_result qstat;
+    char *rest = free_after_test(strdup(fields));
+    const char *reply = formatted("*%d\r\n", 2 * count_occurrences(fields, "="));
 
-    scripted_reply(
-        f->a,
-        "*30\r\n+id\r\n$1\r\ni\r\n+queue\r\n$1\r\nq\r\n+state\r\n$1\r\ns\r\n+repl\r\n:1\r\n"
-        "+ttl\r\n:2\r\n+ctime\r\n:1700000000000000003\r\n+delay\r\n:4\r\n+retry\r\n:5\r\n+nacks\r\n:6\r\n"
-        "+additional-deliveries\r\n:7\r\n+nodes-delivered\r\n*1\r\n:8\r\n"
-        "+nodes-confirmed\r\n*2\r\n:9\r\n:9\r\n+next-requeue-within\r\n:10\r\n"
-        "+next-awake-within\r\n:11\r\n+body\r\n$1\r\nb\r\n");
-    assert_int_equal(disq_show(client, ID, &show), 0);
+    while (rest != NULL) {
+        const char *name = strsep(&rest, "=");
+        const char *value = strsep(&rest, " ");
+        bool has_type = strchr(":$*", value[0]) != NULL;
+        const char *encoded = has_type ? formatted("%s\r\n", value) : resp_bulk(value);
+
+        reply = formatted("%s+%s\r\n%s", reply, name, encoded);
+    }
+    return reply;
+}
+
+/* Every field has a distinct value, so that the test detects swapped fields. */
+TEST_CONNECTED(show_parses_all_fields, struct client_fixture *f)
+{
+    struct disq_show_result show;
+
+    scripted_reply(f->a, field_reply("id=i queue=q state=s repl=:1 ttl=:2 ctime=:1700000000000000003 "
+                                     "delay=:4 retry=:5 nacks=:6 additional-deliveries=:7 "
+                                     "nodes-delivered=*1\r\n:8 nodes-confirmed=*2\r\n:9\r\n:9 "
+                                     "next-requeue-within=:10 next-awake-within=:11 body=b"));
+
+    assert_int_equal(disq_show(f->client, ID, &show), 0);
     assert_string_equal(show.id, "i");
     assert_string_equal(show.queue.data, "q");
     assert_string_equal(show.state, "s");
@@ -324,12 +376,16 @@ TEST(show_and_qstat_parse_all_fields, struct client_fixture *f)
     assert_int_equal(show.next_requeue_ms, 10);
     assert_int_equal(show.next_awake_ms, 11);
     assert_string_equal(show.body.data, "b");
+}
 
-    scripted_reply(f->a,
-                   "*20\r\n+name\r\n$1\r\nq\r\n+len\r\n:1\r\n+age\r\n:2\r\n+idle\r\n:3\r\n+blocked\r\n:4\r\n"
-                   "+import-from\r\n*1\r\n:5\r\n+import-rate\r\n:6\r\n+jobs-in\r\n:7\r\n+jobs-out\r\n:8\r\n"
-                   "+pause\r\n$2\r\nin\r\n");
-    assert_int_equal(disq_qstat(client, "q", 0, &qstat), 0);
+TEST_CONNECTED(qstat_parses_all_fields, struct client_fixture *f)
+{
+    struct disq_qstat_result qstat;
+
+    scripted_reply(f->a, field_reply("name=q len=:1 age=:2 idle=:3 blocked=:4 import-from=*1\r\n:5 "
+                                     "import-rate=:6 jobs-in=:7 jobs-out=:8 pause=in"));
+
+    assert_int_equal(disq_qstat(f->client, "q", 0, &qstat), 0);
     assert_string_equal(qstat.name.data, "q");
     assert_int_equal(qstat.length, 1);
     assert_int_equal(qstat.age_s, 2);
@@ -343,15 +399,12 @@ TEST(show_and_qstat_parse_all_fields, struct client_fixture *f)
 }
 
 /* A node that holds only a job's acknowledgement replies with nil for most fields. */
-TEST(missing_fields_get_default_values, struct client_fixture *f)
+TEST_CONNECTED(missing_fields_get_default_values, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct disq_show_result show;
-    struct disq_qstat_result qstat;
 
-    scripted_reply(f->a, "*12\r\n+id\r\n$1\r\ni\r\n+queue\r\n$-1\r\n+state\r\n$5\r\nacked\r\n"
-                         "+ttl\r\n$-1\r\n+next-requeue-within\r\n$-1\r\n+body\r\n$-1\r\n");
-    assert_int_equal(disq_show(client, ID, &show), 0);
+    scripted_reply(f->a, field_reply("id=i queue=$-1 state=acked ttl=$-1 next-requeue-within=$-1 body=$-1"));
+    assert_int_equal(disq_show(f->client, ID, &show), 0);
     assert_string_equal(show.state, "acked");
     assert_null(show.queue.data);
     assert_null(show.body.data);
@@ -359,41 +412,44 @@ TEST(missing_fields_get_default_values, struct client_fixture *f)
     assert_int_equal(show.ttl_s, 0);
     assert_int_equal(show.next_requeue_ms, -1);
     assert_int_equal(show.next_awake_ms, 0);
+}
+
+TEST_CONNECTED(qstat_of_unknown_queue_zeroes_result, struct client_fixture *f)
+{
+    struct disq_qstat_result qstat;
 
     scripted_reply(f->a, "*-1\r\n");
     memset(&qstat, 1, sizeof(qstat));
-    assert_int_equal(disq_qstat(client, "q", 0, &qstat), 0);
+    assert_int_equal(disq_qstat(f->client, "q", 0, &qstat), 0);
     assert_memory_equal(&qstat, &(struct disq_qstat_result){0}, sizeof(qstat));
 }
 
-TEST(values_are_not_mistaken_for_field_names, struct client_fixture *f)
+TEST_CONNECTED(values_are_not_mistaken_for_field_names, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     struct disq_show_result show;
     struct disq_qstat_result qstat;
 
-    scripted_reply(f->a, "*6\r\n+queue\r\n$5\r\nstate\r\n+id\r\n$4\r\nbody\r\n+state\r\n$2\r\nid\r\n");
-    assert_int_equal(disq_show(client, ID, &show), 0);
+    scripted_reply(f->a, field_reply("queue=state id=body state=id"));
+    assert_int_equal(disq_show(f->client, ID, &show), 0);
     assert_string_equal(show.queue.data, "state");
     assert_string_equal(show.state, "id");
     assert_string_equal(show.id, "body");
     assert_int_equal(show.body.size, 0);
 
-    scripted_reply(f->a, "*4\r\n+name\r\n$3\r\nlen\r\n+len\r\n:7\r\n");
-    assert_int_equal(disq_qstat(client, "len", 0, &qstat), 0);
+    scripted_reply(f->a, field_reply("name=len len=:7"));
+    assert_int_equal(disq_qstat(f->client, "len", 0, &qstat), 0);
     assert_string_equal(qstat.name.data, "len");
     assert_int_equal(qstat.length, 7);
 }
 
-TEST(info_fields_are_found_by_name, struct client_fixture *f)
+TEST_CONNECTED(info_fields_are_found_by_name, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const struct disq_reply *text;
     struct disq_bytes value;
 
-    scripted_reply(f->a, "$37\r\n# Clients\r\nblocked:12\r\nblocked_by:3\r\n\r\n");
+    scripted_reply(f->a, resp_bulk("# Clients\r\nblocked:12\r\nblocked_by:3\r\n"));
 
-    assert_int_equal(disq_info(client, "clients", &text), 0);
+    assert_int_equal(disq_info(f->client, "clients", &text), 0);
     value = disq_info_field(text, "blocked");
     assert_int_equal(value.size, 2);
     assert_memory_equal(value.data, "12", 2);
@@ -402,23 +458,26 @@ TEST(info_fields_are_found_by_name, struct client_fixture *f)
     assert_string_equal(scripted_requests(f->a), "INFO clients|");
 }
 
-TEST(pause_query_is_not_broadcast, struct client_fixture *f)
+TEST_CONNECTED(pause_query_is_not_broadcast, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-
     scripted_reply(f->a, "+none\r\n");
-    assert_int_equal(disq_pause(client, "q", 0, DISQ_PAUSE_ASK, true, NULL), 0);
+    assert_int_equal(disq_pause(f->client, "q", 0, DISQ_PAUSE_ASK, true, NULL), 0);
     assert_string_equal(scripted_requests(f->a), "PAUSE q state|");
 }
 
-TEST(scan_fails_when_home_node_changes, struct client_fixture *f)
+/* Returns a reply to a scan with one item. The cursor "0" marks the last page. */
+static const char *scan_page(const char *next_cursor, const char *item)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    struct disq_scan *queues = disq_qscan(client, NULL);
+    return RESP_ARRAY(resp_bulk(next_cursor), RESP_ARRAY(resp_bulk(item)));
+}
+
+TEST_CONNECTED(scan_fails_when_home_node_changes, struct client_fixture *f)
+{
+    struct disq_scan *queues = disq_qscan(f->client, NULL);
     const struct disq_reply *item;
 
-    scripted_reply(f->a, "*2\r\n$2\r\n17\r\n*1\r\n$1\r\nx\r\n");
-    scripted_reply(f->b, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\ny\r\n");
+    scripted_reply(f->a, scan_page("17", "x"));
+    scripted_reply(f->b, scan_page("0", "y"));
     assert_int_equal(disq_scan_next(queues, &item), 0);
     assert_string_equal(item->text, "x");
     scripted_refuse(f->a, false);
@@ -426,18 +485,18 @@ TEST(scan_fails_when_home_node_changes, struct client_fixture *f)
 
     assert_int_equal(disq_scan_next(queues, &item), DISQ_CLOSED);
     assert_null(item);
-    assert_string_equal(disq_error_text(client), disq_strerror(DISQ_CLOSED));
+    assert_string_equal(disq_error_text(f->client), disq_strerror(DISQ_CLOSED));
     disq_scan_free(queues);
 }
 
-TEST(scan_fails_after_reconnecting_to_same_node, struct client_fixture *f)
+TEST_CONNECTED(scan_fails_after_reconnecting_to_same_node, struct client_fixture *f)
 {
-    struct disq_scan *jobs = disq_jscan(fixture_connected_client(f, (struct disq_options){0}), NULL);
+    struct disq_scan *jobs = disq_jscan(f->client, NULL);
     const struct disq_reply *item;
 
-    scripted_reply(f->a, "*2\r\n$2\r\n17\r\n*1\r\n$1\r\nx\r\n");
+    scripted_reply(f->a, scan_page("17", "x"));
     scripted_reply_and_close(f->a, "");
-    scripted_reply(f->a, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\ny\r\n");
+    scripted_reply(f->a, scan_page("0", "y"));
     assert_string_equal(next_item(jobs)->text, "x");
 
     assert_int_equal(disq_scan_next(jobs, &item), DISQ_CLOSED);
@@ -445,32 +504,29 @@ TEST(scan_fails_after_reconnecting_to_same_node, struct client_fixture *f)
     disq_scan_free(jobs);
 }
 
-TEST(scan_survives_reconnection_before_first_page, struct client_fixture *f)
+TEST_CONNECTED(scan_survives_reconnection_before_first_page, struct client_fixture *f)
 {
-    struct disq_scan *jobs = disq_jscan(fixture_connected_client(f, (struct disq_options){0}), NULL);
+    struct disq_scan *jobs = disq_jscan(f->client, NULL);
 
     scripted_reply_and_close(f->a, "");
-    scripted_reply(f->a, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nx\r\n");
+    scripted_reply(f->a, scan_page("0", "x"));
 
     assert_string_equal(next_item(jobs)->text, "x");
     disq_scan_free(jobs);
 }
 
 /* The page fills exactly one read buffer, so the client receives the page and EOF together. */
-TEST(scan_detects_node_change_after_eof, struct client_fixture *f)
+TEST_CONNECTED(scan_detects_node_change_after_eof, struct client_fixture *f)
 {
-    enum { READ_SIZE = 16384, FRAMING = 26 };
-    char page[READ_SIZE + 1];
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    struct disq_scan *queues = disq_qscan(client, NULL);
+    enum { READ_SIZE = 16384 };
+    size_t framing_size = strlen(scan_page("17", repeated("0", READ_SIZE))) - READ_SIZE;
+    struct disq_scan *queues = disq_qscan(f->client, NULL);
     const struct disq_reply *item;
 
-    snprintf(page, sizeof(page), "*2\r\n$2\r\n17\r\n*1\r\n$%d\r\n%0*d\r\n", READ_SIZE - FRAMING,
-             READ_SIZE - FRAMING, 0);
-    scripted_reply_and_close(f->a, page);
-    scripted_reply(f->b, "*2\r\n$1\r\n0\r\n*1\r\n$1\r\ny\r\n");
+    scripted_reply_and_close(f->a, scan_page("17", repeated("0", READ_SIZE - framing_size)));
+    scripted_reply(f->b, scan_page("0", "y"));
     assert_int_equal(disq_scan_next(queues, &item), 0);
-    assert_string_equal(disq_home_node_id(client), "");
+    assert_string_equal(disq_home_node_id(f->client), "");
     scripted_refuse(f->a, false);
 
     assert_int_equal(disq_scan_next(queues, &item), DISQ_CLOSED);
@@ -488,6 +544,7 @@ TEST(later_connections_use_new_password, struct client_fixture *f)
     scripted_reply(f->a, "+OK\r\n");
     assert_int_equal(disq_hello(client, NULL), 0);
     assert_int_equal(disq_auth(client, "secret"), 0);
+
     scripted_clear_requests(f->a);
     scripted_close_all(f->a);
     scripted_advance(f->net, 2 * SECONDS);
@@ -498,41 +555,42 @@ TEST(later_connections_use_new_password, struct client_fixture *f)
     assert_string_equal(scripted_requests(f->a), "AUTH secret|HELLO|PING|");
 }
 
-TEST(auth_preserves_calls_in_flight, struct client_fixture *f)
+TEST_CONNECTED(auth_preserves_calls_in_flight, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    const char *id = "D-bbbbbbbb-000000000000000000000007-05a1";
+    const char *id = scripted_job_id(f->net, 'b', 7);
 
     scripted_reply_after(f->b, 1 * SECONDS, ":1\r\n");
     scripted_reply(f->a, "+OK\r\n");
-    assert_int_equal(disq_nack_start(client, &id, 1), 0);
-    for (int i = 0; i < 3; i++)
-        assert_int_equal(disq_process(client), DISQ_AGAIN);
-    assert_int_equal(disq_auth(client, "secret"), 0);
-    disq_wait(client);
-    assert_int_equal(disq_finish(client), 0);
-    assert_string_equal(scripted_requests(f->b), "HELLO|NACK D-bbbbbbbb-000000000000000000000007-05a1|");
+    assert_int_equal(disq_nack_start(f->client, &id, 1), 0);
+    for (int step = 0; step < 3; step++) /* enough to connect to node b and send the NACK */
+        assert_int_equal(disq_process(f->client), DISQ_AGAIN);
+
+    assert_int_equal(disq_auth(f->client, "secret"), 0);
+    assert_int_equal(fixture_wait_and_finish(f), 0);
+    assert_string_equal(scripted_requests(f->b), formatted("HELLO|NACK %s|", id));
 }
 
-TEST(auth_closes_other_connections, struct client_fixture *f)
+TEST_CONNECTED(auth_closes_other_connections, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    const char *id = "D-bbbbbbbb-000000000000000000000007-05a1";
+    const char *id = scripted_job_id(f->net, 'b', 7);
 
     scripted_reply(f->b, ":1\r\n");
-    assert_int_equal(disq_nack(client, &id, 1, NULL), 0);
+    assert_int_equal(disq_nack(f->client, &id, 1, NULL), 0);
     assert_int_equal(scripted_open_count(f->net), 2);
     scripted_reply(f->a, "+OK\r\n");
-    assert_int_equal(disq_auth(client, "secret"), 0);
+    assert_int_equal(disq_auth(f->client, "secret"), 0);
 
     assert_int_equal(scripted_open_count(f->net), 1);
 }
 
+/* Maps an address such as "10.0.0.b:7711" to the scripted node "b:1". */
 static bool map_private_address(void *ctx, const char *address, char *mapped)
 {
-    if (strncmp(address, "10.0.0.", 7) != 0)
+    char node;
+
+    if (sscanf(address, "10.0.0.%c", &node) != 1)
         return false;
-    snprintf(mapped, DISQ_ADDRESS_SIZE, "%c:1", address[7]);
+    snprintf(mapped, DISQ_ADDRESS_SIZE, "%c:1", node);
     return true;
 }
 
@@ -551,12 +609,11 @@ TEST(address_mapping_callback_rewrites_node_addresses, struct client_fixture *f)
     scripted_advance(f->net, 2 * SECONDS);
 
     assert_int_equal(disq_ping(client), 0);
-    assert_string_equal(disq_home_node_id(client), "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb");
+    assert_string_equal(disq_home_node_id(client), node_id_of('b'));
 }
 
-TEST(handshake_does_not_overwrite_hello_result, struct client_fixture *f)
+TEST_CONNECTED(handshake_does_not_overwrite_hello_result, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
     const char *id = scripted_job_id(f->net, 'b', 7);
     struct disq_hello_result hello;
 
@@ -564,16 +621,17 @@ TEST(handshake_does_not_overwrite_hello_result, struct client_fixture *f)
     scripted_reply(f->a, ":1\r\n");
     scripted_reply(f->b, ":1\r\n");
 
-    assert_int_equal(disq_hello_start(client), 0);
-    disq_wait(client);
-    assert_int_equal(disq_ackjob_start(client, &id, 1), 0);
-    for (int i = 0; i < 5; i++)
-        disq_process(client);
-    assert_int_equal(disq_finish_hello(client, &hello), 0);
-    assert_string_equal(scripted_requests(f->b), "HELLO|ACKJOB D-bbbbbbbb-000000000000000000000007-05a1|");
-    assert_string_equal(hello.id, "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa");
+    assert_int_equal(disq_hello_start(f->client), 0);
+    disq_wait(f->client);
+    assert_int_equal(disq_ackjob_start(f->client, &id, 1), 0);
+    for (int step = 0; step < 5; step++) /* enough to connect to node b and complete the ACKJOB */
+        disq_process(f->client);
+
+    assert_int_equal(disq_finish_hello(f->client, &hello), 0);
+    assert_string_equal(scripted_requests(f->b), formatted("HELLO|ACKJOB %s|", id));
+    assert_string_equal(hello.id, node_id_of('a'));
     assert_int_equal(hello.node_count, 3);
-    assert_int_equal(disq_finish_number(client, NULL), 0);
+    assert_int_equal(disq_finish_number(f->client, NULL), 0);
 }
 
 RUN_TESTS

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests HELLO reply handling. For the rest of connection setup, see tests/client_scripts/connecting.txt. */
+#include "client/state/pool.h"
 #include "tests/support/client_fixture.h"
-#include "tests/support/test.h"
+#include "tests/support/replies.h"
 
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #define SET_UP    fixture_setup
 #define TEAR_DOWN fixture_teardown
@@ -27,31 +26,27 @@ TEST(empty_hello_address_defaults_to_connected_address, struct client_fixture *f
 
 TEST(rejects_malformed_hello_replies, struct client_fixture *f)
 {
-    static const char *const tables[] = {
-        "+OK\r\n",
-        "*0\r\n",
-        "*1\r\n:1\r\n",
-        "*2\r\n:-1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n",
-        "*2\r\n$1\r\nx\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n",
-        "*2\r\n:1\r\n$3\r\nabc\r\n",
-        "*2\r\n:1\r\n:40\r\n",
-        "*3\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n:7\r\n",
-        "*3\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*1\r\n$1\r\na\r\n",
-        "*3\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*4\r\n"
-        "$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n:1\r\n$1\r\n1\r\n$1\r\n1\r\n",
-        "*3\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*4\r\n"
-        "$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n$1\r\na\r\n$5\r\n65536\r\n$1\r\n1\r\n",
-        "*3\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*4\r\n"
-        "$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n$1\r\na\r\n$1\r\n1\r\n$0\r\n\r\n",
-        "*3\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*4\r\n"
-        "$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n$1\r\na\r\n$1\r\n1\r\n$"
-        "19\r\n1111111111111111111\r\n",
+    const char *id = resp_bulk(node_id_of('a'));
+    const char *const replies[] = {
+        /* The reply must be an array that starts with a version and a node ID. */
+        "+OK\r\n", "*0\r\n", RESP_ARRAY(":1\r\n"), /* no ID */
+        RESP_ARRAY(":-1\r\n", id),                 /* negative version */
+        RESP_ARRAY(resp_bulk("x"), id),            /* non-numeric version */
+        RESP_ARRAY(":1\r\n", resp_bulk("abc")),    /* short ID */
+        RESP_ARRAY(":1\r\n", ":40\r\n"),           /* integer as ID */
+
+        /* Each further element must be an array with an ID, a host, a port and a priority. */
+        HELLO_REPLY('a', ":7\r\n"), HELLO_REPLY('a', RESP_ARRAY(resp_bulk("a"))),
+        HELLO_REPLY('a', RESP_ARRAY(id, ":1\r\n", resp_bulk("1"), resp_bulk("1"))), /* integer as host */
+        HELLO_REPLY('a', hello_row('a', "a", "65536", "1")),                        /* port too high */
+        HELLO_REPLY('a', hello_row('a', "a", "1", "")),                             /* empty priority */
+        HELLO_REPLY('a', hello_row('a', "a", "1", "1111111111111111111")),          /* priority too high */
     };
 
-    FOR_EACH_ROW (i, tables) {
+    FOR_EACH_ROW (i, replies) {
         struct disq *client = fixture_client(f, (struct disq_options){.connect_attempts = 1});
 
-        scripted_set_hello(f->a, tables[i]);
+        scripted_set_hello(f->a, replies[i]);
         fixture_clear_events(f);
         assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
         assert_string_equal(f->events, "unreachable a:1 protocol|");
@@ -62,12 +57,9 @@ TEST(rejects_malformed_hello_replies, struct client_fixture *f)
 TEST(rejects_overlong_address, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){.connect_attempts = 1});
-    char table[600] = "*3\r\n:1\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*4\r\n"
-                      "$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n$255\r\n";
+    const char *host = repeated("x", DISQ_ADDRESS_SIZE - 1); /* leaves no room for the port */
 
-    memset(table + strlen(table), 'x', 255);
-    strcat(table, "\r\n$1\r\n1\r\n$1\r\n1\r\n");
-    scripted_set_hello(f->a, table);
+    scripted_set_hello(f->a, HELLO_REPLY('a', hello_row('a', host, "1", "1")));
 
     assert_int_equal(disq_ping(client), DISQ_CANNOT_CONNECT);
 }
@@ -89,10 +81,11 @@ TEST(ignores_unknown_hello_fields, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){0});
     struct disq_hello_result hello;
+    const char *id = resp_bulk(node_id_of('a'));
+    const char *unknown_field = "*0\r\n";
+    const char *row = RESP_ARRAY(id, resp_bulk("a"), ":1\r\n", ":7\r\n", unknown_field);
 
-    scripted_set_hello(f->a,
-                       "*3\r\n:2\r\n$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n*5\r\n"
-                       "$40\r\naaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\r\n$1\r\na\r\n:1\r\n:7\r\n*0\r\n");
+    scripted_set_hello(f->a, RESP_ARRAY(":2\r\n", id, row));
 
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_int_equal(hello.version, 2);
@@ -101,10 +94,9 @@ TEST(ignores_unknown_hello_fields, struct client_fixture *f)
     assert_int_equal(hello.nodes[0].priority, 7);
 }
 
-TEST(new_id_at_known_address_replaces_node, struct client_fixture *f)
+TEST_CONNECTED(new_id_at_known_address_replaces_node, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-
+    /* All nodes go down, and then node b comes back at node a's address. */
     scripted_refuse(f->a, false);
     scripted_refuse(f->b, false);
     scripted_refuse(f->c, false);
@@ -113,90 +105,143 @@ TEST(new_id_at_known_address_replaces_node, struct client_fixture *f)
     scripted_reply(f->a, "+PONG\r\n");
     scripted_advance(f->net, 2 * SECONDS);
 
-    assert_int_equal(disq_ping(client), 0);
-    assert_string_equal(disq_home_node_id(client), "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb");
+    assert_int_equal(disq_ping(f->client), 0);
+    assert_string_equal(disq_home_node_id(f->client), node_id_of('b'));
 }
 
-/* Node b's address now reaches node a, which replies with an oversized node list. */
-TEST(failed_handshake_keeps_existing_connection, struct client_fixture *f)
+/* Sends a NACK for a job from node b. Asserts that the client tries b, and then uses its existing connection
+ * to node a. The host name of a has a spare address, so the client could wrongly connect to it again. */
+static void assert_nack_falls_back_to_node_a(struct client_fixture *f)
 {
-    enum { ROWS = 5000, ROW_MAX = 100 };
-    struct disq *client;
-    const char *id = "D-bbbbbbbb-000000000000000000000007-05a1";
-    char *table = malloc(ROWS * ROW_MAX);
-    size_t used;
+    const char *id = scripted_job_id(f->net, 'b', 7);
 
     scripted_set_host(f->net, "n:1", "a:1,a:1");
-    client = fixture_connected_client(f, (struct disq_options){.nodes = "n:1"});
-    used = (size_t)sprintf(table, "*%d\r\n:1\r\n$40\r\n%s\r\n", ROWS + 2, disq_home_node_id(client));
-    for (int i = 0; i < ROWS; i++)
-        used += (size_t)sprintf(table + used, "*4\r\n$40\r\n%040d\r\n$1\r\nx\r\n$1\r\n1\r\n$1\r\n1\r\n", i);
-    scripted_set_hello(f->b, table);
-    free(table);
+    fixture_connected_client(f, (struct disq_options){.nodes = "n:1"});
     scripted_reply(f->a, ":1\r\n");
 
-    assert_int_equal(disq_nack(client, &id, 1, NULL), 0);
+    assert_int_equal(disq_nack(f->client, &id, 1, NULL), 0);
     assert_int_equal(scripted_open_count(f->net), 1);
-    assert_string_equal(scripted_requests(f->a), "NACK D-bbbbbbbb-000000000000000000000007-05a1|");
+    assert_string_equal(scripted_requests(f->b), "HELLO|");
+    assert_string_equal(scripted_requests(f->a), formatted("NACK %s|", id));
 }
 
-/* Sets the server's HELLO reply to list node a and `count` other nodes, numbered from `first`. */
-static void set_hello_nodes(struct scripted_server *server, int first, int count)
+/* Node b's address now reaches node a, whose HELLO reply is malformed. */
+TEST(failed_handshake_keeps_existing_connection, struct client_fixture *f)
 {
-    static const char row[] = "*4\r\n$40\r\n%s\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\n1\r\n";
-    char id[DISQ_ID_LEN + 1] = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
-    char *text = calloc((size_t)count + 2, 100);
-    char *at = text + sprintf(text, "*%d\r\n:1\r\n$40\r\n%s\r\n", count + 3, id);
+    scripted_set_hello(f->b, HELLO_REPLY('a', "+not a node\r\n"));
+    assert_nack_falls_back_to_node_a(f);
+    assert_string_equal(f->events, "unreachable b:1 protocol|");
+}
 
-    at += sprintf(at, row, id);
-    for (int i = first; i < first + count; i++) {
-        snprintf(id, sizeof(id), "%040d", i);
-        at += sprintf(at, row, id);
-    }
-    scripted_set_hello(server, text);
-    free(text);
+/* Returns the HELLO rows of `count` nodes at `host`, whose IDs are consecutive numbers from `first_id`. */
+static const char *numbered_rows(const char *host, int first_id, int count)
+{
+    const char *host_port_priority = formatted("%s%s%s", resp_bulk(host), resp_bulk("1"), resp_bulk("1"));
+    char *rows;
+    size_t size;
+    FILE *out = open_memstream(&rows, &size);
+
+    for (int id = first_id; id < first_id + count; id++)
+        fprintf(out, "*4\r\n$40\r\n%040d\r\n%s", id, host_port_priority);
+    fclose(out);
+    return free_after_test(rows);
+}
+
+/* Returns a HELLO reply from node a. Two elements precede the rows: the version and the node's ID. */
+static const char *hello_from_a(const char *rows, int row_count)
+{
+    return formatted("*%d\r\n:1\r\n%s%s", 2 + row_count, resp_bulk(node_id_of('a')), rows);
+}
+
+enum { TOO_MANY_NODES = 5000 }; /* the pool ignores the rows after the first 4096 */
+
+TEST(hello_handles_large_node_list, struct client_fixture *f)
+{
+    struct disq *client = fixture_client(f, (struct disq_options){0});
+    const char *rows =
+        formatted("%s%s", hello_row('a', "x", "1", "1"), numbered_rows("x", 1, TOO_MANY_NODES - 1));
+    struct disq_hello_result hello;
+
+    scripted_set_hello(f->a, hello_from_a(rows, TOO_MANY_NODES));
+
+    assert_int_equal(disq_hello(client, &hello), 0);
+    assert_int_equal(hello.node_count, TOO_MANY_NODES);
+}
+
+/* Node b's address now reaches node a, so the new connection is closed as a duplicate. */
+TEST(duplicate_connection_with_oversized_node_list_is_closed, struct client_fixture *f)
+{
+    scripted_set_hello(f->b, hello_from_a(numbered_rows("x", 0, TOO_MANY_NODES), TOO_MANY_NODES));
+    assert_nack_falls_back_to_node_a(f);
+}
+
+/* Makes the client connect to a peer by referring to one of its jobs. The peer rejects any later HELLO. */
+static void connect_rejecting_peer(struct client_fixture *f, struct scripted_server *peer, char letter)
+{
+    scripted_reply(peer, ":1\r\n");
+    assert_int_equal(disq_working(f->client, scripted_job_id(f->net, letter, 1), NULL), 0);
+    scripted_set_hello(peer, "-ERR not now\r\n");
+    scripted_clear_requests(peer);
+}
+
+/* NOREPL suggests that node a is isolated, so the client asks the other nodes about it during the next call.
+ */
+static void trigger_isolation_probe(struct client_fixture *f)
+{
+    enum { STEPS = 10 }; /* enough to ask both peers and then complete the PING */
+
+    scripted_reply(f->a, "-NOREPL Not enough reachable nodes\r\n");
+    assert_int_equal(disq_addjob(f->client, "q", "x", 1, NULL, NULL), DISQ_NOREPL);
+
+    scripted_reply(f->a, "+PONG\r\n");
+    assert_int_equal(disq_ping_start(f->client), 0);
+    for (int step = 0; step < STEPS; step++)
+        disq_process(f->client);
+    assert_int_equal(disq_finish(f->client), 0);
 }
 
 /* Nodes b and c have open connections but reject HELLO, so neither gives a verdict on node a. */
 TEST(isolation_probe_asks_each_peer_once, struct client_fixture *f)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
-    struct scripted_server *peers[] = {f->b, f->c};
+    fixture_connected_client(f, (struct disq_options){0});
+    connect_rejecting_peer(f, f->b, 'b');
+    connect_rejecting_peer(f, f->c, 'c');
 
-    for (int i = 0; i < 2; i++) {
-        scripted_reply(peers[i], ":1\r\n");
-        assert_int_equal(disq_working(client, scripted_job_id(f->net, (char)('b' + i), 1), NULL), 0);
-        scripted_set_hello(peers[i], "-ERR not now\r\n");
-        scripted_clear_requests(peers[i]);
-    }
-
-    for (int probe = 0; probe < 2; probe++) {
-        scripted_reply(f->a, "-NOREPL Not enough reachable nodes\r\n");
-        assert_int_equal(disq_addjob(client, "q", "x", 1, NULL, NULL), DISQ_NOREPL);
-
-        scripted_reply(f->a, "+PONG\r\n");
-        assert_int_equal(disq_ping_start(client), 0);
-        for (int step = 0; step < 10; step++)
-            disq_process(client);
-        assert_int_equal(disq_finish(client), 0);
-    }
+    trigger_isolation_probe(f);
+    trigger_isolation_probe(f);
 
     assert_string_equal(scripted_requests(f->b), "HELLO|HELLO|");
     assert_string_equal(scripted_requests(f->c), "HELLO|HELLO|");
 }
 
-TEST(removed_nodes_are_forgotten, struct client_fixture *f)
+static int count_known_nodes(const struct disq *client)
 {
-    struct disq *client = fixture_connected_client(f, (struct disq_options){0});
+    int count = 0;
 
-    for (int i = 0; i < 5; i++) {
-        set_hello_nodes(f->a, 2000 * i, 2000);
-        assert_int_equal(disq_hello(client, NULL), 0);
+    for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
+        count++;
+    return count;
+}
+
+/* Each HELLO reply replaces all of node a's peers with new ones. */
+TEST_CONNECTED(removed_nodes_are_forgotten, struct client_fixture *f)
+{
+    enum { REPLIES = 5, PEERS = 2000 };
+    const char *own_row = hello_row('a', "a", "1", "1");
+
+    for (int i = 0; i < REPLIES; i++) {
+        const char *rows = formatted("%s%s", own_row, numbered_rows("a", i * PEERS, PEERS));
+
+        scripted_set_hello(f->a, hello_from_a(rows, 1 + PEERS));
+        assert_int_equal(disq_hello(f->client, NULL), 0);
+        assert_int_equal(count_known_nodes(f->client), 1 + PEERS);
     }
+
+    /* The pruned pool still lets the client reconnect, and resend a PING that got no reply. */
     scripted_close_all(f->a);
     scripted_no_reply(f->a);
     scripted_reply(f->a, "+PONG\r\n");
-    assert_int_equal(disq_ping(client), 0);
+    assert_int_equal(disq_ping(f->client), 0);
 }
 
 RUN_TESTS
