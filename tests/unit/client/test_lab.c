@@ -1,25 +1,33 @@
 /* SPDX-License-Identifier: MIT */
+/* Tests the lab, which connects clients to a simulated cluster in virtual time. */
 #include "mockd/lab.h"
 #include "scenarios/scn/runner/socket_lab.h"
 #include "tests/support/capture.h"
-#include "tests/support/test.h"
+#include "tests/support/durations.h"
+#include "tests/support/wildcard.h"
 
 #include <signal.h>
-#include <stdio.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
-#include <unistd.h>
+
+enum {
+    SEED = 7,
+    HANDLES_MAX = 64,           /* no test opens more connections */
+    FREE_POLLS = 1000,          /* polls without progress before the lab advances the clock */
+    FREE_CLOCK_READS = 1000000, /* clock readings before each further one takes a microsecond */
+};
+
+static const struct disq_addjob_options one_replica = {.replicate = 1};
 
 static int setup(void **state)
 {
-    *state = mockd_lab_new(&(struct mockd_options){.nodes = 2, .seed = 7});
+    *state = mockd_lab_new(&(struct mockd_options){.nodes = 2, .seed = SEED});
     return *state == NULL;
 }
 
 static int setup_libevent(void **state)
 {
-    *state = socket_lab_new(&(struct mockd_options){.nodes = 2, .seed = 7});
+    *state = socket_lab_new(&(struct mockd_options){.nodes = 2, .seed = SEED});
     return *state == NULL;
 }
 
@@ -34,16 +42,29 @@ static int teardown(void **state)
 {
     struct mockd_lab *lab = *state;
 
-    for (int handle = 0; handle < 64; handle++)
+    for (int handle = 0; handle < HANDLES_MAX; handle++)
         lab->env.close(lab->env.ctx, handle);
     return teardown_libevent(state);
 }
+
+#define SET_UP    setup
+#define TEAR_DOWN teardown
+
+/* Defines a test that runs once over in-memory connections and once over sockets. */
+#define TEST_BOTH_TRANSPORTS(name, parameter)                                                                \
+    static void name(void **state, parameter);                                                               \
+    TEST_WITH(name##_over_sockets, setup_libevent, teardown_libevent)                                        \
+    {                                                                                                        \
+        name(state, *state);                                                                                 \
+    }                                                                                                        \
+    TEST(name, parameter)
 
 static int connect_to(struct mockd_lab *lab, const char *address)
 {
     return lab->env.connect(lab->env.ctx, address);
 }
 
+/* Returns 1 if the handle becomes ready within the duration, 0 if it does not, or an error code. */
 static int wait_for(struct mockd_lab *lab, int handle, unsigned events, int64_t duration_us)
 {
     struct disq_ready ready = {.handle = handle, .events = events};
@@ -51,31 +72,35 @@ static int wait_for(struct mockd_lab *lab, int handle, unsigned events, int64_t 
     return lab->env.wait(lab->env.ctx, &ready, 1, lab->env.now_us(lab->env.ctx) + duration_us);
 }
 
-static ssize_t send_text(struct mockd_lab *lab, int handle, const char *text)
+static void send_all(struct mockd_lab *lab, int handle, const char *text)
 {
-    return lab->env.send(lab->env.ctx, handle, text, strlen(text));
+    assert_int_equal(lab->env.send(lab->env.ctx, handle, text, strlen(text)), strlen(text));
 }
 
-static void reply_takes_no_virtual_time(void **state)
+static struct disq *new_client(struct mockd_lab *lab)
 {
-    struct mockd_lab *lab = *state;
+    return disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+}
+
+TEST_BOTH_TRANSPORTS(reply_takes_no_virtual_time, struct mockd_lab *lab)
+{
     int handle = connect_to(lab, "A");
     char reply[16];
 
     assert_true(handle >= 0);
-    assert_int_equal(send_text(lab, handle, "PING\r\n"), 6);
-    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1000000), 1);
+    send_all(lab, handle, "PING\r\n");
+    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1 * SECONDS), 1);
 
-    assert_int_equal(lab->env.recv(lab->env.ctx, handle, reply, sizeof(reply)), 7);
-    assert_memory_equal(reply, "+PONG\r\n", 7);
+    assert_int_equal(lab->env.recv(lab->env.ctx, handle, reply, sizeof(reply)), strlen("+PONG\r\n"));
+    assert_memory_equal(reply, "+PONG\r\n", strlen("+PONG\r\n"));
     assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US);
     assert_int_equal(lab->env.recv(lab->env.ctx, handle, reply, sizeof(reply)), DISQ_AGAIN);
 }
 
-static void libevent_handle_is_socket_descriptor(void **state)
+TEST_WITH(libevent_handle_is_socket_descriptor, setup_libevent, teardown_libevent, struct mockd_lab *lab)
 {
-    struct mockd_lab *lab = *state;
-    int handle = connect_to(lab, "A"), type = 0;
+    int handle = connect_to(lab, "A");
+    int type = 0;
     socklen_t size = sizeof(type);
 
     assert_int_equal(getsockopt(handle, SOL_SOCKET, SO_TYPE, &type, &size), 0);
@@ -84,243 +109,288 @@ static void libevent_handle_is_socket_descriptor(void **state)
 }
 
 /* poll reports a closed socket even if no events were requested, but that must not end the wait. */
-static void wait_reports_only_requested_events(void **state)
+TEST_BOTH_TRANSPORTS(wait_reports_only_requested_events, struct mockd_lab *lab)
 {
-    struct mockd_lab *lab = *state;
     int handle = connect_to(lab, "A");
 
     assert_int_equal(mockd_step(lab->cluster, "crash A", NULL), 0);
-    assert_int_equal(wait_for(lab, handle, 0, 1000000), 0);
-    assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 1000000);
-    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1000000), 1);
-    assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 1000000);
+    assert_int_equal(wait_for(lab, handle, 0, 1 * SECONDS), 0);
+    assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 1 * SECONDS);
+    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1 * SECONDS), 1);
+    assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 1 * SECONDS);
     lab->env.close(lab->env.ctx, handle);
 }
 
-static void wait_advances_clock_to_deadline(void **state)
+TEST_BOTH_TRANSPORTS(wait_advances_clock_to_deadline, struct mockd_lab *lab)
 {
-    struct mockd_lab *lab = *state;
+    const int64_t uneven_duration_us = 1234567; /* exposes any rounding */
+    const int64_t deadline_us = MOCKD_EPOCH_US + 2 * SECONDS;
     int handle = connect_to(lab, "127.0.0.1:7712");
 
     assert_true(handle >= 0);
-    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1234567), 0);
-    assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 1234567);
-    assert_int_equal(lab->env.wait(lab->env.ctx, NULL, 0, MOCKD_EPOCH_US + 2000000), 0);
-    assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 2000000);
-    assert_int_equal(wait_for(lab, handle, DISQ_WRITABLE, 1000000), 1);
-    assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 2000000);
+    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, uneven_duration_us), 0);
+    assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + uneven_duration_us);
+
+    /* A wait without any handles also lasts until its deadline. */
+    assert_int_equal(lab->env.wait(lab->env.ctx, NULL, 0, deadline_us), 0);
+    assert_int_equal(lab->env.now_us(lab->env.ctx), deadline_us);
 }
 
-static void unknown_address_is_refused(void **state)
+TEST_BOTH_TRANSPORTS(wait_for_writable_handle_takes_no_time, struct mockd_lab *lab)
 {
-    assert_int_equal(connect_to(*state, "C"), DISQ_REFUSED);
-    assert_int_equal(connect_to(*state, "127.0.0.1:1"), DISQ_REFUSED);
+    int handle = connect_to(lab, "B");
+
+    assert_int_equal(wait_for(lab, handle, DISQ_WRITABLE, 1 * SECONDS), 1);
+    assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US);
 }
 
-static void closed_handle_returns_reset(void **state)
+TEST_BOTH_TRANSPORTS(unknown_address_is_refused, struct mockd_lab *lab)
 {
-    struct mockd_lab *lab = *state;
+    assert_int_equal(connect_to(lab, "C"), DISQ_REFUSED);
+    assert_int_equal(connect_to(lab, "127.0.0.1:1"), DISQ_REFUSED);
+}
+
+TEST(closed_handle_returns_reset, struct mockd_lab *lab)
+{
     int handle = connect_to(lab, "A");
     char byte;
 
     lab->env.close(lab->env.ctx, handle);
     lab->env.close(lab->env.ctx, handle);
 
-    assert_int_equal(send_text(lab, handle, "PING\r\n"), DISQ_RESET);
+    assert_int_equal(lab->env.send(lab->env.ctx, handle, "PING\r\n", strlen("PING\r\n")), DISQ_RESET);
+    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1 * SECONDS), 1);
+
+    /* The same applies to handles that were never open. */
     assert_int_equal(lab->env.recv(lab->env.ctx, -1, &byte, 1), DISQ_RESET);
     assert_int_equal(lab->env.recv(lab->env.ctx, 1000, &byte, 1), DISQ_RESET);
-    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1000000), 1);
 }
 
-static void recv_reports_eof_after_quit(void **state)
+TEST_BOTH_TRANSPORTS(recv_reports_eof_after_quit, struct mockd_lab *lab)
 {
-    struct mockd_lab *lab = *state;
     int handle = connect_to(lab, "A");
     char reply[16];
 
-    send_text(lab, handle, "QUIT\r\n");
-    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1000000), 1);
-    assert_int_equal(lab->env.recv(lab->env.ctx, handle, reply, sizeof(reply)), 5);
+    send_all(lab, handle, "QUIT\r\n");
+    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1 * SECONDS), 1);
+    assert_int_equal(lab->env.recv(lab->env.ctx, handle, reply, sizeof(reply)), strlen("+OK\r\n"));
     assert_int_equal(lab->env.recv(lab->env.ctx, handle, reply, sizeof(reply)), 0);
-    assert_int_equal(send_text(lab, handle, "PING\r\n"), 6); /* as with TCP, the write is accepted */
+    send_all(lab, handle, "PING\r\n"); /* as with TCP, the write is accepted */
     assert_int_equal(lab->env.recv(lab->env.ctx, handle, reply, sizeof(reply)), 0);
 }
 
-static void random_numbers_depend_on_seed(void **state)
+static uint64_t get_first_random(const struct mockd_options *options)
 {
-    struct mockd_lab *lab = *state;
-    struct mockd_lab *same = mockd_lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
-    struct mockd_lab *other = mockd_lab_new(NULL), *one = mockd_lab_new(&(struct mockd_options){.seed = 1});
-    uint64_t first = lab->env.random(lab->env.ctx), other_first = other->env.random(other->env.ctx);
+    struct mockd_lab *lab = mockd_lab_new(options);
+    uint64_t number = lab->env.random(lab->env.ctx);
 
-    assert_non_null(same);
-    assert_true(first == same->env.random(same->env.ctx));
-    assert_true(first != other_first);
-    assert_true(other_first == one->env.random(one->env.ctx)); /* the default seed is 1 */
-    assert_true(first != lab->env.random(lab->env.ctx));
-    mockd_lab_free(same);
-    mockd_lab_free(other);
-    mockd_lab_free(one);
+    mockd_lab_free(lab);
+    return number;
 }
 
-static void fault_can_target_named_environment(void **state)
+TEST(random_numbers_depend_on_seed, struct mockd_lab *lab)
 {
-    struct mockd_lab *lab = *state;
-    const struct disq_env *worker = mockd_lab_env(lab, "worker"), *web = mockd_lab_env(lab, "web");
-    int handle = worker->connect(worker->ctx, "A"), other = web->connect(web->ctx, "A");
+    uint64_t first = lab->env.random(lab->env.ctx);
+    uint64_t second = lab->env.random(lab->env.ctx);
+
+    assert_int_not_equal(first, second);
+    assert_int_equal(first, get_first_random(&(struct mockd_options){.nodes = 1, .seed = SEED}));
+    assert_int_not_equal(first, get_first_random(&(struct mockd_options){.seed = 1}));
+}
+
+TEST_NO_FIXTURE(default_seed_is_1)
+{
+    assert_int_equal(get_first_random(NULL), get_first_random(&(struct mockd_options){.seed = 1}));
+}
+
+TEST(each_name_has_one_environment, struct mockd_lab *lab)
+{
+    const struct disq_env *worker = mockd_lab_env(lab, "worker");
+
+    assert_ptr_not_equal(mockd_lab_env(lab, "web"), worker);
+    assert_ptr_equal(mockd_lab_env(lab, "worker"), worker);
+}
+
+TEST(fault_can_target_named_environment, struct mockd_lab *lab)
+{
+    const struct disq_env *worker = mockd_lab_env(lab, "worker");
+    const struct disq_env *web = mockd_lab_env(lab, "web");
+    int worker_handle = worker->connect(worker->ctx, "A");
+    int web_handle = web->connect(web->ctx, "A");
     char byte;
 
-    assert_ptr_equal(mockd_lab_env(lab, "worker"), worker);
-    assert_ptr_not_equal(worker, web);
     assert_int_equal(mockd_step(lab->cluster, "fault A.worker on PING : close", NULL), 0);
-    assert_int_equal(send_text(lab, other, "PING\r\n") + send_text(lab, handle, "PING\r\n"), 12);
-    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1000000), 1);
-    assert_int_equal(web->recv(web->ctx, other, &byte, 1), 1);
-    assert_int_equal(worker->recv(worker->ctx, handle, &byte, 1), 0);
+    send_all(lab, web_handle, "PING\r\n");
+    send_all(lab, worker_handle, "PING\r\n");
+
+    assert_int_equal(wait_for(lab, worker_handle, DISQ_READABLE, 1 * SECONDS), 1);
+    assert_int_equal(web->recv(web->ctx, web_handle, &byte, 1), 1);
+    assert_int_equal(worker->recv(worker->ctx, worker_handle, &byte, 1), 0); /* EOF */
 }
 
-static void consecutive_waits_share_time_budget(void **state)
+TEST(wait_budget_defaults_to_one_day, struct mockd_lab *lab)
 {
-    struct mockd_lab *lab = *state;
+    assert_int_equal(lab->wait_budget_us, 24 * HOURS);
+}
+
+TEST(consecutive_waits_share_time_budget, struct mockd_lab *lab)
+{
     int handle = connect_to(lab, "A");
 
-    assert_int_equal(lab->wait_budget_us, INT64_C(86400000000));
-    lab->wait_budget_us = 5000000;
-    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 2000000), 0);
-    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 3000000), 0);
-    assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 5000000);
-    assert_int_equal(send_text(lab, handle, "PING\r\n"), 6); /* PING takes no virtual time */
-    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1000000), 1);
+    lab->wait_budget_us = 5 * SECONDS;
+
+    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 3 * SECONDS), 0);
+    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 3 * SECONDS), DISQ_TIMEOUT);
+    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + 5 * SECONDS);
 }
 
-static void lab_new_rejects_invalid_options(void **state)
+TEST(immediate_reply_arrives_after_budget_is_spent, struct mockd_lab *lab)
+{
+    int handle = connect_to(lab, "A");
+
+    lab->wait_budget_us = 5 * SECONDS;
+    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 2 * SECONDS), 0);
+    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 3 * SECONDS), 0);
+    assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US + 5 * SECONDS);
+
+    send_all(lab, handle, "PING\r\n");
+    assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 1 * SECONDS), 1);
+}
+
+TEST_NO_FIXTURE(lab_new_rejects_invalid_options)
 {
     assert_null(mockd_lab_new(&(struct mockd_options){.nodes = -1}));
     mockd_lab_free(NULL);
 }
 
 /* Freeing a client closes its connections through the lab, which must be safe even after mockd_lab_free. */
-static void client_can_outlive_lab(void **state)
+TEST_NO_FIXTURE(client_can_outlive_lab)
 {
     struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){.nodes = 2});
-    struct disq *one = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-    struct disq *other = disq_new(&(struct disq_options){.nodes = "B", .env = mockd_lab_env(lab, "other")});
+    struct disq *idle = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+    struct disq *blocked = disq_new(&(struct disq_options){.nodes = "B", .env = mockd_lab_env(lab, "other")});
 
-    assert_int_equal(disq_ping(one), 0);
-    assert_int_equal(disq_ping(other), 0);
-    assert_int_equal(disq_getjob_start(other, "q", NULL), 0);
-    disq_process(other);
+    assert_int_equal(disq_ping(idle), 0);
+    assert_int_equal(disq_ping(blocked), 0);
+    assert_int_equal(disq_getjob_start(blocked, "q", NULL), 0);
+    disq_process(blocked);
     mockd_lab_free(lab);
-    disq_free(one);
-    disq_free(other);
+    disq_free(idle);
+    disq_free(blocked);
 }
 
-/* Makes two calls time out, and stores their stderr output in `text`. */
-static void wait_for_lost_job(struct mockd_lab *lab, char *text, size_t text_size)
+/* Adds a job with a single replica, and crashes the node that holds it. */
+static void lose_job(struct mockd_lab *lab, struct disq *client)
 {
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-    const struct disq_getjob_options short_timeout = {.timeout_ms = 1000};
-    struct disq_job *job;
-
-    assert_int_equal(disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){.replicate = 1}, NULL),
-                     0);
+    assert_int_equal(disq_addjob(client, "q", "x", 1, &one_replica, NULL), 0);
     assert_int_equal(mockd_step(lab->cluster, "crash A", NULL), 0);
     assert_int_equal(mockd_step(lab->cluster, "restart A", NULL), 0);
-    lab->wait_budget_us = 100 * INT64_C(1000000);
-    for (int i = 0; i < 10; i++)
-        assert_int_equal(disq_getjob(client, "q", &short_timeout, &job), 0);
-
-    struct capture capture = capture_start();
-    int first_rc = disq_getjob(client, "q", NULL, &job);
-    int64_t first_ended_at_us = mockd_now_us(lab->cluster);
-    int second_rc = disq_getjob(client, "q", &short_timeout, &job);
-
-    capture_stop(&capture, text, text_size);
-    assert_int_equal(first_rc, DISQ_TIMEOUT);
-    assert_int_equal(first_ended_at_us, MOCKD_EPOCH_US + lab->wait_budget_us);
-    assert_int_equal(second_rc, DISQ_TIMEOUT);
-    assert_int_equal(mockd_now_us(lab->cluster), first_ended_at_us);
-    disq_free(client);
 }
 
 static void count_diagnoses(void *ctx, const char *line)
 {
     int *count = ctx;
 
-    *count += strstr(line, " why lost ") != NULL;
+    if (strstr(line, " why lost ") != NULL)
+        (*count)++;
 }
 
-/* The diagnosis is printed once and logged as one event, even though two calls time out. */
-static void blocked_client_times_out_with_diagnosis(void **state)
+TEST_NO_FIXTURE(blocked_client_times_out_with_diagnosis)
 {
-    int count = 0;
-    struct mockd_lab *lab = mockd_lab_new(
-        &(struct mockd_options){.nodes = 2, .seed = 7, .on_event = count_diagnoses, .event_ctx = &count});
-    char text[1000], *diagnosis;
+    const struct disq_getjob_options short_timeout = {.timeout_ms = 1000};
+    int diagnoses = 0;
+    struct mockd_lab *lab = mockd_lab_new(&(struct mockd_options){
+        .nodes = 2, .seed = SEED, .on_event = count_diagnoses, .event_ctx = &diagnoses});
+    struct disq *client = new_client(lab);
+    struct disq_job *job;
+    char output[1000];
 
-    wait_for_lost_job(lab, text, sizeof(text));
+    lose_job(lab, client);
+    lab->wait_budget_us = 100 * SECONDS;
+
+    /* These calls spend part of the budget, so the blocking call below gets only the remainder. */
+    for (int i = 0; i < 10; i++)
+        assert_int_equal(disq_getjob(client, "q", &short_timeout, &job), 0);
+
+    struct capture capture = capture_start();
+    int blocking_rc = disq_getjob(client, "q", NULL, &job);
+    int64_t blocked_until_us = mockd_now_us(lab->cluster);
+    int later_rc = disq_getjob(client, "q", &short_timeout, &job);
+
+    capture_stop(&capture, output, sizeof(output));
+    assert_int_equal(blocking_rc, DISQ_TIMEOUT);
+    assert_int_equal(blocked_until_us, MOCKD_EPOCH_US + lab->wait_budget_us);
+    assert_int_equal(later_rc, DISQ_TIMEOUT);
+    assert_int_equal(mockd_now_us(lab->cluster), blocked_until_us);
+    disq_free(client);
     mockd_lab_free(lab);
-    assert_int_equal(count, 1);
-    assert_contains(text, "100 s");
-    assert_contains(text, "wait_budget_us");
-    diagnosis = strstr(text, "mockd-lab: why lost D-");
-    assert_non_null(diagnosis);
-    assert_string_equal(strchr(diagnosis, '\n'), "\n");
+
+    /* Although two calls timed out, the diagnosis is logged once, and printed once as the last line. */
+    assert_int_equal(diagnoses, 1);
+    assert_matches(output, "*100 s*wait_budget_us*\nmockd-lab: why lost D-*\n");
 }
 
-static void poll_for_job(struct mockd_lab *lab)
+/* Polls until a job arrives or a call fails. It makes no assertions, so that a child process can use it. */
+static int poll_for_job(struct mockd_lab *lab)
 {
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+    struct disq *client = new_client(lab);
     struct disq_job *job = NULL;
+    int rc = 0;
 
-    while (job == NULL)
-        assert_int_equal(disq_getjob(client, "q", &(struct disq_getjob_options){.nohang = true}, &job), 0);
+    while (rc == 0 && job == NULL)
+        rc = disq_getjob(client, "q", &(struct disq_getjob_options){.nohang = true}, &job);
     disq_job_free(client, job);
     disq_free(client);
+    return rc;
 }
 
-static void clock_advances_while_client_polls(void **state)
-{
-    struct mockd_lab *lab = *state;
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+/* How late a polling client may see an event, because the clock advances in steps. */
+#define POLL_SLACK_US (200 * MILLISECONDS)
 
+/* Defines a test that also receives a new client of node A. */
+#define TEST_WITH_CLIENT(name, ...)                                                                          \
+    static void name##_body(__VA_ARGS__);                                                                    \
+    TEST(name, struct mockd_lab *lab)                                                                        \
+    {                                                                                                        \
+        struct disq *client = new_client(lab);                                                               \
+        name##_body(lab, client);                                                                            \
+        disq_free(client);                                                                                   \
+    }                                                                                                        \
+    static void name##_body(__VA_ARGS__)
+
+TEST_WITH_CLIENT(clock_advances_while_client_polls, struct mockd_lab *lab, struct disq *client)
+{
     assert_int_equal(disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){.delay_s = 10}, NULL), 0);
-    poll_for_job(lab);
-    assert_in_range(mockd_now_us(lab->cluster) - MOCKD_EPOCH_US, 10000000, 10200000);
-    disq_free(client);
+    assert_int_equal(poll_for_job(lab), 0);
+    assert_in_range(mockd_now_us(lab->cluster) - MOCKD_EPOCH_US, 10 * SECONDS, 10 * SECONDS + POLL_SLACK_US);
 }
 
-static void clock_advances_while_client_spins_on_pending_call(void **state)
+TEST_WITH_CLIENT(clock_advances_while_client_spins_on_pending_call, struct mockd_lab *lab,
+                 struct disq *client)
 {
-    struct mockd_lab *lab = *state;
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-
     assert_int_equal(disq_getjob_start(client, "q", &(struct disq_getjob_options){.timeout_ms = 10000}), 0);
     while (disq_process(client) == DISQ_AGAIN)
         continue;
     assert_int_equal(disq_finish(client), 0);
-    assert_in_range(mockd_now_us(lab->cluster) - MOCKD_EPOCH_US, 10000000, 10200000);
-    disq_free(client);
+    assert_in_range(mockd_now_us(lab->cluster) - MOCKD_EPOCH_US, 10 * SECONDS, 10 * SECONDS + POLL_SLACK_US);
 }
 
-static void clock_advances_while_client_watches_it(void **state)
+TEST(clock_advances_while_client_watches_it, struct mockd_lab *lab)
 {
-    struct mockd_lab *lab = *state;
+    enum { EXTRA_READS = 500 }; /* each takes one microsecond */
 
-    for (int i = 0; i < 1000000 + 500; i++)
+    for (int i = 0; i < FREE_CLOCK_READS + EXTRA_READS; i++)
         lab->env.now_us(lab->env.ctx);
-    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + 500);
+    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + EXTRA_READS);
 }
 
-static void requeuing_one_job_repeatedly_is_polling(void **state)
+TEST_WITH_CLIENT(requeuing_one_job_repeatedly_is_polling, struct mockd_lab *lab, struct disq *client)
 {
-    struct mockd_lab *lab = *state;
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-    int64_t start_us;
-
     assert_int_equal(disq_addjob(client, "q", "x", 1, NULL, NULL), 0);
-    start_us = mockd_now_us(lab->cluster);
-    for (int i = 0; i < 600; i++) {
+    int64_t start_us = mockd_now_us(lab->cluster);
+
+    /* Each iteration makes two calls. */
+    for (int i = 0; i < FREE_POLLS / 2 + 100; i++) {
         struct disq_job *job;
 
         assert_int_equal(disq_getjob(client, "q", NULL, &job), 0);
@@ -328,41 +398,30 @@ static void requeuing_one_job_repeatedly_is_polling(void **state)
         disq_job_free(client, job);
     }
     assert_true(mockd_now_us(lab->cluster) > start_us);
-    disq_free(client);
 }
 
-static void starting_many_calls_takes_no_time(void **state)
+TEST_WITH_CLIENT(starting_many_calls_takes_no_time, struct mockd_lab *lab, struct disq *client)
 {
-    struct mockd_lab *lab = *state;
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-
-    for (int i = 0; i < 20000; i++)
+    for (int i = 0; i < 20 * FREE_POLLS; i++)
         assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
     assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US);
-    disq_free(client);
 }
 
-static void sending_many_calls_takes_no_time(void **state)
+TEST_WITH_CLIENT(sending_many_calls_takes_no_time, struct mockd_lab *lab, struct disq *client)
 {
-    struct mockd_lab *lab = *state;
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-
     assert_int_equal(disq_ping(client), 0);
-    for (int i = 0; i < 2000; i++) {
+    for (int i = 0; i < 2 * FREE_POLLS; i++) {
         assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
         assert_int_equal(disq_process(client), DISQ_AGAIN);
     }
     assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US);
-    disq_free(client);
 }
 
 /* Jobs with one replica involve no messages between nodes, so no call has to wait. */
-static void adding_and_consuming_many_jobs_takes_no_time(void **state)
+TEST_BOTH_TRANSPORTS(adding_and_consuming_many_jobs_takes_no_time, struct mockd_lab *lab)
 {
-    enum { JOBS = 1500 };
-    const struct disq_addjob_options one_replica = {.replicate = 1};
-    struct mockd_lab *lab = *state;
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+    enum { JOBS = FREE_POLLS + 500 };
+    struct disq *client = new_client(lab);
 
     for (int i = 0; i < JOBS; i++)
         assert_int_equal(disq_addjob(client, "q", "x", 1, &one_replica, NULL), 0);
@@ -377,62 +436,47 @@ static void adding_and_consuming_many_jobs_takes_no_time(void **state)
     disq_free(client);
 }
 
-static void querying_many_queues_takes_no_time(void **state)
+TEST_WITH_CLIENT(querying_many_queues_takes_no_time, struct mockd_lab *lab, struct disq *client)
 {
-    struct mockd_lab *lab = *state;
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-
-    for (int i = 0; i < 1500; i++) {
-        char queue[32];
-
-        snprintf(queue, sizeof(queue), "tenant-%d", i);
-        assert_int_equal(disq_qlen(client, queue, 0, NULL), 0);
-    }
+    for (int i = 0; i < FREE_POLLS + 500; i++)
+        assert_int_equal(disq_qlen(client, formatted("tenant-%d", i), 0, NULL), 0);
     assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US);
-    disq_free(client);
 }
 
-static void starting_calls_after_polling_takes_no_time(void **state)
+TEST_WITH_CLIENT(starting_calls_after_polling_takes_no_time, struct mockd_lab *lab, struct disq *client)
 {
-    struct mockd_lab *lab = *state;
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
-    int64_t start_us;
-
-    for (int i = 0; i < 1100; i++)
+    for (int i = 0; i < FREE_POLLS + 100; i++)
         assert_int_equal(disq_qlen(client, "q", 0, NULL), 0);
-    start_us = disq_now_us(client);
+    int64_t start_us = disq_now_us(client);
     assert_true(start_us > MOCKD_EPOCH_US);
 
     for (int i = 0; i < 100; i++)
         assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
     assert_int_equal(mockd_now_us(lab->cluster), start_us);
-    disq_free(client);
 }
 
-static void peeking_at_many_jobs_repeatedly_is_polling(void **state)
+TEST_WITH_CLIENT(peeking_at_many_jobs_repeatedly_is_polling, struct mockd_lab *lab, struct disq *client)
 {
-    enum { JOBS = 70 };
-    struct mockd_lab *lab = *state;
-    struct disq *client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env});
+    enum { JOBS = 70 }; /* each reply lists many IDs, but none of them is new */
 
     for (int i = 0; i < JOBS; i++)
-        assert_int_equal(
-            disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){.replicate = 1}, NULL), 0);
-    for (int i = 0; i < 1100; i++)
+        assert_int_equal(disq_addjob(client, "q", "x", 1, &one_replica, NULL), 0);
+    for (int i = 0; i < FREE_POLLS + 100; i++)
         assert_int_equal(disq_qpeek(client, "q", 0, JOBS, NULL), 0);
     assert_true(mockd_now_us(lab->cluster) > MOCKD_EPOCH_US);
-    disq_free(client);
 }
 
-static void endless_polling_aborts_with_message(void **state)
+TEST(endless_polling_aborts_with_message, struct mockd_lab *lab)
 {
     char text[1000];
     int status = 0;
     struct capture capture = capture_start();
     pid_t child = fork();
 
-    if (child == 0)
-        poll_for_job(*state);
+    if (child == 0) {
+        poll_for_job(lab);
+        _exit(EXIT_FAILURE); /* the lab should have aborted the process */
+    }
     waitpid(child, &status, 0);
     capture_stop(&capture, text, sizeof(text));
 
@@ -440,7 +484,7 @@ static void endless_polling_aborts_with_message(void **state)
     assert_contains(text, "wait_budget_us");
 }
 
-static void unused_fault_is_reported(void **state)
+TEST_NO_FIXTURE(unused_fault_is_reported)
 {
     struct mockd_lab *lab = mockd_lab_new(NULL);
     char text[1000];
@@ -456,9 +500,8 @@ static void unused_fault_is_reported(void **state)
     assert_contains(text, "queue=mial");
 }
 
-static void misspelled_step_prints_suggestion(void **state)
+TEST(misspelled_step_prints_suggestion, struct mockd_lab *lab)
 {
-    struct mockd_lab *lab = *state;
     char text[1000];
     struct mockd_server *server = mockd_serve(NULL, NULL, 0);
     struct capture capture = capture_start();
@@ -474,45 +517,4 @@ static void misspelled_step_prints_suggestion(void **state)
     assert_contains(text, "mean thaw?");
 }
 
-#define MEMORY_TEST(name)   cmocka_unit_test_setup_teardown(name, setup, teardown)
-#define LIBEVENT_TEST(name) cmocka_unit_test_setup_teardown(name, setup_libevent, teardown_libevent)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        MEMORY_TEST(reply_takes_no_virtual_time),
-        LIBEVENT_TEST(reply_takes_no_virtual_time),
-        MEMORY_TEST(wait_advances_clock_to_deadline),
-        LIBEVENT_TEST(wait_advances_clock_to_deadline),
-        LIBEVENT_TEST(libevent_handle_is_socket_descriptor),
-        MEMORY_TEST(wait_reports_only_requested_events),
-        LIBEVENT_TEST(wait_reports_only_requested_events),
-        MEMORY_TEST(unknown_address_is_refused),
-        LIBEVENT_TEST(unknown_address_is_refused),
-        MEMORY_TEST(closed_handle_returns_reset),
-        MEMORY_TEST(recv_reports_eof_after_quit),
-        LIBEVENT_TEST(recv_reports_eof_after_quit),
-        MEMORY_TEST(random_numbers_depend_on_seed),
-        MEMORY_TEST(fault_can_target_named_environment),
-        MEMORY_TEST(consecutive_waits_share_time_budget),
-        cmocka_unit_test(lab_new_rejects_invalid_options),
-        cmocka_unit_test(client_can_outlive_lab),
-        cmocka_unit_test(blocked_client_times_out_with_diagnosis),
-        MEMORY_TEST(clock_advances_while_client_polls),
-        MEMORY_TEST(clock_advances_while_client_spins_on_pending_call),
-        MEMORY_TEST(clock_advances_while_client_watches_it),
-        MEMORY_TEST(requeuing_one_job_repeatedly_is_polling),
-        MEMORY_TEST(starting_many_calls_takes_no_time),
-        MEMORY_TEST(sending_many_calls_takes_no_time),
-        MEMORY_TEST(adding_and_consuming_many_jobs_takes_no_time),
-        LIBEVENT_TEST(adding_and_consuming_many_jobs_takes_no_time),
-        MEMORY_TEST(querying_many_queues_takes_no_time),
-        MEMORY_TEST(starting_calls_after_polling_takes_no_time),
-        MEMORY_TEST(peeking_at_many_jobs_repeatedly_is_polling),
-        MEMORY_TEST(endless_polling_aborts_with_message),
-        cmocka_unit_test(unused_fault_is_reported),
-        MEMORY_TEST(misspelled_step_prints_suggestion),
-    };
-
-    return run_test_list(tests, ARRAY_LEN(tests));
-}
+RUN_TESTS
