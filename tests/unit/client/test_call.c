@@ -184,7 +184,7 @@ TEST(commands_for_held_jobs_go_to_delivering_node)
     assert_int_equal(disq_ping(client), 0);
     assert_string_equal(disq_home_node_id(client), mockd_node_id(lab->cluster, NODE_B));
 
-    run_steps(lab->cluster, "freeze B");
+    assert_int_equal(mockd_step(lab->cluster, "freeze B", NULL), 0);
     for (int i = 0; i < JOBS; i++) {
         assert_int_equal(disq_working(client, jobs[i]->id, NULL), 0);
         assert_int_equal(disq_nack(client, &jobs[i]->id, 1, NULL), 0);

@@ -2,6 +2,7 @@
 /* Tests how the client handles fragmented, unexpected, malformed and malicious replies. */
 #include "client/base/error.h"
 #include "tests/support/client_fixture.h"
+#include "tests/support/files.h"
 #include "tests/support/heap.h"
 #include "tests/support/replies.h"
 
@@ -188,19 +189,24 @@ TEST(rejects_replies_that_are_not_resp2, struct client_fixture *f)
         assert_int_equal(call_with_bad_reply(f, command, resp3_aggregates[i]), DISQ_PROTOCOL);
 }
 
+/* The peak size of the address space reveals even an allocation that was never used and is already freed. */
+static int64_t get_peak_virtual_bytes(void)
+{
+    char status[16384];
+
+    assert_true(read_file("/proc/self/status", status, sizeof(status)));
+    return atoll(text_after(status, "VmPeak:")) * 1024; /* reported in KiB */
+}
+
 TEST_CONNECTED(huge_bulk_length_is_not_preallocated, struct client_fixture *f)
 {
-    enum { GROWTH_MAX_BYTES = 1 << 20 };
-    int64_t before_bytes = get_heap_bytes();
+    enum { ANNOUNCED_BYTES = INT32_MAX };
+    int64_t before_bytes = get_peak_virtual_bytes();
 
-    scripted_reply(f->a, "$2147483647\r\nx");
-    assert_int_equal(disq_qlen_start(f->client, "q", 0), 0);
+    scripted_reply(f->a, formatted("$%d\r\nx", ANNOUNCED_BYTES));
 
-    /* Measure while the call is still waiting for the rest, because its timeout frees the reply. */
-    assert_int_equal(disq_flush(f->client, 1000), DISQ_TIMEOUT);
-    assert_true(get_heap_bytes() - before_bytes < GROWTH_MAX_BYTES);
-
-    assert_int_equal(fixture_wait_and_finish(f), DISQ_TIMEOUT);
+    assert_int_equal(qlen(f->client), DISQ_TIMEOUT);
+    assert_true(get_peak_virtual_bytes() - before_bytes < ANNOUNCED_BYTES / 10);
 }
 
 /* Allowed deadline overrun. While data keeps arriving, the client checks deadlines only every 64 reads, and

@@ -303,12 +303,11 @@ TEST(retried_getjob_uses_remaining_timeout)
 TEST_CONNECTED(retried_getjob_keeps_original_deadline, struct client_fixture *f)
 {
     const struct disq_getjob_options options = {.timeout_ms = 3000};
-    struct disq_job *job;
 
     scripted_reply_after(f->a, 1 * SECONDS, "-LEAVING This node is leaving\r\n");
     scripted_reply_after(f->b, 60 * SECONDS, "*-1\r\n");
 
-    assert_int_equal(disq_getjob(f->client, "mail", &options, &job), DISQ_TIMEOUT);
+    assert_int_equal(disq_getjob(f->client, "mail", &options, NULL), DISQ_TIMEOUT);
     assert_int_equal(fixture_elapsed_ms(f), options.timeout_ms + 1500);
 }
 
