@@ -443,6 +443,7 @@ static void run_node_line(struct script_runner *runner, char *line)
     struct scripted_server *server = get_server(runner, name);
 
     if (strchr(subject, ':') != NULL) {
+        assert_string_equal(subject, formatted("%c:", name)); /* "a:reset" would queue nothing */
         while (*line != '\0')
             queue_reply(runner, server, take_until(&line, " | "));
     } else if (take_prefix(&line, "knows")) {
@@ -537,6 +538,7 @@ static void run_line(struct script_runner *runner, char *line)
     } else if (take_prefix(&line, "name is")) {
         set_addresses(f->net, line);
     } else if (take_prefix(&line, "random ")) {
+        assert_string_not_equal(line, "");
         assert_int_equal(strspn(line, "0123456789"), strlen(line));
         scripted_set_random(f->net, (uint64_t)atoi(line));
     } else {

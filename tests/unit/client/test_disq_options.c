@@ -19,8 +19,11 @@ static struct disq_options parse_option(const char *name, const char *value)
 
 static void assert_option_rejects(const char *name, const char *value)
 {
-    if (disq_options_set(&(struct disq_options){0}, name, value) != DISQ_INVALID)
+    struct disq_options options = {0};
+
+    if (disq_options_set(&options, name, value) != DISQ_INVALID)
         fail_msg("%s should reject \"%s\"", name, value);
+    assert_int_equal(disq_options_check(&options, NULL, 0), 0); /* no invalid value was stored */
 }
 
 static int check_nodes(const char *nodes)
@@ -336,6 +339,14 @@ TEST(duration_options_accept_units)
     assert_int_equal(parse_option("call_timeout", "1d").call_timeout_ms, 24 * HOURS / MILLISECONDS);
 }
 
+TEST(later_setting_replaces_earlier_one)
+{
+    struct disq_options options = parse_option("call_timeout", "500ms");
+
+    assert_int_equal(disq_options_set(&options, "call_timeout", "10s"), 0);
+    assert_int_equal(options.call_timeout_ms, 10 * SECONDS / MILLISECONDS);
+}
+
 TEST(durations_require_time_unit_and_counts_reject_it)
 {
     assert_option_rejects("call_timeout", "5");
@@ -358,9 +369,16 @@ TEST(zero_is_rejected_where_it_would_select_default)
 /* In the struct, 0 selects the default, so -1 stands for zero. Text must not use that encoding. */
 TEST(meaningful_zero_is_stored_as_minus_one)
 {
-    assert_int_equal(parse_option("move_margin_percent", "0").move_margin_percent, -1);
-    assert_int_equal(parse_option("move_min_jobs", "0").move_min_jobs, -1);
-    assert_int_equal(parse_option("move_dwell", "0s").move_dwell_ms, -1);
+    struct disq_options options = {0};
+
+    assert_int_equal(disq_options_set(&options, "move_margin_percent", "0"), 0);
+    assert_int_equal(disq_options_set(&options, "move_min_jobs", "0"), 0);
+    assert_int_equal(disq_options_set(&options, "move_dwell", "0s"), 0);
+
+    assert_int_equal(options.move_margin_percent, -1);
+    assert_int_equal(options.move_min_jobs, -1);
+    assert_int_equal(options.move_dwell_ms, -1);
+    assert_int_equal(disq_options_check(&options, NULL, 0), 0);
 
     assert_option_rejects("move_margin_percent", "-1");
     assert_option_rejects("move_dwell", "-1ms");

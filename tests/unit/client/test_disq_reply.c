@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how the client handles fragmented, unexpected, malformed and malicious replies. */
-#include "client/base/error.h"
 #include "tests/support/client_fixture.h"
 #include "tests/support/files.h"
 #include "tests/support/heap.h"
@@ -493,10 +492,12 @@ TEST_CONNECTED(error_replies_map_to_error_codes, struct client_fixture *f)
 
 TEST_CONNECTED(long_error_text_is_truncated, struct client_fixture *f)
 {
+    enum { TEXT_LENGTH_MAX = 255 };
+
     scripted_reply(f->a, formatted("-ERR %s\r\n", repeated("E", 1000)));
 
     assert_int_equal(addjob(f->client), DISQ_SERVER_ERROR);
-    assert_int_equal(strlen(disq_error_text(f->client)), DISQ_ERROR_TEXT_SIZE - 1);
+    assert_int_equal(strlen(disq_error_text(f->client)), TEXT_LENGTH_MAX);
 }
 
 RUN_TESTS

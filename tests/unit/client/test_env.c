@@ -67,10 +67,10 @@ ssize_t recv(int fd, void *bytes, size_t size, int flags)
 
     if (may_block)
         blocking_calls++;
-    if (may_block && recv_times_out) {
-        errno = EAGAIN;
+
+    errno = EAGAIN; /* set even on success, to expose a caller that checks errno at EOF */
+    if (may_block && recv_times_out)
         return -1;
-    }
     return recvfrom(fd, bytes, size, flags, NULL, NULL);
 }
 

@@ -140,6 +140,7 @@ TEST_BOTH_TRANSPORTS(wait_for_writable_handle_takes_no_time, struct mockd_lab *l
 {
     int handle = connect_to(lab, "B");
 
+    assert_true(handle >= 0); /* an invalid handle would also be reported as ready */
     assert_int_equal(wait_for(lab, handle, DISQ_WRITABLE, 1 * SECONDS), 1);
     assert_int_equal(lab->env.now_us(lab->env.ctx), MOCKD_EPOCH_US);
 }

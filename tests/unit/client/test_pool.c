@@ -158,11 +158,18 @@ enum { TOO_MANY_NODES = 5000 }; /* the pool ignores the rows after the first 409
 TEST(hello_handles_large_node_list, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){0});
-    const char *rows =
-        formatted("%s%s", hello_row('a', "x", "1", "1"), numbered_rows("x", 1, TOO_MANY_NODES - 1));
     struct disq_hello_result hello;
+    char *rows;
+    size_t size;
+    FILE *out = open_memstream(&rows, &size);
 
+    /* Every node has its own ID and host. */
+    fputs(hello_row('a', "a0000", "1", "1"), out);
+    for (int id = 1; id < TOO_MANY_NODES; id++)
+        fprintf(out, "*4\r\n$40\r\n%040d\r\n$5\r\na%04d\r\n$1\r\n1\r\n$1\r\n1\r\n", id, id);
+    fclose(out);
     scripted_set_hello(f->a, hello_from_a(rows, TOO_MANY_NODES));
+    free(rows);
 
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_int_equal(hello.node_count, TOO_MANY_NODES);
