@@ -125,8 +125,8 @@ TEST_CONNECTED(disq_process_reports_status_of_first_call, struct client_fixture 
     assert_int_equal(disq_process(f->client), 0);
     assert_true(disq_is_done(f->client));
     assert_int_equal(disq_pending(f->client), 2);
-    assert_int_equal(disq_next_deadline(f->client),
-                     SCRIPTED_START_US + 5 * SECONDS); /* second call's timeout */
+    /* The second call is still waiting, with the default timeout. */
+    assert_int_equal(disq_next_deadline(f->client), SCRIPTED_START_US + 5 * SECONDS);
 
     /* The client reads the second reply even though the first call has not been finished. */
     scripted_advance(f->net, 1 * SECONDS);

@@ -554,8 +554,7 @@ static struct position {
     int line;
 } * position;
 
-/* Runs the next script in `file`, which ends at a blank line, and copies it to `out` with its actual output.
- */
+/* Runs the next script in `file`, up to a blank line, and copies it to `out` with its actual output. */
 static void run_script(FILE *file, FILE *out)
 {
     struct script_runner runner = {.out = out};

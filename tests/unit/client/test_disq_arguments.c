@@ -177,7 +177,7 @@ TEST(client_copies_its_options, struct client_fixture *f)
 
     f->client = disq_new(&options);
 
-    /* Each of these changes would break the PING if the client still referred to the original. */
+    /* Each of these changes would fail the test if the client still referred to the original. */
     nodes[0] = 'x';
     password[0] = 'x';
     env = (struct disq_env){0};

@@ -319,15 +319,14 @@ TEST(malformed_or_overflowing_duration_is_rejected)
 
 TEST(boolean_options_accept_digits_and_words)
 {
-    struct disq_options options = {0};
+    struct disq_options options = parse_option("ack_origin", "no");
 
-    assert_false(parse_option("count_origins", "0").count_origins);
-    assert_true(parse_option("count_origins", "1").count_origins);
-
-    assert_int_equal(disq_options_set(&options, "ack_origin", "no"), 0);
     assert_true(options.no_ack_origin);
     assert_int_equal(disq_options_set(&options, "ack_origin", "yes"), 0);
     assert_false(options.no_ack_origin);
+
+    assert_false(parse_option("count_origins", "0").count_origins);
+    assert_true(parse_option("count_origins", "1").count_origins);
 }
 
 TEST(duration_options_accept_units)

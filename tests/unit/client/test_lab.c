@@ -345,7 +345,7 @@ static int poll_for_job(struct mockd_lab *lab)
     return rc;
 }
 
-/* How late a polling client may see an event, because the clock advances in steps. */
+/* How late a polling client may see an event. Both the node's timers and the lab's clock steps add delay. */
 #define POLL_SLACK_US (200 * MILLISECONDS)
 
 /* Defines a test that also receives a new client of node A. */

@@ -29,14 +29,17 @@ TEST(rejects_malformed_hello_replies, struct client_fixture *f)
     const char *id = resp_bulk(node_id_of('a'));
     const char *const replies[] = {
         /* The reply must be an array that starts with a version and a node ID. */
-        "+OK\r\n", "*0\r\n", RESP_ARRAY(":1\r\n"), /* no ID */
-        RESP_ARRAY(":-1\r\n", id),                 /* negative version */
-        RESP_ARRAY(resp_bulk("x"), id),            /* non-numeric version */
-        RESP_ARRAY(":1\r\n", resp_bulk("abc")),    /* short ID */
-        RESP_ARRAY(":1\r\n", ":40\r\n"),           /* integer as ID */
+        "+OK\r\n",                              /* not an array */
+        "*0\r\n",                               /* no version */
+        RESP_ARRAY(":1\r\n"),                   /* no ID */
+        RESP_ARRAY(":-1\r\n", id),              /* negative version */
+        RESP_ARRAY(resp_bulk("x"), id),         /* non-numeric version */
+        RESP_ARRAY(":1\r\n", resp_bulk("abc")), /* short ID */
+        RESP_ARRAY(":1\r\n", ":40\r\n"),        /* integer as ID */
 
         /* Each further element must be an array with an ID, a host, a port and a priority. */
-        HELLO_REPLY('a', ":7\r\n"), HELLO_REPLY('a', RESP_ARRAY(resp_bulk("a"))),
+        HELLO_REPLY('a', ":7\r\n"),                                                 /* not an array */
+        HELLO_REPLY('a', RESP_ARRAY(resp_bulk("a"))),                               /* too few fields */
         HELLO_REPLY('a', RESP_ARRAY(id, ":1\r\n", resp_bulk("1"), resp_bulk("1"))), /* integer as host */
         HELLO_REPLY('a', hello_row('a', "a", "65536", "1")),                        /* port too high */
         HELLO_REPLY('a', hello_row('a', "a", "1", "")),                             /* empty priority */
@@ -191,8 +194,7 @@ static void connect_rejecting_peer(struct client_fixture *f, struct scripted_ser
     scripted_clear_requests(peer);
 }
 
-/* NOREPL suggests that node a is isolated, so the client asks the other nodes about it during the next call.
- */
+/* NOREPL suggests that node a is isolated, so the client asks its peers about it during the next call. */
 static void trigger_isolation_probe(struct client_fixture *f)
 {
     enum { STEPS = 10 }; /* enough to ask both peers and then complete the PING */
@@ -208,9 +210,8 @@ static void trigger_isolation_probe(struct client_fixture *f)
 }
 
 /* Nodes b and c have open connections but reject HELLO, so neither gives a verdict on node a. */
-TEST(isolation_probe_asks_each_peer_once, struct client_fixture *f)
+TEST_CONNECTED(isolation_probe_asks_each_peer_once, struct client_fixture *f)
 {
-    fixture_connected_client(f, (struct disq_options){0});
     connect_rejecting_peer(f, f->b, 'b');
     connect_rejecting_peer(f, f->c, 'c');
 

@@ -28,8 +28,7 @@ static int call_getjob(struct disq *client)
 
 static const char *const ids[] = {ID};
 
-/* Defines the function call_NAME, which starts a call with the expression `start` and waits for its result.
- */
+/* Defines call_NAME, which starts a call with the expression `start` and waits for its result. */
 #define DEFINE_CALL(name, start)                                                                             \
     static int call_##name(struct disq *client)                                                              \
     {                                                                                                        \
