@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/value.h"
+#include "tests/support/replies.h"
 #include "tests/support/test.h"
 
-#include <stdlib.h>
+/* What value_parse returns instead of the size of a reply. */
+enum { INCOMPLETE = 0, MALFORMED = -1 };
 
 static int setup(void **state)
 {
@@ -18,7 +20,7 @@ static int teardown(void **state)
 }
 
 /* Parses an exact-size heap copy of the input so that ASan detects out-of-bounds reads. */
-static ssize_t parse_value(struct arena *arena, const char *bytes, size_t size, struct value *value)
+static ssize_t parse_bytes(struct arena *arena, const char *bytes, size_t size, struct value *value)
 {
     char *copy = malloc(size > 0 ? size : 1);
     ssize_t consumed;
@@ -27,6 +29,11 @@ static ssize_t parse_value(struct arena *arena, const char *bytes, size_t size, 
     consumed = value_parse((struct bytes){copy, size}, arena, value);
     free(copy);
     return consumed;
+}
+
+static ssize_t parse_text(struct arena *arena, const char *text, struct value *value)
+{
+    return parse_bytes(arena, text, strlen(text), value);
 }
 
 static void assert_printed(const struct value *value, const char *expected)
@@ -41,76 +48,64 @@ static void assert_printed(const struct value *value, const char *expected)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(parse_waits_for_complete_reply)
+TEST(parse_waits_for_complete_reply, struct arena *arena)
 {
-    static const char reply[] =
-        "*6\r\n+OK\r\n-ERR no\r\n:-12\r\n$5\r\na\r\nbc\r\n*2\r\n$-1\r\n*-1\r\n$0\r\n\r\n";
-    ssize_t size = sizeof(reply) - 1;
+    const char *nils = RESP_ARRAY("$-1\r\n", "*-1\r\n");
+    const char *reply =
+        RESP_ARRAY("+OK\r\n", "-ERR no\r\n", ":-12\r\n", resp_bulk("a\r\nbc"), nils, resp_bulk(""));
     struct value value;
 
-    for (ssize_t i = 0; i < size; i++)
-        assert_int_equal(parse_value(*state, reply, (size_t)i, &value), 0);
-    assert_int_equal(parse_value(*state, reply, (size_t)size, &value), size);
+    for (size_t size = 0; size < strlen(reply); size++)
+        assert_int_equal(parse_bytes(arena, reply, size, &value), INCOMPLETE);
+
+    assert_int_equal(parse_text(arena, reply, &value), strlen(reply));
     assert_printed(&value, "[+OK, -ERR no, -12, \"a\\r\\nbc\", [nil, nil[]], \"\"]");
 }
 
-TEST(parse_stops_after_first_reply)
+TEST(parse_stops_after_first_reply, struct arena *arena)
 {
     struct value value;
 
-    assert_int_equal(parse_value(*state, "+OK\r\n:1\r\n", 9, &value), 5);
+    assert_int_equal(parse_text(arena, "+OK\r\n:1\r\n", &value), strlen("+OK\r\n"));
     assert_printed(&value, "+OK");
 }
 
-TEST(parse_rejects_malformed_input)
-{
-    static const struct bytes garbage[] = {{"x", 1},
-                                           {"\0", 1},
-                                           {":x\r\n", 4},
-                                           {"$\r\n", 3},
-                                           {"*2\r\n+OK\r\nx", 10},
-                                           {"*99999999999999999999999999\r\n", 29}};
-    struct value value;
-
-    FOR_EACH_ROW (i, garbage)
-        assert_int_equal(parse_value(*state, garbage[i].data, garbage[i].size, &value), -1);
-}
-
-TEST(large_declared_size_does_not_allocate)
+TEST(parse_rejects_malformed_input, struct arena *arena)
 {
     struct value value;
 
-    assert_int_equal(parse_value(*state, "*1000000000000\r\n", 16, &value), 0);
-    assert_int_equal(parse_value(*state, "$9000000000000000000\r\nabc", 25, &value), 0);
+    assert_int_equal(parse_text(arena, "x", &value), MALFORMED);
+    assert_int_equal(parse_bytes(arena, "\0", 1, &value), MALFORMED);
+    assert_int_equal(parse_text(arena, ":x\r\n", &value), MALFORMED);
+    assert_int_equal(parse_text(arena, "$\r\n", &value), MALFORMED);
+    assert_int_equal(parse_text(arena, "*2\r\n+OK\r\nx", &value), MALFORMED);
+    assert_int_equal(parse_text(arena, "*99999999999999999999999999\r\n", &value), MALFORMED);
 }
 
-/* Parses an integer nested inside `depth` single-element arrays. */
-static ssize_t parse_nested(struct arena *arena, int depth)
+/* Allocating either size would abort the process. */
+TEST(large_declared_size_does_not_allocate, struct arena *arena)
 {
-    struct buffer nested = {0};
     struct value value;
-    ssize_t consumed;
 
-    for (int i = 0; i < depth; i++)
-        buffer_add_text(&nested, "*1\r\n");
-    buffer_add_text(&nested, ":7\r\n");
-    consumed = value_parse(buffer_bytes(&nested), arena, &value);
-    buffer_fini(&nested);
-    return consumed;
+    assert_int_equal(parse_text(arena, "*1000000000000\r\n", &value), INCOMPLETE);
+    assert_int_equal(parse_text(arena, "$9000000000000000000\r\nabc", &value), INCOMPLETE);
 }
 
-TEST(nesting_is_limited_to_32_levels)
+TEST(nesting_is_limited_to_32_levels, struct arena *arena)
 {
-    assert_int_equal(parse_nested(*state, 32), 33 * 4);
-    assert_int_equal(parse_nested(*state, 33), -1);
+    const char *deepest = formatted("%s:7\r\n", repeated("*1\r\n", 32));
+    struct value value;
+
+    assert_int_equal(parse_text(arena, deepest, &value), strlen(deepest));
+    assert_int_equal(parse_text(arena, RESP_ARRAY(deepest), &value), MALFORMED);
 }
 
-TEST(print_uses_scenario_syntax)
+TEST(print_uses_scenario_syntax, struct arena *arena)
 {
-    struct value error = value_make_string(*state, VALUE_ERROR, bytes_of("ERR no\nway"));
-    struct value status = value_make_string(*state, VALUE_STATUS, bytes_of("Zürich\x7f"));
-    struct value failure = value_make_string(*state, VALUE_FAILURE, bytes_of("timeout"));
-    struct value array = value_make_array(*state, 2);
+    struct value error = value_make_string(arena, VALUE_ERROR, bytes_of("ERR no\nway"));
+    struct value status = value_make_string(arena, VALUE_STATUS, bytes_of("Zürich\x7f"));
+    struct value failure = value_make_string(arena, VALUE_FAILURE, bytes_of("timeout"));
+    struct value array = value_make_array(arena, 2);
 
     array.items[1] = value_make_integer(INT64_MIN);
 
@@ -120,61 +115,69 @@ TEST(print_uses_scenario_syntax)
     assert_printed(&array, "[nil, -9223372036854775808]");
 }
 
-/* A status reply that scenario syntax cannot express is printed as a wildcard. For an error reply, only the
- * error code is printed. */
-TEST(unrepresentable_status_prints_as_wildcard)
+static const char *print_masked(const char *reply, const char *const *masked_keys)
 {
-    static const char *const replies[][2] = {{"+a,b\r\n", "+a,b"},
-                                             {"*2\r\n+a,b\r\n+ab\r\n", "[_, +ab]"},
-                                             {"*1\r\n-ERR a]b\r\n", "[-ERR]"},
-                                             {"+Zürich\r\n", "+Zürich"},
-                                             {"+\r\n", "_"},
-                                             {"+a \r\n", "_"},
-                                             {"+a\tb\r\n", "_"},
-                                             {"+$a\r\n", "_"},
-                                             {"+a$b\r\n", "+a$b"},
-                                             {"-ERR a\tb\r\n", "-ERR"},
-                                             {"-ERR a \r\n", "-ERR"},
-                                             {"-ERR a, [b]\r\n", "-ERR a, [b]"},
-                                             {"*2\r\n*1\r\n+a}\r\n$2\r\na,\r\n", "[[_], \"a,\"]"}};
+    struct buffer text = {0};
 
-    FOR_EACH_ROW (i, replies) {
-        struct buffer text = {0};
-
-        reply_print(bytes_of(replies[i][0]), NULL, &text);
-        assert_string_equal(text.data, replies[i][1]);
-        buffer_fini(&text);
-    }
+    reply_print(bytes_of(reply), masked_keys, &text);
+    return free_after_test(text.data);
 }
 
-TEST(masked_fields_print_as_wildcards)
+static const char *print(const char *reply)
 {
-    static const char *const wildcard_keys[] = {"id", "age", NULL};
-    static const char *const replies[][2] = {
-        {"*6\r\n$2\r\nid\r\n$1\r\nx\r\n$3\r\nttl\r\n:1\r\n$3\r\nage\r\n*1\r\n:2\r\n",
-         "[\"id\", _, \"ttl\", 1, \"age\", _]"},
-        {"*2\r\n:1\r\n*2\r\n$2\r\nid\r\n:2\r\n", "[1, [\"id\", _]]"},
-        {"*2\r\n+id\r\n:1\r\n", "[+id, 1]"},
-        {"*2\r\n$3\r\nids\r\n:1\r\n", "[\"ids\", 1]"},
-        {"*2\r\n:1\r\n", "\"*2\\r\\n:1\\r\\n\""},
-        {"x", "\"x\""},
-        {"", "\"\""}};
-
-    FOR_EACH_ROW (i, replies) {
-        struct buffer text = {0};
-
-        reply_print(bytes_of(replies[i][0]), wildcard_keys, &text);
-        assert_string_equal(text.data, replies[i][1]);
-        buffer_fini(&text);
-    }
+    return print_masked(reply, NULL);
 }
 
-TEST(field_lookup_matches_only_keys)
+TEST_NO_FIXTURE(status_prints_as_wildcard_only_if_scenario_syntax_cannot_express_it)
 {
+    assert_string_equal(print("+Zürich\r\n"), "+Zürich");
+    assert_string_equal(print("+a$b\r\n"), "+a$b");
+    assert_string_equal(print("+$a\r\n"), "_"); /* would parse as a variable */
+    assert_string_equal(print("+a \r\n"), "_"); /* the space would be trimmed */
+    assert_string_equal(print("+a\tb\r\n"), "_");
+    assert_string_equal(print("+\r\n"), "_");
+
+    /* A comma or closing bracket ends a status only inside an array. */
+    assert_string_equal(print("+a,b\r\n"), "+a,b");
+    assert_string_equal(print(RESP_ARRAY("+a,b\r\n", "+ab\r\n")), "[_, +ab]");
+    assert_string_equal(print(RESP_ARRAY(RESP_ARRAY("+a}\r\n"), resp_bulk("a,"))), "[[_], \"a,\"]");
+}
+
+TEST_NO_FIXTURE(error_prints_as_code_only_if_scenario_syntax_cannot_express_it)
+{
+    assert_string_equal(print("-ERR a, [b]\r\n"), "-ERR a, [b]");
+    assert_string_equal(print("-ERR a\tb\r\n"), "-ERR");
+    assert_string_equal(print("-ERR a \r\n"), "-ERR");
+    assert_string_equal(print(RESP_ARRAY("-ERR a]b\r\n")), "[-ERR]");
+}
+
+TEST_NO_FIXTURE(masked_fields_print_as_wildcards)
+{
+    static const char *const keys[] = {"id", "age", NULL};
+    const char *map = RESP_ARRAY(resp_bulk("id"), resp_bulk("x"), resp_bulk("ttl"), ":1\r\n",
+                                 resp_bulk("age"), RESP_ARRAY(":2\r\n"));
+    const char *nested_map = RESP_ARRAY(":1\r\n", RESP_ARRAY(resp_bulk("id"), ":2\r\n"));
+
+    assert_string_equal(print_masked(map, keys), "[\"id\", _, \"ttl\", 1, \"age\", _]");
+    assert_string_equal(print_masked(nested_map, keys), "[1, [\"id\", _]]");
+
+    /* A key must be a bulk string, and must match in full. */
+    assert_string_equal(print_masked(RESP_ARRAY("+id\r\n", ":1\r\n"), keys), "[+id, 1]");
+    assert_string_equal(print_masked(RESP_ARRAY(resp_bulk("ids"), ":1\r\n"), keys), "[\"ids\", 1]");
+
+    /* An incomplete or malformed reply has no fields, and prints as a string. */
+    assert_string_equal(print_masked("*2\r\n:1\r\n", keys), "\"*2\\r\\n:1\\r\\n\"");
+    assert_string_equal(print_masked("x", keys), "\"x\"");
+    assert_string_equal(print_masked("", keys), "\"\"");
+}
+
+/* "b" occurs as a value before it occurs as a key, and "c" has no value. */
+TEST(field_lookup_matches_only_keys, struct arena *arena)
+{
+    const char *reply = RESP_ARRAY(resp_bulk("a"), resp_bulk("b"), resp_bulk("b"), ":2\r\n", resp_bulk("c"));
     struct value map;
 
-    assert_int_equal(
-        parse_value(*state, "*5\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nb\r\n:2\r\n$1\r\nc\r\n", 36, &map), 36);
+    assert_int_equal(parse_text(arena, reply, &map), strlen(reply));
 
     assert_printed(value_get_field(&map, "a"), "\"b\"");
     assert_printed(value_get_field(&map, "b"), "2");

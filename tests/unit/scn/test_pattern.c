@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/match.h"
+#include "tests/support/replies.h"
 #include "tests/support/test.h"
-
-#include <stdlib.h>
 
 /* Parser and matcher state. The variables $job, $dots, $A.id and $signs are predefined by setup(). */
 struct fixture {
@@ -63,193 +62,247 @@ static bool matches(struct fixture *f, const char *expected, const char *reply)
 }
 
 /* Asserts that parsing `pattern` fails at `column` with an error message that contains `text`. */
-static void assert_error(struct fixture *f, const char *pattern, int column, const char *text)
+static void assert_error_at_column(struct fixture *f, const char *pattern, int column, const char *text)
 {
     assert_false(parses(f, pattern));
     assert_contains(f->cursor.error, text);
     assert_int_equal(f->cursor.error_at - pattern + 1, column);
 }
 
+static void assert_bound(struct fixture *f, const char *name, const char *expected)
+{
+    struct bytes value;
+
+    assert_true(vars_get(&f->vars, bytes_of(name), &value));
+    assert_true(bytes_equal_text(value, expected));
+}
+
+/* Replies in RESP, in addition to resp_bulk and RESP_ARRAY. */
+#define NIL          "$-1\r\n"
+#define NIL_ARRAY    "*-1\r\n"
+#define EMPTY_ARRAY  "*0\r\n"
+#define INT(number)  ":" #number "\r\n"
+#define STATUS(text) "+" text "\r\n"
+#define ERROR(text)  "-" text "\r\n"
+
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(pattern_matches_only_same_reply_type)
+TEST(pattern_matches_only_same_reply_type, struct fixture *f)
 {
-    assert_true(matches(*state, "\"OK\"", "$2\r\nOK\r\n"));
-    assert_false(matches(*state, "\"OK\"", "+OK\r\n"));
-    assert_true(matches(*state, "+OK", "+OK\r\n"));
-    assert_false(matches(*state, "+OK", "$2\r\nOK\r\n"));
-    assert_true(matches(*state, "nil", "$-1\r\n"));
-    assert_false(matches(*state, "nil", "*-1\r\n"));
-    assert_true(matches(*state, "nil[]", "*-1\r\n"));
-    assert_false(matches(*state, "nil[]", "*0\r\n"));
-    assert_true(matches(*state, "[]", "*0\r\n"));
-    assert_true(matches(*state, "_", "-ERR\r\n"));
-    assert_true(matches(*state, "+", "+\r\n"));
-    assert_true(matches(*state, "+a b \t", "+a b\r\n"));
-    assert_true(matches(*state, "[+a b , 1]", "*2\r\n+a b\r\n:1\r\n"));
+    assert_true(matches(f, "\"OK\"", resp_bulk("OK")));
+    assert_false(matches(f, "\"OK\"", STATUS("OK")));
+    assert_true(matches(f, "+OK", STATUS("OK")));
+    assert_false(matches(f, "+OK", resp_bulk("OK")));
+    assert_true(matches(f, "nil", NIL));
+    assert_false(matches(f, "nil", NIL_ARRAY));
+    assert_true(matches(f, "nil[]", NIL_ARRAY));
+    assert_false(matches(f, "nil[]", EMPTY_ARRAY));
+    assert_true(matches(f, "[]", EMPTY_ARRAY));
+    assert_true(matches(f, "_", ERROR("ERR")));
+    assert_true(matches(f, "+", STATUS("")));
+    assert_true(matches(f, "+a b \t", STATUS("a b")));
+    assert_true(matches(f, "[+a b , 1]", RESP_ARRAY(STATUS("a b"), INT(1))));
 }
 
-TEST(integer_matches_value_or_range)
+TEST(integer_matches_value_or_range, struct fixture *f)
 {
-    assert_true(matches(*state, "42", ":42\r\n"));
-    assert_false(matches(*state, "42", "$2\r\n42\r\n"));
-    assert_false(matches(*state, "0", "$1\r\n0\r\n") || matches(*state, "0", "$-1\r\n"));
-    assert_true(matches(*state, "-5..-3", ":-3\r\n"));
-    assert_true(matches(*state, "-1..1", ":0\r\n"));
-    assert_true(matches(*state, "3..5", ":3\r\n") && matches(*state, "3..5", ":5\r\n"));
-    assert_false(matches(*state, "3..5", ":2\r\n") || matches(*state, "3..5", ":6\r\n"));
-    assert_true(matches(*state, "-9223372036854775808", ":-9223372036854775808\r\n"));
+    assert_true(matches(f, "42", INT(42)));
+    assert_false(matches(f, "42", resp_bulk("42")));
+    assert_false(matches(f, "0", resp_bulk("0")));
+    assert_false(matches(f, "0", NIL));
+    assert_true(matches(f, "-5..-3", INT(-3)));
+    assert_true(matches(f, "-1..1", INT(0)));
+    assert_true(matches(f, "3..5", INT(3)));
+    assert_true(matches(f, "3..5", INT(5)));
+    assert_false(matches(f, "3..5", INT(2)));
+    assert_false(matches(f, "3..5", INT(6)));
+    assert_true(matches(f, "-9223372036854775808", INT(-9223372036854775808)));
 }
 
-TEST(error_matches_code_or_full_line)
+TEST(error_matches_code_or_full_line, struct fixture *f)
 {
-    assert_true(matches(*state, "-ERR", "-ERR whatever\r\n"));
-    assert_true(matches(*state, "-ERR", "-ERR\r\n"));
-    assert_false(matches(*state, "-ERR", "-ERROR whatever\r\n"));
-    assert_false(matches(*state, "-ERR", "+ERR\r\n"));
-    assert_true(matches(*state, "-ERR no, [really]", "-ERR no, [really]\r\n"));
-    assert_false(matches(*state, "-ERR no", "-ERR nope\r\n"));
-    assert_true(matches(*state, "-E", "-E no\r\n"));
+    assert_true(matches(f, "-ERR", ERROR("ERR whatever")));
+    assert_true(matches(f, "-ERR", ERROR("ERR")));
+    assert_false(matches(f, "-ERR", ERROR("ERROR whatever")));
+    assert_false(matches(f, "-ERR", STATUS("ERR")));
+    assert_true(matches(f, "-ERR no, [really]", ERROR("ERR no, [really]")));
+    assert_false(matches(f, "-ERR no", ERROR("ERR nope")));
+    assert_true(matches(f, "-E", ERROR("E no")));
 }
 
-TEST(array_pattern_matches_elements_in_order)
+TEST(array_pattern_matches_elements_in_order, struct fixture *f)
 {
-    assert_true(matches(*state, "[1, \"b\"]", "*2\r\n:1\r\n$1\r\nb\r\n"));
-    assert_false(matches(*state, "[\"b\", 1]", "*2\r\n:1\r\n$1\r\nb\r\n"));
-    assert_false(matches(*state, "[1]", "*2\r\n:1\r\n:2\r\n"));
-    assert_true(matches(*state, "[1, ...]", "*2\r\n:1\r\n:2\r\n"));
-    assert_true(matches(*state, "[...]", "*0\r\n"));
-    assert_false(matches(*state, "[1, 2, ...]", "*1\r\n:1\r\n"));
-    assert_true(matches(*state, "[nil[], +one, -ERR two, nil]", "*4\r\n*-1\r\n+one\r\n-ERR two\r\n$-1\r\n"));
-    assert_true(matches(*state, "[[1,\n 2],\n [3]]", "*2\r\n*2\r\n:1\r\n:2\r\n*1\r\n:3\r\n"));
+    assert_true(matches(f, "[1, \"b\"]", RESP_ARRAY(INT(1), resp_bulk("b"))));
+    assert_false(matches(f, "[\"b\", 1]", RESP_ARRAY(INT(1), resp_bulk("b"))));
+    assert_false(matches(f, "[1]", RESP_ARRAY(INT(1), INT(2))));
+    assert_true(matches(f, "[1, ...]", RESP_ARRAY(INT(1), INT(2))));
+    assert_true(matches(f, "[...]", EMPTY_ARRAY));
+    assert_false(matches(f, "[1, 2, ...]", RESP_ARRAY(INT(1))));
+    assert_true(matches(f, "[nil[], +one, -ERR two, nil]",
+                        RESP_ARRAY(NIL_ARRAY, STATUS("one"), ERROR("ERR two"), NIL)));
+    assert_true(matches(f, "[[1,\n 2],\n [3]]", RESP_ARRAY(RESP_ARRAY(INT(1), INT(2)), RESP_ARRAY(INT(3)))));
 }
 
-TEST(unordered_pattern_matches_any_permutation)
+TEST(unordered_pattern_matches_any_permutation, struct fixture *f)
 {
-    assert_true(matches(*state, "{3, 1, 2}", "*3\r\n:1\r\n:2\r\n:3\r\n"));
-    assert_false(matches(*state, "{1, 1, 2}", "*3\r\n:1\r\n:2\r\n:3\r\n"));
-    assert_true(matches(*state, "{2, ...}", "*3\r\n:1\r\n:2\r\n:3\r\n"));
-    assert_true(matches(*state, "{}", "*0\r\n"));
-    assert_false(matches(*state, "{}", "*1\r\n:1\r\n"));
-    assert_true(matches(*state, "{_, 1}", "*2\r\n:1\r\n:2\r\n"));
+    assert_true(matches(f, "{3, 1, 2}", RESP_ARRAY(INT(1), INT(2), INT(3))));
+    assert_false(matches(f, "{1, 1, 2}", RESP_ARRAY(INT(1), INT(2), INT(3))));
+    assert_true(matches(f, "{2, ...}", RESP_ARRAY(INT(1), INT(2), INT(3))));
+    assert_true(matches(f, "{}", EMPTY_ARRAY));
+    assert_false(matches(f, "{}", RESP_ARRAY(INT(1))));
+    assert_true(matches(f, "{_, 1}", RESP_ARRAY(INT(1), INT(2))));
     /* The matcher must get past thousands of permutations that do not match. */
-    assert_true(matches(*state, "{_, _, _, _, _, _, _, 0}",
-                        "*8\r\n:0\r\n:1\r\n:2\r\n:3\r\n:4\r\n:5\r\n:6\r\n:7\r\n"));
+    assert_true(matches(f, "{_, _, _, _, _, _, _, 0}",
+                        RESP_ARRAY(INT(0), INT(1), INT(2), INT(3), INT(4), INT(5), INT(6), INT(7))));
 }
 
-/* Matches an unordered pattern of `count` items plus `extra_item` against a reply that contains `count`
- * strings in reverse order plus `extra_reply`. `item` is a printf format that takes the item's index. */
-__attribute__((format(printf, 3, 0))) static bool
-matches_many(struct fixture *f, int count, const char *item, const char *extra_item, const char *extra_reply)
+/* Returns an unordered pattern of `count` items and then `last`. `item_format` may print the item's index. */
+__attribute__((format(printf, 2, 0))) static const char *many_items(int count, const char *item_format,
+                                                                    const char *last)
 {
-    struct buffer expected = {0}, reply = {0};
-    bool is_match;
+    struct buffer pattern = {0};
 
-    buffer_add_text(&expected, "{");
-    buffer_printf(&reply, "*%d\r\n", count + 1);
+    buffer_add_char(&pattern, '{');
     for (int i = 0; i < count; i++) {
-        buffer_printf(&expected, item, i);
-        buffer_printf(&reply, "$5\r\nq%04d\r\n", count - 1 - i);
+        buffer_printf(&pattern, item_format, i);
+        buffer_add_text(&pattern, ", ");
     }
-    buffer_printf(&expected, "%s}", extra_item);
-    buffer_add_text(&reply, extra_reply);
-    is_match = matches(f, expected.data, reply.data);
-    buffer_fini(&expected);
-    buffer_fini(&reply);
-    return is_match;
+    buffer_printf(&pattern, "%s}", last);
+    return free_after_test(pattern.data);
 }
 
-TEST(unordered_pattern_supports_many_items)
+/* Returns an array reply of `count` strings that count down to "q0000", and then `last`. */
+static const char *countdown(int count, const char *last)
 {
-    assert_true(matches_many(*state, 1500, "\"q%04d\", ", "nil", "$-1\r\n"));
-    assert_false(matches_many(*state, 1500, "\"q%04d\", ", "nil", ":1\r\n"));
-    assert_true(matches_many(*state, 300, "/q%04d/, ", "nil", "$-1\r\n"));
-    assert_true(matches_many(*state, 500, "_, ", "nil", "$-1\r\n"));
-    assert_false(matches_many(*state, 500, "_, ", "nil", ":1\r\n"));
-    assert_false(matches_many(*state, 500, "_, ", "[$x, \"a\"]", "*2\r\n+x\r\n+b\r\n"));
-    assert_true(matches_many(*state, 500, "$x%d, ", "nil", "$-1\r\n"));
+    struct buffer reply = {0};
+
+    buffer_printf(&reply, "*%d\r\n", count + 1);
+    for (int i = count - 1; i >= 0; i--)
+        buffer_add_text(&reply, resp_bulk(formatted("q%04d", i)));
+    buffer_add_text(&reply, last);
+    return free_after_test(reply.data);
+}
+
+TEST(unordered_pattern_supports_many_items, struct fixture *f)
+{
+    assert_true(matches(f, many_items(1500, "\"q%04d\"", "nil"), countdown(1500, NIL)));
+    assert_true(matches(f, many_items(300, "/q%04d/", "nil"), countdown(300, NIL)));
+    assert_true(matches(f, many_items(500, "_", "nil"), countdown(500, NIL)));
+    assert_true(matches(f, many_items(500, "$x%d", "nil"), countdown(500, NIL)));
+
+    /* Only the last item has no match. */
+    assert_false(matches(f, many_items(1500, "\"q%04d\"", "nil"), countdown(1500, INT(1))));
+    assert_false(matches(f, many_items(500, "_", "nil"), countdown(500, INT(1))));
+    assert_false(matches(f, many_items(500, "_", "[$x, \"a\"]"),
+                         countdown(500, RESP_ARRAY(STATUS("x"), STATUS("b")))));
 }
 
 /* The variable bindings reveal which reply element each pattern item matched. */
 TEST(unordered_pattern_binds_first_match, struct fixture *f)
 {
-    static const char reply[] = "*3\r\n+x\r\n+y\r\n+x\r\n";
-    struct bytes value;
+    const char *reply = RESP_ARRAY(STATUS("x"), STATUS("y"), STATUS("x"));
 
     assert_true(matches(f, "{_, $a, _}", reply));
-    assert_true(vars_get(&f->vars, bytes_of("a"), &value) && bytes_equal_text(value, "y"));
+    assert_bound(f, "a", "y");
     assert_true(matches(f, "{+x, $b, $c}", reply));
-    assert_true(vars_get(&f->vars, bytes_of("b"), &value) && bytes_equal_text(value, "y"));
+    assert_bound(f, "b", "y");
     assert_true(matches(f, "{$d, +x, $e}", reply));
-    assert_true(vars_get(&f->vars, bytes_of("d"), &value) && bytes_equal_text(value, "x"));
+    assert_bound(f, "d", "x");
     assert_true(matches(f, "{$g, +x, +x}", reply));
-    assert_true(vars_get(&f->vars, bytes_of("g"), &value) && bytes_equal_text(value, "y"));
+    assert_bound(f, "g", "y");
     assert_true(matches(f, "{_, $h, /^${h}$/}", reply));
-    assert_true(vars_get(&f->vars, bytes_of("h"), &value) && bytes_equal_text(value, "x"));
-    assert_true(matches(f, "{[$k, 1], {$k: 2, ...}}",
-                        "*2\r\n*4\r\n$1\r\na\r\n:1\r\n$1\r\nb\r\n:2\r\n*2\r\n+b\r\n:1\r\n"));
+    assert_bound(f, "h", "x");
 }
 
-TEST(map_pattern_matches_entries_by_key)
+/* The array item binds $k, which the map item needs as its key, although the reply has the map first. */
+TEST(unordered_item_can_use_variable_that_earlier_item_binds, struct fixture *f)
 {
-    const char *reply = "*4\r\n$1\r\na\r\n:1\r\n$3\r\nD-7\r\n:2\r\n";
+    const char *map = RESP_ARRAY(resp_bulk("a"), INT(1), resp_bulk("b"), INT(2));
+    const char *array = RESP_ARRAY(STATUS("b"), INT(1));
 
-    assert_true(matches(*state, "{\"a\": 1, $job: 2}", reply));
-    assert_true(matches(*state, "{$job: 2, \"a\": 1}", reply));
-    assert_true(matches(*state, "{\"${job}\": 2, ...}", reply));
-    assert_false(matches(*state, "{\"a\": 1}", reply));
-    assert_false(matches(*state, "{\"a\": 2, $job: 2}", reply));
-    assert_false(matches(*state, "{\"b\": 1, ...}", reply));
-    assert_false(matches(*state, "{\"a\": 1, ...}", "*3\r\n$1\r\na\r\n:1\r\n:2\r\n"));
-    assert_false(matches(*state, "{\"a\": 1, ...}", "*4\r\n$1\r\na\r\n:1\r\n$1\r\na\r\n:1\r\n"));
-    assert_false(matches(*state, "{\"a\": 1}", ":1\r\n"));
-    assert_true(matches(*state, "{\"b\": 1, \"a\": \"b\"}", "*4\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nb\r\n:1\r\n"));
+    assert_true(matches(f, "{[$k, 1], {$k: 2, ...}}", RESP_ARRAY(map, array)));
+}
+
+TEST(map_pattern_matches_entries_by_key, struct fixture *f)
+{
+    const char *reply = RESP_ARRAY(resp_bulk("a"), INT(1), resp_bulk("D-7"), INT(2));
+
+    assert_true(matches(f, "{\"a\": 1, $job: 2}", reply));
+    assert_true(matches(f, "{$job: 2, \"a\": 1}", reply));
+    assert_true(matches(f, "{\"${job}\": 2, ...}", reply));
+    assert_false(matches(f, "{\"a\": 1}", reply));
+    assert_false(matches(f, "{\"a\": 2, $job: 2}", reply));
+    assert_false(matches(f, "{\"b\": 1, ...}", reply));
+
+    /* The first "b" is a value, and must not be mistaken for the key. */
+    assert_true(matches(f, "{\"b\": 1, \"a\": \"b\"}",
+                        RESP_ARRAY(resp_bulk("a"), resp_bulk("b"), resp_bulk("b"), INT(1))));
+
+    /* The reply must be an array of pairs with unique keys. */
+    assert_false(matches(f, "{\"a\": 1, ...}", RESP_ARRAY(resp_bulk("a"), INT(1), INT(2))));
+    assert_false(matches(f, "{\"a\": 1, ...}", RESP_ARRAY(resp_bulk("a"), INT(1), resp_bulk("a"), INT(1))));
+    assert_false(matches(f, "{\"a\": 1}", INT(1)));
 }
 
 TEST(variable_is_bound_once_then_compared, struct fixture *f)
 {
-    struct bytes value;
+    assert_true(matches(f, "[$x, $x]", RESP_ARRAY(INT(5), resp_bulk("5"))));
+    assert_bound(f, "x", "5");
+    assert_true(matches(f, "$x", STATUS("5")));
+    assert_false(matches(f, "$x", INT(6)));
+    assert_false(matches(f, "$y", NIL));                 /* nil cannot be bound */
+    assert_true(matches(f, "$A.id", resp_bulk("0123"))); /* bound by setup */
+}
 
-    assert_true(matches(f, "[$x, $x]", "*2\r\n:5\r\n$1\r\n5\r\n"));
-    assert_true(vars_get(&f->vars, bytes_of("x"), &value) && bytes_equal_text(value, "5"));
-    assert_true(matches(f, "$x", "+5\r\n"));
-    assert_false(matches(f, "$x", ":6\r\n"));
-    assert_false(matches(f, "$y", "$-1\r\n"));
-    assert_true(matches(f, "+$status", "+OK\r\n"));
-    assert_false(matches(f, "+$status", "$2\r\nOK\r\n"));
-    assert_true(matches(f, "[+$word, \"${word}!\"]", "*2\r\n+a\r\n$2\r\na!\r\n"));
-    assert_true(matches(f, "$A.id", "$4\r\n0123\r\n"));
-    assert_true(matches(f, "+$5 $job", "+$5 $job\r\n"));
-    assert_true(matches(f, "+$job x", "+$job x\r\n"));
+TEST(status_variable_matches_only_status, struct fixture *f)
+{
+    assert_true(matches(f, "+$status", STATUS("OK")));
+    assert_false(matches(f, "+$status", resp_bulk("OK")));
+    assert_true(matches(f, "[+$word, \"${word}!\"]", RESP_ARRAY(STATUS("a"), resp_bulk("a!"))));
+}
+
+TEST(dollar_inside_longer_status_is_literal, struct fixture *f)
+{
+    assert_true(matches(f, "+$5 $job", STATUS("$5 $job")));
+    assert_true(matches(f, "+$job x", STATUS("$job x")));
 }
 
 TEST(failed_match_binds_no_variables, struct fixture *f)
 {
-    assert_false(matches(f, "[$x, 2]", "*2\r\n:1\r\n:1\r\n"));
+    assert_false(matches(f, "[$x, 2]", RESP_ARRAY(INT(1), INT(1))));
     assert_false(vars_get(&f->vars, bytes_of("x"), NULL));
-    assert_true(matches(f, "{[$x, 2], [$z, 1]}", "*2\r\n*2\r\n$1\r\na\r\n:1\r\n*2\r\n$1\r\nb\r\n:2\r\n"));
-    assert_true(matches(f, "$x", "+b\r\n"));
+
+    /* Trying [$x, 2] on the first element must not leave $x bound to "a". */
+    assert_true(matches(f, "{[$x, 2], [$z, 1]}",
+                        RESP_ARRAY(RESP_ARRAY(resp_bulk("a"), INT(1)), RESP_ARRAY(resp_bulk("b"), INT(2)))));
+    assert_true(matches(f, "$x", STATUS("b")));
 }
 
-TEST(string_interpolates_variables)
+TEST(string_interpolates_variables, struct fixture *f)
 {
-    assert_true(matches(*state, "\"<${job}> \\x41\\$\"", "$8\r\n<D-7> A$\r\n"));
-    assert_false(matches(*state, "\"<${job}>\"", "$4\r\n<D->\r\n"));
+    assert_true(matches(f, "\"<${job}> \\x41\\$\"", resp_bulk("<D-7> A$")));
+    assert_false(matches(f, "\"<${job}>\"", resp_bulk("<D->")));
 }
 
-TEST(regex_matches_substring)
+TEST(regex_matches_substring, struct fixture *f)
 {
-    assert_true(matches(*state, "/^D-[0-9]$/", "$3\r\nD-7\r\n"));
-    assert_true(matches(*state, "/ONG/", "+PONG\r\n"));
-    assert_false(matches(*state, "/ONG/", "-PONG\r\n"));
-    assert_true(matches(*state, "/^${job}\\.$/", "$4\r\nD-7.\r\n"));
-    assert_false(matches(*state, "/^${dots}$/", "$3\r\naxb\r\n"));
-    assert_true(matches(*state, "[/a\\/b/, /[^] ]/, /[[:alpha:]\\/]/]", "*3\r\n+a/b\r\n+x\r\n+y\r\n"));
-    assert_true(matches(*state, "/\\$\\<\\1\"/", "+$<1\"\r\n"));
-    assert_true(matches(*state, "/^${signs}$/", "+a+(b)?{1}|c\r\n"));
-    assert_true(matches(*state, "/^${job}+$/", "+D-77\r\n"));
-    assert_true(matches(*state, "//", "+\r\n"));
+    assert_true(matches(f, "/^D-[0-9]$/", resp_bulk("D-7")));
+    assert_true(matches(f, "/ONG/", STATUS("PONG")));
+    assert_false(matches(f, "/ONG/", ERROR("PONG")));
+    assert_true(matches(f, "[/a\\/b/, /[^] ]/, /[[:alpha:]\\/]/]",
+                        RESP_ARRAY(STATUS("a/b"), STATUS("x"), STATUS("y"))));
+    assert_true(matches(f, "/\\$\\<\\1\"/", STATUS("$<1\"")));
+    assert_true(matches(f, "//", STATUS("")));
+}
+
+/* $job is "D-7", $dots is "a.b", and $signs is full of regex operators. */
+TEST(regex_interpolates_variables_as_literal_text, struct fixture *f)
+{
+    assert_true(matches(f, "/^${job}\\.$/", resp_bulk("D-7.")));
+    assert_false(matches(f, "/^${dots}$/", resp_bulk("axb")));
+    assert_true(matches(f, "/^${signs}$/", STATUS("a+(b)?{1}|c")));
+    assert_true(matches(f, "/^${job}+$/", STATUS("D-77")));
 }
 
 TEST(printed_string_parses_as_pattern_matching_original, struct fixture *f)
@@ -263,8 +316,8 @@ TEST(printed_string_parses_as_pattern_matching_original, struct fixture *f)
         struct buffer text = {0};
 
         value_print(&value, &text);
-        if (!parses(f, text.data) || !pattern_matches(&f->pattern, &value, &f->vars))
-            fail_msg("%s does not match itself", text.data);
+        assert_true(parses(f, text.data));
+        assert_true(pattern_matches(&f->pattern, &value, &f->vars));
         buffer_fini(&text);
     }
 }
@@ -280,59 +333,59 @@ TEST(library_error_matches_by_name, struct fixture *f)
     assert_false(pattern_matches(&f->pattern, &value, &f->vars));
 }
 
+/* No variable matches nil, and trying all 24! permutations to find that out would hang the test. */
 TEST(unordered_match_gives_up_after_too_many_permutations, struct fixture *f)
 {
-    struct buffer expected = {0}, reply = {0};
+    enum { COUNT = 24 };
+    const char *reply = formatted("*%d\r\n%s" NIL, COUNT, repeated(STATUS("same"), COUNT - 1));
 
-    buffer_add_text(&expected, "{");
-    buffer_add_text(&reply, "*24\r\n");
-    for (int i = 0; i < 24; i++) {
-        buffer_printf(&expected, "%s$x%d", i > 0 ? ", " : "", i);
-        buffer_add_text(&reply, i < 23 ? "+same\r\n" : "$-1\r\n");
-    }
-    buffer_add_text(&expected, "}");
-
-    assert_false(matches(f, expected.data, reply.data));
-    buffer_fini(&expected);
-    buffer_fini(&reply);
+    assert_false(matches(f, many_items(COUNT - 1, "$x%d", "$last"), reply));
 }
 
-TEST(parse_error_reports_column)
+TEST(invalid_value_is_reported_with_column, struct fixture *f)
 {
     static const char *const invalid_values[] = {"hello", "nilly", "nope", "\xc3\xa9",
                                                  "__",    "12x",   "1..",  "-",
                                                  "-x",    "$",     "!",    "99999999999999999999"};
 
     FOR_EACH_ROW (i, invalid_values)
-        assert_error(*state, invalid_values[i], 1, invalid_values[i]);
-    assert_error(*state, "", 1, "expected a value");
-    assert_error(*state, "5..3", 1, "range");
-    assert_error(*state, "5..4", 1, "range");
-    assert_error(*state, "$B.id", 1, "$B.id");
-    assert_error(*state, "$job-x", 1, "$job-x");
-    assert_error(*state, "[!timeout]", 2, "!timeout");
-    assert_error(*state, "1 2", 3, "after the value");
-    assert_error(*state, "\"abc", 1, "closing quote");
-    assert_error(*state, "[\"a\n\"]", 2, "closing quote");
-    assert_error(*state, "/a", 1, "closing /");
-    assert_error(*state, "[/a\n/]", 2, "closing /");
-    assert_error(*state, "[/[a\n]/]", 2, "closing /");
-    assert_error(*state, "/a\\", 3, "closing /");
-    assert_error(*state, "/a\\d/", 3, "\\d");
-    assert_error(*state, "/[\\d]/", 3, "\\d");
-    assert_error(*state, "/\\W/", 2, "\\W");
-    assert_error(*state, "/a(/", 1, "regex");
-    assert_error(*state, "/${absent}/", 2, "$absent");
-    assert_error(*state, "[1, 2", 1, "closing ]");
-    assert_error(*state, "[1 2]", 4, "expected , or ]");
-    assert_error(*state, "[1, ..., 2]", 8, "expected ]");
-    assert_error(*state, "[1, ]", 5, "expected a value");
-    assert_error(*state, "{\"a\": 1, \"b\"}", 13, "map key");
-    assert_error(*state, "{\"a\": 1, \"b\"  , 2}", 13, "map key");
-    assert_error(*state, "[\"a\\\n\"]", 2, "closing quote");
-    assert_error(*state, "{1, \"a\": 1}", 8, "expected , or }");
-    assert_error(*state, "{1: 1}", 2, "key");
-    assert_error(*state, "{$new: 1}", 2, "$new");
+        assert_error_at_column(f, invalid_values[i], 1, invalid_values[i]);
+    assert_error_at_column(f, "", 1, "expected a value");
+    assert_error_at_column(f, "5..3", 1, "range");
+    assert_error_at_column(f, "5..4", 1, "range");
+    assert_error_at_column(f, "$B.id", 1, "$B.id");
+    assert_error_at_column(f, "$job-x", 1, "$job-x");
+    assert_error_at_column(f, "[!timeout]", 2, "!timeout");
+    assert_error_at_column(f, "1 2", 3, "after the value");
+    assert_error_at_column(f, "\"abc", 1, "closing quote");
+    assert_error_at_column(f, "[\"a\n\"]", 2, "closing quote");
+    assert_error_at_column(f, "[\"a\\\n\"]", 2, "closing quote");
+}
+
+TEST(invalid_regex_is_reported_with_column, struct fixture *f)
+{
+    assert_error_at_column(f, "/a", 1, "closing /");
+    assert_error_at_column(f, "[/a\n/]", 2, "closing /");
+    assert_error_at_column(f, "[/[a\n]/]", 2, "closing /");
+    assert_error_at_column(f, "/a\\", 3, "closing /");
+    assert_error_at_column(f, "/a\\d/", 3, "\\d");
+    assert_error_at_column(f, "/[\\d]/", 3, "\\d");
+    assert_error_at_column(f, "/\\W/", 2, "\\W");
+    assert_error_at_column(f, "/a(/", 1, "regex");
+    assert_error_at_column(f, "/${absent}/", 2, "$absent");
+}
+
+TEST(invalid_array_or_map_is_reported_with_column, struct fixture *f)
+{
+    assert_error_at_column(f, "[1, 2", 1, "closing ]");
+    assert_error_at_column(f, "[1 2]", 4, "expected , or ]");
+    assert_error_at_column(f, "[1, ..., 2]", 8, "expected ]");
+    assert_error_at_column(f, "[1, ]", 5, "expected a value");
+    assert_error_at_column(f, "{\"a\": 1, \"b\"}", 13, "map key");
+    assert_error_at_column(f, "{\"a\": 1, \"b\"  , 2}", 13, "map key");
+    assert_error_at_column(f, "{1, \"a\": 1}", 8, "expected , or }");
+    assert_error_at_column(f, "{1: 1}", 2, "key");
+    assert_error_at_column(f, "{$new: 1}", 2, "$new");
 }
 
 TEST(pattern_retains_source_text, struct fixture *f)
@@ -345,71 +398,73 @@ TEST(pattern_retains_source_text, struct fixture *f)
         assert_true(bytes_equal_text(f->pattern.items[i].source, items[i]));
 }
 
-TEST(parse_error_quotes_invalid_token, struct fixture *f)
+TEST(parse_error_quotes_up_to_40_bytes_of_invalid_token, struct fixture *f)
 {
-    assert_error(f, "hello world", 1, "got hello");
+    assert_error_at_column(f, "hello world", 1, "got hello");
     assert_contains(f->cursor.error, "expected a value");
-    assert_string_equal(strstr(f->cursor.error, "got "), "got hello");
-    assert_error(f, "x234567890123456789012345678901234567890123", 1, "got x");
-    assert_string_equal(strstr(f->cursor.error, "got "), "got x234567890123456789012345678901234567890");
+    assert_string_equal(text_after(f->cursor.error, "got "), "hello");
+
+    assert_error_at_column(f, repeated("x", 43), 1, "got x");
+    assert_string_equal(text_after(f->cursor.error, "got "), repeated("x", 40));
 }
 
-/* The step `fault A : reply VALUE` uses this conversion to build its reply. */
+/* Converts a pattern to RESP, as the step `fault A : reply VALUE` does. Returns NULL on failure. */
+static const char *to_reply(struct fixture *f, const char *pattern)
+{
+    struct buffer reply = {0};
+
+    f->cursor.names = NULL; /* makes $ a literal character */
+    if (!parses(f, pattern))
+        return NULL;
+    if (!pattern_to_reply(&f->pattern, &f->cursor, &reply)) {
+        buffer_fini(&reply);
+        return NULL;
+    }
+    buffer_add_text(&reply, ""); /* adds the terminating NUL */
+    return free_after_test(reply.data);
+}
+
 TEST(literal_pattern_converts_to_reply, struct fixture *f)
 {
-    static const struct {
-        const char *text, *reply;
-        int column; /* column of the expected error if `reply` is NULL */
-    } rows[] = {
-        {"nil", "$-1\r\n", 0},
-        {"nil[]", "*-1\r\n", 0},
-        {"-5", ":-5\r\n", 0},
-        {"5..5", ":5\r\n", 0},
-        {"\"a\\r b\"", "$4\r\na\r b\r\n", 0},
-        {"\"$a ${b}\"", "$7\r\n$a ${b}\r\n", 0},
-        {"+OK, fine", "+OK, fine\r\n", 0},
-        {"+$x", "+$x\r\n", 0},
-        {"-ERR", "-ERR\r\n", 0},
-        {"-ERR no [way]", "-ERR no [way]\r\n", 0},
-        {"[1, +a b, -ERR c d, [], \"e\"]", "*5\r\n:1\r\n+a b\r\n-ERR c d\r\n*0\r\n$1\r\ne\r\n", 0},
-        {"{\"a\": 1, 2: nil}", "*4\r\n$1\r\na\r\n:1\r\n:2\r\n$-1\r\n", 0},
-        {"{2, 1}", "*2\r\n:2\r\n:1\r\n", 0},
-        {"_", NULL, 1},
-        {"3..5", NULL, 1},
-        {"[1, [2, _]]", NULL, 9},
-        {"{\"a\": 3..5}", NULL, 7},
-        {"[1, ...]", NULL, 5},
-        {"/a/", NULL, 1},
-        {"$a", NULL, 1},
-        {"[!timeout]", NULL, 2},
-        {"", NULL, 1},
-    };
-
-    f->cursor.names = NULL;
-    FOR_EACH_ROW (i, rows) {
-        struct buffer reply = {0};
-        bool is_reply = parses(f, rows[i].text) && pattern_to_reply(&f->pattern, &f->cursor, &reply);
-
-        buffer_add_text(&reply, "");
-        if (is_reply != (rows[i].reply != NULL))
-            fail_msg("%s: %s", rows[i].text, is_reply ? reply.data : f->cursor.error);
-        if (is_reply)
-            assert_string_equal(reply.data, rows[i].reply);
-        else
-            assert_int_equal(f->cursor.error_at - rows[i].text + 1, rows[i].column);
-        if (!is_reply && strncmp(f->cursor.error, "expected ", 9) != 0 &&
-            strstr(f->cursor.error, "!timeout") == NULL)
-            fail_msg("%s: %s", rows[i].text, f->cursor.error);
-        buffer_fini(&reply);
-    }
+    assert_string_equal(to_reply(f, "nil"), "$-1\r\n");
+    assert_string_equal(to_reply(f, "nil[]"), "*-1\r\n");
+    assert_string_equal(to_reply(f, "-5"), ":-5\r\n");
+    assert_string_equal(to_reply(f, "5..5"), ":5\r\n");
+    assert_string_equal(to_reply(f, "\"a\\r b\""), "$4\r\na\r b\r\n");
+    assert_string_equal(to_reply(f, "\"$a ${b}\""), "$7\r\n$a ${b}\r\n");
+    assert_string_equal(to_reply(f, "+OK, fine"), "+OK, fine\r\n");
+    assert_string_equal(to_reply(f, "+$x"), "+$x\r\n");
+    assert_string_equal(to_reply(f, "-ERR"), "-ERR\r\n");
+    assert_string_equal(to_reply(f, "-ERR no [way]"), "-ERR no [way]\r\n");
+    assert_string_equal(to_reply(f, "[1, +a b, -ERR c d, [], \"e\"]"),
+                        "*5\r\n:1\r\n+a b\r\n-ERR c d\r\n*0\r\n$1\r\ne\r\n");
+    assert_string_equal(to_reply(f, "{\"a\": 1, 2: nil}"), "*4\r\n$1\r\na\r\n:1\r\n:2\r\n$-1\r\n");
+    assert_string_equal(to_reply(f, "{2, 1}"), "*2\r\n:2\r\n:1\r\n");
 }
 
-TEST(rejects_deeply_nested_brackets)
+static void assert_conversion_fails_at_column(struct fixture *f, const char *pattern, int column)
 {
-    char deep[201] = {0};
+    assert_null(to_reply(f, pattern));
+    assert_starts_with(f->cursor.error, "expected a value");
+    assert_int_equal(f->cursor.error_at - pattern + 1, column);
+}
 
-    memset(deep, '[', sizeof(deep) - 1);
-    assert_error(*state, deep, 33, "brackets");
+TEST(other_patterns_do_not_convert_to_reply, struct fixture *f)
+{
+    assert_conversion_fails_at_column(f, "_", 1);
+    assert_conversion_fails_at_column(f, "3..5", 1);
+    assert_conversion_fails_at_column(f, "[1, [2, _]]", 9);
+    assert_conversion_fails_at_column(f, "{\"a\": 3..5}", 7);
+    assert_conversion_fails_at_column(f, "[1, ...]", 5);
+    assert_conversion_fails_at_column(f, "/a/", 1);
+    assert_conversion_fails_at_column(f, "$a", 1);
+    assert_conversion_fails_at_column(f, "[!timeout]", 2);
+    assert_conversion_fails_at_column(f, "", 1);
+}
+
+TEST(brackets_are_limited_to_32_levels, struct fixture *f)
+{
+    assert_error_at_column(f, repeated("[", 200), 32 + 1, "brackets");
 }
 
 RUN_TESTS

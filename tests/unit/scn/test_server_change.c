@@ -2,74 +2,77 @@
 #include "scenarios/scn/runner/server_change.h"
 #include "tests/support/test.h"
 
-/* Returns the line number of the first step that changes the server's state, or 0 if there is none. The steps
- * are appended to a two-line preamble, so the first step is on line 3. */
+enum { NO_CHANGE = INT_MIN };
+
+/* Returns the 1-based line of `steps` that first changes the server's state, or NO_CHANGE. */
 static int first_change_line(const char *steps)
 {
-    struct buffer text = {0};
-    struct scenario *scenario;
+    const char *preamble = LINES("cluster 1", "client w nodes=A");
+    const char *text = formatted("%s%s\n", preamble, steps);
+    struct scenario *scenario = parse_scenario("x.scn", text, strlen(text));
     int line;
 
-    buffer_printf(&text, "cluster 1\nclient w nodes=A\n%s\n", steps);
-    scenario = parse_scenario("x.scn", text.data, text.size);
-    if (scenario->error.size > 0)
-        fail_msg("%s", scenario->error.data);
+    assert_string_equal(buffer_bytes(&scenario->error).data, "");
     line = scenario_find_mutating_line(scenario);
     scenario_free(scenario);
-    buffer_fini(&text);
-    return line;
-}
-
-static void assert_change(const char *step, bool is_change)
-{
-    if (first_change_line(step) != (is_change ? 3 : 0))
-        fail_msg("%s should%s count as a server change", step, is_change ? "" : " not");
+    return line == 0 ? NO_CHANGE : line - count_occurrences(preamble, "\n");
 }
 
 TEST_NO_FIXTURE(detects_mutating_commands)
 {
-    static const char *const changes[] = {
-        "A> BGREWRITEAOF",          "A> client reply off",   "A> CLIENT KILL 127.0.0.1:1",
-        "A> CLUSTER FORGET 1",      "A> CLUSTER RESET hard", "A> CONFIG SET a 1",
-        "A> CONFIG REWRITE",        "A> DEBUG FLUSHALL",     "A> DEBUG SLEEP 1",
-        "A> LATENCY RESET",         "A> SHUTDOWN",           "A> SLOWLOG RESET",
-        "w: command CONFIG SET a 1"};
-    static const char *const harmless[] = {"A> CLIENT GETNAME",
-                                           "A> CLIENT LIST",
-                                           "A> client setname x",
-                                           "A> CLUSTER INFO",
-                                           "A> CLUSTER MYID",
-                                           "A> CLUSTER NODES",
-                                           "A> CONFIG GET *",
-                                           "A> LATENCY DOCTOR",
-                                           "A> LATENCY GRAPH x",
-                                           "A> LATENCY HISTORY x",
-                                           "A> LATENCY LATEST",
-                                           "A> SLOWLOG GET",
-                                           "A> SLOWLOG LEN",
-                                           "A> ADDJOB shutdown debug 0",
-                                           "w: command CONFIG GET *",
-                                           "w: getjob shutdown",
-                                           "wait 1s"};
-
-    FOR_EACH_ROW (i, changes)
-        assert_change(changes[i], true);
-    FOR_EACH_ROW (i, harmless)
-        assert_change(harmless[i], false);
+    assert_int_equal(first_change_line("A> BGREWRITEAOF"), 1);
+    assert_int_equal(first_change_line("A> client reply off"), 1);
+    assert_int_equal(first_change_line("A> CLIENT KILL 127.0.0.1:1"), 1);
+    assert_int_equal(first_change_line("A> CLUSTER FORGET 1"), 1);
+    assert_int_equal(first_change_line("A> CLUSTER RESET hard"), 1);
+    assert_int_equal(first_change_line("A> CONFIG SET a 1"), 1);
+    assert_int_equal(first_change_line("A> CONFIG REWRITE"), 1);
+    assert_int_equal(first_change_line("A> DEBUG FLUSHALL"), 1);
+    assert_int_equal(first_change_line("A> DEBUG SLEEP 1"), 1);
+    assert_int_equal(first_change_line("A> LATENCY RESET"), 1);
+    assert_int_equal(first_change_line("A> SHUTDOWN"), 1);
+    assert_int_equal(first_change_line("A> SLOWLOG RESET"), 1);
+    assert_int_equal(first_change_line("w: command CONFIG SET a 1"), 1);
 }
 
-TEST_NO_FIXTURE(ambiguous_step_is_assumed_to_modify_server)
+TEST_NO_FIXTURE(other_commands_are_harmless)
 {
-    assert_change("A>> \"SHUTDOWN\\r\\n\"", true);
-    assert_change("A>> \"PING\\r\\nSHUTDOWN\\r\\n\"", true);
-    assert_change("A>> \"*2\\r\\n$6\\r\\nCONFIG\\r\\n$3\\r\\nSET\\r\\n\"", true);
-    assert_change("A>> \"*2\\r\\n$6\\r\\nCONFIG\\r\\n$3\\r\\nGET\\r\\n\"", false);
-    assert_change("A>> \"SHUT\"", true); /* a later step could complete the command */
-    assert_change("A>> \"PING\\r\\n\"", false);
-    assert_change("A>> \"SHUT\\r\\n\"", false);
-    assert_change("A>> \"*1\\r\\n$4\\r\\nPING\\r\\n\"", false);
-    assert_int_equal(first_change_line("A> PING\n  $x\nA> $x"), 5);
-    assert_int_equal(first_change_line("A> PING\n  $x\nA> GETJOB FROM $x\nw: command $x"), 6);
+    assert_int_equal(first_change_line("A> CLIENT GETNAME"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> CLIENT LIST"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> client setname x"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> CLUSTER INFO"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> CLUSTER MYID"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> CLUSTER NODES"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> CONFIG GET *"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> LATENCY DOCTOR"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> LATENCY GRAPH x"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> LATENCY HISTORY x"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> LATENCY LATEST"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> SLOWLOG GET"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> SLOWLOG LEN"), NO_CHANGE);
+    assert_int_equal(first_change_line("A> ADDJOB shutdown debug 0"), NO_CHANGE);
+    assert_int_equal(first_change_line("w: command CONFIG GET *"), NO_CHANGE);
+    assert_int_equal(first_change_line("w: getjob shutdown"), NO_CHANGE);
+    assert_int_equal(first_change_line("wait 1s"), NO_CHANGE);
+}
+
+TEST_NO_FIXTURE(raw_bytes_are_judged_by_commands_that_they_contain)
+{
+    assert_int_equal(first_change_line("A>> \"SHUTDOWN\\r\\n\""), 1);
+    assert_int_equal(first_change_line("A>> \"PING\\r\\nSHUTDOWN\\r\\n\""), 1);
+    assert_int_equal(first_change_line("A>> \"*2\\r\\n$6\\r\\nCONFIG\\r\\n$3\\r\\nSET\\r\\n\""), 1);
+    assert_int_equal(first_change_line("A>> \"SHUT\""), 1); /* a later step could complete the command */
+
+    assert_int_equal(first_change_line("A>> \"*2\\r\\n$6\\r\\nCONFIG\\r\\n$3\\r\\nGET\\r\\n\""), NO_CHANGE);
+    assert_int_equal(first_change_line("A>> \"PING\\r\\n\""), NO_CHANGE);
+    assert_int_equal(first_change_line("A>> \"SHUT\\r\\n\""), NO_CHANGE);
+    assert_int_equal(first_change_line("A>> \"*1\\r\\n$4\\r\\nPING\\r\\n\""), NO_CHANGE);
+}
+
+TEST_NO_FIXTURE(variable_command_name_is_assumed_to_change_server)
+{
+    assert_int_equal(first_change_line(LINES("A> PING", "  $x", "A> $x")), 3);
+    assert_int_equal(first_change_line(LINES("A> PING", "  $x", "A> GETJOB FROM $x", "w: command $x")), 4);
 }
 
 RUN_TESTS
