@@ -4,19 +4,24 @@
 #include "scenarios/scn/runner/page.h"
 #include "scenarios/scn/runner/report.h"
 #include "scenarios/scn/runner/scenario.h"
+#include "tests/support/durations.h"
 #include "tests/support/files.h"
 #include "tests/support/test.h"
+#include "tests/support/wildcard.h"
 
 #include <errno.h>
-#include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 struct fixture {
     char dir[TEMP_DIR_SIZE];
-    char path[96]; /* path of the report file */
-    struct output report;
-    struct buffer content; /* report data after the HTML template */
+    const char *html_path;
+    struct output html;
+    struct report report;
+    char *terminal_text; /* what was written to report.out */
+    size_t terminal_size;
+
+    struct scenario *scenario;
+    struct target *target;
+    struct run run;
 };
 
 static int setup(void **state)
@@ -24,8 +29,11 @@ static int setup(void **state)
     struct fixture *f = xcalloc(1, sizeof(*f));
 
     temp_dir_create(f->dir);
-    snprintf(f->path, sizeof(f->path), "%s/report.html", f->dir);
-    assert_null(html_report_open(&f->report, f->path, page_html, page_size));
+    f->html_path = formatted("%s/report.html", f->dir);
+    assert_null(html_report_open(&f->html, f->html_path, page_html, page_size));
+    f->report.html = f->html.file;
+    f->report.out = open_memstream(&f->terminal_text, &f->terminal_size);
+    f->report.log = fopen("/dev/null", "w"); /* the HTML report must still include the events */
     *state = f;
     return 0;
 }
@@ -34,135 +42,178 @@ static int teardown(void **state)
 {
     struct fixture *f = *state;
 
-    buffer_fini(&f->content);
+    if (f->target != NULL)
+        run_fini(&f->run);
+    target_free(f->target);
+    scenario_free(f->scenario);
+    fclose(f->report.log);
+    fclose(f->report.out);
+    free(f->terminal_text);
     temp_dir_remove(f->dir);
     free(f);
     return 0;
 }
 
-/* Parses `content` as a scenario and adds a failed result for it to the report. */
-static void add_failure(struct fixture *f, const char *path, const char *content, const char *reason)
+static void parse(struct fixture *f, const char *path, const char *text)
 {
-    struct scenario *scenario = parse_scenario(path, content, strlen(content));
-
-    assert_int_equal(scenario->error.size, 0);
-    html_report_add(f->report.file, &(struct result){.scenario = scenario,
-                                                     .outcome = RESULT_FAILED,
-                                                     .explanation = reason,
-                                                     .command = ""});
-    scenario_free(scenario);
+    f->scenario = parse_scenario(path, text, strlen(text));
+    assert_int_equal(f->scenario->error.size, 0);
 }
 
-/* Runs a scenario and adds its result to the report, which records the seed as 7. */
-static void run_and_report(struct fixture *f, const char *content)
+static void run(struct fixture *f, const char *path, const char *text)
 {
-    char *text = NULL;
-    size_t size;
-    struct report report = {.out = open_memstream(&text, &size),
-                            .html = f->report.file,
-                            .seed = 7,
-                            .real_start_us = real_now_us() - INT64_C(7200000000)};
-    struct scenario *scenario = parse_scenario("x.scn", content, strlen(content));
-    struct buffer reason = {0};
-    struct target *target;
-    struct run run = {0};
+    struct buffer error = {0};
 
-    report.log = fopen("/dev/null", "w"); /* the HTML report must still include the events */
-    scenario->cluster.on_event = report_event;
-    scenario->cluster.event_ctx = &report;
-    target = target_mock_new(&scenario->cluster, false, &reason);
-    run_scenario(&run, scenario, target);
-    report_run(&report, &run);
-    run_fini(&run);
-    target_free(target);
-    scenario_free(scenario);
-    report_end(&report, 0);
-    fclose(report.out);
-    fclose(report.log);
-    assert_not_contains(text, "to see what the cluster did"); /* the HTML report replaces this hint */
-    free(text);
+    parse(f, path, text);
+    f->scenario->cluster.on_event = report_event;
+    f->scenario->cluster.event_ctx = &f->report;
+    f->target = target_mock_new(&f->scenario->cluster, false /* use_sockets */, &error);
+    run_scenario(&f->run, f->scenario, f->target);
 }
 
+/* Ends the report and returns the data that follows the page template in the HTML file. */
 static const char *finish_report(struct fixture *f)
 {
-    html_report_end(f->report.file);
-    assert_null(output_close(&f->report));
-    assert_int_equal(cli_read_file(f->path, &f->content), 0);
-    assert_true(f->content.size > page_size);
-    assert_memory_equal(f->content.data, page_html, page_size);
-    buffer_consume(&f->content, page_size);
-    return f->content.data;
+    struct buffer content = {0};
+
+    report_end(&f->report, 0 /* real_us */);
+    fflush(f->report.out);
+    html_report_end(f->html.file);
+    assert_null(output_close(&f->html));
+
+    assert_int_equal(cli_read_file(f->html_path, &content), 0);
+    assert_true(content.size > page_size);
+    assert_memory_equal(content.data, page_html, page_size);
+    buffer_consume(&content, page_size);
+    return free_after_test(content.data);
 }
 
-static int count_in_report(const struct fixture *f, const char *needle)
+static const char *run_and_report(struct fixture *f, const char *text)
 {
-    const char *at = f->content.data, *end = at + f->content.size;
-    int found = 0;
+    run(f, "x.scn", text);
+    report_run(&f->report, &f->run);
+    return finish_report(f);
+}
 
-    for (; (at = memmem(at, (size_t)(end - at), needle, strlen(needle))) != NULL; at++)
-        found++;
-    return found;
+static void assert_no_injected_tags(const char *data)
+{
+    const int script_elements = 2; /* one for the result and one for the end marker */
+
+    assert_int_equal(count_occurrences(data, "</script>\n"), script_elements);
+    assert_int_equal(count_occurrences(data, "<"), 2 * script_elements); /* start and end tags */
 }
 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(markup_is_escaped_in_all_fields, struct fixture *f)
+TEST(markup_is_escaped_in_scenario_and_explanation, struct fixture *f)
 {
-    const char *content;
+    parse(f, "</script><b>.scn", LINES("# <!-- </SCRIPT>", "cluster 1"));
+    report_add(&f->report, f->scenario, NULL, RESULT_FAILED, "<!--<script>");
 
-    add_failure(f, "</script><b>.scn", "# <!-- </SCRIPT>\ncluster 1\n", "<!--<script>");
-    content = finish_report(f);
+    const char *data = finish_report(f);
 
-    /* The only tags are those of two script elements, one for the result and one for the end marker. */
-    assert_int_equal(count_in_report(f, "<"), 4);
-    assert_int_equal(count_in_report(f, "</script>\n"), 2);
-    assert_contains(content, "\"path\": \"\\u003c/script>\\u003cb>.scn\"");
-    assert_contains(content, "\"why\": \"\\u003c!--\\u003cscript>\"");
+    assert_no_injected_tags(data);
+    assert_contains(data, "\"path\": \"\\u003c/script>\\u003cb>.scn\"");
+    assert_contains(data, "\"why\": \"\\u003c!--\\u003cscript>\"");
 }
 
-static void assert_has(const struct fixture *f, const char *member)
+TEST(markup_is_escaped_in_all_fields_of_run, struct fixture *f)
 {
-    assert_contains(f->content.data, member);
+    static const char *const fields[] = {"notes", "$x", "why", "expected", "got", "difference"};
+
+    /* This puts markup in the command, $x and the log. No real failure sets all of the other fields. */
+    run(f, "</script>.scn", LINES("cluster 1", "A> PING </script>", "  $x", "A> PING", "  nil"));
+    buffer_add_text(&f->run.notes, "</script>");
+    f->run.failure.error = "</script>";
+    f->run.failure.expected = "</script>";
+    f->run.failure.got = "</script>";
+    f->run.failure.difference = "</script>";
+    report_run(&f->report, &f->run);
+
+    const char *data = finish_report(f);
+
+    assert_no_injected_tags(data);
+    FOR_EACH_ROW (i, fields)
+        assert_contains(data, formatted("\"%s\": \"\\u003c/script>\"", fields[i]));
+    assert_contains(text_after(data, "\"log\": "), "\\u003c/script>");
 }
 
-/* page.js depends on these JSON member names. */
+/* page.js depends on the JSON member names in this test and the following ones. */
 TEST(report_includes_failure_details, struct fixture *f)
 {
-    run_and_report(f, "# It fails.\ncluster 1\nA> PING a\n  $x\nwait 90s\nA> PING\n  [1, 2]\n");
-    finish_report(f);
+    f->report.seed = 7;
+    f->report.real_start_us = real_now_us() - 7200 * SECONDS; /* so that real_us starts with 72 */
 
-    assert_has(f,
-               "{\"result\": \"failed\", \"path\": \"x.scn\", \"title\": \"It fails.\", \"source\": \"# It "
-               "fails.\\u000acluster");
-    assert_has(f, ", \"command\": \"scn run --seed 7 x.scn\", \"seed\": \"7\", \"cluster_us\": 90000000, "
-                  "\"real_us\": 72");
-    assert_has(f, ", \"$x\": \"a\", \"line\": 6, \"expected\": \"[1, 2]\", \"got\": \"+PONG\", "
-                  "\"log\": \"");
-    assert_has(f, " A.1 > \\\"PING\\\" \\\"a\\\"");
+    const char *data = run_and_report(
+        f, LINES("# It fails.", "cluster 1", "A> PING a", "  $x", "wait 90s", "A> PING", "  [1, 2]"));
+
+    assert_contains(data, "{\"result\": \"failed\", \"path\": \"x.scn\", \"title\": \"It fails.\", "
+                          "\"source\": \"# It fails.\\u000acluster");
+    assert_contains(data, ", \"command\": \"scn run --seed 7 x.scn\", \"seed\": \"7\", "
+                          "\"cluster_us\": 90000000, \"real_us\": 72");
+    assert_contains(data, ", \"$x\": \"a\", \"line\": 6, "
+                          "\"expected\": \"[1, 2]\", \"got\": \"+PONG\", \"log\": \"");
+    assert_contains(data, " A.1 > \\\"PING\\\" \\\"a\\\""); /* an event in the log */
 }
 
-TEST(report_includes_details_for_each_outcome, struct fixture *f)
+TEST(report_includes_line_on_which_failure_was_noticed, struct fixture *f)
 {
-    run_and_report(f, "# T\ncluster 1\nA.w> GETJOB FROM q\n  blocked\nA> ADDJOB q b 0\nA> PING\n");
-    run_and_report(f, "# T\ncluster 1\nfault A on PING : reply [1, 2]\nA> PING\n  [1, 3]\n");
-    run_and_report(f, "# T\ncluster 1\nA> ADDJOB q b 0 RETRY 0\nA> GETJOB FROM q\ncheck guarantees\n");
-    run_and_report(f, "# T\ncluster 2\ndrop A->B SETACK\n");
-    finish_report(f);
+    const char *unblocked_early =
+        LINES("# T", "cluster 1", "A.w> GETJOB FROM q", "  blocked", "A> ADDJOB q b 0", "A> PING");
 
-    assert_has(f, "\"line\": 3, \"why\": \"it was never triggered\"");
-    assert_has(f, "\"notes\": \"line 5: 1 added, 1 delivered");
-    assert_has(f, "\"line\": 3, \"noticed\": 6, ");
-    assert_has(f, ", \"difference\": \"at [1]: ");
-    assert_has(f, "{\"result\": \"passed\"");
+    assert_contains(run_and_report(f, unblocked_early), "\"line\": 3, \"noticed\": 6, ");
 }
 
+TEST(report_includes_difference_between_replies, struct fixture *f)
+{
+    const char *mismatch = LINES("# T", "cluster 1", "fault A on PING : reply [1, 2]", "A> PING", "  [1, 3]");
+
+    assert_contains(run_and_report(f, mismatch), ", \"difference\": \"at [1]: ");
+}
+
+TEST(report_includes_error_message, struct fixture *f)
+{
+    const char *unused_fault = LINES("# T", "cluster 2", "drop A->B SETACK");
+
+    assert_contains(run_and_report(f, unused_fault), "\"line\": 3, \"why\": \"it was never triggered\"");
+}
+
+TEST(report_includes_notes_of_passing_run, struct fixture *f)
+{
+    const char *data = run_and_report(
+        f, LINES("# T", "cluster 1", "A> ADDJOB q b 0 RETRY 0", "A> GETJOB FROM q", "check guarantees"));
+
+    assert_contains(data, "{\"result\": \"passed\"");
+    assert_contains(data, "\"notes\": \"line 5: 1 added, 1 delivered");
+}
+
+TEST(report_distinguishes_skip_from_failure, struct fixture *f)
+{
+    parse(f, "x.scn", LINES("# T", "cluster 9"));
+    report_add(&f->report, f->scenario, NULL, RESULT_SKIPPED, "needs 9 nodes");
+    report_add(&f->report, f->scenario, NULL, RESULT_FAILED, "no cluster");
+
+    assert_matches(finish_report(f), "*{\"result\": \"skipped\", *\"why\": \"needs 9 nodes\"}*\n"
+                                     "*{\"result\": \"failed\", *\"why\": \"no cluster\"}**");
+}
+
+TEST(failure_does_not_suggest_html_report_if_one_is_written, struct fixture *f)
+{
+    run_and_report(f, LINES("# T", "cluster 1", "A> PING", "  nil"));
+
+    assert_contains(f->terminal_text, "1 failed");
+    assert_not_contains(f->terminal_text, "to see what the cluster did");
+}
+
+/* An unprintable byte becomes \xHH, whose backslash is then escaped for JSON. U+2028 needs no escaping. */
 TEST(quotes_and_control_characters_are_escaped, struct fixture *f)
 {
-    add_failure(f, "a.scn", "# T\ncluster 1\n", "a \"b\" \\ \n\t\r\x01 \xff \xe2\x80\xa8");
+    parse(f, "a.scn", LINES("# T", "cluster 1"));
+    report_add(&f->report, f->scenario, NULL, RESULT_FAILED, "a \"b\" \\ \n\t\r\x01 \xff \u2028");
 
     assert_contains(finish_report(f),
-                    "\"why\": \"a \\\"b\\\" \\\\ \\u000a\\u0009\\\\x0d\\\\x01 \\\\xff \xe2\x80\xa8\"");
+                    "\"why\": \"a \\\"b\\\" \\\\ \\u000a\\u0009\\\\x0d\\\\x01 \\\\xff \u2028\"");
 }
 
 TEST(unwritable_path_returns_error, struct fixture *f)

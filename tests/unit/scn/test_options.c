@@ -3,171 +3,179 @@
 #include "scenarios/scn/runner/options.h"
 #include "scenarios/scn/runner/scenario.h"
 #include "scenarios/scn/runner/scenario_files.h"
+#include "tests/support/durations.h"
 #include "tests/support/files.h"
 #include "tests/support/test.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ARGS_MAX 12
-
-/* Parses a command line. Returns the error message, or "" on success. */
-static const char *parse(struct options *options, char **argv, const char *const *args, struct buffer *error)
+/* Splits a command line at spaces into a NULL-terminated array, which is valid until the test ends. */
+static char **to_argv(const char *command_line)
 {
-    int argc = 0;
-    FILE *out;
-    bool is_valid;
+    size_t argc = (size_t)count_occurrences(command_line, " ") + 1;
+    char **argv = free_after_test(xcalloc(argc + 1, sizeof(*argv)));
+    char *rest = free_after_test(strdup(command_line));
 
-    argv[argc++] = (char *)(uintptr_t) "scn";
-    while (args[argc - 1] != NULL) {
-        argv[argc] = (char *)(uintptr_t)args[argc - 1];
-        argc++;
-    }
-    argv[argc] = NULL;
-    buffer_fini(error);
-    out = open_memstream(&error->data, &error->size);
-    is_valid = options_parse(options, argv, out);
-    fclose(out);
-    assert_int_equal(is_valid, error->size == 0);
-    return error->data;
+    for (size_t i = 0; i < argc; i++)
+        argv[i] = strsep(&rest, " ");
+    return argv;
 }
 
-#define PARSE(...) parse(&options, argv, (const char *const[ARGS_MAX]){__VA_ARGS__}, &error)
-
-TEST_NO_FIXTURE(error_names_invalid_argument)
+/* Parses a command line. Returns the error message, or "" on success. */
+static const char *parse(const char *command_line, struct options *options)
 {
-    static const struct {
-        const char *args[ARGS_MAX];
-        const char *error_term;
-    } rows[] = {
-        {{NULL}, "run, sweep or bench"},
-        {{"walk"}, "walk"},
-        {{"runs", "a"}, "runs"},
-        {{"run"}, "files"},
-        {{"run", "--what", "a"}, "--what"},
-        {{"run", "--seeds", "a"}, "--seeds"},
-        {{"run", "-xy", "a"}, "-xy"},
-        {{"run", "--s", "1", "a"}, "--s;"},
-        {{"run", "a", "--target", "h:1", "--del"}, "--del;"},
-        {{"run", "a", "--see", "1"}, "--see;"},
-        {{"run", "a", "--see=1"}, "--see=1;"},
-        {{"run", "a", "--see"}, "--see;"},
-        {{"run", "a", "--seed"}, "--seed"},
-        {{"run", "a", "--seed", "-1"}, "-1"},
-        {{"run", "a", "--seed", "0"}, "--seed"},
-        {{"run", "a", "--seed=1x"}, "1x"},
-        {{"run", "a", "--format", "xml"}, "xml"},
-        {{"run", "a", "--target", "nonsense"}, "nonsense"},
-        {{"run", "a", "--target", "h:1,"}, "h:1,"},
-        {{"run", "a", "--spawn="}, "--spawn"},
-        {{"run", "a", "--log", "--steps"}, "--log: missing value"},
-        {{"run", "a", "--log", "--seed=1"}, "--log: missing value"},
-        {{"--help=me"}, "--help: takes no value"},
-        {{"run", "a", "--steps=no"}, "--steps: takes no value, got \"no\""},
-        {{"run", "a", "--steps="}, "--steps: takes no value"},
-        {{"run", "a", "--step=no"}, "unknown option: --step=no"},
-        {{"run", "a", "--log", "f", "--target", "h:1"}, "--log"},
-        {{"run", "a", "--log", "f", "--spawn", "x"}, "--log"},
-        {{"run", "a", "--transport=libevent", "--target", "h:1"}, "--transport"},
-        {{"run", "a", "--transport=libevent", "--spawn", "x"}, "--transport"},
-        {{"run", "a", "--transport", "tcp"}, "tcp"},
-        {{"run", "a", "--target", "h:1", "--spawn", "x"}, "--spawn"},
-        {{"run", "a", "--delete-jobs"}, "--delete-jobs"},
-        {{"run", "a", "--delete-jobs", "--spawn", "x"}, "--delete-jobs"},
-        {{"run", "a", "--allow-mockd"}, "--spawn"},
-        {{"run", "a", "--format", "junit", "--steps"}, "--steps"},
-    };
-    struct options options;
-    struct buffer error = {0};
-    char *argv[ARGS_MAX + 1];
+    char *error = NULL;
+    size_t error_size;
+    FILE *out = open_memstream(&error, &error_size);
+    bool is_valid = options_parse(options, to_argv(command_line), out);
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        if (strstr(parse(&options, argv, rows[i].args, &error), rows[i].error_term) == NULL)
-            fail_msg("expected an error about %s, got: %s", rows[i].error_term, buffer_bytes(&error).data);
-    buffer_fini(&error);
+    fclose(out);
+    assert_int_equal(is_valid, error_size == 0);
+    return free_after_test(error);
+}
+
+static struct options parse_valid(const char *command_line)
+{
+    struct options options;
+
+    assert_string_equal(parse(command_line, &options), "");
+    return options;
+}
+
+static const char *parse_error(const char *command_line)
+{
+    struct options options;
+
+    return parse(command_line, &options);
+}
+
+TEST_NO_FIXTURE(unknown_or_missing_argument_is_rejected)
+{
+    assert_contains(parse_error("scn"), "run, sweep or bench");
+    assert_contains(parse_error("scn walk"), "walk");
+    assert_contains(parse_error("scn runs a"), "runs");
+    assert_contains(parse_error("scn run"), "files");
+
+    assert_contains(parse_error("scn run --what a"), "--what");
+    assert_contains(parse_error("scn run --seeds a"), "--seeds");
+    assert_contains(parse_error("scn run -xy a"), "-xy");
+    assert_contains(parse_error("scn run --s 1 a"), "--s;");
+    assert_contains(parse_error("scn run a --target h:1 --del"), "--del;");
+    assert_contains(parse_error("scn run a --see 1"), "--see;");
+    assert_contains(parse_error("scn run a --see=1"), "--see=1;");
+    assert_contains(parse_error("scn run a --see"), "--see;");
+    assert_contains(parse_error("scn run a --step=no"), "unknown option: --step=no");
+}
+
+TEST_NO_FIXTURE(missing_invalid_or_unexpected_value_is_rejected)
+{
+    assert_contains(parse_error("scn run a --seed"), "--seed");
+    assert_contains(parse_error("scn run a --seed -1"), "-1");
+    assert_contains(parse_error("scn run a --seed 0"), "--seed");
+    assert_contains(parse_error("scn run a --seed=1x"), "1x");
+    assert_contains(parse_error("scn run a --format xml"), "xml");
+    assert_contains(parse_error("scn run a --target nonsense"), "nonsense");
+    assert_contains(parse_error("scn run a --target h:1,"), "h:1,");
+    assert_contains(parse_error("scn run a --spawn="), "--spawn");
+    assert_contains(parse_error("scn run a --log --steps"), "--log: missing value");
+    assert_contains(parse_error("scn run a --log --seed=1"), "--log: missing value");
+    assert_contains(parse_error("scn run a --transport tcp"), "tcp");
+
+    assert_contains(parse_error("scn --help=me"), "--help: takes no value");
+    assert_contains(parse_error("scn run a --steps=no"), "--steps: takes no value, got \"no\"");
+    assert_contains(parse_error("scn run a --steps="), "--steps: takes no value");
+}
+
+TEST_NO_FIXTURE(invalid_combination_of_options_is_rejected)
+{
+    assert_contains(parse_error("scn run a --log f --target h:1"), "--log");
+    assert_contains(parse_error("scn run a --log f --spawn x"), "--log");
+    assert_contains(parse_error("scn run a --transport=libevent --target h:1"), "--transport");
+    assert_contains(parse_error("scn run a --transport=libevent --spawn x"), "--transport");
+    assert_contains(parse_error("scn run a --target h:1 --spawn x"), "--spawn");
+    assert_contains(parse_error("scn run a --delete-jobs"), "--delete-jobs");
+    assert_contains(parse_error("scn run a --delete-jobs --spawn x"), "--delete-jobs");
+    assert_contains(parse_error("scn run a --allow-mockd"), "--spawn");
+    assert_contains(parse_error("scn run a --format junit --steps"), "--steps");
 }
 
 TEST_NO_FIXTURE(value_may_start_with_dashes)
 {
-    struct options options;
-    struct buffer error = {0};
-    char *argv[ARGS_MAX + 1];
-
-    assert_string_equal(PARSE("run", "a", "--log=--steps"), "");
-    assert_string_equal(options.log, "--steps");
-    assert_string_equal(PARSE("run", "a", "--log", "--steps.log"), "");
-    assert_string_equal(options.log, "--steps.log");
-    buffer_fini(&error);
+    assert_string_equal(parse_valid("scn run a --log=--steps").log, "--steps");
+    assert_string_equal(parse_valid("scn run a --log --steps.log").log, "--steps.log");
 }
 
-TEST_NO_FIXTURE(default_timeout_is_longer_on_real_cluster)
+TEST_NO_FIXTURE(timeout_is_longer_on_real_cluster_unless_specified)
 {
-    static const struct {
-        const char *args[ARGS_MAX];
-        int64_t timeout_s;
-    } rows[] = {
-        {{"run", "a"}, 60},
-        {{"run", "a", "--spawn", "x"}, 120},
-        {{"run", "a", "--target", "h:1"}, 120},
-        {{"run", "a", "--timeout", "60s", "--spawn", "x"}, 60},
-        {{"run", "a", "--timeout", "0s", "--spawn", "x"}, 0},
-    };
-    struct options options;
-    struct buffer error = {0};
-    char *argv[ARGS_MAX + 1];
+    assert_int_equal(parse_valid("scn run a").timeout_us, 60 * SECONDS);
+    assert_int_equal(parse_valid("scn run a --spawn x").timeout_us, 120 * SECONDS);
+    assert_int_equal(parse_valid("scn run a --target h:1").timeout_us, 120 * SECONDS);
 
-    FOR_EACH_ROW (i, rows) {
-        assert_string_equal(parse(&options, argv, rows[i].args, &error), "");
-        assert_int_equal(options.timeout_us, rows[i].timeout_s * 1000000);
-    }
-    buffer_fini(&error);
+    assert_int_equal(parse_valid("scn run a --timeout 60s --spawn x").timeout_us, 60 * SECONDS);
+    assert_int_equal(parse_valid("scn run a --timeout 0s --spawn x").timeout_us, 0);
 }
 
-TEST_NO_FIXTURE(value_parsers_enforce_limits)
+TEST_NO_FIXTURE(number_must_be_positive_64_bit_integer)
 {
-    static const struct {
-        bool (*read)(const char *value, void *field);
-        const char *value;
-        bool ok;
-        int64_t got;
-    } rows[] = {
-        {option_parse_number, "1", true, 1},
-        {option_parse_number, "18446744073709551615", true, -1},
-        {option_parse_number, "18446744073709551616", false, 0},
-        {option_parse_number, "0", false, 0},
-        {option_parse_number, "", false, 0},
-        {option_parse_number, "-1", false, 0},
-        {option_parse_number, "+1", false, 0},
-        {option_parse_number, " 1", false, 0},
-        {option_parse_number, "1 ", false, 0},
-        {option_parse_jobs, "1", true, 1},
-        {option_parse_jobs, "1024", true, 1024},
-        {option_parse_jobs, "1025", false, 0},
-        {option_parse_jobs, "0", false, 0},
-        {option_parse_duration, "1us", true, 1},
-        {option_parse_duration, "5", false, 0},
-        {option_parse_duration, "5m", true, 300000000},
-        {option_parse_duration, "0s", false, 0},
-        {option_parse_duration, "0ms", false, 0},
-        {option_parse_duration, "", false, 0},
-        {option_parse_duration, "-5s", false, 0},
-        {option_parse_format, "junit", true, 1},
-        {option_parse_format, "plain", true, 0},
-        {option_parse_format, "tap", false, 0},
-        {cli_parse_string, "", false, 0},
-    };
+    static const char *const invalid[] = {"18446744073709551616", "0", "", "-1", "+1", " 1", "1 "};
+    uint64_t number = 0;
 
-    FOR_EACH_ROW (i, rows) {
-        /* The format is a flag, so start from the opposite value to show that the parser writes it. */
-        int64_t got = rows[i].got == 0 ? 1 : 0;
-        bool ok = rows[i].read(rows[i].value, &got);
+    assert_true(option_parse_number("1", &number));
+    assert_int_equal(number, 1);
+    assert_true(option_parse_number("18446744073709551615", &number));
+    assert_int_equal(number, UINT64_MAX);
 
-        if (ok != rows[i].ok || (ok && got != rows[i].got))
-            fail_msg("\"%s\": parser returned %d with value %ld", rows[i].value, ok, (long)got);
-    }
+    FOR_EACH_ROW (i, invalid)
+        assert_false(option_parse_number(invalid[i], &number));
+}
+
+TEST_NO_FIXTURE(job_count_must_be_from_1_to_1024)
+{
+    uint64_t jobs = 0;
+
+    assert_true(option_parse_jobs("1", &jobs));
+    assert_int_equal(jobs, 1);
+    assert_true(option_parse_jobs("1024", &jobs));
+    assert_int_equal(jobs, 1024);
+
+    assert_false(option_parse_jobs("1025", &jobs));
+    assert_false(option_parse_jobs("0", &jobs));
+}
+
+TEST_NO_FIXTURE(duration_must_be_positive_and_have_unit)
+{
+    static const char *const invalid[] = {"5", "0s", "0ms", "", "-5s"};
+    int64_t duration_us = 0;
+
+    assert_true(option_parse_duration("1us", &duration_us));
+    assert_int_equal(duration_us, 1);
+    assert_true(option_parse_duration("5m", &duration_us));
+    assert_int_equal(duration_us, 5 * MINUTES);
+
+    FOR_EACH_ROW (i, invalid)
+        assert_false(option_parse_duration(invalid[i], &duration_us));
+}
+
+TEST_NO_FIXTURE(format_must_be_junit_or_plain)
+{
+    bool is_junit = false;
+
+    assert_true(option_parse_format("junit", &is_junit));
+    assert_true(is_junit);
+    assert_true(option_parse_format("plain", &is_junit));
+    assert_false(is_junit);
+
+    assert_false(option_parse_format("tap", &is_junit));
+}
+
+TEST_NO_FIXTURE(string_must_not_be_empty)
+{
+    const char *string;
+
+    assert_false(cli_parse_string("", &string));
 }
 
 TEST_NO_FIXTURE(counts_online_cpus)
@@ -177,6 +185,12 @@ TEST_NO_FIXTURE(counts_online_cpus)
 
 TEST_NO_FIXTURE(help_lists_options_and_steps)
 {
+    /* These names are spelled out because the help itself is generated from mockd_step_usage. */
+    struct bytes steps = bytes_of(
+        "crash,stop,restart,freeze,thaw,refuse,ignore,accept,leave,skew,announce,partition,link,hold,"
+        "release,drop,heal,fault,cancel,exempt-helper,produce,consume,chaos,after,wait,settle,drain,"
+        "expect,check converged,check finished,check guarantees,check why,hits");
+    int step_count = 0;
     char *help = NULL;
     size_t size;
     FILE *out = open_memstream(&help, &size);
@@ -186,14 +200,15 @@ TEST_NO_FIXTURE(help_lists_options_and_steps)
 
     assert_contains(help, "\n  --seed N                  random seed");
     assert_contains(help, "\n  --version                 print the version\n");
-    for (int i = 0; mockd_step_usage(i) != NULL; i++) {
-        char line[40];
-
-        snprintf(line, sizeof(line), "\n  %.*s", (int)strcspn(mockd_step_usage(i), " "), mockd_step_usage(i));
-        assert_contains(help, line);
-    }
     assert_contains(help, "\n  NODE[.CONN]> COMMAND ARG ...");
     assert_contains(help, "\n  repeat N [as NAME]\n");
+
+    for (; steps.size > 0; step_count++) {
+        struct bytes name = bytes_next_token(&steps, ',');
+
+        assert_contains(help, formatted("\n  %.*s", BYTES_ARG(name)));
+    }
+    assert_null(mockd_step_usage(step_count)); /* fails if the list lacks a new step */
     free(help);
 }
 
@@ -204,14 +219,15 @@ struct workdir {
 
 static int enter_temp_dir(void **state)
 {
-    struct workdir *dir = *state = xcalloc(1, sizeof(*dir));
+    struct workdir *dir = xcalloc(1, sizeof(*dir));
 
     dir->previous_fd = open(".", O_PATH | O_CLOEXEC);
     temp_dir_create(dir->path);
+    *state = dir;
     return chdir(dir->path);
 }
 
-/* Also restores the effective user, which the test changes if it runs as root. */
+/* Also restores the effective user, which a test may change if it runs as root. */
 static int leave_temp_dir(void **state)
 {
     struct workdir *dir = *state;
@@ -231,8 +247,10 @@ TEST_WITH(directory_expands_to_scenario_files, enter_temp_dir, leave_temp_dir)
     assert_int_equal(mkdir("b", 0755), 0);
     write_file("C.scn", "");
     write_file("a.scn", "");
-    write_file("a", "");
     write_file("b/d.scn", "text");
+
+    /* The search must skip all of these. */
+    write_file("a", "");
     write_file("b/notes.txt", "");
     write_file("b/d.scn~", "");
     write_file("b/d.sc", "");
@@ -240,37 +258,59 @@ TEST_WITH(directory_expands_to_scenario_files, enter_temp_dir, leave_temp_dir)
     assert_int_equal(symlink("..", "b/loop"), 0);
 
     assert_int_equal(files_add(&files, "."), 0);
-    assert_int_equal(files_add(&files, "b/notes.txt"), 0);
+    assert_int_equal(files_add(&files, "b/notes.txt"), 0); /* an explicit path can have any name */
     assert_int_equal(files_add(&files, "nowhere"), ENOENT);
+
     assert_int_equal(files.count, 4);
     assert_string_equal(files.paths[0], "./C.scn"); /* uppercase sorts before lowercase */
     assert_string_equal(files.paths[1], "./a.scn");
     assert_string_equal(files.paths[2], "./b/d.scn");
     assert_string_equal(files.paths[3], "b/notes.txt");
     files_fini(&files);
+}
 
-    /* An unreadable directory is an error even if a readable directory follows it. */
-    assert_int_equal(chmod("b", 0), 0);
-    assert_int_equal(mkdir("c", 0755), 0);
-    if (geteuid() == 0) /* root bypasses permission checks */
-        assert_int_equal(chmod(".", 0755) | seteuid(65534), 0);
+TEST_WITH(unreadable_directory_is_error_even_if_readable_one_follows, enter_temp_dir, leave_temp_dir)
+{
+    const uid_t nobody = 65534;
+    struct files files = {0};
+
+    write_file("a.scn", "");
+    assert_int_equal(mkdir("b-unreadable", 0), 0);
+    assert_int_equal(mkdir("c-readable", 0755), 0);
+    if (geteuid() == 0) { /* root bypasses permission checks */
+        assert_int_equal(chmod(".", 0755), 0);
+        assert_int_equal(seteuid(nobody), 0);
+    }
+
     assert_int_equal(files_add(&files, "."), EACCES);
-    assert_int_equal(seteuid(getuid()) | rmdir("c") | chmod("b", 0755), 0);
+
+    assert_int_equal(seteuid(getuid()), 0);
+    assert_int_equal(rmdir("b-unreadable"), 0);
     files_fini(&files);
 }
 
 TEST_NO_FIXTURE(file_read_returns_entire_file)
 {
+    const char *large_file = "/proc/self/exe"; /* needs multiple reads */
     struct buffer content = {0};
-    struct stat program;
+    struct stat status;
 
     assert_int_equal(cli_read_file("/dev/null", &content), 0);
     assert_int_equal(content.size, 0);
+
+    assert_int_equal(stat(large_file, &status), 0);
+    assert_int_equal(cli_read_file(large_file, &content), 0);
+    assert_int_equal(content.size, status.st_size);
+    buffer_fini(&content);
+}
+
+TEST_NO_FIXTURE(failed_file_read_returns_errno)
+{
+    struct buffer content = {0};
+
     assert_int_equal(cli_read_file("/nowhere/at/all", &content), ENOENT);
     assert_int_equal(cli_read_file("/", &content), EISDIR);
-    assert_int_equal(cli_read_file("/proc/self/exe", &content), 0); /* large enough to need multiple reads */
-    assert_int_equal(stat("/proc/self/exe", &program), 0);
-    assert_int_equal(content.size, program.st_size);
+    assert_int_equal(content.size, 0);
     buffer_fini(&content);
 }
 
