@@ -2,13 +2,13 @@
 #include "scenarios/scn/runner/conn.h"
 #include "tests/support/test.h"
 
-#include <stdlib.h>
+enum { END_OF_FILE = 0 };
 
 /* A fake node with scripted results for connect, send and recv. */
 struct fixture {
     struct disq_env env;
     const char *recv_data; /* bytes that recv returns */
-    ssize_t recv_result;   /* result of recv once recv_data is exhausted (0 or an error) */
+    ssize_t recv_result;   /* result of recv once recv_data is exhausted (END_OF_FILE or an error) */
     ssize_t send_limit;    /* maximum bytes accepted per send, or an error code */
     int sends_left;        /* number of sends that succeed before one returns DISQ_AGAIN */
     struct buffer sent;
@@ -23,7 +23,8 @@ static int fake_connect(void *ctx, const char *address)
     struct fixture *f = ctx;
 
     assert_string_equal(address, "somewhere:1");
-    f->open += f->handle >= 0;
+    if (f->handle >= 0)
+        f->open++;
     return f->handle;
 }
 
@@ -70,9 +71,9 @@ static int setup(void **state)
 
     f->recv_data = "";
     f->recv_result = DISQ_AGAIN;
-    f->send_limit = 1000;
-    f->sends_left = 1000;
-    f->handle = 5;
+    f->send_limit = INT_MAX;
+    f->sends_left = INT_MAX;
+    f->handle = 5; /* arbitrary */
     f->env = (struct disq_env){
         .ctx = f, .connect = fake_connect, .send = fake_send, .recv = fake_recv, .close = fake_close};
     *state = f;
@@ -91,7 +92,7 @@ static int teardown(void **state)
     return 0;
 }
 
-static void open_and_send(struct fixture *f)
+static void open_and_send_ping(struct fixture *f)
 {
     conn_open(&f->conn, &f->env, "somewhere:1");
     conn_write(&f->conn, bytes_of("PING\r\n"));
@@ -114,9 +115,9 @@ TEST(partial_writes_resume_in_order, struct fixture *f)
 {
     f->send_limit = 2;
     f->sends_left = 2;
-    open_and_send(f);
+    open_and_send_ping(f);
     assert_true(bytes_equal_text(buffer_bytes(&f->sent), "PING"));
-    assert_int_equal(f->conn.out.size, 2);
+    assert_int_equal(f->conn.out.size, strlen("\r\n"));
     assert_int_equal(conn_poll_events(&f->conn).events, DISQ_READABLE | DISQ_WRITABLE);
 
     f->sends_left = 1;
@@ -126,11 +127,12 @@ TEST(partial_writes_resume_in_order, struct fixture *f)
     assert_int_equal(f->conn.out.size, 0);
     assert_string_equal(conn_state_text(&f->conn), "no reply");
 
+    /* A new request must queue behind the unsent part of the previous one. */
     f->sends_left = 1;
     conn_write(&f->conn, bytes_of("TIME\r\n"));
     conn_process(&f->conn);
     conn_write(&f->conn, bytes_of("QUIT\r\n"));
-    f->sends_left = 100;
+    f->sends_left = INT_MAX;
     conn_process(&f->conn);
     assert_true(bytes_equal_text(buffer_bytes(&f->sent), "PING\r\nTIME\r\nQUIT\r\n"));
 }
@@ -140,13 +142,15 @@ TEST(replies_are_read_one_at_a_time, struct fixture *f)
     struct value value;
 
     f->recv_data = "+one\r\n:2\r\n$3\r\nth";
-    open_and_send(f);
+    open_and_send_ping(f);
 
     assert_true(conn_read(&f->conn, &f->arena, &value));
     assert_true(bytes_equal_text(value.text, "one"));
     assert_true(conn_is_done(&f->conn));
     assert_true(conn_read(&f->conn, &f->arena, &value));
     assert_int_equal(value.integer, 2);
+
+    /* The third reply is incomplete. */
     assert_false(conn_is_done(&f->conn));
     assert_true(conn_is_readable(&f->conn));
     assert_false(conn_read(&f->conn, &f->arena, &value));
@@ -157,7 +161,7 @@ TEST(incomplete_reply_allocates_nothing, struct fixture *f)
     struct value value;
 
     f->recv_data = "*2\r\n$3\r\none\r\n$3\r\ntw";
-    open_and_send(f);
+    open_and_send_ping(f);
 
     assert_false(conn_read(&f->conn, &f->arena, &value));
     assert_null(f->arena.blocks);
@@ -168,19 +172,25 @@ TEST(buffered_reply_is_readable_after_close, struct fixture *f)
     struct value value;
 
     f->recv_data = "+bye\r\n";
-    f->recv_result = 0;
-    open_and_send(f);
+    f->recv_result = END_OF_FILE;
+    open_and_send_ping(f);
 
     assert_disconnected(f, CONN_CLOSED, "closed");
     assert_true(conn_read(&f->conn, &f->arena, &value));
     assert_false(conn_read(&f->conn, &f->arena, &value));
+}
 
-    conn_close(&f->conn);
+TEST(reopening_discards_unread_input, struct fixture *f)
+{
+    struct value value;
+
+    f->recv_result = END_OF_FILE;
     f->recv_data = "+old\r\n";
-    open_and_send(f);
+    open_and_send_ping(f);
     conn_close(&f->conn);
+
     f->recv_data = "+new\r\n";
-    open_and_send(f);
+    open_and_send_ping(f);
     assert_true(conn_read(&f->conn, &f->arena, &value));
     assert_true(bytes_equal_text(value.text, "new"));
 }
@@ -191,7 +201,7 @@ TEST(reply_is_readable_after_send_failure, struct fixture *f)
 
     f->send_limit = DISQ_RESET;
     f->recv_data = "-ERR max number of clients reached\r\n";
-    open_and_send(f);
+    open_and_send_ping(f);
 
     assert_disconnected(f, CONN_RESET, "reset");
     assert_true(conn_read(&f->conn, &f->arena, &value));
@@ -201,17 +211,17 @@ TEST(reply_is_readable_after_send_failure, struct fixture *f)
 TEST(reset_and_refused_connections_have_distinct_states, struct fixture *f)
 {
     f->recv_result = DISQ_RESET;
-    open_and_send(f);
+    open_and_send_ping(f);
     assert_disconnected(f, CONN_RESET, "reset");
     conn_close(&f->conn);
 
     f->recv_result = DISQ_REFUSED;
-    open_and_send(f);
+    open_and_send_ping(f);
     assert_disconnected(f, CONN_REFUSED, "refused");
     conn_close(&f->conn);
 
-    f->handle = DISQ_REFUSED;
-    open_and_send(f);
+    f->handle = DISQ_REFUSED; /* connect itself fails */
+    open_and_send_ping(f);
     assert_disconnected(f, CONN_REFUSED, "refused");
     conn_close(&f->conn);
     assert_contains(conn_state_text(&f->conn), "not open");
@@ -222,7 +232,7 @@ TEST(reset_discards_unsent_data, struct fixture *f)
     f->send_limit = 2;
     f->sends_left = 1;
     f->recv_result = DISQ_RESET;
-    open_and_send(f);
+    open_and_send_ping(f);
     conn_process(&f->conn);
 
     assert_disconnected(f, CONN_RESET, "reset");
@@ -234,16 +244,17 @@ TEST(malformed_reply_closes_connection, struct fixture *f)
     struct value value;
 
     f->recv_data = "HTTP/1.1 400\r\n";
-    open_and_send(f);
+    open_and_send_ping(f);
     assert_true(conn_is_done(&f->conn));
     assert_false(conn_read(&f->conn, &f->arena, &value));
 
     assert_disconnected(f, CONN_GARBAGE, "malformed");
     conn_close(&f->conn);
 
+    /* The state is the same if the node has already closed the connection. */
     f->recv_data = "HTTP/1.1 400\r\n";
-    f->recv_result = 0;
-    open_and_send(f);
+    f->recv_result = END_OF_FILE;
+    open_and_send_ping(f);
     assert_false(conn_read(&f->conn, &f->arena, &value));
     assert_disconnected(f, CONN_GARBAGE, "malformed");
 }

@@ -1,16 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/run.h"
+#include "tests/support/durations.h"
 #include "tests/support/test.h"
 
-#include <stdlib.h>
+/* The `cluster` step of the scenarios whose failures are timed. */
+#define TWO_NODES  "cluster 2 jitter=no reply_timeout=2s"
+#define TIMEOUT_US (2 * SECONDS)
+
+/* Twice the default link delay. The runner waits this long before it concludes that no reply is coming. */
+#define ROUND_TRIP_US (2 * MILLISECONDS)
 
 /* Test fixture that holds a scenario and the result of running it on a simulated cluster. */
 struct fixture {
     struct scenario *scenario;
     struct target *target;
     struct run run;
-    bool passed;
-    bool use_sockets; /* if true, runs use the socket transport */
 };
 
 static int setup(void **state)
@@ -25,7 +29,7 @@ static void reset_fixture(struct fixture *f)
         run_fini(&f->run);
     target_free(f->target);
     scenario_free(f->scenario);
-    *f = (struct fixture){.use_sockets = f->use_sockets};
+    *f = (struct fixture){0};
 }
 
 static int teardown(void **state)
@@ -35,35 +39,38 @@ static int teardown(void **state)
     return 0;
 }
 
-static void run(struct fixture *f, const char *text)
+/* Parses a scenario and creates a new cluster for it, discarding any earlier run. */
+static void load(struct fixture *f, const char *text)
 {
     struct buffer error = {0};
     struct scenario *scenario = parse_scenario("x.scn", text, strlen(text));
 
     reset_fixture(f);
-    if (scenario->error.size > 0)
-        fail_msg("%s", scenario->error.data);
-    f->target = target_mock_new(&scenario->cluster, f->use_sockets, &error);
+    assert_string_equal(buffer_bytes(&scenario->error).data, "");
+    f->target = target_mock_new(&scenario->cluster, false /* use_sockets */, &error);
     assert_non_null(f->target);
     f->scenario = scenario;
-    f->passed = run_scenario(&f->run, f->scenario, f->target);
+}
+
+static void run_failing(struct fixture *f, const char *text)
+{
+    load(f, text);
+    if (run_scenario(&f->run, f->scenario, f->target))
+        fail_msg("%s passed unexpectedly", text);
 }
 
 static void assert_passes(struct fixture *f, const char *text)
 {
-    run(f, text);
-    if (!f->passed)
+    load(f, text);
+    if (!run_scenario(&f->run, f->scenario, f->target))
         fail_msg("line %d: %s%s, got %s", f->run.failure.step->line, f->run.failure.error,
                  f->run.failure.expected, f->run.failure.got);
 }
 
-/* Asserts that the scenario fails on `line` with an error message that contains `error`. */
-static void assert_error(struct fixture *f, const char *text, int line, const char *error)
+static void assert_error_on_line(const struct fixture *f, int line, const char *message_part)
 {
-    run(f, text);
-    assert_false(f->passed);
+    assert_contains(f->run.failure.error, message_part);
     assert_int_equal(f->run.failure.step->line, line);
-    assert_contains(f->run.failure.error, error);
 }
 
 static int64_t elapsed_us(const struct fixture *f)
@@ -74,210 +81,357 @@ static int64_t elapsed_us(const struct fixture *f)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
-TEST(blocked_client_cannot_be_redefined, struct fixture *f)
+TEST(client_can_be_redefined_only_if_not_blocked, struct fixture *f)
 {
-    assert_error(
-        f, "cluster 1\nrepeat 2\nclient w nodes=A\nw: getjob q\n  blocked\nend\nA> ADDJOB q b 0\nw<\n  _\n",
-        4, "w<");
+    run_failing(f, LINES("cluster 1", "repeat 2", "client w nodes=A", "w: getjob q", "  blocked", "end",
+                         "A> ADDJOB q b 0", "w<", "  _"));
+
+    /* The second iteration detects the error at the `client` step, and blames the call that is blocked. */
+    assert_error_on_line(f, 4, "w<");
     assert_int_equal(f->run.failure.detected_at->line, 3);
-    assert_passes(
-        f, "cluster 1\nrepeat 2\nclient w nodes=A\nw: getjob q\n  blocked\nA> ADDJOB q b 0\nw<\n  _\nend\n");
+
+    assert_passes(f, LINES("cluster 1", "repeat 2", "client w nodes=A", "w: getjob q", "  blocked",
+                           "A> ADDJOB q b 0", "w<", "  _", "end"));
 }
 
-#define PREAMBLE "cluster 1\nclient w nodes=A\nA> PING in\n  $x\nA> PING -1\n  $y\n"
-
-TEST(invalid_argument_fails_call)
+static const char *with_client(const char *steps)
 {
-    static const char *const rows[][2] = {
-        {"w: addjob q b retry=$x", "duration"},
-        {"w: addjob q b retry=2", "duration"},
-        {"w: addjob q b retry=1500ms", "duration"},
-        {"w: addjob q b timeout=1500us", "duration"},
-        {"w: addjob q b retry=", "duration"},
-        {"w: work q takes=2", "duration"},
-        {"w: getjob q count=2s", "number"},
-        {"w: qpeek q $x", "number"},
-        {"w: qpeek q \"-\"", "number"},
-        {"w: pause q $y", "in, out"},
-        {"w: getjob q nohang=$y", "yes or no"},
-        {"w: pong", "pong"},
-        {"w: getjbo q", "getjob"},
-        {"w: getjob q cuont=2", "mean count?"},
-        {"w: ping x", "too many"},
-        {"w: qlen", "too few"},
-        {"w: qlen q count=1", "count"},
-        {"client v A", "=A"},
-        {"client v call_timeout=5\"x\"", "5x"},
-        {"client v colour=red", "colour"},
-        {"client v call_timeout_ms=500", "unknown"},
-        {"client v call_timeout=soon", "invalid value"},
-        {"w: flush", "docs/scenarios.md"},
-        {"w: getjob q timeout_ms=30000", "timeout, count"},
-    };
-
-    FOR_EACH_ROW (i, rows) {
-        struct buffer text = {0};
-
-        buffer_printf(&text, PREAMBLE "%s\n", rows[i][0]);
-        assert_error(*state, text.data, 7, rows[i][1]);
-        buffer_fini(&text);
-    }
-    assert_passes(*state, PREAMBLE "w: qpeek q $y\n  nil[]\nw: pause q $x\n  1\nw: pause q\n  1\n");
-    assert_passes(
-        *state, "cluster 1\nclient w nodes=A\nw: getjob q nohang=no\n  blocked\nA> ADDJOB q b 0\nw<\n  _\n");
-    assert_error(*state, "cluster 1\nA> PING soon\n  $x\nclient w nodes=A call_timeout=$x\n", 4, "soon");
-    assert_error(*state, "cluster 1\nclient w nodes=A,\n", 2, "missing address");
-    assert_error(*state, "cluster 1\nclient w nodes=A\nw: getjob q\n  blocked\nw: getjob q\n", 5, "line 3");
-#undef PREAMBLE
+    return LINES("cluster 1", "client w nodes=A", "A> PING in", "  $word", "A> PING -1", "  $negative",
+                 steps);
 }
 
-/* A scenario that is expected to fail, and how and when it fails. `steps` omits the `cluster` line. */
-struct failure_case {
-    const char *steps;
+static void assert_step_error(struct fixture *f, const char *step, const char *message_part)
+{
+    const char *text = with_client(step);
+    int last_line = count_occurrences(text, "\n");
+
+    run_failing(f, text);
+    assert_error_on_line(f, last_line, message_part);
+}
+
+TEST(invalid_call_or_client_option_fails_run, struct fixture *f)
+{
+    assert_step_error(f, "w: pong", "pong");
+    assert_step_error(f, "w: getjbo q", "getjob");
+    assert_step_error(f, "w: flush", "docs/scenarios.md");
+    assert_step_error(f, "w: getjob q cuont=2", "mean count?");
+    assert_step_error(f, "w: ping x", "too many");
+    assert_step_error(f, "w: qlen", "too few");
+    assert_step_error(f, "w: qlen q count=1", "count");
+    assert_step_error(f, "w: getjob q timeout_ms=30000", "timeout, count");
+    assert_step_error(f, "w: addjob q b retry=$word", "duration");
+    assert_step_error(f, "w: addjob q b retry=2", "duration");
+    assert_step_error(f, "w: addjob q b retry=1500ms", "duration");
+    assert_step_error(f, "w: addjob q b timeout=1500us", "duration");
+    assert_step_error(f, "w: addjob q b retry=", "duration");
+    assert_step_error(f, "w: work q takes=2", "duration");
+    assert_step_error(f, "w: getjob q count=2s", "number");
+    assert_step_error(f, "w: qpeek q $word", "number");
+    assert_step_error(f, "w: qpeek q \"-\"", "number");
+    assert_step_error(f, "w: pause q $negative", "in, out");
+    assert_step_error(f, "w: getjob q nohang=$negative", "yes or no");
+
+    assert_step_error(f, "client v A", "=A");
+    assert_step_error(f, "client v call_timeout=5\"x\"", "5x");
+    assert_step_error(f, "client v colour=red", "colour");
+    assert_step_error(f, "client v call_timeout_ms=500", "unknown");
+    assert_step_error(f, "client v call_timeout=soon", "invalid value");
+    assert_step_error(f, "client v nodes=A,", "missing address");
+    assert_step_error(f, "A> PING soon\n  $x\nclient v nodes=A call_timeout=$x", "soon");
+}
+
+TEST(call_accepts_variables_as_arguments, struct fixture *f)
+{
+    assert_passes(f, with_client(LINES("w: qpeek q $negative", "  nil[]")));
+    assert_passes(f, with_client(LINES("w: pause q $word", "  1", "w: pause q", "  1")));
+}
+
+TEST(getjob_blocks_if_nohang_is_off, struct fixture *f)
+{
+    assert_passes(f, LINES("cluster 1", "client w nodes=A", "w: getjob q nohang=no", "  blocked",
+                           "A> ADDJOB q b 0", "w<", "  _"));
+}
+
+struct expected_failure {
     int line;
-    const char *expected; /* expected failure, formatted as "error|expected|got" */
-    int64_t after_ms;
+    const char *error;
+    const char *expected;
+    const char *got;
+    int64_t at_us; /* cluster time from the start of the run to its end */
 };
 
-static void assert_each_fails(struct fixture *f, const struct failure_case *rows, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        const struct failure *failure = &f->run.failure;
-        struct buffer text = {0}, actual = {0};
+/* Compares the run's failure with the given fields. Each omitted field must be empty or zero. */
+#define assert_failed(f, ...) assert_failure_equal(f, (struct expected_failure){__VA_ARGS__})
 
-        buffer_printf(&text, "cluster 2 jitter=no reply_timeout=2s\n%s", rows[i].steps);
-        run(f, text.data);
-        if (f->passed)
-            fail_msg("%s passed unexpectedly", rows[i].steps);
-        buffer_printf(&actual, "%s|%s|%s", failure->error, failure->expected, failure->got);
-        if (strcmp(actual.data, rows[i].expected) != 0 || failure->step->line != rows[i].line ||
-            elapsed_us(f) != rows[i].after_ms * 1000)
-            fail_msg("%s\nfailed on line %d after %ld us: %s", rows[i].steps, failure->step->line,
-                     (long)elapsed_us(f), actual.data);
-        buffer_fini(&text);
-        buffer_fini(&actual);
-    }
+static void assert_failure_equal(const struct fixture *f, struct expected_failure wanted)
+{
+    const struct failure *failure = &f->run.failure;
+
+    assert_string_equal(failure->error, wanted.error != NULL ? wanted.error : "");
+    assert_string_equal(failure->expected, wanted.expected != NULL ? wanted.expected : "");
+    assert_string_equal(failure->got, wanted.got != NULL ? wanted.got : "");
+    assert_int_equal(failure->step->line, wanted.line);
+    assert_int_equal(elapsed_us(f), wanted.at_us);
 }
 
-#define W    "client w nodes=A\n"
-#define TEN  "0123456789"
-#define LONG TEN TEN TEN TEN TEN TEN TEN TEN TEN /* 90 bytes */
-
-/* A command counts as blocked if no reply arrives within twice the link delay. */
-TEST(failure_reports_expected_and_actual)
+TEST(missing_reply_fails_after_reply_timeout, struct fixture *f)
 {
-    static const struct failure_case rows[] = {
-        {"fault A on PING : no-reply\nA> PING\n", 3, "|no error|no reply in 2.000 s", 2000},
-        {"fault A on PING : dribble 3 every 1m\nA> PING\n  +PONG\n", 3,
-         "|+PONG|no reply in 2.000 s, partial reply: \"+PO\"", 2000},
-        {"fault A on PING : truncate 3\nA> PING\n  +PONG\n", 3,
-         "|+PONG|the connection was closed, partial reply: \"+PO\"", 0},
-        {"fault A on PING : reset\nA> PING\n", 3, "|no error|the connection was reset", 0},
-        {"refuse A\nA> PING\n  closed\n", 3, "|closed|the connection was refused", 0},
-        {"A> PING\n  closed\n", 2, "|closed|+PONG", 0},
-        {"A> QUIT\n  +OK\nA<\n  nothing\n", 4, "|nothing|the connection was closed", 0},
-        {"A> GETJOB FROM q\n  closed\n", 2, "|closed|no reply in 2.000 s", 2000},
-        {"A> GETJOB FROM q\n  blocked\nwait 1s\nA<\n  nil\n", 5, "|nil|no reply in 2.000 s", 3002},
-        {"fault A on PING : delay 1ms\nA> PING\n  blocked\n", 3, "|blocked|+PONG", 1},
-        {"fault A on PING : delay 1ms\nA> PING\n  nothing\n", 3, "|nothing|+PONG", 1},
-        {"fault A on PING : delay 1ms\nA> PING\n  later\n", 3, "|no more replies on A|+PONG", 1},
-        {"fault A on PING : delay 1ms\nA>> \"PING\\r\\n\"\n", 3, "|no more replies on A|+PONG", 1},
-        {"fault A on PING : dribble 3 every 1ms\nA>> \"PING\\r\\n\"\n", 3, "|no more replies on A|+PONG", 2},
-        {"A> PING\n  later\nwait 1s\nA> PING a\n  \"a\"\n", 5, "|\"a\"|+PONG", 1000},
-        {"A> ADDJOB q b 0\nwithin 10s\nA> GETJOB FROM r\n", 4, "|no error|no reply in 2.000 s", 10002},
-        {W "w: getjob q\n", 3, "the call timed out||", 2000},
-        {W "w: getjob q\n  blocked\nw<\n  nil[]\n", 5, "the call timed out||", 2002},
-        {W "w: ping\n  blocked\n", 3, "|blocked|+PONG", 0},
-        {W "w: ackjob x\n", 3, "|no error|!badid", 0},
-        {W "w: command NONSENSE\n", 3, "|no error|-ERR unknown command 'NONSENSE'", 0},
-        {W "w: getjob q timeout=1s\n  blocked\nwait 5s\nA> PING\n", 3, "|blocked until line 6|nil[]", 5002},
-        {W "w: getjob q\n  blocked\n", 3, "no later step reads the result: add `w<`||", 2},
-        {"A.w> GETJOB FROM q\n  blocked\n", 2, "no later step reads the reply: add `A.w<`||", 2},
-        {W "w: getjob q\n  blocked\nw close\nw<\n  _\n", 6, "this client has no blocked call||", 2},
-        {"A.x close\n", 2, "this connection is not open||", 0},
-        {"A> PING\nexpect A PING x2\n", 3, "|ping x2 on A|x1", 0},
-        {"A> PING\nB>> \"PING\\r\\n\"\n", 3, "|no more replies on B|+PONG", 0},
-        {"fault A on PING : truncate 40\nA> PING " LONG "\n", 3,
-         "|no error|the connection was closed, partial reply: "
-         "\"$90\\r\\n01234567890123456789012345678901234\"",
-         0},
-        {"fault A on PING : close\nfault A on PING : close\nA> PING\n  closed\n", 2,
-         "it was never triggered||", 0},
-        {"A> PING q\n  $q\nfault A on GETJOB queue=${q} : close\nA> PING\n", 4, "it was never triggered||",
-         0},
-        {"produce A queue=q count=9 every=1s\nconsume A queue=q\nwait 1s\n", 2, "still running||", 1000},
-        {"chaos for 1s crash=1/1h\nsettle\nchaos for 1s crash=1/1h\n", 4, "not followed by `settle`||", 2000},
-        {"A> GETJOB FROM q\n  blocked\nA> PING\n", 4, "this connection is blocked by the command on line 2||",
-         2},
-        {"A.w> GETJOB TIMEOUT 500 FROM q\n  blocked\nwait 1s\n", 2,
-         "|blocked until the end of the scenario|nil[]", 1002},
-        {"A> PING\n  later\nwait 1ms\ncrash A\nrestart A\nA> PING a\n  \"a\"\n", 7, "|\"a\"|+PONG", 1},
-        {"within 120ms\nA> QLEN q\n  1\n", 3, "|1|0", 120},
-        {"within 120ms\nA> PING\n  refused\n", 3, "|refused|+PONG", 120},
-        {"within 1s\nA> GETJOB FROM q\n", 3, "|no error|no reply in 1.000 s", 1000},
-        {"within 10m\nA> GETJOB FROM q\n", 3, "|no error|no reply in 2.000 s", 600000},
-        {"fault f = A on QLEN always : delay 1ms\nwithin 100ms\nA> QLEN q\n  1\n", 4, "|1|0", 101},
-    };
+    run_failing(f, LINES(TWO_NODES, "fault A on PING : no-reply", "A> PING"));
+    assert_failed(f, .line = 3, .expected = "no error", .got = "no reply in 2.000 s", .at_us = TIMEOUT_US);
 
-    assert_each_fails(*state, rows, ARRAY_LEN(rows));
+    run_failing(f, LINES(TWO_NODES, "A> GETJOB FROM q", "  closed"));
+    assert_failed(f, .line = 2, .expected = "closed", .got = "no reply in 2.000 s", .at_us = TIMEOUT_US);
+
+    run_failing(f, LINES(TWO_NODES, "A> GETJOB FROM q", "  blocked", "wait 1s", "A<", "  nil"));
+    assert_failed(f, .line = 5, .expected = "nil", .got = "no reply in 2.000 s",
+                  .at_us = ROUND_TRIP_US + 1 * SECONDS + TIMEOUT_US);
+
+    run_failing(f, LINES(TWO_NODES, "client w nodes=A", "w: getjob q"));
+    assert_failed(f, .line = 3, .error = "the call timed out", .at_us = TIMEOUT_US);
+
+    run_failing(f, LINES(TWO_NODES, "client w nodes=A", "w: getjob q", "  blocked", "w<", "  nil[]"));
+    assert_failed(f, .line = 5, .error = "the call timed out", .at_us = ROUND_TRIP_US + TIMEOUT_US);
 }
 
-/* If a scenario sends raw bytes or uses `later`, the runner waits for any extra reply before finishing. */
-TEST(steps_advance_clock_by_exact_duration, struct fixture *f)
+TEST(failure_shows_partial_reply, struct fixture *f)
 {
-#define ERROR_FAULT "fault A on PING x20 optional : error \"-NO\"\n"
-    static const struct {
-        const char *scenario;
-        int after_ms;
-    } rows[] = {
-        {"cluster 1\nA> PING\nwait 1s\nrepeat 3\nwait 1500ms\nend\n", 5500},
-        {"cluster 1\nwait 3d\n", 3 * 86400000},
-        {"cluster 1 allow_unfinished=yes\nfault A on PING : close\nproduce A queue=q count=9 every=1s\nwait "
-         "1s\n",
-         1000},
-        {"cluster 1\nA> GETJOB FROM q\n  blocked\nA close\n", 2},
-        {"cluster 1 link_delay=50ms\nA> GETJOB FROM q\n  blocked\nA close\n", 100},
-        {"cluster 1 link_delay=0ms\nA> GETJOB FROM q\n  blocked\nA close\n", 0},
-        {"cluster 2 link_delay=50ms\nA> ADDJOB q b 0 REPLICATE 2\n", 100},
-        {"cluster 1\nA>> \"PI\"\nA<\n  nothing\n", 2 + 2},
-        {"cluster 1\nproduce A queue=q count=3 every=10ms\nexpect A ADDJOB x3 within 1s\n", 20},
-        {"cluster 1\nfault A on PING : delay 1500us\nA> PING\n", 1},
-        {"cluster 1\nfault A on PING : delay 70ms\nA> PING\n  later\nA<\n  +PONG\n", 70 + 2},
-        {"cluster 1\n" ERROR_FAULT "within 1s\nA> PING\n", 1000},
-        {"cluster 1\n" ERROR_FAULT "within 990ms\nA> PING\n  -NO\n", 0},
-        {"cluster 1\nafter 210ms crash A\nwithin 1s\nA> PING\n  refused\n", 250},
-        {"cluster 1\nclient w nodes=A call_timeout=1500ms\nfault A on PING : no-reply\nw: ping\n  !timeout\n",
-         1500},
-        {"cluster 1\nclient w nodes=A\nA> ADDJOB q b 0\nw: work q takes=2500ms\n  _\n", 2500},
-        {"cluster 1\nclient w nodes=A\nA> ADDJOB q b 0\nw: work q\n  _\nw: ping\n  +PONG\n", 0},
-        {"cluster 1\nclient w nodes=A\nA> ADDJOB q b 0\nfault A on ACKJOB : delay 1s\nw: work q\n  _\n",
-         1000},
-    };
+    const char *long_ping = formatted("A> PING %s", repeated("0123456789", 9));
 
-    FOR_EACH_ROW (i, rows) {
-        assert_passes(f, rows[i].scenario);
-        if (elapsed_us(f) / 1000 != rows[i].after_ms)
-            fail_msg("%s took %ld us", rows[i].scenario, (long)elapsed_us(f));
-    }
-#undef ERROR_FAULT
+    run_failing(f, LINES(TWO_NODES, "fault A on PING : dribble 3 every 1m", "A> PING", "  +PONG"));
+    assert_failed(f, .line = 3, .expected = "+PONG", .got = "no reply in 2.000 s, partial reply: \"+PO\"",
+                  .at_us = TIMEOUT_US);
+
+    run_failing(f, LINES(TWO_NODES, "fault A on PING : truncate 3", "A> PING", "  +PONG"));
+    assert_failed(f, .line = 3, .expected = "+PONG",
+                  .got = "the connection was closed, partial reply: \"+PO\"");
+
+    run_failing(f, LINES(TWO_NODES, "fault A on PING : truncate 40", long_ping));
+    assert_failed(f, .line = 3, .expected = "no error",
+                  .got = "the connection was closed, partial reply: "
+                         "\"$90\\r\\n01234567890123456789012345678901234\"");
 }
 
-/* Checks the output that `scn run --steps` prints. */
+TEST(failure_shows_how_connection_ended, struct fixture *f)
+{
+    run_failing(f, LINES(TWO_NODES, "fault A on PING : reset", "A> PING"));
+    assert_failed(f, .line = 3, .expected = "no error", .got = "the connection was reset");
+
+    run_failing(f, LINES(TWO_NODES, "refuse A", "A> PING", "  closed"));
+    assert_failed(f, .line = 3, .expected = "closed", .got = "the connection was refused");
+
+    run_failing(f, LINES(TWO_NODES, "A> QUIT", "  +OK", "A<", "  nothing"));
+    assert_failed(f, .line = 4, .expected = "nothing", .got = "the connection was closed");
+}
+
+TEST(failure_shows_unexpected_result, struct fixture *f)
+{
+    run_failing(f, LINES(TWO_NODES, "A> PING", "  closed"));
+    assert_failed(f, .line = 2, .expected = "closed", .got = "+PONG");
+
+    run_failing(f, LINES(TWO_NODES, "fault A on PING : delay 1ms", "A> PING", "  blocked"));
+    assert_failed(f, .line = 3, .expected = "blocked", .got = "+PONG", .at_us = 1 * MILLISECONDS);
+
+    run_failing(f, LINES(TWO_NODES, "fault A on PING : delay 1ms", "A> PING", "  nothing"));
+    assert_failed(f, .line = 3, .expected = "nothing", .got = "+PONG", .at_us = 1 * MILLISECONDS);
+
+    run_failing(f, LINES(TWO_NODES, "client w nodes=A", "w: ping", "  blocked"));
+    assert_failed(f, .line = 3, .expected = "blocked", .got = "+PONG");
+
+    run_failing(f, LINES(TWO_NODES, "client w nodes=A", "w: ackjob x"));
+    assert_failed(f, .line = 3, .expected = "no error", .got = "!badid");
+
+    run_failing(f, LINES(TWO_NODES, "client w nodes=A", "w: command NONSENSE"));
+    assert_failed(f, .line = 3, .expected = "no error", .got = "-ERR unknown command 'NONSENSE'");
+
+    run_failing(f, LINES(TWO_NODES, "A> PING", "expect A PING x2"));
+    assert_failed(f, .line = 3, .expected = "ping x2 on A", .got = "x1");
+}
+
+TEST(unread_reply_fails_next_command_or_end_of_run, struct fixture *f)
+{
+    run_failing(f, LINES(TWO_NODES, "A> PING", "B>> \"PING\\r\\n\""));
+    assert_failed(f, .line = 3, .expected = "no more replies on B", .got = "+PONG");
+
+    run_failing(f, LINES(TWO_NODES, "fault A on PING : delay 1ms", "A> PING", "  later"));
+    assert_failed(f, .line = 3, .expected = "no more replies on A", .got = "+PONG",
+                  .at_us = 1 * MILLISECONDS);
+
+    run_failing(f, LINES(TWO_NODES, "fault A on PING : delay 1ms", "A>> \"PING\\r\\n\""));
+    assert_failed(f, .line = 3, .expected = "no more replies on A", .got = "+PONG",
+                  .at_us = 1 * MILLISECONDS);
+
+    /* The reply arrives in three pieces, 1 ms apart. */
+    run_failing(f, LINES(TWO_NODES, "fault A on PING : dribble 3 every 1ms", "A>> \"PING\\r\\n\""));
+    assert_failed(f, .line = 3, .expected = "no more replies on A", .got = "+PONG",
+                  .at_us = 2 * MILLISECONDS);
+
+    run_failing(f, LINES(TWO_NODES, "A> PING", "  later", "wait 1s", "A> PING a", "  \"a\""));
+    assert_failed(f, .line = 5, .expected = "\"a\"", .got = "+PONG", .at_us = 1 * SECONDS);
+
+    run_failing(f, LINES(TWO_NODES, "A> PING", "  later", "wait 1ms", "crash A", "restart A", "A> PING a",
+                         "  \"a\""));
+    assert_failed(f, .line = 7, .expected = "\"a\"", .got = "+PONG", .at_us = 1 * MILLISECONDS);
+}
+
+TEST(blocked_request_must_stay_blocked_until_read, struct fixture *f)
+{
+    run_failing(
+        f, LINES(TWO_NODES, "client w nodes=A", "w: getjob q timeout=1s", "  blocked", "wait 5s", "A> PING"));
+    assert_failed(f, .line = 3, .expected = "blocked until line 6", .got = "nil[]",
+                  .at_us = ROUND_TRIP_US + 5 * SECONDS);
+
+    run_failing(f, LINES(TWO_NODES, "A.w> GETJOB TIMEOUT 500 FROM q", "  blocked", "wait 1s"));
+    assert_failed(f, .line = 2, .expected = "blocked until the end of the scenario", .got = "nil[]",
+                  .at_us = ROUND_TRIP_US + 1 * SECONDS);
+
+    run_failing(f, LINES(TWO_NODES, "client w nodes=A", "w: getjob q", "  blocked"));
+    assert_failed(f, .line = 3, .error = "no later step reads the result: add `w<`", .at_us = ROUND_TRIP_US);
+
+    run_failing(f, LINES(TWO_NODES, "A.w> GETJOB FROM q", "  blocked"));
+    assert_failed(f, .line = 2, .error = "no later step reads the reply: add `A.w<`", .at_us = ROUND_TRIP_US);
+}
+
+TEST(step_fails_if_its_client_is_blocked_or_closed, struct fixture *f)
+{
+    run_failing(f, LINES("cluster 1", "client w nodes=A", "w: getjob q", "  blocked", "w: getjob q"));
+    assert_error_on_line(f, 5, "line 3");
+
+    run_failing(f, LINES(TWO_NODES, "A> GETJOB FROM q", "  blocked", "A> PING"));
+    assert_failed(f, .line = 4, .error = "this connection is blocked by the command on line 2",
+                  .at_us = ROUND_TRIP_US);
+
+    run_failing(f, LINES(TWO_NODES, "client w nodes=A", "w: getjob q", "  blocked", "w close", "w<", "  _"));
+    assert_failed(f, .line = 6, .error = "this client has no blocked call", .at_us = ROUND_TRIP_US);
+
+    run_failing(f, LINES(TWO_NODES, "A.x close"));
+    assert_failed(f, .line = 2, .error = "this connection is not open");
+}
+
+TEST(unfinished_fault_or_background_client_fails_run, struct fixture *f)
+{
+    /* The newer of two matching faults takes the request. */
+    run_failing(
+        f, LINES(TWO_NODES, "fault A on PING : close", "fault A on PING : close", "A> PING", "  closed"));
+    assert_failed(f, .line = 2, .error = "it was never triggered");
+
+    run_failing(f, LINES(TWO_NODES, "A> PING q", "  $q", "fault A on GETJOB queue=${q} : close", "A> PING"));
+    assert_failed(f, .line = 4, .error = "it was never triggered");
+
+    run_failing(f, LINES(TWO_NODES, "produce A queue=q count=9 every=1s", "consume A queue=q", "wait 1s"));
+    assert_failed(f, .line = 2, .error = "still running", .at_us = 1 * SECONDS);
+
+    run_failing(f, LINES(TWO_NODES, "chaos for 1s crash=1/1h", "settle", "chaos for 1s crash=1/1h"));
+    assert_failed(f, .line = 4, .error = "not followed by `settle`", .at_us = 2 * SECONDS);
+}
+
+TEST(within_reports_last_attempt_at_time_limit, struct fixture *f)
+{
+    run_failing(f, LINES(TWO_NODES, "within 120ms", "A> QLEN q", "  1"));
+    assert_failed(f, .line = 3, .expected = "1", .got = "0", .at_us = 120 * MILLISECONDS);
+
+    run_failing(f, LINES(TWO_NODES, "within 120ms", "A> PING", "  refused"));
+    assert_failed(f, .line = 3, .expected = "refused", .got = "+PONG", .at_us = 120 * MILLISECONDS);
+
+    /* The last attempt starts at the limit, and is given time to get its reply. */
+    run_failing(
+        f, LINES(TWO_NODES, "fault f = A on QLEN always : delay 1ms", "within 100ms", "A> QLEN q", "  1"));
+    assert_failed(f, .line = 4, .expected = "1", .got = "0", .at_us = 101 * MILLISECONDS);
+
+    run_failing(f, LINES(TWO_NODES, "within 1s", "A> GETJOB FROM q"));
+    assert_failed(f, .line = 3, .expected = "no error", .got = "no reply in 1.000 s", .at_us = 1 * SECONDS);
+
+    /* Each attempt is still subject to the reply timeout. */
+    run_failing(f, LINES(TWO_NODES, "within 10m", "A> GETJOB FROM q"));
+    assert_failed(f, .line = 3, .expected = "no error", .got = "no reply in 2.000 s", .at_us = 10 * MINUTES);
+
+    /* Replicating the job takes one round trip. */
+    run_failing(f, LINES(TWO_NODES, "A> ADDJOB q b 0", "within 10s", "A> GETJOB FROM r"));
+    assert_failed(f, .line = 4, .expected = "no error", .got = "no reply in 2.000 s",
+                  .at_us = ROUND_TRIP_US + 10 * SECONDS);
+}
+
+static void assert_takes(struct fixture *f, int64_t duration_us, const char *text)
+{
+    assert_passes(f, text);
+    assert_int_equal(elapsed_us(f), duration_us);
+}
+
+TEST(wait_advances_clock_by_exact_duration, struct fixture *f)
+{
+    assert_takes(f, (1000 + 3 * 1500) * MILLISECONDS,
+                 LINES("cluster 1", "A> PING", "wait 1s", "repeat 3", "wait 1500ms", "end"));
+    assert_takes(f, 3 * 24 * HOURS, LINES("cluster 1", "wait 3d"));
+    assert_takes(f, 1 * SECONDS,
+                 LINES("cluster 1 allow_unfinished=yes", "fault A on PING : close",
+                       "produce A queue=q count=9 every=1s", "wait 1s"));
+}
+
+TEST(command_counts_as_blocked_after_twice_link_delay, struct fixture *f)
+{
+    assert_takes(f, ROUND_TRIP_US, LINES("cluster 1", "A> GETJOB FROM q", "  blocked", "A close"));
+    assert_takes(f, 2 * 50 * MILLISECONDS,
+                 LINES("cluster 1 link_delay=50ms", "A> GETJOB FROM q", "  blocked", "A close"));
+    assert_takes(f, 0, LINES("cluster 1 link_delay=0ms", "A> GETJOB FROM q", "  blocked", "A close"));
+}
+
+TEST(step_ends_as_soon_as_its_result_is_known, struct fixture *f)
+{
+    assert_takes(f, 2 * 50 * MILLISECONDS, LINES("cluster 2 link_delay=50ms", "A> ADDJOB q b 0 REPLICATE 2"));
+    assert_takes(f, 3 * MILLISECONDS / 2, LINES("cluster 1", "fault A on PING : delay 1500us", "A> PING"));
+    assert_takes(f, 1500 * MILLISECONDS,
+                 LINES("cluster 1", "client w nodes=A call_timeout=1500ms", "fault A on PING : no-reply",
+                       "w: ping", "  !timeout"));
+
+    /* The first job is added at once, so the third follows after two intervals. */
+    assert_takes(f, 2 * 10 * MILLISECONDS,
+                 LINES("cluster 1", "produce A queue=q count=3 every=10ms", "expect A ADDJOB x3 within 1s"));
+}
+
+TEST(run_waits_for_extra_reply_after_later_or_raw_bytes, struct fixture *f)
+{
+    assert_takes(f, 70 * MILLISECONDS + ROUND_TRIP_US,
+                 LINES("cluster 1", "fault A on PING : delay 70ms", "A> PING", "  later", "A<", "  +PONG"));
+
+    /* Checking for `nothing` takes another round trip. */
+    assert_takes(f, 2 * ROUND_TRIP_US, LINES("cluster 1", "A>> \"PI\"", "A<", "  nothing"));
+}
+
+TEST(within_retries_every_50_ms_until_reply_matches, struct fixture *f)
+{
+    const char *fail_20_pings = "fault A on PING x20 optional : error \"-NO\"";
+
+    assert_takes(f, 20 * 50 * MILLISECONDS, LINES("cluster 1", fail_20_pings, "within 1s", "A> PING"));
+    assert_takes(f, 0, LINES("cluster 1", fail_20_pings, "within 990ms", "A> PING", "  -NO"));
+
+    /* The fifth retry is the first one after the crash. */
+    assert_takes(f, 5 * 50 * MILLISECONDS,
+                 LINES("cluster 1", "after 210ms crash A", "within 1s", "A> PING", "  refused"));
+}
+
+TEST(work_lasts_until_job_is_processed_and_acknowledged, struct fixture *f)
+{
+    const char *one_job = LINES("cluster 1", "client w nodes=A", "A> ADDJOB q b 0");
+
+    assert_takes(f, 0, LINES(one_job, "w: work q", "  _", "w: ping", "  +PONG"));
+    assert_takes(f, 2500 * MILLISECONDS, LINES(one_job, "w: work q takes=2500ms", "  _"));
+    assert_takes(f, 1 * SECONDS, LINES(one_job, "fault A on ACKJOB : delay 1s", "w: work q", "  _"));
+}
+
+/* This is the output of `scn run --steps`. It includes only the comments that are directly above a step. */
 TEST(step_trace_shows_comments_times_and_replies, struct fixture *f)
 {
-    static const char text[] =
-        "# T\ncluster 1\n\n# No.\n\n# One.\n# Two.\nA> PING\nA> GETJOB FROM q\n  blocked\n"
-        "wait 1s\nA close\nrepeat 2 as i\n# In.\nA> PING \"${i}\"\n  $x\nend\n"
-        "fault A on PING : close\nA> PING\n  closed\nclient w nodes=A\nw? reading\n  _\n";
-    struct buffer error = {0};
+    const char *comments = LINES("# T", "cluster 1", "", "# No.", "", "# One.", "# Two.", "A> PING");
+    const char *blocking = LINES("A> GETJOB FROM q", "  blocked", "wait 1s", "A close");
+    const char *loop = LINES("repeat 2 as i", "# In.", "A> PING \"${i}\"", "  $x", "end");
+    const char *disconnect = LINES("fault A on PING : close", "A> PING", "  closed");
     char *steps = NULL;
     size_t size;
 
-    f->scenario = parse_scenario("x.scn", text, sizeof(text) - 1);
-    f->target = target_mock_new(&f->scenario->cluster, false, &error);
+    load(f, LINES(comments, blocking, loop, disconnect, "client w nodes=A", "w? reading", "  _"));
     f->run.steps_out = open_memstream(&steps, &size);
     assert_true(run_scenario(&f->run, f->scenario, f->target));
     fclose(f->run.steps_out);
+
     assert_string_equal(steps, "# One.\n# Two.\n"
                                "     0.000 s  A> PING\n                +PONG\n"
                                "     0.000 s  A> GETJOB FROM q\n                blocked\n"
@@ -295,26 +449,21 @@ TEST(step_trace_shows_comments_times_and_replies, struct fixture *f)
 
 static const char *interrupt_after_5s(struct target *target)
 {
-    return mockd_now_us(target->mock) > MOCKD_EPOCH_US + 5000000 ? "interrupted" : NULL;
+    return mockd_now_us(target->mock) > MOCKD_EPOCH_US + 5 * SECONDS ? "interrupted" : NULL;
 }
 
 /* Only real clusters check for signals, so this test simulates a signal after 5 s of cluster time. */
-TEST(signal_interrupts_step, struct fixture *f)
+TEST(signal_interrupts_step_within_10_ms, struct fixture *f)
 {
-    static const char *const texts[] = {"cluster 1\nA> PING\nwait 1h\nA> PING\n",
-                                        "cluster 1\nA> PING\nexpect A PING x9 within 1h\nA> PING\n"};
+    static const char *const long_steps[] = {"wait 1h", "expect A PING x9 within 1h"};
 
-    FOR_EACH_ROW (i, texts) {
-        struct buffer error = {0};
-
-        reset_fixture(f);
-        f->scenario = parse_scenario("x.scn", texts[i], strlen(texts[i]));
-        f->target = target_mock_new(&f->scenario->cluster, false, &error);
+    FOR_EACH_ROW (i, long_steps) {
+        load(f, LINES("cluster 1", "A> PING", long_steps[i], "A> PING"));
         f->target->poll = interrupt_after_5s;
+
         assert_false(run_scenario(&f->run, f->scenario, f->target));
-        assert_int_equal(f->run.failure.step->line, 3);
-        assert_contains(f->run.failure.error, "interrupted");
-        assert_in_range(run_now_us(&f->run) - MOCKD_EPOCH_US, 5000000, 5010000); /* noticed within 10 ms */
+        assert_error_on_line(f, 3, "interrupted");
+        assert_in_range(run_now_us(&f->run) - MOCKD_EPOCH_US, 5 * SECONDS, 5 * SECONDS + 10 * MILLISECONDS);
     }
 }
 
@@ -327,40 +476,40 @@ static int failing_wait(void *ctx, struct disq_ready *ready, size_t count, int64
 }
 
 /* The run must report only the livelock, not the missing reply that it causes. */
+static void assert_livelock_on_line(struct fixture *f, int line, const char *request)
+{
+    load(f, LINES("cluster 1", "client w nodes=A", request, "  nil[]", "A> PING"));
+    original_wait = f->target->env.wait;
+    f->target->env.wait = failing_wait;
+
+    assert_false(run_scenario(&f->run, f->scenario, f->target));
+    assert_error_on_line(f, line, "livelock");
+    assert_string_equal(f->run.failure.expected, "");
+}
+
 TEST(livelock_fails_run, struct fixture *f)
 {
-    static const char *const texts[] = {
-        "cluster 1\nclient w nodes=A\nA> GETJOB FROM q\n  nil[]\nA> PING\n",
-        "cluster 1\nclient w nodes=A\nw: getjob q\n  nil[]\nA> PING\n",
-        "cluster 1\nclient w nodes=A\nwithin 1s\nA> GETJOB FROM q\n  nil[]\nA> PING\n"};
+    assert_livelock_on_line(f, 3, "A> GETJOB FROM q");
+    assert_livelock_on_line(f, 3, "w: getjob q");
+    assert_livelock_on_line(f, 4, "within 1s\nA> GETJOB FROM q");
+}
 
-    FOR_EACH_ROW (i, texts) {
-        struct buffer error = {0};
+/* Fails a run with a reply that prints as `size` bytes, and returns how the failure shows that reply. */
+static const char *show_reply_of_size(struct fixture *f, size_t size)
+{
+    const char *ping = formatted("A> PING \"%s\"", repeated("0", size - strlen("\"\"")));
 
-        reset_fixture(f);
-        f->scenario = parse_scenario("x.scn", texts[i], strlen(texts[i]));
-        f->target = target_mock_new(&f->scenario->cluster, false, &error);
-        original_wait = f->target->env.wait;
-        f->target->env.wait = failing_wait;
-
-        assert_false(run_scenario(&f->run, f->scenario, f->target));
-        assert_int_equal(f->run.failure.step->line, i < 2 ? 3 : 4);
-        assert_contains(f->run.failure.error, "livelock");
-        assert_string_equal(f->run.failure.expected, "");
-    }
+    run_failing(f, LINES("cluster 1", ping, "  1"));
+    return f->run.failure.got;
 }
 
 TEST(failure_text_is_truncated_to_1000_bytes, struct fixture *f)
 {
-    for (int size = 1000; size < 1003; size++) { /* size includes the two quotes */
-        char text[1100], end[40] = "";
+    const size_t limit = 1000;
 
-        snprintf(text, sizeof(text), "cluster 1\nA> PING \"%0*d\"\n  1\n", size - 2, 0);
-        if (size > 1000)
-            snprintf(end, sizeof(end), "… (%d more bytes)", size - 1000);
-        run(f, text);
-        assert_string_equal(f->run.failure.got + 1000, end);
-    }
+    assert_int_equal(strlen(show_reply_of_size(f, limit)), limit);
+    assert_string_equal(show_reply_of_size(f, limit + 1) + limit, "… (1 more bytes)");
+    assert_string_equal(show_reply_of_size(f, limit + 2) + limit, "… (2 more bytes)");
 }
 
 RUN_TESTS

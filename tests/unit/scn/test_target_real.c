@@ -1,37 +1,40 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests running scenarios over TCP, against a cluster served by a background thread. */
+#include "mockd/node/job_id.h"
 #include "mockd/serve.h"
 #include "scenarios/scn/runner/run.h"
+#include "tests/support/durations.h"
+#include "tests/support/protocol.h"
 #include "tests/support/test.h"
+#include "tests/support/wildcard.h"
 
-#include <fnmatch.h>
 #include <signal.h>
-#include <stdlib.h>
-#include <unistd.h>
 
 struct fixture {
     struct mockd_server *server;
-    char addresses[64];     /* comma-separated addresses of both nodes */
-    const char *addr_b;     /* address of node B */
-    struct buffer requests; /* request log, written by the server thread: "A PING|B DELJOB ID|" */
-    struct buffer error;
+    const char *addresses;        /* comma-separated addresses of both nodes */
+    const char *addr_b;           /* address of node B */
+    struct buffer requests;       /* request log, written by the server thread: "A PING|B DELJOB ID|" */
+    struct buffer taken_requests; /* the part of the log that was handed over to the test's thread */
 };
 
-/* Appends each client request to the request log, replacing job IDs with "ID". */
-static void log_request(void *ctx, const char *line)
+/* Logs an event such as `TIME A.1 > "DELJOB" "D-..."` as `A DELJOB ID|`. Ignores all but client requests. */
+static void log_request(void *ctx, const char *event)
 {
     struct buffer *requests = ctx;
-    const char *node = strchr(line, ' ') + 1, *word = strstr(line, " > ");
+    struct bytes client = bytes_of(strchr(event, ' ') + 1);
+    bool is_client = bytes_has_prefix(client, "A.") || bytes_has_prefix(client, "B.");
+    const char *arrow = strstr(event, " > ");
 
-    if (word == NULL || strchr("AB", *node) == NULL || node[1] != '.')
+    if (!is_client || arrow == NULL)
         return;
-    buffer_add(requests, node, 1);
-    for (word += 2; *word != '\0'; word++) {
-        bool is_id = strncmp(word, "D-", 2) == 0;
 
-        if (*word != '"')
-            buffer_add_text(requests, is_id ? "ID" : (char[]){*word, '\0'});
-        word += is_id ? 39 : 0;
+    buffer_add_bytes(requests, bytes_next_token(&client, '.'));
+    for (struct bytes rest = bytes_of(arrow + strlen(" >")); rest.size > 0;) {
+        struct bytes unquoted = bytes_next_token(&rest, '"');
+        bool is_job_id = unquoted.size == JOB_ID_SIZE && bytes_has_prefix(unquoted, "D-");
+
+        buffer_add_bytes(requests, is_job_id ? bytes_of("ID") : unquoted);
     }
     buffer_add_char(requests, '|');
 }
@@ -46,9 +49,8 @@ static int setup(void **state)
     f->server = mockd_serve(&options, error, sizeof(error));
     if (f->server == NULL)
         fail_msg("%s", error);
-    snprintf(f->addresses, sizeof(f->addresses), "127.0.0.1:%d,127.0.0.1:%d", mockd_server_port(f->server, 0),
-             mockd_server_port(f->server, 1));
-    f->addr_b = strchr(f->addresses, ',') + 1;
+    f->addr_b = formatted("127.0.0.1:%d", mockd_server_port(f->server, NODE_B));
+    f->addresses = formatted("127.0.0.1:%d,%s", mockd_server_port(f->server, NODE_A), f->addr_b);
     *state = f;
     return 0;
 }
@@ -59,7 +61,6 @@ static int teardown(void **state)
     int rc = mockd_server_free(f->server); /* fails if a fault was never triggered */
 
     buffer_fini(&f->requests);
-    buffer_fini(&f->error);
     free(f);
     return rc;
 }
@@ -72,56 +73,51 @@ static void step(struct fixture *f, const char *line)
         fail_msg("%s: %s", line, outcome.message);
 }
 
-static void drain_requests(struct mockd *cluster, void *ctx)
+/* Runs on the server thread. */
+static void take_requests(struct mockd *cluster, void *ctx)
 {
-    struct buffer *const *requests = ctx;
+    struct fixture *f = ctx;
 
-    buffer_add_bytes(requests[1], buffer_bytes(requests[0]));
-    requests[0]->size = 0;
+    f->taken_requests = f->requests;
+    f->requests = (struct buffer){0};
 }
 
 /* Asserts that the requests logged since the previous call match `expected`. */
 static void assert_requests(struct fixture *f, const char *expected)
 {
-    struct buffer requests = {0};
-
-    mockd_server_call(f->server, drain_requests, (struct buffer *[]){&f->requests, &requests});
-    buffer_add_text(&requests, "");
-    assert_string_equal(requests.data, expected);
-    buffer_fini(&requests);
+    mockd_server_call(f->server, take_requests, f);
+    assert_string_equal(buffer_bytes(&f->taken_requests).data, expected);
+    buffer_fini(&f->taken_requests);
 }
 
 /* Runs `steps` as a two-node scenario, then frees the target, which undoes the scenario's changes. */
 static void run_script(struct target *target, const char *steps)
 {
-    struct buffer text = {0};
-    struct scenario *scenario;
+    const char *text = formatted("cluster 2\n%s", steps);
+    struct scenario *scenario = parse_scenario("x.scn", text, strlen(text));
     struct run run = {0};
 
-    buffer_printf(&text, "cluster 2\n%s", steps);
-    scenario = parse_scenario("x.scn", text.data, text.size);
     assert_string_equal(buffer_bytes(&scenario->error).data, "");
     if (!run_scenario(&run, scenario, target))
         fail_msg("line %d: %s%s, got %s", run.failure.step->line, run.failure.error, run.failure.expected,
                  run.failure.got);
-    assert_in_range(run_now_us(&run) - run.start_us, 0, INT64_C(3600000000)); /* at most one hour */
+    assert_in_range(run_now_us(&run) - run.start_us, 0, 1 * HOURS); /* the target's clock is plausible */
+
     run_fini(&run);
     target_free(target);
     scenario_free(scenario);
-    buffer_fini(&text);
 }
 
 static struct target *open_target(struct fixture *f)
 {
-    struct target *target = target_real_new(f->addresses, &f->error);
+    struct buffer error = {0};
+    struct target *target = target_real_new(f->addresses, &error);
 
     if (target == NULL)
-        fail_msg("%s", f->error.data);
+        fail_msg("%s", error.data);
     assert_requests(f, "A CLUSTER MYID|B CLUSTER MYID|");
     return target;
 }
-
-#define UNDO_JOB "A DELJOB ID|B DELJOB ID|"
 
 #define SET_UP    setup
 #define TEAR_DOWN teardown
@@ -129,107 +125,146 @@ static struct target *open_target(struct fixture *f)
 TEST(scenario_changes_are_undone_on_every_node, struct fixture *f)
 {
     run_script(open_target(f),
-               "B> CLUSTER MYID\n  $B.id\nA> ADDJOB q b 0 REPLICATE 1\n  $job\n"
-               "B> pause r in\n  _\nB> PAUSE r\n  _\nA> GETJOB FROM q\n  [[\"q\", $job, \"b\"]]\n");
+               LINES("B> CLUSTER MYID", "  $B.id", "A> ADDJOB q b 0 REPLICATE 1", "  $job", "B> pause r in",
+                     "  _", "B> PAUSE r", "  _", "A> GETJOB FROM q", "  [[\"q\", $job, \"b\"]]"));
     assert_requests(f, "B CLUSTER MYID|A ADDJOB q b 0 REPLICATE 1|B pause r in|B PAUSE r|A GETJOB FROM q|"
                        "A DELJOB ID|A PAUSE r none|B DELJOB ID|B PAUSE r none|");
-
-    run_script(open_target(f), "A> PING D-01234567-0123456789abcdefghijklmn-0123\nB> GETJOB NOHANG FROM q\n");
-    assert_requests(f, "A PING ID|B GETJOB NOHANG FROM q|");
 }
 
-/* Cleanup must also cover requests and replies that are fragmented, pipelined or delayed. */
-TEST(cleanup_covers_fragmented_and_pipelined_requests, struct fixture *f)
+TEST(cleanup_ignores_replies_that_only_resemble_added_jobs, struct fixture *f)
 {
-    static const struct {
-        const char *fault, *steps, *requests;
-    } rows[] = {
-        {"fault A on ADDJOB : dribble 1 every 1ms", "A> ADDJOB q b 0\n  _\n", "A ADDJOB q b 0|" UNDO_JOB},
-        {"freeze A for 50ms", "A> ADDJOB q b 0 REPLICATE 1\n  later\nA close\n",
-         "A ADDJOB q b 0 REPLICATE 1|" UNDO_JOB},
-        {"fault A on PING : truncate 3", "A> PING\n  closed\nA> ADDJOB q b 0\n",
-         "A PING|A ADDJOB q b 0|" UNDO_JOB},
-        {"heal", "A>> \"*3\\r\\n$5\\r\\nPAU\"\nA close\nA> PAUSE q in\n",
-         "A PAUSE q in|A PAUSE q none|B PAUSE q none|"},
-        {"heal",
-         "A>> \"*3\\r\\n$5\\r\\nPAU\"\nA>> \"SE\\r\\n$1\\r\\nq\\r\\n$2\\r\\nin\\r\\nPING\\r\\n\"\nA<\n  "
-         "_\nA<\n  +PONG\n",
-         "A PAUSE q in|A PING|A PAUSE q none|B PAUSE q none|"},
-        {"heal", "A>> \"ADDJOB q b 0\\r\\nADDJOB r b 0\\r\\n\"\nA<\n  _\nA<\n  _\n",
-         "A ADDJOB q b 0|A ADDJOB r b 0|A DELJOB ID|" UNDO_JOB "B DELJOB ID|"},
-        {"heal", "A>> \"PAUSE q in\\r\\nPAUSE r out\\r\\n\"\nA<\n  _\nA<\n  _\n",
-         "A PAUSE q in|A PAUSE r out|A PAUSE q none|A PAUSE r none|B PAUSE q none|B PAUSE r none|"},
-        {"heal", "A> PAUSE q in bcast\n", "A PAUSE q in bcast|A PAUSE q none|B PAUSE q none|"},
-        {"fault A on PING : reply +D-1", "A> PING\n", "A PING|"},
-    };
+    run_script(open_target(f),
+               LINES("A> PING D-01234567-0123456789abcdefghijklmn-0123", "B> GETJOB NOHANG FROM q"));
+    assert_requests(f, "A PING ID|B GETJOB NOHANG FROM q|");
 
-    FOR_EACH_ROW (i, rows) {
-        struct target *target = open_target(f);
+    step(f, "fault A on PING : reply +D-1");
+    run_script(open_target(f), "A> PING\n");
+    assert_requests(f, "A PING|");
+}
 
-        step(f, rows[i].fault);
-        run_script(target, rows[i].steps);
-        assert_requests(f, rows[i].requests);
-    }
+TEST(cleanup_deletes_job_whose_id_arrives_in_fragments, struct fixture *f)
+{
+    step(f, "fault A on ADDJOB : dribble 1 every 1ms");
+    run_script(open_target(f), LINES("A> ADDJOB q b 0", "  _"));
+    assert_requests(f, "A ADDJOB q b 0|A DELJOB ID|B DELJOB ID|");
+}
+
+TEST(cleanup_deletes_job_whose_id_arrives_after_close_step, struct fixture *f)
+{
+    struct target *target = open_target(f);
+
+    step(f, "freeze A for 50ms");
+    run_script(target, LINES("A> ADDJOB q b 0 REPLICATE 1", "  later", "A close"));
+    assert_requests(f, "A ADDJOB q b 0 REPLICATE 1|A DELJOB ID|B DELJOB ID|");
+}
+
+TEST(cleanup_ignores_partial_message_on_earlier_connection, struct fixture *f)
+{
+    step(f, "fault A on PING : truncate 3");
+    run_script(open_target(f), LINES("A> PING", "  closed", "A> ADDJOB q b 0"));
+    assert_requests(f, "A PING|A ADDJOB q b 0|A DELJOB ID|B DELJOB ID|");
+
+    run_script(open_target(f), LINES("A>> \"*3\\r\\n$5\\r\\nPAU\"", "A close", "A> PAUSE q in"));
+    assert_requests(f, "A PAUSE q in|A PAUSE q none|B PAUSE q none|");
+}
+
+TEST(cleanup_undoes_fragmented_pause, struct fixture *f)
+{
+    const char *send_start = "A>> \"*3\\r\\n$5\\r\\nPAU\"";
+    const char *send_rest_and_ping = "A>> \"SE\\r\\n$1\\r\\nq\\r\\n$2\\r\\nin\\r\\nPING\\r\\n\"";
+
+    run_script(open_target(f), LINES(send_start, send_rest_and_ping, "A<", "  _", "A<", "  +PONG"));
+    assert_requests(f, "A PAUSE q in|A PING|A PAUSE q none|B PAUSE q none|");
+}
+
+TEST(cleanup_undoes_pipelined_and_broadcast_requests, struct fixture *f)
+{
+    run_script(open_target(f),
+               LINES("A>> \"ADDJOB q b 0\\r\\nADDJOB r b 0\\r\\n\"", "A<", "  _", "A<", "  _"));
+    assert_requests(f, "A ADDJOB q b 0|A ADDJOB r b 0|A DELJOB ID|A DELJOB ID|B DELJOB ID|B DELJOB ID|");
+
+    run_script(open_target(f), LINES("A>> \"PAUSE q in\\r\\nPAUSE r out\\r\\n\"", "A<", "  _", "A<", "  _"));
+    assert_requests(f, "A PAUSE q in|A PAUSE r out|"
+                       "A PAUSE q none|A PAUSE r none|B PAUSE q none|B PAUSE r none|");
+
+    run_script(open_target(f), "A> PAUSE q in bcast\n");
+    assert_requests(f, "A PAUSE q in bcast|A PAUSE q none|B PAUSE q none|");
+}
+
+TEST(password_is_not_resolved_as_node_name, struct fixture *f)
+{
+    run_script(open_target(f), LINES("client w nodes=A password=B", "w: ping", "  _"));
+    assert_requests(f, "A AUTH B|A HELLO|A PING|");
+}
+
+/* Returns steps that connect a new client to `nodes`, and match the name of the node that it chose. */
+static const char *check_chosen_node(const char *client, const char *nodes, const char *pattern)
+{
+    return LINES(formatted("client %s nodes=%s", client, nodes), formatted("%s: ping", client),
+                 formatted("%s? reading", client), formatted("  %s", pattern));
 }
 
 TEST(library_clients_resolve_node_names, struct fixture *f)
 {
-    struct buffer steps = {0};
+    const char *one_name = check_chosen_node("v", "A", "\"A\"");
+    const char *two_names = check_chosen_node("w", "B,A", "/^[AB]$/");
+    const char *address = check_chosen_node("x", f->addr_b, "\"B\"");
+    const char *dead_address_and_name = check_chosen_node("y", "127.0.0.1:1,B", "\"B\"");
 
-    run_script(open_target(f), "client w nodes=A password=B\nw: ping\n  _\n");
-    assert_requests(f, "A AUTH B|A HELLO|A PING|");
-    buffer_printf(&steps,
-                  "client v nodes=A\nv: ping\nv? reading\n  \"A\"\nclient w nodes=B,A\nw: ping\nw? reading\n "
-                  " /^[AB]$/\n"
-                  "client x nodes=%s\nx: ping\nx? reading\n  \"B\"\n"
-                  "client y nodes=127.0.0.1:1,B\ny: ping\ny? reading\n  \"B\"\n",
-                  f->addr_b);
-    run_script(open_target(f), steps.data);
-    buffer_fini(&steps);
+    run_script(open_target(f), LINES(one_name, two_names, address, dead_address_and_name));
 }
 
-/* Asserts that the scenario fails and reports `got` as the actual result. */
-static void assert_fails_with(const char *address, const char *steps, const char *got)
+/* Lets a command time out, and asserts that the failure reports `got` as the actual result. */
+static void assert_timeout_message(const char *address, const char *got)
 {
+    const char *steps = LINES("cluster 1 reply_timeout=10ms", "A> GETJOB FROM q");
     struct scenario *scenario = parse_scenario("x.scn", steps, strlen(steps));
     struct buffer error = {0};
     struct target *target = target_real_new(address, &error);
     struct run run = {0};
 
     assert_non_null(target);
-    target->probe_us = 60000000; /* allow for slow TIME replies on a busy machine */
+    target->probe_us = 1 * MINUTES; /* allow for slow TIME replies on a busy machine */
     assert_false(run_scenario(&run, scenario, target));
     assert_string_equal(run.failure.got, got);
+
     run_fini(&run);
     target_free(target);
     scenario_free(scenario);
 }
 
 /* A manual clock advances only on request, so the failure message must mention the stalled clock. */
-TEST(timeout_reports_stalled_clock)
+TEST_NO_FIXTURE(timeout_reports_stalled_clock)
 {
     struct mockd_serve_options options = {.cluster.clock = MOCKD_CLOCK_MANUAL};
     struct mockd_server *server = mockd_serve(&options, NULL, 0);
-    char address[32];
+    const char *address = formatted("127.0.0.1:%d", mockd_server_port(server, NODE_A));
 
-    snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(server, 0));
-    assert_fails_with(address, "cluster 1 reply_timeout=10ms\nA> GETJOB FROM q\n",
-                      "no reply in 0.010 s: the node's clock is not advancing");
+    assert_timeout_message(address, "no reply in 0.010 s: the node's clock is not advancing");
     mockd_server_free(server);
-    assert_fails_with(((struct fixture *)*state)->addr_b, "cluster 1 reply_timeout=10ms\nA> GETJOB FROM q\n",
-                      "no reply in 0.010 s");
 }
 
-/* TCP may report a normal close as a reset, so either expectation must match. */
+TEST(timeout_does_not_mention_running_clock, struct fixture *f)
+{
+    assert_timeout_message(f->addr_b, "no reply in 0.010 s");
+}
+
+/* TCP may report a normal close as a reset, so either expectation must match either event. */
 TEST(close_and_reset_are_equivalent, struct fixture *f)
 {
-    run_script(open_target(f), "A> QUIT\n  +OK\nA<\n  reset\nA> QUIT\n  +OK\nA<\n  closed\n");
+    const char *after_close =
+        LINES("A> QUIT", "  +OK", "A<", "  reset", "A> QUIT", "  +OK", "A<", "  closed");
+    const char *after_reset = LINES("A> PING", "  reset", "A> PING", "  closed");
+
+    step(f, "fault A on PING x2 : reset");
+    run_script(open_target(f), LINES(after_close, after_reset));
 }
 
 static const int signals[] = {SIGHUP, SIGINT, SIGPIPE, SIGQUIT, SIGTERM};
 static struct sigaction saved_actions[ARRAY_LEN(signals)];
 static sigset_t saved_mask;
 
+/* Saves the signal state, and blocks SIGUSR1 so that a test can leave an unrelated signal pending. */
 static int setup_signals(void **state)
 {
     sigset_t other;
@@ -255,179 +290,220 @@ static int teardown_signals(void **state)
     return teardown(state);
 }
 
-/* Unless ignored (as under nohup), a termination signal stays blocked until target_free is called. */
-TEST_WITH(termination_signal_interrupts_run, setup_signals, teardown_signals, struct fixture *f)
+/* Raises a signal while a target is open, and returns true if polling the target then reports it. */
+static bool signal_interrupts_target(struct fixture *f, int signal_number)
 {
-    FOR_EACH_ROW (i, signals)
-        for (int is_ignored = 0; is_ignored < 2; is_ignored++) {
-            struct target *target;
-            sigset_t blocked;
+    struct target *target = open_target(f);
+    bool is_interrupted;
+    sigset_t blocked;
 
-            signal(signals[i], is_ignored ? SIG_IGN : SIG_DFL);
-            target = open_target(f);
-            raise(SIGUSR1); /* blocked, but not a termination signal */
-            assert_null(target->poll(target));
-            raise(signals[i]);
-            assert_int_equal(target->poll(target) == NULL, is_ignored);
-            signal(signals[i], SIG_IGN); /* discard the pending signal, which would kill this test */
-            target_free(target);
-            sigprocmask(SIG_BLOCK, NULL, &blocked);
-            assert_false(sigismember(&blocked, signals[i])); /* the signal is unblocked again */
-        }
+    raise(SIGUSR1); /* pending, but not a termination signal */
+    assert_null(target->poll(target));
+
+    raise(signal_number);
+    is_interrupted = target->poll(target) != NULL;
+
+    /* Freeing the target must unblock the signal. Discard it first, or it would kill this process. */
+    signal(signal_number, SIG_IGN);
+    target_free(target);
+    sigprocmask(SIG_BLOCK, NULL, &blocked);
+    assert_false(sigismember(&blocked, signal_number));
+    return is_interrupted;
 }
 
-/* Sends `request` to the node `count` times and asserts that the reply is not an error. */
-static void send_n(const char *address, const char *request, size_t count)
+TEST_WITH(termination_signal_interrupts_run, setup_signals, teardown_signals, struct fixture *f)
 {
-    struct buffer requests = {0};
+    FOR_EACH_ROW (i, signals) {
+        signal(signals[i], SIG_DFL);
+        assert_true(signal_interrupts_target(f, signals[i]));
+    }
+}
+
+/* For example, nohup starts its command with SIGHUP ignored. */
+TEST_WITH(ignored_signal_does_not_interrupt_run, setup_signals, teardown_signals, struct fixture *f)
+{
+    FOR_EACH_ROW (i, signals) {
+        signal(signals[i], SIG_IGN);
+        assert_false(signal_interrupts_target(f, signals[i]));
+    }
+}
+
+/* Sends inline requests to node B in one pipeline, and asserts that the reply is not an error. */
+static void send_to_b(struct fixture *f, const char *requests)
+{
+    size_t count = (size_t)count_occurrences(requests, "\r\n");
     struct arena arena = {0};
     struct value reply;
     struct disq_env env;
 
     disq_env_default(&env);
-    for (size_t i = 0; i < count; i++)
-        buffer_add_text(&requests, request);
-    assert_true(conn_query(&env, address, buffer_bytes(&requests), count, 60000000, &arena, &reply));
+    assert_true(conn_query(&env, f->addr_b, bytes_of(requests), count, 1 * MINUTES, &arena, &reply));
     assert_int_not_equal(reply.kind, VALUE_ERROR);
     arena_fini(&arena);
-    buffer_fini(&requests);
 }
 
-/* Calls target_prepare_real_cluster and checks the result. `pattern` is a glob for the expected error
- * message, in which % is replaced with the address of node B. */
-static void assert_prepare(struct fixture *f, bool delete_jobs, int64_t deleted, const char *pattern)
+/* Values of `delete_jobs`. */
+enum { KEEP_JOBS = false, DELETE_JOBS = true };
+
+/* Asserts that the cluster can be prepared for a run, and returns the number of jobs that were deleted. */
+static int64_t prepare(struct fixture *f, bool delete_jobs)
 {
-    struct buffer expected = {0};
+    struct buffer error = {0};
+    int64_t deleted = target_prepare_real_cluster(f->addresses, delete_jobs, &error);
 
-    for (; *pattern != '\0'; pattern++)
-        buffer_add_text(&expected, *pattern == '%' ? f->addr_b : (char[]){*pattern, '\0'});
-    buffer_fini(&f->error);
-    assert_int_equal(target_prepare_real_cluster(f->addresses, delete_jobs, &f->error), deleted);
-    if (fnmatch(buffer_bytes(&expected).data, buffer_bytes(&f->error).data, 0) != 0)
-        fail_msg("expected %s, got %s", buffer_bytes(&expected).data, buffer_bytes(&f->error).data);
-    buffer_fini(&expected);
+    assert_string_equal(buffer_bytes(&error).data, "");
+    return deleted;
 }
 
-#define SCANS(node)                                                                                          \
-    node " CLUSTER INFO|" node " QSCAN BUSYLOOP|" node                                                       \
-         " JSCAN 0 COUNT 1000 STATE wait-repl STATE active STATE queued|"
+/* Asserts that the cluster cannot be prepared, and returns the error message. */
+static const char *prepare_error(struct fixture *f, bool delete_jobs)
+{
+    struct buffer error = {0};
+
+    assert_int_equal(target_prepare_real_cluster(f->addresses, delete_jobs, &error), -1);
+    return free_after_test(error.data);
+}
+
+TEST(target_setup_scans_every_node, struct fixture *f)
+{
+    assert_int_equal(prepare(f, KEEP_JOBS), 0);
+    assert_requests(f, "A CLUSTER INFO|A QSCAN BUSYLOOP|"
+                       "A JSCAN 0 COUNT 1000 STATE wait-repl STATE active STATE queued|"
+                       "B CLUSTER INFO|B QSCAN BUSYLOOP|"
+                       "B JSCAN 0 COUNT 1000 STATE wait-repl STATE active STATE queued|");
+}
 
 TEST(target_setup_reports_or_deletes_existing_jobs, struct fixture *f)
 {
-    assert_prepare(f, false, 0, "");
-    assert_requests(f, SCANS("A") SCANS("B"));
-    send_n(f->addr_b, "ADDJOB q b 0 REPLICATE 2\r\n", 1);
-    assert_prepare(f, false, -1, "* 1 job;*--delete-jobs*");
-    send_n(f->addr_b, "ADDJOB q b 0 REPLICATE 1\r\n", 1); /* stored only on B */
-    send_n(f->addr_b, "GETJOB COUNT 2 FROM q\r\n", 1);
-    assert_prepare(f, false, -1, "* 2 jobs*--delete-jobs*");
-    assert_prepare(f, true, 2, "");
-    assert_prepare(f, false, 0, "");
+    send_to_b(f, "ADDJOB q b 0 REPLICATE 2\r\n"); /* its two copies count as one job */
+    assert_matches(prepare_error(f, KEEP_JOBS), "* 1 job;*--delete-jobs*");
 
-    send_n(f->addr_b, "ADDJOB q b 0 REPLICATE 1\r\n", 1001); /* multiple JSCAN pages */
-    assert_prepare(f, false, -1, "* 1001 jobs*--delete-jobs*");
-    assert_prepare(f, true, 1001, "");
-    assert_prepare(f, false, 0, "");
+    send_to_b(f, "ADDJOB q b 0 REPLICATE 1\r\n"); /* stored only on B */
+    send_to_b(f, "GETJOB COUNT 2 FROM q\r\n");    /* delivered jobs still count */
+    assert_matches(prepare_error(f, KEEP_JOBS), "* 2 jobs*--delete-jobs*");
+
+    assert_int_equal(prepare(f, DELETE_JOBS), 2);
+    assert_int_equal(prepare(f, KEEP_JOBS), 0);
 }
 
-TEST(target_setup_rejects_paused_queue, struct fixture *f)
+TEST(target_setup_reads_every_jscan_page, struct fixture *f)
 {
-    static const char *const requests[] = {"PAUSE q in\r\n", "PAUSE q out\r\n", "PAUSE q all\r\n"};
+    const size_t job_count = 1001; /* one more than the COUNT of each JSCAN */
 
-    FOR_EACH_ROW (i, requests) {
-        send_n(f->addr_b, requests[i], 1);
-        assert_prepare(f, true, -1, "*paused on %*PAUSE q none*");
-    }
-    send_n(f->addr_b, "PAUSE r in\r\n", 1);
-    step(f, "fault f = B on QSTAT queue=q always : reply nil[]"); /* simulate a deleted queue */
-    assert_prepare(f, true, -1, "*paused on %*PAUSE r none*");
-    step(f, "cancel f");
-    send_n(f->addr_b, "PAUSE r none\r\n", 1);
-    send_n(f->addr_b, "PAUSE q none\r\n", 1);
-    assert_prepare(f, true, 0, "");
-    send_n(f->addr_b, "ADDJOB q b 0\r\n", 1);
-    step(f, "fault B on DELJOB : close");
-    assert_prepare(f, true, -1, "*delete*%");
+    send_to_b(f, repeated("ADDJOB q b 0 REPLICATE 1\r\n", job_count));
+
+    assert_matches(prepare_error(f, KEEP_JOBS), formatted("* %zu jobs*--delete-jobs*", job_count));
+    assert_int_equal(prepare(f, DELETE_JOBS), job_count);
+    assert_int_equal(prepare(f, KEEP_JOBS), 0);
 }
 
-#define D10  "0123456789"
-#define D190 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10 D10
+TEST(target_setup_rejects_queue_while_it_is_paused, struct fixture *f)
+{
+    static const char *const directions[] = {"in", "out", "all"};
+
+    FOR_EACH_ROW (i, directions) {
+        send_to_b(f, formatted("PAUSE q %s\r\n", directions[i]));
+        assert_matches(prepare_error(f, DELETE_JOBS), formatted("*paused on %s*PAUSE q none*", f->addr_b));
+    }
+
+    send_to_b(f, "PAUSE q none\r\n");
+    assert_int_equal(prepare(f, DELETE_JOBS), 0);
+}
+
+TEST(target_setup_skips_queue_that_disappears_during_scan, struct fixture *f)
+{
+    send_to_b(f, "PAUSE q all\r\n");
+    send_to_b(f, "PAUSE r in\r\n");
+    step(f, "fault B on QSTAT queue=q always : reply nil[]");
+
+    assert_matches(prepare_error(f, DELETE_JOBS), formatted("*paused on %s*PAUSE r none*", f->addr_b));
+}
+
+TEST(target_setup_reports_failure_to_delete_job, struct fixture *f)
+{
+    send_to_b(f, "ADDJOB q b 0\r\n");
+    step(f, "fault B on DELJOB : close");
+
+    assert_matches(prepare_error(f, DELETE_JOBS), formatted("*delete*%s", f->addr_b));
+}
+
+/* Injects a fault on node B, and asserts that setup fails with B's address followed by `pattern`. */
+static void assert_setup_blames_b(struct fixture *f, const char *fault, const char *pattern)
+{
+    step(f, formatted("fault B on %s", fault));
+    assert_matches(prepare_error(f, DELETE_JOBS), formatted("%s %s", f->addr_b, pattern));
+}
 
 TEST(target_setup_rejects_unexpected_replies, struct fixture *f)
 {
-    static const struct {
-        const char *fault, *error;
-    } rows[] = {
-        {"CLUSTER : reply nil", "% *Disque node: nil"},
-        {"CLUSTER : reply \"cluster_known_nodes:3\"", "*3 nodes*--target* 2"},
-        {"CLUSTER : close", "% *Disque node: the connection was closed"},
-        {"CLUSTER : error \"-NOAUTH Who?\"", "% *Disque node: -NOAUTH Who?"},
-        {"QSCAN : reply [\"0\"]", "% *Disque node: ?\"0\"]"},
-        {"QSCAN : reply [\"0\", [], 1]", "% *Disque node: ?\"0\", ?], 1]"},
-        {"QSCAN : reply [\"x\", []]", "% *Disque node: ?\"x\", ?]]"},
-        {"QSCAN : reply [\"0\", [1]]", "% *Disque node: ?\"0\", ?1]]"},
-        {"QSCAN : reply [\"0\", [nil]]", "% *Disque node: ?\"0\", ?nil]]"},
-        {"JSCAN : reply [0, []]", "% *Disque node: ?0, ?]]"},
-        {"JSCAN : reply [\"0\", [\"D-1\"]]", "% *job ID*D-1*"},
-        {"JSCAN x2 : reply [\"7\", []]", "% *JSCAN*\"7\"*"},
-    };
+    assert_setup_blames_b(f, "CLUSTER : reply nil", "*Disque node: nil");
+    assert_setup_blames_b(f, "CLUSTER : close", "*Disque node: the connection was closed");
+    assert_setup_blames_b(f, "CLUSTER : error \"-NOAUTH Who?\"", "*Disque node: -NOAUTH Who?");
+    assert_setup_blames_b(f, "QSCAN : reply [\"0\"]", "*Disque node: [\"0\"]");
+    assert_setup_blames_b(f, "QSCAN : reply [\"0\", [], 1]", "*Disque node: [\"0\", [], 1]");
+    assert_setup_blames_b(f, "QSCAN : reply [\"x\", []]", "*Disque node: [\"x\", []]");
+    assert_setup_blames_b(f, "QSCAN : reply [\"0\", [1]]", "*Disque node: [\"0\", [1]]");
+    assert_setup_blames_b(f, "QSCAN : reply [\"0\", [nil]]", "*Disque node: [\"0\", [nil]]");
+    assert_setup_blames_b(f, "JSCAN : reply [0, []]", "*Disque node: [0, []]");
+    assert_setup_blames_b(f, "JSCAN : reply [\"0\", [\"D-1\"]]", "*job ID*D-1*");
+    assert_setup_blames_b(f, "JSCAN x2 : reply [\"7\", []]", "*JSCAN*\"7\"*"); /* the cursor is stuck */
 
-    FOR_EACH_ROW (i, rows) {
-        char fault[100];
-
-        snprintf(fault, sizeof(fault), "fault B on %s", rows[i].fault);
-        step(f, fault);
-        assert_prepare(f, true, -1, rows[i].error);
-    }
-    assert_prepare(f, true, 0, "");
-}
-
-/* The error message quotes the invalid reply, truncated to 200 bytes. */
-TEST(rejects_invalid_node_id, struct fixture *f)
-{
-    static const char *const replies[][2] = {{D10, "\"" D10 "\""},
-                                             {D190 "012345678", "\"" D190 "012345678..."},
-                                             {D190 "01234567", "\"" D190 "01234567\""}};
-
-    FOR_EACH_ROW (i, replies) {
-        struct buffer text = {0};
-
-        buffer_printf(&text, "fault B on CLUSTER : reply \"%s\"", replies[i][0]);
-        step(f, text.data);
-        buffer_fini(&f->error);
-        assert_null(target_real_new(f->addresses, &f->error));
-        assert_contains(f->error.data, f->addr_b);
-        assert_contains(f->error.data, "CLUSTER MYID");
-        assert_string_equal(strchr(f->error.data, '"'), replies[i][1]);
-        buffer_fini(&text);
-    }
+    assert_int_equal(prepare(f, DELETE_JOBS), 0); /* only the faults caused the errors */
 }
 
 TEST(target_setup_rejects_incomplete_node_list, struct fixture *f)
 {
-    assert_int_equal(target_prepare_real_cluster(f->addr_b, true, &f->error), -1);
-    assert_int_equal(fnmatch("*2 nodes*--target* 1", f->error.data, 0), 0);
+    step(f, "fault B on CLUSTER : reply \"cluster_known_nodes:3\"");
+    assert_matches(prepare_error(f, DELETE_JOBS), "*3 nodes*--target* 2");
+
+    f->addresses = f->addr_b;
+    assert_matches(prepare_error(f, DELETE_JOBS), "*2 nodes*--target* 1");
+}
+
+/* Makes node B report an invalid ID, and returns the end of the error message, which quotes that ID. */
+static const char *quote_invalid_node_id(struct fixture *f, const char *id)
+{
+    struct buffer error = {0};
+
+    step(f, formatted("fault B on CLUSTER : reply \"%s\"", id));
+    assert_null(target_real_new(f->addresses, &error));
+    assert_contains(error.data, f->addr_b);
+    assert_contains(error.data, "CLUSTER MYID");
+    return strchr(free_after_test(error.data), '"');
+}
+
+TEST(error_quotes_up_to_200_bytes_of_invalid_node_id, struct fixture *f)
+{
+    const char *longest = repeated("0", 200 - strlen("\"\""));
+    const char *too_long = formatted("%s1", longest);
+
+    assert_string_equal(quote_invalid_node_id(f, "0123456789"), "\"0123456789\"");
+    assert_string_equal(quote_invalid_node_id(f, longest), formatted("\"%s\"", longest));
+    assert_string_equal(quote_invalid_node_id(f, too_long), formatted("\"%s...", too_long));
 }
 
 TEST_NO_FIXTURE(addresses_require_host_and_port)
 {
-    static const struct {
-        const char *addresses;
-        int count;
-    } rows[] = {
-        {"h:1", 1},   {"h:65535", 1}, {"h:65536", 0}, {"h:0", 0},  {"h:-1", 0},        {"h:", 0},
-        {"h", 0},     {":1", 0},      {"", 0},        {"h:1,", 0}, {",h:1", 0},        {"h:1,,h:2", 0},
-        {"x,h:1", 0}, {"h:1,x", 0},   {"h:x", 0},     {"h:1 ", 0}, {"h:1,i:2,j:3", 3}, {"[::1]:7711,h:1", 2},
-    };
-    char longest[DISQ_ADDRESS_SIZE + 1];
+    static const char *const bad_addresses[] = {"h:65536", "h:0", "h:-1", "h:", "h", ":1", "h:x", "h:1 "};
+    static const char *const bad_lists[] = {"", "h:1,", ",h:1", "h:1,,h:2", "x,h:1", "h:1,x"};
 
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        if (target_count_addresses(rows[i].addresses) != rows[i].count)
-            fail_msg("%s: %d", rows[i].addresses, target_count_addresses(rows[i].addresses));
-    snprintf(longest, sizeof(longest), "%0*d:1", DISQ_ADDRESS_SIZE - 3, 0);
+    assert_int_equal(target_count_addresses("h:1"), 1);
+    assert_int_equal(target_count_addresses("h:65535"), 1);
+    assert_int_equal(target_count_addresses("[::1]:7711,h:1"), 2);
+    assert_int_equal(target_count_addresses("h:1,i:2,j:3"), 3);
+
+    FOR_EACH_ROW (i, bad_addresses)
+        assert_int_equal(target_count_addresses(bad_addresses[i]), 0);
+    FOR_EACH_ROW (i, bad_lists)
+        assert_int_equal(target_count_addresses(bad_lists[i]), 0);
+}
+
+TEST_NO_FIXTURE(address_must_fit_in_disq_address_size)
+{
+    const char *longest = formatted("%s:1", repeated("0", DISQ_ADDRESS_SIZE - sizeof(":1")));
+
     assert_int_equal(target_count_addresses(longest), 1);
-    snprintf(longest, sizeof(longest), "%0*d:1", DISQ_ADDRESS_SIZE - 2, 0);
-    assert_int_equal(target_count_addresses(longest), 0);
+    assert_int_equal(target_count_addresses(formatted("0%s", longest)), 0);
 }
 
 RUN_TESTS
