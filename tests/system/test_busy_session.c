@@ -1,20 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests that a session recorded under heavy load can be replayed. */
 #include "mockd/base/reply.h"
-#include "tests/support/daemon.h"
+#include "mockd/node/job_id.h"
+#include "tests/support/daemon_control.h"
 
 #include <poll.h>
-#include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-#define SET_UP    daemon_setup
-#define TEAR_DOWN daemon_teardown
-
-enum { WORKERS = 24 };
+enum { NODES = 3, WORKERS_MAX = 24, LONG_SESSION_REQUESTS = 10000, SHORT_SESSION_REQUESTS = 2000 };
 
 /* A client that keeps one request in flight at a time. */
 struct worker {
@@ -23,24 +16,28 @@ struct worker {
     size_t size;
 };
 
-static void send_next(struct worker *worker, int number)
+/* Sends a request that depends on the worker's last reply and on the request's number in the session. */
+static void send_request(struct worker *worker, int number)
 {
-    const char *job = strstr(worker->reply, "\r\nD-");
-    char line[128];
+    enum { ABANDON_EVERY = 8, QLEN_EVERY = 5, ADDJOB_EVERY = 2, RETRY_MAX_S = 3, TIMEOUT_MAX_MS = 50 };
+    bool has_job = strstr(worker->reply, "\r\nD-") != NULL;
+    char line[BUFSIZ];
 
-    if (job != NULL && number % 8 != 0) /* unacknowledged jobs are redelivered */
-        snprintf(line, sizeof(line), "ACKJOB %.40s\r\n", job + 2);
-    else if (number % 5 == 0)
+    /* Some jobs are abandoned so that the session includes redeliveries. */
+    if (has_job && number % ABANDON_EVERY != 0)
+        snprintf(line, sizeof(line), "ACKJOB %.*s\r\n", JOB_ID_SIZE, strstr(worker->reply, "D-"));
+    else if (number % QLEN_EVERY == 0)
         snprintf(line, sizeof(line), "QLEN mail\r\n");
-    else if (number % 2 == 0)
-        snprintf(line, sizeof(line), "ADDJOB mail %d 1000 RETRY %d\r\n", number, 1 + number % 3);
+    else if (number % ADDJOB_EVERY == 0)
+        snprintf(line, sizeof(line), "ADDJOB mail %d 1000 RETRY %d\r\n", number, 1 + number % RETRY_MAX_S);
     else
-        snprintf(line, sizeof(line), "GETJOB TIMEOUT %d FROM mail\r\n", 1 + number % 50);
+        snprintf(line, sizeof(line), "GETJOB TIMEOUT %d FROM mail\r\n", 1 + number % TIMEOUT_MAX_MS);
     worker->size = 0;
     send_text(worker->fd, line);
 }
 
-static bool has_reply(struct worker *worker)
+/* Reads the input that has arrived, and returns true if the worker's reply is now complete. */
+static bool read_reply(struct worker *worker)
 {
     ssize_t size =
         recv(worker->fd, worker->reply + worker->size, sizeof(worker->reply) - worker->size - 1, 0);
@@ -50,57 +47,66 @@ static bool has_reply(struct worker *worker)
     worker->reply[worker->size] = '\0';
 
     /* A rejected request would replay too. Other errors, such as -NOREPL, can occur under load. */
-    assert_int_not_equal(strncmp(worker->reply, "-ERR", 4), 0);
+    assert_false(bytes_has_prefix(bytes_of(worker->reply), "-ERR"));
     return reply_size((struct bytes){worker->reply, worker->size}) > 0;
 }
 
 /* Sends about `requests` requests. Workers connect one at a time while the earlier ones are already busy. */
 static void run_workers(struct daemon_fixture *f, int workers, int requests)
 {
-    static struct worker pool[WORKERS];
-    struct pollfd pollfds[WORKERS];
+    enum { REQUESTS_BETWEEN_CONNECTS = 20, REPLY_TIMEOUT_MS = 60000 };
+    static struct worker pool[WORKERS_MAX];
+    struct pollfd pollfds[WORKERS_MAX];
+    int connected = 0;
     int sent = 0;
 
-    for (int connected = 0; sent < requests;) {
-        if (connected < workers && sent >= connected * 20) {
-            pool[connected] = (struct worker){.fd = new_client(f, connected % 3)};
-            pollfds[connected] = (struct pollfd){.fd = pool[connected].fd, .events = POLLIN};
-            send_next(&pool[connected++], ++sent);
+    while (sent < requests) {
+        if (connected < workers && sent >= connected * REQUESTS_BETWEEN_CONNECTS) {
+            int fd = new_client(f, connected % NODES);
+
+            pool[connected] = (struct worker){.fd = fd};
+            pollfds[connected] = (struct pollfd){.fd = fd, .events = POLLIN};
+            sent++;
+            send_request(&pool[connected], sent);
+            connected++;
         }
-        assert_true(poll(pollfds, (nfds_t)connected, 60000) > 0);
-        for (int i = 0; i < connected; i++)
-            if (pollfds[i].revents != 0 && has_reply(&pool[i]))
-                send_next(&pool[i], ++sent);
+
+        assert_true(poll(pollfds, (nfds_t)connected, REPLY_TIMEOUT_MS) > 0);
+        for (int i = 0; i < connected; i++) {
+            if (pollfds[i].revents != 0 && read_reply(&pool[i])) {
+                sent++;
+                send_request(&pool[i], sent);
+            }
+        }
     }
 }
 
 static void record_and_replay(struct daemon_fixture *f, int workers, int requests, const char *clock)
 {
-    char path[96], command[256];
+    const char *path = fixture_path(f, "session.scn");
 
-    START(f, "--nodes", "3", "--port", "0", "--clock", clock, "--record",
-          fixture_path(f, "session.scn", path, sizeof(path)));
+    START(f, "--nodes", formatted("%d", NODES), "--port", "0", "--clock", clock, "--record", path);
     run_workers(f, workers, requests);
     assert_clean_shutdown(f, SIGTERM);
-    snprintf(command, sizeof(command), SCN " run --timeout 0s %s >&2", path);
-    assert_int_equal(system(command), 0);
+
+    assert_int_equal(system(formatted(SCN " run --timeout 0s %s >&2", path)), 0);
 }
 
-TEST(replays_session_with_three_workers)
+TEST(replays_session_with_three_workers, struct daemon_fixture *f)
 {
-    record_and_replay(*state, 3, 10000, "wall");
+    record_and_replay(f, 3, LONG_SESSION_REQUESTS, "wall");
 }
 
 /* With more than five clients, a node checks only a subset of its clients for timeouts on each tick. */
-TEST(replays_session_with_many_workers)
+TEST(replays_session_with_many_workers, struct daemon_fixture *f)
 {
-    record_and_replay(*state, WORKERS, 10000, "wall");
+    record_and_replay(f, WORKERS_MAX, LONG_SESSION_REQUESTS, "wall");
 }
 
 /* With the automatic clock, messages between nodes have no latency, so many requests share a timestamp. */
-TEST(replays_session_with_auto_clock)
+TEST(replays_session_with_auto_clock, struct daemon_fixture *f)
 {
-    record_and_replay(*state, WORKERS, 2000, "auto");
+    record_and_replay(f, WORKERS_MAX, SHORT_SESSION_REQUESTS, "auto");
 }
 
 RUN_TESTS

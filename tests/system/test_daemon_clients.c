@@ -1,193 +1,158 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests for how the daemon handles client disconnects. */
-#include "mockd/base/bytes.h"
-#include "tests/support/daemon.h"
+#include "tests/support/daemon_control.h"
+#include "tests/support/replies.h"
 
-#include <errno.h>
-#include <netinet/in.h>
-#include <signal.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/resource.h>
-#include <sys/socket.h>
-#include <unistd.h>
+enum { MEGABYTE = 1 << 20 };
 
-#define SET_UP    daemon_setup
-#define TEAR_DOWN daemon_teardown
-
-TEST(half_closed_client_receives_replies, struct daemon_fixture *f)
+DAEMON_TEST(half_closed_client_receives_replies, struct daemon_fixture *f)
 {
-    int client;
+    int client = start_single_node(f);
 
-    START(f, "--port", "0");
-    client = new_client(f, 0);
     send_text(client, "PING\r\nPING two\r\n");
     shutdown(client, SHUT_WR);
 
-    assert_reply(client, "+PONG\r\n$3\r\ntwo\r\n");
+    assert_received(client, "+PONG");
+    assert_received(client, "\"two\"");
     assert_eof(client);
-    assert_clean_shutdown(f, SIGTERM);
 }
 
 /* Most of the reply is still buffered when the daemon reads EOF from the client. */
-TEST(large_reply_is_flushed_after_half_close, struct daemon_fixture *f)
+DAEMON_TEST(large_reply_is_flushed_after_half_close, struct daemon_fixture *f)
 {
-    enum { SIZE = 16 << 20 };
-    char *text = xmalloc(SIZE + 1), header[64];
-    int client;
+    const char *message = make_payload(16 * MEGABYTE);
+    int client = start_single_node(f);
 
-    memset(text, 'x', SIZE);
-    text[SIZE] = '\0';
-    START(f, "--port", "0");
-    client = new_client(f, 0);
-    snprintf(header, sizeof(header), "*2\r\n$4\r\nPING\r\n$%d\r\n", SIZE);
-    send_text(client, header);
-    send_text(client, text);
-    send_text(client, "\r\nPING\r\n");
+    send_text(client, RESP_REQUEST("PING", message));
+    send_line(client, "PING");
     shutdown(client, SHUT_WR);
 
-    read_bytes(client, text, strlen("$16777216\r\n"));
-    read_bytes(client, text, SIZE);
-    assert_reply(client, "\r\n+PONG\r\n");
+    assert_raw_reply(client, resp_bulk(message));
+    assert_received(client, "+PONG");
     assert_eof(client);
-    assert_clean_shutdown(f, SIGTERM);
-    free(text);
 }
 
 /* Both clients have sent a FIN by the time that the node replies, but only one of them is still listening. */
-TEST(job_reaches_half_closed_client_but_not_closed_one, struct daemon_fixture *f)
+DAEMON_TEST(job_reaches_half_closed_client_but_not_closed_one, struct daemon_fixture *f)
 {
-    char reply[256];
-    int control;
-    int half_closed;
-    int closed;
+    int control = START_WITH_CONTROL(f, "--port", "0");
+    int half_closed = new_client(f, NODE_A);
+    int closed = new_client(f, NODE_A);
 
-    START(f, "--port", "0", "--control", "0");
-    control = connect_port(f, f->control);
-    half_closed = new_client(f, 0);
-    closed = new_client(f, 0);
     send_text(half_closed, "ADDJOB received x 0 RETRY 0\r\nADDJOB abandoned x 0 RETRY 0\r\nPING\r\n");
-    read_until(half_closed, "+PONG\r\n", reply, sizeof(reply));
-    assert_roundtrip(closed, "PING", "+PONG\r\n");
+    read_until(half_closed, "+PONG\r\n");
+    assert_serving(closed);
 
-    assert_roundtrip(control, "freeze A", "+OK\r\n");
-    send_text(half_closed, "GETJOB FROM received\r\n");
+    assert_ok(control, "freeze A");
+    send_line(half_closed, "GETJOB FROM received");
     shutdown(half_closed, SHUT_WR);
-    send_text(closed, "GETJOB FROM abandoned\r\n");
-    close(f->clients[--f->client_count]);
-    assert_roundtrip(control, "thaw A", "+OK\r\n");
+    send_line(closed, "GETJOB FROM abandoned");
+    close_socket(f, closed);
+    assert_ok(control, "thaw A");
 
-    read_until(half_closed, NULL, reply, sizeof(reply));
-    assert_contains(reply, "received");
-    assert_roundtrip(control, "drain received", "+OK\r\n");
-    assert_roundtrip(control, "drain abandoned lost=1", "+OK\r\n");
-    assert_clean_shutdown(f, SIGTERM);
+    assert_contains(read_to_end(half_closed), "received");
+    assert_ok(control, "drain received");
+    assert_ok(control, "drain abandoned lost=1");
 }
 
-TEST(client_kill_matches_peer_address, struct daemon_fixture *f)
+DAEMON_TEST(quit_closes_connection, struct daemon_fixture *f)
 {
-    struct sockaddr_in address;
-    socklen_t size = sizeof(address);
-    char line[64];
-    int client;
+    int client = start_single_node(f);
 
-    START(f, "--port", "0");
-    client = new_client(f, 0);
-    assert_roundtrip(client, "PING", "+PONG\r\n");
-    assert_int_equal(getsockname(client, (struct sockaddr *)&address, &size), 0);
-    snprintf(line, sizeof(line), "CLIENT KILL 127.0.0.1:%d", ntohs(address.sin_port));
-
-    assert_roundtrip(new_client(f, 0), line, "+OK\r\n");
+    assert_ok(client, "QUIT");
     assert_eof(client);
-    assert_clean_shutdown(f, SIGTERM);
+}
+
+DAEMON_TEST(client_kill_matches_peer_address, struct daemon_fixture *f)
+{
+    int victim = start_single_node(f);
+
+    assert_serving(victim);
+    assert_ok(new_client(f, NODE_A), formatted("CLIENT KILL 127.0.0.1:%d", get_local_port(victim)));
+
+    assert_eof(victim);
+}
+
+/* Asserts that the client's node is still running, and stops it. */
+static void shut_down_node(int client)
+{
+    assert_serving(client);
+    send_line(client, "SHUTDOWN");
+    assert_eof(client);
 }
 
 /* SHUTDOWN stops only the node that receives it. The other nodes in the process keep running. */
 TEST(process_exits_after_last_node_stops, struct daemon_fixture *f)
 {
-    static const int nodes[] = {0, 2, 1};
-    char err[256];
-
     START(f, "--port", "0", "--nodes", "3");
-    for (int i = 0; i < 3; i++) {
-        assert_roundtrip(new_client(f, nodes[i]), "PING", "+PONG\r\n");
-        send_text(f->clients[f->client_count - 1], "SHUTDOWN\r\n");
-        assert_eof(f->clients[f->client_count - 1]);
+
+    shut_down_node(new_client(f, NODE_A));
+    shut_down_node(new_client(f, NODE_C));
+    shut_down_node(new_client(f, NODE_B));
+    assert_clean_exit(f);
+}
+
+TEST(first_node_alone_keeps_process_running, struct daemon_fixture *f)
+{
+    START(f, "--port", "0", "--nodes", "2");
+
+    shut_down_node(new_client(f, NODE_B));
+    shut_down_node(new_client(f, NODE_A));
+    assert_clean_exit(f);
+}
+
+DAEMON_TEST(reports_protocol_error_while_client_sends, struct daemon_fixture *f)
+{
+    int client = start_single_node(f);
+
+    /* The result is ignored because the daemon may close the connection before everything has been sent. */
+    send(client, make_payload(MEGABYTE), MEGABYTE, MSG_NOSIGNAL | MSG_DONTWAIT);
+
+    assert_received(client, "-ERR Protocol error: too big inline request");
+}
+
+DAEMON_TEST(clients_can_disconnect_at_any_byte, struct daemon_fixture *f)
+{
+    const char *pipeline = formatted("PING\r\n%sPING\r\n", RESP_REQUEST("GETJOB", "FROM", "q"));
+
+    START(f, "--port", "0");
+    for (size_t size = 0; size <= strlen(pipeline); size++) {
+        int client = new_client(f, NODE_A);
+
+        send_bytes(client, pipeline, size);
+        reset_socket(f, client);
     }
-    assert_int_equal(daemon_wait_exit(f, err, sizeof(err)), 0);
-    assert_string_equal(err, "");
+
+    assert_serving(new_client(f, NODE_A));
 }
 
-TEST(reports_protocol_error_while_client_sends, struct daemon_fixture *f)
+DAEMON_TEST(reset_connection_is_removed_from_client_list, struct daemon_fixture *f)
 {
-    static char junk[1 << 20];
-    int client;
+    int watcher = start_single_node(f);
+    int unnamed = new_client(f, NODE_A);
+    int named = new_client(f, NODE_A);
 
-    START(f, "--port", "0");
-    client = new_client(f, 0);
-    memset(junk, 'x', sizeof(junk));
-    send(client, junk, sizeof(junk), MSG_NOSIGNAL | MSG_DONTWAIT);
+    assert_serving(unnamed);
+    reset_socket(f, unnamed);
+    assert_ok(named, "CLIENT SETNAME departing");
+    reset_socket(f, named);
 
-    assert_reply(client, "-ERR Protocol error: too big inline request\r\n");
-    assert_clean_shutdown(f, SIGTERM);
+    /* Poll, because the daemon may process the watcher's request before it notices the resets. */
+    query_until(watcher, "INFO clients", "connected_clients:1");
+    assert_int_equal(count_occurrences(query_text(watcher, "CLIENT LIST"), " cmd="), 1);
 }
 
-TEST(clients_can_disconnect_at_any_byte, struct daemon_fixture *f)
+DAEMON_TEST(disconnect_unblocks_client, struct daemon_fixture *f)
 {
-    static const char request[] = "PING\r\n*3\r\n$6\r\nGETJOB\r\n$4\r\nFROM\r\n$1\r\nq\r\nPING\r\n";
-    int client;
+    int watcher = start_single_node(f);
+    int worker = new_client(f, NODE_A);
 
-    START(f, "--port", "0");
-    for (size_t size = 0; size < sizeof(request); size++) {
-        int fd = new_client(f, 0);
+    /* The reply to PING shows that the daemon has also read the GETJOB. */
+    assert_query(worker, "PING\r\nGETJOB FROM q", "+PONG");
+    shutdown(worker, SHUT_WR);
+    assert_eof(worker);
 
-        assert_int_equal(send(fd, request, size, MSG_NOSIGNAL), size);
-        reset_last_client(f);
-    }
-
-    client = new_client(f, 0);
-    send_text(client, "PING\r\n");
-    assert_reply(client, "+PONG\r\n");
-    assert_clean_shutdown(f, SIGTERM);
-}
-
-/* Polls CLIENT LIST, because the daemon may process the request before it notices the connection reset. */
-TEST(reset_connection_is_removed_from_client_list, struct daemon_fixture *f)
-{
-    char list[1024];
-    int client;
-
-    START(f, "--port", "0");
-    client = new_client(f, 0);
-    for (int i = 0; i < 2; i++) {
-        assert_roundtrip(new_client(f, 0), i == 0 ? "PING" : "CLIENT SETNAME goer",
-                         i == 0 ? "+PONG\r\n" : "+OK\r\n");
-        reset_last_client(f);
-    }
-    do {
-        send_text(client, "CLIENT LIST\r\n");
-        read_until(client, "\n\r\n", list, sizeof(list));
-    } while (strstr(strstr(list, " cmd=") + 1, " cmd=") != NULL);
-    assert_clean_shutdown(f, SIGTERM);
-}
-
-TEST(disconnect_unblocks_client, struct daemon_fixture *f)
-{
-    char reply[4096];
-    int watcher;
-
-    START(f, "--port", "0");
-    watcher = new_client(f, 0);
-    send_text(new_client(f, 0), "PING\r\nGETJOB FROM q\r\n");
-    assert_reply(f->clients[1], "+PONG\r\n");
-    shutdown(f->clients[1], SHUT_WR);
-    assert_eof(f->clients[1]);
-
-    send_text(watcher, "QSTAT q\r\n");
-    read_until(watcher, "$5\r\npause", reply, sizeof(reply));
-    assert_contains(reply, "$7\r\nblocked\r\n:0\r\n");
-    assert_clean_shutdown(f, SIGTERM);
+    assert_contains(query(watcher, "QSTAT q"), FIELDS("blocked", 0));
 }
 
 RUN_TESTS

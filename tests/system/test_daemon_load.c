@@ -1,193 +1,176 @@
 /* SPDX-License-Identifier: MIT */
 /* Load tests for the daemon: many clients, large replies and slow readers. */
 #include "mockd/base/bytes.h"
-#include "tests/support/daemon.h"
+#include "tests/support/daemon_control.h"
+#include "tests/support/replies.h"
 
 #include <errno.h>
 #include <poll.h>
-#include <signal.h>
-#include <stdio.h>
-#include <string.h>
-#include <sys/resource.h>
-#include <sys/socket.h>
-#include <unistd.h>
+#include <sys/param.h>
 
-#define SET_UP    daemon_setup
-#define TEAR_DOWN daemon_teardown
+enum { MEGABYTE = 1 << 20, CHUNK_SIZE = 1 << 16 };
 
-enum { ECHOES = 40, ECHO_SIZE = 1 << 20 };
+/* One direction of a connection, which carries the same message several times. */
+struct stream {
+    struct bytes message;
+    int copies_left;
+    size_t offset; /* number of bytes of the current copy that have been transferred */
+};
+
+static void advance_stream(struct stream *stream, size_t size)
+{
+    stream->offset += size;
+    if (stream->offset == stream->message.size) {
+        stream->offset = 0;
+        stream->copies_left--;
+    }
+}
+
+/* Sends until the stream ends or sending would block. */
+static void send_until_blocked(int fd, struct stream *stream)
+{
+    while (stream->copies_left > 0) {
+        struct bytes unsent = bytes_skip_prefix(stream->message, stream->offset);
+        ssize_t size = send(fd, unsent.data, unsent.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+
+        if (size < 0) {
+            assert_int_equal(errno, EAGAIN);
+            return;
+        }
+        advance_stream(stream, (size_t)size);
+    }
+}
+
+/* Receives at most one chunk, and asserts that it is the next part of the stream. */
+static void receive_chunk(int fd, struct stream *stream)
+{
+    char chunk[CHUNK_SIZE];
+    struct bytes expected = bytes_skip_prefix(stream->message, stream->offset);
+    ssize_t size = recv(fd, chunk, MIN(sizeof(chunk), expected.size), 0);
+
+    assert_true(size > 0);
+    assert_int_equal(memcmp(chunk, expected.data, (size_t)size), 0);
+    advance_stream(stream, (size_t)size);
+}
 
 /* The client reads only when sending would block, which fills the daemon's buffers in both directions. */
-TEST(slow_reader_receives_all_replies, struct daemon_fixture *f)
+DAEMON_TEST(slow_reader_receives_all_replies, struct daemon_fixture *f)
 {
-    struct buffer request = {0};
-    static char reply[1 << 16];
-    size_t sent = 0, received = 0, to_send, to_receive;
-    int client;
+    enum { PINGS = 40 };
+    const char *payload = make_payload(MEGABYTE);
+    struct stream requests = {.message = bytes_of(RESP_REQUEST("PING", payload)), .copies_left = PINGS};
+    struct stream replies = {.message = bytes_of(resp_bulk(payload)), .copies_left = PINGS};
+    int client = start_single_node(f);
 
-    START(f, "--port", "0");
-    client = new_client(f, 0);
-    buffer_printf(&request, "*2\r\n$4\r\nPING\r\n$%d\r\n", ECHO_SIZE);
-    memset(buffer_reserve(&request, ECHO_SIZE), 'x', ECHO_SIZE);
-    request.size += ECHO_SIZE;
-    buffer_add_text(&request, "\r\n");
-    to_send = ECHOES * request.size;
-    to_receive = ECHOES * (ECHO_SIZE + strlen("$1048576\r\n\r\n"));
-
-    while (received < to_receive) {
-        size_t at = sent % request.size;
-        ssize_t size = 0;
-
-        if (sent < to_send)
-            size = send(client, request.data + at, request.size - at, MSG_NOSIGNAL | MSG_DONTWAIT);
-        if (size > 0) {
-            sent += (size_t)size;
-            continue;
-        }
-        wait_for_fd(client, sent < to_send ? POLLIN | POLLOUT : POLLIN);
-        size = recv(client, reply, sizeof(reply), MSG_DONTWAIT);
-        assert_int_not_equal(size, 0);
-        received += size > 0 ? (size_t)size : 0;
+    while (replies.copies_left > 0) {
+        send_until_blocked(client, &requests);
+        wait_for_fd(client, requests.copies_left > 0 ? POLLIN | POLLOUT : POLLIN);
+        if (has_input(client))
+            receive_chunk(client, &replies);
     }
 
-    assert_int_equal(received, to_receive);
-    assert_memory_equal(reply, "xxxx", 4);
-    buffer_fini(&request);
-    assert_clean_shutdown(f, SIGTERM);
+    assert_serving(client); /* shows that no extra bytes follow the replies */
 }
 
-/* Reads `count` replies, each of which ends with the string `end`. */
-static void read_replies(int fd, const char *end, int count)
+/* Each SHOW has a large reply and each ADDJOB is a large request, so both directions fill up. */
+DAEMON_TEST(accepts_pipeline_of_large_requests_before_client_reads, struct daemon_fixture *f)
 {
-    static char received[1 << 16];
-    size_t matched = 0, length = strlen(end);
+    enum { JOBS = 300, BODY_SIZE = 100000 };
+    const char *addjob = RESP_REQUEST("ADDJOB", "q", make_payload(BODY_SIZE), "0");
+    int client = start_single_node(f);
+    const char *id;
 
-    while (count > 0) {
-        ssize_t size = recv(fd, received, sizeof(received), 0);
+    send_text(client, addjob);
+    id = parse_added_id(receive_reply(client));
 
-        assert_true(size > 0);
-        for (ssize_t i = 0; i < size; i++) {
-            matched = received[i] == end[matched] ? matched + 1 : received[i] == end[0];
-            if (matched < length)
-                continue;
-            matched = 0;
-            count--;
-        }
-    }
+    send_text(client, repeated(formatted("SHOW %s\r\n%s", id, addjob), JOBS));
+    send_line(client, "PING finished");
+
+    read_until(client, "finished\r\n");
 }
 
-/* Adds a job with a 100 KB body, stores the ADDJOB reply in `id` and returns the request. */
-static struct buffer add_large_job(int client, char id[64])
+DAEMON_TEST(accepts_pipeline_of_many_requests_before_client_reads, struct daemon_fixture *f)
 {
-    enum { SIZE = 100000 };
-    struct buffer request = {0};
+    enum { PEEKS = 400000 };
+    int client = start_single_node(f);
+    const char *id = add_job(client, "small");
+    const char *reply = RESP_ARRAY(job_row("small", id, "body"));
 
-    buffer_printf(&request, "*4\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$%d\r\n%0*d\r\n$1\r\n0\r\n", SIZE, SIZE, 0);
-    send_bytes(client, request.data, request.size);
-    read_until(client, "\r\n", id, 64);
-    assert_memory_equal(id, "+D-", 3);
-    return request;
+    send_text(client, repeated(RESP_REQUEST("QPEEK", "small", "1"), PEEKS));
+
+    assert_raw_reply(client, repeated(reply, PEEKS));
 }
-
-TEST(accepts_large_pipeline_before_client_reads, struct daemon_fixture *f)
-{
-    enum { JOBS = 300, PEEKS = 400000 };
-    struct buffer request = {0}, add;
-    char id[64];
-    int client;
-
-    START(f, "--port", "0");
-    client = new_client(f, 0);
-    add = add_large_job(client, id);
-    for (int i = 0; i < JOBS; i++) {
-        buffer_printf(&request, "SHOW %.40s\r\n", id + 1);
-        buffer_add_bytes(&request, buffer_bytes(&add));
-    }
-    buffer_add_text(&request, "PING over\r\n");
-    send_bytes(client, request.data, request.size);
-    read_replies(client, "over\r\n", 1);
-
-    request.size = 0;
-    buffer_add_text(&request, "ADDJOB small over 0\r\n");
-    for (int i = 0; i < PEEKS; i++)
-        buffer_add_text(&request, "*3\r\n$5\r\nQPEEK\r\n$5\r\nsmall\r\n$1\r\n1\r\n");
-    send_bytes(client, request.data, request.size);
-    read_replies(client, "over\r\n", PEEKS);
-    buffer_fini(&request);
-    buffer_fini(&add);
-    assert_clean_shutdown(f, SIGTERM);
-}
-
-enum { FLOOD_SIZE = 256 << 20 }; /* larger than any kernel socket buffer */
 
 /* Sends up to `size` newlines, stopping if the socket stays full. Returns the number of bytes sent. */
 static size_t flood(int fd, size_t size)
 {
-    static char lines[1 << 20];
-    struct pollfd poller = {.fd = fd, .events = POLLOUT};
-    size_t sent = 0;
+    enum { STALL_MS = 100 };
+    const char *newlines = repeated("\n", MEGABYTE);
+    struct pollfd writable = {.fd = fd, .events = POLLOUT};
+    size_t total = 0;
 
-    memset(lines, '\n', sizeof(lines));
-    while (sent < size && poll(&poller, 1, 100) == 1) {
-        ssize_t count = send(fd, lines, sizeof(lines), MSG_NOSIGNAL | MSG_DONTWAIT);
+    while (total < size && poll(&writable, 1, STALL_MS) == 1) {
+        ssize_t sent = send(fd, newlines, MEGABYTE, MSG_NOSIGNAL | MSG_DONTWAIT);
 
-        assert_true(count > 0 || errno == EAGAIN);
-        sent += count > 0 ? (size_t)count : 0;
+        if (sent > 0)
+            total += (size_t)sent;
+        else
+            assert_int_equal(errno, EAGAIN);
     }
-    return sent;
+    return total;
 }
 
-/* Sends PINGs until the node fails to reply within 500 ms. */
+/* Sends PINGs until one of them goes unanswered. */
 static void wait_until_unresponsive(int client)
 {
-    struct pollfd poller = {.fd = client, .events = POLLIN};
+    enum { REPLY_TIMEOUT_MS = 500 };
+    struct pollfd readable = {.fd = client, .events = POLLIN};
+    int64_t deadline_us = get_deadline_us();
 
-    for (send_text(client, "PING\r\n"); poll(&poller, 1, 500) == 1; send_text(client, "PING\r\n"))
-        assert_reply(client, "+PONG\r\n");
+    send_line(client, "PING");
+    while (poll(&readable, 1, REPLY_TIMEOUT_MS) == 1) {
+        assert_received(client, "+PONG");
+        assert_before_deadline(deadline_us);
+        send_line(client, "PING");
+    }
 }
 
 /* Because the node stops reading, the kernel's socket buffers fill up and the client can no longer send. */
-TEST(frozen_node_stops_reading, struct daemon_fixture *f)
+DAEMON_TEST(frozen_node_stops_reading, struct daemon_fixture *f)
 {
-    int client;
+    enum { FLOOD_SIZE = 256 * MEGABYTE }; /* larger than any kernel socket buffer */
+    int client = start_single_node(f);
 
-    START(f, "--port", "0");
-    client = new_client(f, 0);
-    send_text(new_client(f, 0), "DEBUG SLEEP 1000\r\n");
+    send_line(new_client(f, NODE_A), "DEBUG SLEEP 1000");
     wait_until_unresponsive(client);
 
     assert_true(flood(client, FLOOD_SIZE) < FLOOD_SIZE);
-    assert_clean_shutdown(f, SIGTERM);
 }
 
-enum { CLIENT_COUNT = 10000 };
-
-/* Resets all connections at once while the clients are in different states: idle, blocked, partway through a
- * request, or with an unread reply. */
-TEST(survives_ten_thousand_client_resets, struct daemon_fixture *f)
+DAEMON_TEST(survives_ten_thousand_client_resets, struct daemon_fixture *f)
 {
-    static const char *const requests[] = {"PING\r\n", "*2\r\n$4\r\nPI", "GETJOB FROM q\r\n", ""};
+    enum { CLIENTS = 10000, OTHER_DESCRIPTORS = 100 };
+    static const char *const inputs[] = {
+        "PING\r\n",          /* leaves an unread reply */
+        "*2\r\n$4\r\nPI",    /* stops partway through a request */
+        "GETJOB FROM q\r\n", /* blocks */
+        "",                  /* stays idle */
+    };
     struct rlimit limit = f->file_limit;
-    static int fds[CLIENT_COUNT];
 
-    if (limit.rlim_max < CLIENT_COUNT + 100)
+    if (limit.rlim_max < CLIENTS + OTHER_DESCRIPTORS)
         skip();
     limit.rlim_cur = limit.rlim_max;
     setrlimit(RLIMIT_NOFILE, &limit);
     START(f, "--port", "0");
-    for (int i = 0; i < CLIENT_COUNT; i++) {
-        fds[i] = new_client(f, 0);
-        f->client_count--;
-        send_text(fds[i], requests[(size_t)i % ARRAY_LEN(requests)]);
-    }
-    assert_roundtrip(fds[CLIENT_COUNT - 1], "PING", "+PONG\r\n");
-    for (int i = 0; i < CLIENT_COUNT; i++) {
-        setsockopt(fds[i], SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
-        close(fds[i]);
-    }
 
-    assert_roundtrip(new_client(f, 0), "PING", "+PONG\r\n");
-    assert_clean_shutdown(f, SIGTERM);
+    /* A reply to the last client shows that the daemon has accepted all of the others. */
+    for (size_t i = 0; i < CLIENTS - 1; i++)
+        send_text(new_client(f, NODE_A), inputs[i % ARRAY_LEN(inputs)]);
+    assert_serving(new_client(f, NODE_A));
+
+    reset_all_sockets(f);
+    assert_serving(new_client(f, NODE_A));
 }
 
 RUN_TESTS
