@@ -2,30 +2,27 @@
 /* Tests -lmockd-clock, which lets a cluster, libevent and clients share one virtual clock. */
 #include "mockd/clock.h"
 #include "tests/support/capture.h"
+#include "tests/support/durations.h"
+#include "tests/support/protocol.h"
+#include "tests/support/served.h"
 #include "tests/support/test.h"
 
 #include <event2/event.h>
 #include <hiredis/adapters/libevent.h>
 #include <hiredis/async.h>
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/random.h>
 #include <sys/time.h>
 #include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <time.h>
-#include <unistd.h>
 
-#define SECOND INT64_C(1000000)
-
-enum { LOG_SIZE = 1 << 16 };
+enum { LOG_SIZE = 1 << 16, SEED = 7 };
 
 struct fixture {
     struct event_base *base;
@@ -35,7 +32,6 @@ struct fixture {
     size_t log_size;
     uint64_t random; /* random value drawn at the start of the run */
     int replies;
-    char reply[100]; /* most recent string reply */
     int64_t replied_at_us;
 };
 
@@ -44,7 +40,7 @@ static int64_t now_us(clockid_t id)
     struct timespec now;
 
     assert_int_equal(clock_gettime(id, &now), 0);
-    return now.tv_sec * SECOND + now.tv_nsec / 1000;
+    return now.tv_sec * SECONDS + now.tv_nsec / 1000;
 }
 
 static int64_t elapsed_us(void)
@@ -83,7 +79,7 @@ static void fixture_start(struct fixture *f, uint64_t seed)
 {
     *f = (struct fixture){.base = event_base_new()};
     f->server = serve(f, seed);
-    f->client = redisAsyncConnect("127.0.0.1", mockd_server_port(f->server, 0));
+    f->client = redisAsyncConnect("127.0.0.1", mockd_server_port(f->server, NODE_A));
     f->client->data = f;
     redisLibeventAttach(f->client, f->base);
     redisAsyncSetDisconnectCallback(f->client, on_disconnect);
@@ -101,7 +97,7 @@ static int set_up(void **state)
 {
     static struct fixture f;
 
-    fixture_start(&f, 7);
+    fixture_start(&f, SEED);
     *state = &f;
     return 0;
 }
@@ -129,18 +125,11 @@ static void on_reply(redisAsyncContext *client, void *reply, void *ctx)
         return;
     f->replies++;
     f->replied_at_us = elapsed_us();
-    if (((redisReply *)reply)->str != NULL)
-        snprintf(f->reply, sizeof(f->reply), "%s", ((redisReply *)reply)->str);
 }
 
 static bool has_reply(void *ctx)
 {
     return ((struct fixture *)ctx)->replies > 0;
-}
-
-static void set_flag(evutil_socket_t fd, short what, void *flag)
-{
-    *(bool *)flag = true;
 }
 
 static bool is_set(void *flag)
@@ -162,11 +151,12 @@ TEST(client_timer_fires_before_delayed_reply, struct fixture *f)
     redisAsyncCommand(f->client, on_reply, f, "PING");
     event_add(timeout, &(struct timeval){.tv_sec = 1});
 
-    assert_int_equal(mockd_server_run(f->server, 60 * SECOND, is_set, &is_late), 0);
-    assert_int_equal(elapsed_us(), SECOND);
+    assert_int_equal(mockd_server_run(f->server, 60 * SECONDS, is_set, &is_late), 0);
+    assert_int_equal(elapsed_us(), 1 * SECONDS);
     assert_int_equal(f->replies, 0);
-    assert_int_equal(mockd_server_run(f->server, 60 * SECOND, has_reply, f), 0);
-    assert_int_equal(f->replied_at_us, 3 * SECOND);
+
+    assert_int_equal(mockd_server_run(f->server, 60 * SECONDS, has_reply, f), 0);
+    assert_int_equal(f->replied_at_us, 3 * SECONDS);
     event_free(timeout);
 }
 
@@ -177,9 +167,9 @@ TEST(event_base_dispatch_advances_clock, struct fixture *f)
     event_base_loopexit(f->base, &ten_minutes);
     event_base_dispatch(f->base);
 
-    assert_int_equal(elapsed_us(), 600 * SECOND);
+    assert_int_equal(elapsed_us(), 600 * SECONDS);
     assert_int_equal(now_us(CLOCK_MONOTONIC), now_us(CLOCK_REALTIME));
-    assert_int_equal(time(NULL), MOCKD_EPOCH_US / SECOND + 600);
+    assert_int_equal(time(NULL), MOCKD_EPOCH_US / SECONDS + 600);
 }
 
 /* Advances by a fractional number of seconds so that the sub-second fields are checked too. */
@@ -188,7 +178,8 @@ TEST(all_clocks_except_cpu_clocks_agree, struct fixture *f)
     static const clockid_t clocks[] = {CLOCK_REALTIME, CLOCK_MONOTONIC, CLOCK_BOOTTIME,
                                        CLOCK_REALTIME_COARSE};
     static const clockid_t cpu_clocks[] = {CLOCK_PROCESS_CPUTIME_ID, CLOCK_THREAD_CPUTIME_ID};
-    const int64_t duration_us = 7 * SECOND + 654321, at_us = MOCKD_EPOCH_US + duration_us;
+    const int64_t duration_us = 7 * SECONDS + 654321;
+    const int64_t at_us = MOCKD_EPOCH_US + duration_us;
     struct timespec ts;
     struct timeval tv;
     time_t second = 0;
@@ -197,20 +188,23 @@ TEST(all_clocks_except_cpu_clocks_agree, struct fixture *f)
     FOR_EACH_ROW (i, clocks)
         assert_int_equal(now_us(clocks[i]), at_us);
     FOR_EACH_ROW (i, cpu_clocks)
-        assert_in_range(now_us(cpu_clocks[i]), 0, MOCKD_EPOCH_US / 2);
+        assert_in_range(now_us(cpu_clocks[i]), 0, MOCKD_EPOCH_US / 2); /* far below any date */
+
     assert_int_equal(gettimeofday(&tv, NULL), 0);
-    assert_int_equal(tv.tv_sec * SECOND + tv.tv_usec, at_us);
+    assert_int_equal(tv.tv_sec * SECONDS + tv.tv_usec, at_us);
     assert_int_equal(timespec_get(&ts, TIME_UTC), TIME_UTC);
-    assert_int_equal(ts.tv_sec * SECOND + ts.tv_nsec / 1000, at_us);
-    assert_int_equal(time(&second), at_us / SECOND);
-    assert_int_equal(second, at_us / SECOND);
+    assert_int_equal(ts.tv_sec * SECONDS + ts.tv_nsec / 1000, at_us);
+    assert_int_equal(time(&second), at_us / SECONDS);
+    assert_int_equal(second, at_us / SECONDS);
 }
 
 /* A timerfd ignores the virtual clock, so arming one aborts the program instead of hanging the test. */
 TEST(arming_timerfd_aborts_program)
 {
-    const struct itimerspec second = {.it_value = {.tv_sec = 1}}, none = {.it_value = {0}};
-    int fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC), status = 0;
+    const struct itimerspec second = {.it_value = {.tv_sec = 1}};
+    const struct itimerspec none = {.it_value = {0}};
+    int fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
+    int status = 0;
     pid_t child;
 
     assert_int_equal(timerfd_settime(fd, 0, &none, NULL), 0);
@@ -231,50 +225,49 @@ static void poll_for_job(redisAsyncContext *client, void *reply, void *ctx)
 
 TEST(busy_client_does_not_stall_clock, struct fixture *f)
 {
+    const int64_t overshoot_us = 10;
+
     redisAsyncCommand(f->client, poll_for_job, f, "PING");
-    assert_int_equal(mockd_server_run(f->server, SECOND / 100, NULL, NULL), 0);
-    assert_in_range(elapsed_us(), SECOND / 100, SECOND / 100 + 10);
+    assert_int_equal(mockd_server_run(f->server, 10 * MILLISECONDS, NULL, NULL), 0);
+    assert_in_range(elapsed_us(), 10 * MILLISECONDS, 10 * MILLISECONDS + overshoot_us);
     assert_true(f->replies > 1);
 }
 
 TEST(clock_does_not_advance_without_timers, struct fixture *f)
 {
-    int64_t at_us;
-
     step(f, "freeze A B C");
     step(f, "wait 1s");
-    at_us = elapsed_us();
+    int64_t at_us = elapsed_us();
+
     for (int i = 0; i < 20; i++)
         event_base_loop(f->base, EVLOOP_ONCE);
     assert_int_equal(elapsed_us(), at_us);
+
     step(f, "thaw A B C");
     step(f, "wait 1s");
-    assert_int_equal(elapsed_us(), at_us + SECOND);
+    assert_int_equal(elapsed_us(), at_us + 1 * SECONDS);
 }
 
-TEST(server_loop_runs_lowest_priority_events)
+TEST_NO_FIXTURE(server_loop_runs_lowest_priority_events)
 {
-    struct event_base *base = event_base_new();
-    struct fixture f = {.base = base};
+    enum { PRIORITIES = 8 };
+    struct fixture f = {.base = event_base_new()};
     bool has_run = false;
-    struct event *last;
-    struct mockd_server *server;
+    struct event *lowest = event_new(f.base, -1, 0, set_flag, &has_run);
 
-    assert_int_equal(event_base_priority_init(base, 8), 0);
-    last = event_new(base, -1, 0, set_flag, &has_run);
-    assert_int_equal(event_priority_set(last, 7), 0);
-    fixture_stop(*state);
-    server = serve(&f, 7);
-    event_active(last, EV_TIMEOUT, 0);
-    assert_int_equal(mockd_server_run(server, SECOND, is_set, &has_run), 0);
+    assert_int_equal(event_base_priority_init(f.base, PRIORITIES), 0);
+    assert_int_equal(event_priority_set(lowest, PRIORITIES - 1), 0);
+    f.server = serve(&f, SEED);
+
+    event_active(lowest, EV_TIMEOUT, 0);
+    assert_int_equal(mockd_server_run(f.server, 1 * SECONDS, is_set, &has_run), 0);
     assert_int_equal(elapsed_us(), 0);
-    event_free(last);
-    mockd_server_free(server);
-    event_base_free(base);
-    fixture_start(*state, 7);
+
+    event_free(lowest);
+    fixture_stop(&f);
 }
 
-static void record_time(evutil_socket_t fd, short what, void *at_us)
+static void record_elapsed(evutil_socket_t fd, short what, void *at_us)
 {
     *(int64_t *)at_us = elapsed_us();
 }
@@ -282,20 +275,20 @@ static void record_time(evutil_socket_t fd, short what, void *at_us)
 /* The fixture's client has already connected. */
 TEST(timers_are_exact_at_priorities_added_later, struct fixture *f)
 {
-    enum { PRIORITIES = 4, DELAY_US = 250000 };
+    enum { PRIORITIES = 4, DELAY_US = 250 * MILLISECONDS };
 
     step(f, "crash C");
     assert_int_equal(event_base_priority_init(f->base, PRIORITIES), 0);
 
     for (int priority = 0; priority < PRIORITIES; priority++) {
         int64_t fired_at_us = 0;
-        struct event *timer = evtimer_new(f->base, record_time, &fired_at_us);
+        struct event *timer = evtimer_new(f->base, record_elapsed, &fired_at_us);
 
         assert_int_equal(event_priority_set(timer, priority), 0);
         event_add(timer, &(struct timeval){.tv_usec = DELAY_US});
-        assert_int_equal(mockd_server_run(f->server, SECOND, NULL, NULL), 0);
+        assert_int_equal(mockd_server_run(f->server, 1 * SECONDS, NULL, NULL), 0);
         event_free(timer);
-        assert_int_equal(fired_at_us, priority * SECOND + DELAY_US);
+        assert_int_equal(fired_at_us, priority * SECONDS + DELAY_US);
         assert_string_equal(mockd_server_command(f->server, "A", "PING"), "+PONG");
     }
 }
@@ -318,16 +311,16 @@ TEST(priorities_can_be_set_after_loop_has_run, struct fixture *f)
 
 TEST(run_stops_at_time_limit, struct fixture *f)
 {
-    assert_int_equal(mockd_server_run(f->server, 5 * SECOND, has_reply, f), MOCKD_TIMEOUT);
-    assert_int_equal(elapsed_us(), 5 * SECOND);
-    assert_int_equal(mockd_server_run(f->server, 5 * SECOND, NULL, NULL), 0);
-    assert_int_equal(elapsed_us(), 10 * SECOND);
+    assert_int_equal(mockd_server_run(f->server, 5 * SECONDS, has_reply, f), MOCKD_TIMEOUT);
+    assert_int_equal(elapsed_us(), 5 * SECONDS);
+    assert_int_equal(mockd_server_run(f->server, 5 * SECONDS, NULL, NULL), 0);
+    assert_int_equal(elapsed_us(), 10 * SECONDS);
     assert_int_equal(mockd_server_run(f->server, -1, NULL, NULL), MOCKD_INVALID);
 }
 
 TEST(distant_timer_does_not_stop_clock, struct fixture *f)
 {
-    const struct timeval forever = {.tv_sec = INT64_MAX / SECOND};
+    const struct timeval forever = {.tv_sec = INT64_MAX / SECONDS};
     bool has_fired = false;
     struct event *distant = evtimer_new(f->base, set_flag, &has_fired);
 
@@ -336,13 +329,13 @@ TEST(distant_timer_does_not_stop_clock, struct fixture *f)
     for (int i = 0; i < 10000 && !has_fired; i++)
         event_base_loop(f->base, EVLOOP_ONCE);
     event_free(distant);
-    assert_int_equal(elapsed_us(), SECOND);
+    assert_int_equal(elapsed_us(), 1 * SECONDS);
 }
 
 TEST(blocking_steps_advance_clock, struct fixture *f)
 {
     step(f, "wait 10s");
-    assert_int_equal(elapsed_us(), 10 * SECOND);
+    assert_int_equal(elapsed_us(), 10 * SECONDS);
     step(f, "crash C");
     step(f, "restart C");
     step(f, "settle");
@@ -356,7 +349,7 @@ static void wait_in_callback(evutil_socket_t fd, short what, void *ctx)
 
     assert_int_equal(mockd_server_step(f->server, "wait 10s", &outcome), MOCKD_INVALID);
     assert_contains(outcome.message, "blocking step");
-    assert_int_equal(mockd_server_run(f->server, SECOND, NULL, NULL), MOCKD_INVALID);
+    assert_int_equal(mockd_server_run(f->server, 1 * SECONDS, NULL, NULL), MOCKD_INVALID);
     step(f, "crash B");
     f->replies++;
 }
@@ -369,7 +362,7 @@ TEST(callback_cannot_run_blocking_step, struct fixture *f)
 {
     event_set_log_callback(ignore_warning); /* silence libevent's warning about a nested loop */
     event_base_once(f->base, -1, EV_TIMEOUT, wait_in_callback, f, NULL);
-    assert_int_equal(mockd_server_run(f->server, SECOND, has_reply, f), 0);
+    assert_int_equal(mockd_server_run(f->server, 1 * SECONDS, has_reply, f), 0);
 }
 
 /* ---- Determinism ---- */
@@ -389,7 +382,9 @@ static void run_with_faults(struct fixture *f, uint64_t seed)
 
 TEST_NO_FIXTURE(same_seed_produces_same_event_log)
 {
-    static struct fixture first, second, other;
+    static struct fixture first;
+    static struct fixture second;
+    static struct fixture other;
 
     run_with_faults(&first, 1);
     run_with_faults(&second, 1);
@@ -402,38 +397,54 @@ TEST_NO_FIXTURE(same_seed_produces_same_event_log)
     assert_int_not_equal(first.random, other.random);
 }
 
-TEST(random_bytes_do_not_repeat_as_clock_advances, struct fixture *f)
-{
-    enum { MAX_BYTES = 256, DRAWS = 3 };
-    unsigned char drawn[2][DRAWS][MAX_BYTES] = {0}, oversized[MAX_BYTES + 1];
+enum { ENTROPY_BYTES_MAX = 256 }; /* the most that getentropy returns in one call */
 
-    for (int run = 0; run < 2; run++) {
-        for (int i = 0; i < DRAWS; i++) {
-            assert_int_equal(i == 1 ? getrandom(drawn[run][i], MAX_BYTES, 0)
-                                    : getentropy(drawn[run][i], MAX_BYTES),
-                             i == 1 ? MAX_BYTES : 0);
-            step(f, "wait 1s");
-        }
-        fixture_stop(f);
-        fixture_start(f, 7);
-    }
-    assert_memory_equal(drawn[0], drawn[1], sizeof(drawn[0]));
-    for (int i = 0; i < DRAWS; i++)
-        assert_memory_not_equal(drawn[0][i], drawn[0][(i + 1) % DRAWS], MAX_BYTES);
+struct draws {
+    char first[ENTROPY_BYTES_MAX];
+    char second[ENTROPY_BYTES_MAX];
+    char third[ENTROPY_BYTES_MAX];
+};
+
+/* Starts a cluster, and draws random bytes at three different times. */
+static struct draws draw_bytes(uint64_t seed)
+{
+    struct draws draws = {0};
+    struct fixture f;
+
+    fixture_start(&f, seed);
+    assert_int_equal(getentropy(draws.first, ENTROPY_BYTES_MAX), 0);
+    step(&f, "wait 1s");
+    assert_int_equal(getrandom(draws.second, ENTROPY_BYTES_MAX, 0), ENTROPY_BYTES_MAX);
+    step(&f, "wait 1s");
+    assert_int_equal(getentropy(draws.third, ENTROPY_BYTES_MAX), 0);
+    fixture_stop(&f);
+    return draws;
+}
+
+TEST_NO_FIXTURE(random_bytes_do_not_repeat_as_clock_advances)
+{
+    struct draws draws = draw_bytes(SEED);
+
+    assert_memory_not_equal(draws.first, draws.second, ENTROPY_BYTES_MAX);
+    assert_memory_not_equal(draws.first, draws.third, ENTROPY_BYTES_MAX);
+    assert_memory_not_equal(draws.second, draws.third, ENTROPY_BYTES_MAX);
+}
+
+TEST_NO_FIXTURE(same_seed_produces_same_random_bytes)
+{
+    struct draws original = draw_bytes(SEED);
+    struct draws rerun = draw_bytes(SEED);
+
+    assert_memory_equal(&original, &rerun, sizeof(original));
+}
+
+TEST(getentropy_rejects_oversized_request)
+{
+    char oversized[ENTROPY_BYTES_MAX + 1];
+
     errno = 0;
     assert_int_equal(getentropy(oversized, sizeof(oversized)), -1);
     assert_int_equal(errno, EIO);
-}
-
-static int connect_to_node(const struct fixture *f)
-{
-    const struct sockaddr_in address = {.sin_family = AF_INET,
-                                        .sin_port = htons((uint16_t)mockd_server_port(f->server, 0)),
-                                        .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-
-    assert_int_equal(connect(fd, (const struct sockaddr *)&address, sizeof(address)), 0);
-    return fd;
 }
 
 /* Without TCP_NODELAY, TCP would delay the second write until the first is acknowledged, and the virtual
@@ -441,22 +452,21 @@ static int connect_to_node(const struct fixture *f)
 TEST(fragmented_request_takes_no_virtual_time, struct fixture *f)
 {
     bool is_readable = false;
-    int fd = connect_to_node(f);
-    struct event *readable;
+    int fd = connect_to_served_node(f->server, NODE_A);
 
     evutil_make_socket_nonblocking(fd);
-    readable = event_new(f->base, fd, EV_READ, set_flag, &is_readable);
-    event_add(readable, NULL);
+    struct event *readable = event_new(f->base, fd, EV_READ, set_flag, &is_readable);
+
     for (int i = 0; i < 50; i++) {
         char reply[8];
 
         is_readable = false;
-        assert_int_equal(write(fd, "PI", 2), 2);
-        assert_int_equal(write(fd, "NG", 2), 2);
-        assert_int_equal(write(fd, "\r\n", 2), 2);
-        assert_int_equal(mockd_server_run(f->server, SECOND, is_set, &is_readable), 0);
-        assert_int_equal(read(fd, reply, sizeof(reply)), 7);
         event_add(readable, NULL);
+        write_text(fd, "PI");
+        write_text(fd, "NG");
+        write_text(fd, "\r\n");
+        assert_int_equal(mockd_server_run(f->server, 1 * SECONDS, is_set, &is_readable), 0);
+        assert_int_equal(read(fd, reply, sizeof(reply)), strlen("+PONG\r\n"));
     }
     assert_int_equal(elapsed_us(), 0);
     event_free(readable);
@@ -465,11 +475,11 @@ TEST(fragmented_request_takes_no_virtual_time, struct fixture *f)
 
 TEST(blocking_poll_times_out_with_warning, struct fixture *f)
 {
-    int fd = connect_to_node(f);
+    int fd = connect_to_served_node(f->server, NODE_A);
     struct pollfd polled = {.fd = fd, .events = POLLIN};
     char text[300] = "";
 
-    assert_int_equal(write(fd, "PING\r\n", 6), 6);
+    write_text(fd, "PING\r\n");
 
     struct capture capture = capture_start();
     int ready = poll(&polled, 1, 5000);
@@ -477,12 +487,14 @@ TEST(blocking_poll_times_out_with_warning, struct fixture *f)
     assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
     assert_contains(text, "same thread");
     assert_int_equal(ready, 0);
-    assert_int_equal(elapsed_us(), 5 * SECOND);
-    assert_int_equal(mockd_server_run(f->server, SECOND, NULL, NULL), 0);
+    assert_int_equal(elapsed_us(), 5 * SECONDS);
+
+    /* Once the cluster has had a second to reply, polls return without moving the clock. */
+    assert_int_equal(mockd_server_run(f->server, 1 * SECONDS, NULL, NULL), 0);
     assert_int_equal(poll(&polled, 1, 5000), 1);
     assert_int_equal(poll(&polled, 1, -1), 1);
     assert_int_equal(poll(NULL, 0, 0), 0);
-    assert_int_equal(elapsed_us(), 6 * SECOND);
+    assert_int_equal(elapsed_us(), 6 * SECONDS);
     close(fd);
 }
 
@@ -491,10 +503,10 @@ int __poll_chk(struct pollfd *fds, nfds_t count, int timeout_ms, size_t size_byt
 
 TEST(fortified_poll_uses_virtual_time, struct fixture *f)
 {
-    struct pollfd polled = {.fd = connect_to_node(f), .events = POLLIN};
+    struct pollfd polled = {.fd = connect_to_served_node(f->server, NODE_A), .events = POLLIN};
 
     assert_int_equal(__poll_chk(&polled, 1, 1000, sizeof(polled)), 0);
-    assert_int_equal(elapsed_us(), SECOND);
+    assert_int_equal(elapsed_us(), 1 * SECONDS);
 
     assert_int_equal(__poll_chk(&polled, 1, -1, sizeof(polled)), -1);
     assert_int_equal(errno, EDEADLK);
@@ -521,24 +533,32 @@ static void *read_clock(void *at_us)
     return NULL;
 }
 
-TEST(virtual_clock_is_scoped_to_thread_and_server, struct fixture *f)
+/* A date after the start of virtual time, but before any real time at which the tests can run. */
+#define YEAR_2024_US (1704067200 * SECONDS)
+
+TEST(other_threads_use_real_clock)
 {
-    const int64_t year_2024_us = INT64_C(1704067200) * SECOND;
     int64_t at_us = 0;
     pthread_t thread;
 
     assert_int_equal(pthread_create(&thread, NULL, read_clock, &at_us), 0);
     pthread_join(thread, NULL);
-    assert_true(at_us > year_2024_us);
-
+    assert_true(at_us > YEAR_2024_US);
     assert_int_equal(elapsed_us(), 0);
+}
+
+TEST(real_clock_applies_between_servers, struct fixture *f)
+{
     fixture_stop(f);
-    assert_true(now_us(CLOCK_REALTIME) > year_2024_us);
+    assert_true(now_us(CLOCK_REALTIME) > YEAR_2024_US);
     assert_int_not_equal(now_us(CLOCK_MONOTONIC), now_us(CLOCK_REALTIME));
-    at_us = now_us(CLOCK_MONOTONIC);
+
+    int64_t start_us = now_us(CLOCK_MONOTONIC);
+
     assert_int_equal(poll(NULL, 0, 2), 0);
-    assert_true(now_us(CLOCK_MONOTONIC) - at_us >= 2000);
-    fixture_start(f, 7);
+    assert_true(now_us(CLOCK_MONOTONIC) - start_us >= 2 * MILLISECONDS);
+
+    fixture_start(f, SEED);
     assert_int_equal(elapsed_us(), 0);
 }
 
@@ -554,73 +574,76 @@ static void expect_error(struct mockd_serve_options options, const char *expecte
     assert_contains(error, expected);
 }
 
-TEST(rejects_unsupported_configurations, struct fixture *f)
+TEST(rejects_options_that_conflict_with_shared_clock, struct fixture *f)
+{
+    expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock}, "requires base");
+    expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = f->base, .speed = 2},
+                 "requires MOCKD_CLOCK_WALL");
+    assert_int_equal(elapsed_us(), 0); /* the running cluster keeps its clock */
+}
+
+TEST(rejects_second_cluster, struct fixture *f)
 {
     struct event_base *base = event_base_new();
 
-    expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock}, "requires base");
-    expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base, .speed = 2},
-                 "requires MOCKD_CLOCK_WALL");
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = f->base},
                  "another cluster");
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "another cluster");
     expect_error((struct mockd_serve_options){.base = f->base}, "another cluster");
     expect_error((struct mockd_serve_options){0}, "another cluster");
     assert_int_equal(elapsed_us(), 0); /* the first cluster keeps its clock */
-    fixture_stop(f);
+    event_base_free(base);
+}
+
+TEST_NO_FIXTURE(rejects_base_with_pending_timer)
+{
+    struct event_base *base = event_base_new();
+
     event_base_once(base, -1, EV_TIMEOUT, NULL, NULL, &(struct timeval){.tv_sec = 9});
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "pending timer");
     event_base_free(base);
-    base = event_base_new();
-    expect_error((struct mockd_serve_options){.set_clock = noop_set_clock, .base = base},
-                 "with -lmockd-clock");
-    fixture_start(f, 7);
-    event_base_free(base);
 }
 
-TEST(rejects_base_that_serves_cluster_in_real_time, struct fixture *f)
+TEST_NO_FIXTURE(rejects_set_clock_that_has_no_effect)
+{
+    const struct mockd_serve_options options = {.set_clock = noop_set_clock, .base = event_base_new()};
+
+    expect_error(options, "with -lmockd-clock");
+    event_base_free(options.base);
+}
+
+TEST_NO_FIXTURE(rejects_base_that_serves_cluster_in_real_time)
 {
     struct event_base *base = event_base_new();
-    struct mockd_server *server;
+    struct mockd_server *server = mockd_serve(&(struct mockd_serve_options){.base = base}, NULL, 0);
 
-    fixture_stop(f);
-    server = mockd_serve(&(struct mockd_serve_options){.base = base}, NULL, 0);
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "pending timer");
-
     assert_int_equal(mockd_server_free(server), 0);
     event_base_free(base);
-    fixture_start(f, 7);
-}
-
-static void record_elapsed(evutil_socket_t fd, short what, void *fired_us)
-{
-    *(int64_t *)fired_us = elapsed_us();
 }
 
 TEST(clock_skips_to_common_timeout, struct fixture *f)
 {
     const struct timeval duration = {.tv_sec = 7, .tv_usec = 1234};
-    int64_t start_us = elapsed_us();
     int64_t fired_us = 0;
     struct event *timer = evtimer_new(f->base, record_elapsed, &fired_us);
 
     event_add(timer, event_base_init_common_timeout(f->base, &duration));
     step(f, "wait 10s");
-    assert_int_equal(fired_us - start_us, 7001234);
+    assert_int_equal(fired_us, duration.tv_sec * SECONDS + duration.tv_usec);
     event_free(timer);
 }
 
 /* No node has a timer while all of them are down, so only the program's timer can stop the skip. */
 TEST(clock_skips_to_timer_with_seconds_in_tv_usec, struct fixture *f)
 {
-    int64_t start_us;
+    const struct timeval delay = {.tv_usec = 2500 * MILLISECONDS};
     int64_t fired_us = 0;
 
     step(f, "crash A B C");
-    start_us = elapsed_us();
-    event_base_once(f->base, -1, EV_TIMEOUT, record_elapsed, &fired_us, &(struct timeval){0, 2500000});
+    event_base_once(f->base, -1, EV_TIMEOUT, record_elapsed, &fired_us, &delay);
     step(f, "wait 10s");
-    assert_int_equal(fired_us - start_us, 2500000);
+    assert_int_equal(fired_us, delay.tv_usec);
 }
 
 /* ---- The notice about a busy event loop ---- */
@@ -692,42 +715,35 @@ TEST(busy_loop_notice_lists_four_failed_requests, struct fixture *f)
 
 TEST(report_diagnoses_redelivery, struct fixture *f)
 {
-    char *report;
-
     redisAsyncCommand(f->client, on_reply, f, "ADDJOB mail hello 0 RETRY 5");
     redisAsyncCommand(f->client, on_reply, f, "GETJOB FROM mail");
     step(f, "wait 1s");
     step(f, "crash A");
     step(f, "consume B queue=mail");
     step(f, "wait 10s");
-    report = mockd_server_report(f->server);
+    const char *report = free_after_test(mockd_server_report(f->server));
 
     assert_contains(report, "A crashed before A.1");
     assert_contains(report, "A.1> ADDJOB mail hello");
     assert_contains(report, " acked by SETACK ");
-    free(report);
 }
 
 /* A report must be available even if the caller enabled neither recording nor the event log. */
-TEST(report_works_with_default_options)
+TEST_NO_FIXTURE(report_works_with_default_options)
 {
     struct event_base *base = event_base_new();
     const struct mockd_serve_options options = {.base = base, .set_clock = mockd_set_clock};
-    struct mockd_server *server;
-    char *report;
+    struct mockd_server *server = mockd_serve(&options, NULL, 0);
 
-    fixture_stop(*state);
-    server = mockd_serve(&options, NULL, 0);
     assert_non_null(server);
     assert_int_equal(mockd_server_step(server, "crash A", NULL), 0);
     assert_int_equal(mockd_server_step(server, "wait 2s", NULL), 0);
-    report = mockd_server_report(server);
+    const char *report = free_after_test(mockd_server_report(server));
+
     assert_contains(report, "\ncrash A\n");
     assert_contains(report, "1700000000.000000 A down\n");
-    free(report);
     mockd_server_free(server);
     event_base_free(base);
-    fixture_start(*state, 7);
 }
 
 RUN_TESTS

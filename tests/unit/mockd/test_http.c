@@ -5,17 +5,15 @@
 
 #include "mockd/conn/loop.h"
 #include "mockd/server/host.h"
+#include "tests/support/durations.h"
+#include "tests/support/served.h"
 #include "tests/support/test.h"
 
-#include <arpa/inet.h>
 #include <event2/event.h>
-#include <netinet/in.h>
-#include <stdlib.h>
 #include <sys/ioctl.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
-enum { BROWSERS = 3, HEADER_BYTES_MAX = 4096, TIMEOUT_US = 30000000 };
+enum { BROWSERS = 3, HEADER_BYTES_MAX = 4096, TIMEOUT_US = 30 * SECONDS, MB = 1 << 20 };
 
 /* A client that requests a streaming response and never reads it. */
 struct browser {
@@ -88,17 +86,14 @@ static void poll_server(const struct fixture *f)
 /* Connects a browser and waits until the server has started its response. */
 static struct browser *connect_browser(struct fixture *f)
 {
-    static const char request[] = "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n";
-    struct sockaddr_in address = {.sin_family = AF_INET,
-                                  .sin_port = htons((uint16_t)http_server_port(f->server)),
-                                  .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr_in address = make_address("127.0.0.1", http_server_port(f->server));
     struct browser *browser = &f->browsers[f->count];
 
     browser->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     /* Limit the receive buffer, or the kernel could absorb up to 32 MB of unread data. */
-    assert_int_equal(setsockopt(browser->fd, SOL_SOCKET, SO_RCVBUF, &(int){65536}, sizeof(int)), 0);
+    set_option(browser->fd, SOL_SOCKET, SO_RCVBUF, 64 * 1024);
     assert_int_equal(connect(browser->fd, (struct sockaddr *)&address, sizeof(address)), 0);
-    assert_int_equal(write(browser->fd, request, sizeof(request) - 1), sizeof(request) - 1);
+    write_text(browser->fd, "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
     while (browser->response == NULL)
         poll_server(f);
     return browser;
@@ -108,10 +103,10 @@ static struct browser *connect_browser(struct fixture *f)
  * the backlog. */
 static void send_megabytes(const struct fixture *f, const struct browser *browser, size_t megabytes)
 {
-    char *data = calloc(megabytes, 1 << 20);
+    char *data = calloc(megabytes, MB);
     int received = 0;
 
-    http_response_write(browser->response, (struct bytes){data, megabytes << 20});
+    http_response_write(browser->response, (struct bytes){data, megabytes * MB});
     free(data);
     while (browser->response != NULL && received <= HEADER_BYTES_MAX) {
         poll_server(f);
@@ -125,7 +120,9 @@ static void send_megabytes(const struct fixture *f, const struct browser *browse
 /* The sizes allow for up to 7 MB per connection in the kernel's send buffer, which holds 4 MB by default. */
 TEST(largest_backlog_is_dropped_above_64_mb, struct fixture *f)
 {
-    struct browser *first = connect_browser(f), *largest = connect_browser(f), *last = connect_browser(f);
+    struct browser *first = connect_browser(f);
+    struct browser *largest = connect_browser(f);
+    struct browser *last = connect_browser(f);
 
     send_megabytes(f, first, 26);
     send_megabytes(f, largest, 36);

@@ -9,21 +9,23 @@
 #include "tests/support/capture.h"
 #include "tests/support/test.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <event2/event.h>
 #include <event2/listener.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+enum { ANY_PORT = 0, ERROR_SIZE = 256, LISTENERS_MAX = 16 };
+
 struct fixture {
     struct loop *loop;
     bool has_v6;
+    struct listener *listeners[LISTENERS_MAX]; /* freed after the test */
+    int listener_count;
 };
 
 /* The number of connections that a listener accepted, and the source address of the most recent one. */
@@ -32,24 +34,25 @@ struct accepted {
     char from[INET6_ADDRSTRLEN];
 };
 
-static int connect_to(const char *host, int port)
+/* Connects to an IPv4 or IPv6 address and disconnects again. Returns false if the attempt failed. */
+static bool try_connect(const char *host, int port)
 {
-    struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
-    struct sockaddr_in6 v6 = {.sin6_family = AF_INET6, .sin6_port = htons((uint16_t)port)};
-    bool is_v6 = inet_pton(AF_INET6, host, &v6.sin6_addr) == 1;
-    int fd = socket(is_v6 ? AF_INET6 : AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM};
+    struct addrinfo *address;
 
-    assert_true(is_v6 || inet_pton(AF_INET, host, &v4.sin_addr) == 1);
-    if (connect(fd, is_v6 ? (struct sockaddr *)&v6 : (struct sockaddr *)&v4,
-                is_v6 ? sizeof(v6) : sizeof(v4)) == 0)
-        return fd;
+    assert_int_equal(getaddrinfo(host, formatted("%d", port), &hints, &address), 0);
+
+    int fd = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int rc = connect(fd, address->ai_addr, address->ai_addrlen);
+
     close(fd);
-    return -1;
+    freeaddrinfo(address);
+    return rc == 0;
 }
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
     struct sockaddr_in6 loopback = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
     int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
@@ -60,12 +63,18 @@ static int set_up(void **state)
     return 0;
 }
 
+static void free_listeners(struct fixture *f)
+{
+    while (f->listener_count > 0)
+        listener_free(f->listeners[--f->listener_count]);
+}
+
 static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
+    free_listeners(f);
     loop_free(f->loop);
-    free(f);
     return 0;
 }
 
@@ -82,35 +91,44 @@ static void assert_nodelay(int fd)
 static void on_accept(struct loop *loop, void *ctx, int fd)
 {
     struct accepted *accepted = ctx;
-    struct sockaddr_storage address;
-    socklen_t size = sizeof(address);
-    const struct sockaddr_in *v4 = (const struct sockaddr_in *)&address;
-    const struct sockaddr_in6 *v6 = (const struct sockaddr_in6 *)&address;
+    struct sockaddr_storage storage;
+    struct sockaddr *peer = (struct sockaddr *)&storage;
+    socklen_t size = sizeof(storage);
 
     accepted->count++;
-    assert_int_equal(getpeername(fd, (struct sockaddr *)&address, &size), 0);
     assert_nodelay(fd);
-    inet_ntop(address.ss_family, address.ss_family == AF_INET6 ? (const void *)&v6->sin6_addr : &v4->sin_addr,
-              accepted->from, sizeof(accepted->from));
+    assert_int_equal(getpeername(fd, peer, &size), 0);
+    getnameinfo(peer, size, accepted->from, sizeof(accepted->from), NULL, 0, NI_NUMERICHOST);
     close(fd);
 }
 
 static struct listener *listen_on(struct fixture *f, const char *hosts, int port)
 {
-    char error[256] = "";
+    char error[ERROR_SIZE] = "";
     struct listener *listener = listener_bind(f->loop, hosts, port, on_accept, error, sizeof(error));
 
     assert_string_equal(error, "");
+    assert_true(f->listener_count < LISTENERS_MAX);
+    f->listeners[f->listener_count++] = listener;
     return listener;
 }
 
-/* Runs the event loop until `count` connections have been accepted, then accepts any others that are pending.
+static void assert_bind_fails(struct fixture *f, const char *hosts, int port, const char *expected)
+{
+    char error[ERROR_SIZE] = "";
+
+    assert_null(listener_bind(f->loop, hosts, port, on_accept, error, sizeof(error)));
+    assert_contains(error, expected);
+}
+
+/* Runs the event loop until `count` connections have been accepted, and asserts that no others are pending.
  * On a busy machine, connect may return before the listener becomes readable. */
-static void accept_all(struct fixture *f, const struct accepted *accepted, int count)
+static void accept_exactly(struct fixture *f, const struct accepted *accepted, int count)
 {
     while (accepted->count < count)
         event_base_loop(host_get_event_base(f->loop), EVLOOP_ONCE);
     event_base_loop(host_get_event_base(f->loop), EVLOOP_NONBLOCK);
+    assert_int_equal(accepted->count, count);
 }
 
 /* ---- Ports ---- */
@@ -121,156 +139,197 @@ static void accept_all(struct fixture *f, const struct accepted *accepted, int c
 TEST(local_clients_use_first_address, struct fixture *f)
 {
     static const struct {
-        const char *hosts, *first, *reachable[3];
+        const char *hosts; /* a leading "-" marks an address as optional */
+        const char *first;
+        const char *reachable[3]; /* NULL-terminated */
         bool needs_v6;
     } rows[] = {
-        {"127.0.0.1", "127.0.0.1", {"127.0.0.1"}, false},
-        {"0.0.0.0", "127.0.0.1", {"127.0.0.1", "127.0.0.2"}, false},
-        {"127.0.0.3, 127.0.0.2", "127.0.0.3", {"127.0.0.2", "127.0.0.3"}, false},
-        {"-198.51.100.1 127.0.0.2,-198.51.100.2", "127.0.0.2", {"127.0.0.2"}, false},
-        {"::", "::1", {"::1"}, true},
-        {"-::1,127.0.0.1", "::1", {"::1", "127.0.0.1"}, true},
-        {"0.0.0.0 -::", "127.0.0.1", {"127.0.0.2", "::1"}, true},
-        {"localhost ::1", "127.0.0.1", {"127.0.0.1", "::1"}, true},
+        {"127.0.0.1", .first = "127.0.0.1", .reachable = {"127.0.0.1"}},
+        {"0.0.0.0", .first = "127.0.0.1", .reachable = {"127.0.0.1", "127.0.0.2"}},
+        {"127.0.0.3, 127.0.0.2", .first = "127.0.0.3", .reachable = {"127.0.0.2", "127.0.0.3"}},
+        {"-198.51.100.1 127.0.0.2,-198.51.100.2", .first = "127.0.0.2", .reachable = {"127.0.0.2"}},
+        {"::", .first = "::1", .reachable = {"::1"}, .needs_v6 = true},
+        {"-::1,127.0.0.1", .first = "::1", .reachable = {"::1", "127.0.0.1"}, .needs_v6 = true},
+        {"0.0.0.0 -::", .first = "127.0.0.1", .reachable = {"127.0.0.2", "::1"}, .needs_v6 = true},
+        {"localhost ::1", .first = "127.0.0.1", .reachable = {"127.0.0.1", "::1"}, .needs_v6 = true},
     };
 
     FOR_EACH_ROW (i, rows) {
-        struct accepted accepted = {0};
-        struct listener *listener;
-        int count = 0;
-
         if (rows[i].needs_v6 && !f->has_v6)
             continue;
-        listener = listen_on(f, rows[i].hosts, 0);
+
+        struct listener *listener = listen_on(f, rows[i].hosts, ANY_PORT);
+        struct accepted accepted = {0};
+        int count;
+
         assert_string_equal(listener->host, rows[i].first);
+
         listener_open(listener, &accepted);
-        for (; count < 3 && rows[i].reachable[count] != NULL; count++)
-            close(connect_to(rows[i].reachable[count], listener->port));
-        accept_all(f, &accepted, count);
-        assert_int_equal(accepted.count, count);
-        listener_free(listener);
+        for (count = 0; rows[i].reachable[count] != NULL; count++)
+            assert_true(try_connect(rows[i].reachable[count], listener->port));
+        accept_exactly(f, &accepted, count);
     }
 }
 
 TEST(error_names_unusable_address, struct fixture *f)
 {
-#define ADDRESSES_16                                                                                         \
-    "127.0.0.1 127.0.0.2 127.0.0.3 127.0.0.4 127.0.0.5 127.0.0.6 127.0.0.7 127.0.0.8 127.0.0.9 127.0.0.10 "  \
-    "127.0.0.11 127.0.0.12 127.0.0.13 127.0.0.14 127.0.0.15 127.0.0.16"
-    static const struct {
-        const char *hosts, *error;
-    } rows[] = {
-        {"198.51.100.1", "198.51.100.1 port 0: Cannot assign requested address"},
-        {"127.0.0.1,198.51.100.1", "198.51.100.1 port 0: Cannot assign requested address"},
-        {"-198.51.100.1", "198.51.100.1 port 0: address not available"},
-        {"-198.51.100.1,-198.51.100.2", "198.51.100.2 port 0: address not available"},
-        {ADDRESSES_16 " 127.0.0.17", "127.0.0.17 port 0: too many addresses"},
-    };
-    struct listener *listener;
-    char expected[256], error[256];
+    const char *error = "198.51.100.1 port 0: Cannot assign requested address";
 
-    FOR_EACH_ROW (i, rows) {
-        assert_null(listener_bind(f->loop, rows[i].hosts, 0, on_accept, error, sizeof(error)));
-        assert_contains(error, rows[i].error);
-    }
-    listener = listen_on(f, ADDRESSES_16, 0);
-    snprintf(expected, sizeof(expected), "127.0.0.16 port %d: Address already in use", listener->port);
-    assert_null(
-        listener_bind(f->loop, "127.0.0.17,-127.0.0.16", listener->port, on_accept, error, sizeof(error)));
-    assert_contains(error, expected); /* an optional address that is in use is still an error */
-    listener_free(listener);
+    assert_bind_fails(f, "198.51.100.1", ANY_PORT, error);
+    assert_bind_fails(f, "127.0.0.1,198.51.100.1", ANY_PORT, error);
 }
 
+TEST(bind_fails_if_no_optional_address_is_available, struct fixture *f)
+{
+    assert_bind_fails(f, "-198.51.100.1", ANY_PORT, "198.51.100.1 port 0: address not available");
+    assert_bind_fails(f, "-198.51.100.1,-198.51.100.2", ANY_PORT,
+                      "198.51.100.2 port 0: address not available");
+}
+
+/* Returns "127.0.0.1 127.0.0.2 ..." with `count` addresses. */
+static const char *list_loopback_addresses(int count)
+{
+    const char *hosts = "127.0.0.1";
+
+    for (int i = 2; i <= count; i++)
+        hosts = formatted("%s 127.0.0.%d", hosts, i);
+    return hosts;
+}
+
+TEST(bind_fails_with_more_than_16_addresses, struct fixture *f)
+{
+    assert_bind_fails(f, list_loopback_addresses(17), ANY_PORT, "127.0.0.17 port 0: too many addresses");
+}
+
+TEST(bind_fails_if_optional_address_is_in_use, struct fixture *f)
+{
+    struct listener *owner = listen_on(f, list_loopback_addresses(16), ANY_PORT);
+
+    assert_bind_fails(f, "127.0.0.17,-127.0.0.16", owner->port,
+                      formatted("127.0.0.16 port %d: Address already in use", owner->port));
+}
+
+/* A NULL context closes the listener. Each call is made twice, because repeating it must have no effect. */
 TEST(port_can_be_closed_and_reopened, struct fixture *f)
 {
-    struct listener *listener = listen_on(f, "127.0.0.1 127.0.0.2", 0);
-    struct accepted accepted[2] = {0};
-    int port = listener->port;
+    struct listener *listener = listen_on(f, "127.0.0.1 127.0.0.2", ANY_PORT);
+    const int port = listener->port;
 
-    for (int i = 0; i < 2; i++) {
-        listener_open(listener, &accepted[i]);
-        listener_open(listener, &accepted[i]);
-        close(connect_to("127.0.0.1", port));
-        close(connect_to("127.0.0.2", port));
-        accept_all(f, &accepted[i], 2);
-        assert_int_equal(accepted[i].count, 2);
+    for (int cycle = 0; cycle < 3; cycle++) {
+        struct accepted accepted = {0};
+
+        listener_open(listener, &accepted);
+        listener_open(listener, &accepted);
+        assert_true(try_connect("127.0.0.1", port));
+        assert_true(try_connect("127.0.0.2", port));
+        accept_exactly(f, &accepted, 2);
+
         listener_open(listener, NULL);
         listener_open(listener, NULL);
-        assert_int_equal(connect_to("127.0.0.1", port), -1);
-        assert_int_equal(connect_to("127.0.0.2", port), -1);
+        assert_false(try_connect("127.0.0.1", port));
+        assert_false(try_connect("127.0.0.2", port));
     }
-    listener_open(listener, &accepted[0]);
-    listener_open(listener, &accepted[1]); /* replaces the previous context */
-    close(connect_to("127.0.0.1", port));
-    accept_all(f, &accepted[1], 3);
-    assert_int_equal(accepted[0].count, 2);
-    assert_int_equal(accepted[1].count, 3);
-    listener_free(listener);
-    listener_free(listen_on(f, "127.0.0.2", port));
+}
+
+TEST(second_open_replaces_context, struct fixture *f)
+{
+    struct listener *listener = listen_on(f, "127.0.0.1 127.0.0.2", ANY_PORT);
+    struct accepted replaced = {0};
+    struct accepted current = {0};
+
+    listener_open(listener, &replaced);
+    listener_open(listener, &current);
+    assert_true(try_connect("127.0.0.1", listener->port));
+
+    accept_exactly(f, &current, 1);
+    assert_int_equal(replaced.count, 0);
+}
+
+TEST(port_of_freed_listener_can_be_bound_again, struct fixture *f)
+{
+    struct listener *listener = listen_on(f, "127.0.0.1 127.0.0.2", ANY_PORT);
+    const int port = listener->port;
+    struct accepted accepted = {0};
+
+    listener_open(listener, &accepted);
+    assert_true(try_connect("127.0.0.2", port));
+    accept_exactly(f, &accepted, 1);
+
+    free_listeners(f);
+    assert_int_equal(listen_on(f, "127.0.0.2", port)->port, port);
 }
 
 TEST(listener_matches_only_bound_addresses, struct fixture *f)
 {
-    static const struct {
-        const char *hosts, *host;
-        bool is_bound;
-    } rows[] = {
-        {"127.0.0.1,127.0.0.2,127.0.0.3", "127.0.0.1", true},
-        {"127.0.0.1,127.0.0.2,127.0.0.3", "127.0.0.2", true},
-        {"127.0.0.1,127.0.0.2,127.0.0.3", "127.0.0.3", true},
-        {"127.0.0.1,127.0.0.2,127.0.0.3", "127.0.0.4", false},
-        {"127.0.0.1", "::1", false},
-        {"127.0.0.1", "localhost", false}, /* host names are not resolved */
-        {"0.0.0.0", "127.0.0.9", true},
-        {"0.0.0.0", "198.51.100.1", false},
-        {"0.0.0.0", "::1", false},
-    };
+    struct listener *listener = listen_on(f, "127.0.0.1,127.0.0.2,127.0.0.3", ANY_PORT);
 
-    FOR_EACH_ROW (i, rows) {
-        struct listener *listener = listen_on(f, rows[i].hosts, 0);
-
-        assert_int_equal(listener_is_bound_to(listener, rows[i].host), rows[i].is_bound);
-        listener_free(listener);
-    }
+    assert_true(listener_is_bound_to(listener, "127.0.0.1"));
+    assert_true(listener_is_bound_to(listener, "127.0.0.2"));
+    assert_true(listener_is_bound_to(listener, "127.0.0.3"));
+    assert_false(listener_is_bound_to(listener, "127.0.0.4"));
+    assert_false(listener_is_bound_to(listener, "::1"));
+    assert_false(listener_is_bound_to(listener, "localhost")); /* host names are not resolved */
 }
+
+TEST(wildcard_matches_only_local_addresses_of_its_family, struct fixture *f)
+{
+    struct listener *listener = listen_on(f, "0.0.0.0", ANY_PORT);
+
+    assert_true(listener_is_bound_to(listener, "127.0.0.9"));
+    assert_false(listener_is_bound_to(listener, "198.51.100.1"));
+    assert_false(listener_is_bound_to(listener, "::1"));
+}
+
+/* ---- Outgoing connections ---- */
+
+static const struct {
+    const char *hosts; /* addresses of the listener that connects */
+    const char *to;
+    const char *from; /* expected source address */
+    bool needs_v6;
+} routes[] = {
+    {.hosts = "127.0.0.2 127.0.0.3", .to = "127.0.0.1", .from = "127.0.0.2"},
+    {.hosts = "0.0.0.0", .to = "127.0.0.1", .from = "127.0.0.1"},
+    {.hosts = "::1 127.0.0.4", .to = "127.0.0.1", .from = "127.0.0.4", .needs_v6 = true},
+    {.hosts = "127.0.0.4 ::1", .to = "::1", .from = "::1", .needs_v6 = true},
+    {.hosts = "::1", .to = "127.0.0.1", .from = "127.0.0.1", .needs_v6 = true},
+};
 
 /* Peers identify a connecting node by its source address, so the node must be listening there. */
 TEST(connect_uses_first_address_of_same_family, struct fixture *f)
 {
-    static const struct {
-        const char *hosts, *to, *from;
-        bool needs_v6;
-    } rows[] = {
-        {"127.0.0.2 127.0.0.3", "127.0.0.1", "127.0.0.2", false},
-        {"0.0.0.0", "127.0.0.1", "127.0.0.1", false},
-        {"::1 127.0.0.4", "127.0.0.1", "127.0.0.4", true},
-        {"127.0.0.4 ::1", "::1", "::1", true},
-        {"::1", "127.0.0.1", "127.0.0.1", true},
-    };
-
-    FOR_EACH_ROW (i, rows) {
-        struct accepted accepted = {0};
-        struct listener *listener, *other;
-        int fd;
-
-        if (rows[i].needs_v6 && !f->has_v6)
+    FOR_EACH_ROW (i, routes) {
+        if (routes[i].needs_v6 && !f->has_v6)
             continue;
-        listener = listen_on(f, rows[i].hosts, 0);
-        other = listen_on(f, rows[i].to, 0);
-        listener_open(other, &accepted);
-        fd = listener_connect(listener, rows[i].to, other->port);
+
+        struct listener *listener = listen_on(f, routes[i].hosts, ANY_PORT);
+        struct listener *peer = listen_on(f, routes[i].to, ANY_PORT);
+        struct accepted accepted = {0};
+
+        listener_open(peer, &accepted);
+        int fd = listener_connect(listener, routes[i].to, peer->port);
+
         assert_true(fd >= 0);
         assert_nodelay(fd);
-        accept_all(f, &accepted, 1);
-        assert_int_equal(accepted.count, 1);
-        assert_string_equal(accepted.from, rows[i].from);
+        accept_exactly(f, &accepted, 1);
+        assert_string_equal(accepted.from, routes[i].from);
         close(fd);
+    }
+}
+
+TEST(connect_rejects_oversized_port_and_host_name, struct fixture *f)
+{
+    FOR_EACH_ROW (i, routes) {
+        if (routes[i].needs_v6 && !f->has_v6)
+            continue;
+
+        struct listener *listener = listen_on(f, routes[i].hosts, ANY_PORT);
+        const int oversized_port = listener->port + (1 << 16); /* valid if truncated to 16 bits */
+
         errno = 0;
-        assert_int_equal(listener_connect(listener, rows[i].to, other->port + 65536), -1);
+        assert_int_equal(listener_connect(listener, routes[i].to, oversized_port), -1);
         assert_int_equal(errno, EADDRNOTAVAIL);
-        assert_int_equal(listener_connect(listener, "localhost", other->port), -1);
-        listener_free(other);
-        listener_free(listener);
+        assert_int_equal(listener_connect(listener, "localhost", listener->port), -1);
     }
 }
 
@@ -285,22 +344,23 @@ static int is_waiting_for_connection(const struct event_base *base, const struct
 
 TEST(listener_pauses_until_descriptor_is_free, struct fixture *f)
 {
+    enum { STANDARD_STREAMS = 3, FAILED_ACCEPTS = 2 };
     struct event_base *base = host_get_event_base(f->loop);
-    struct listener *listener = listen_on(f, "127.0.0.1", 0);
+    struct listener *listener = listen_on(f, "127.0.0.1", ANY_PORT);
     struct accepted accepted = {0};
     struct rlimit saved;
     char text[1000];
     int pauses = 0;
 
     listener_open(listener, &accepted);
+    assert_true(try_connect("127.0.0.1", listener->port));
 
-    int fd = connect_to("127.0.0.1", listener->port);
     struct capture capture = capture_start();
 
     /* The iterations alternate between a failed accept and the end of the pause. */
     getrlimit(RLIMIT_NOFILE, &saved);
-    setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, saved.rlim_max});
-    for (int i = 0; i < 4; i++) {
+    setrlimit(RLIMIT_NOFILE, &(struct rlimit){STANDARD_STREAMS, saved.rlim_max});
+    for (int i = 0; i < 2 * FAILED_ACCEPTS; i++) {
         event_base_loop(base, EVLOOP_ONCE);
         if (event_base_foreach_event(base, is_waiting_for_connection, listener) == 0)
             pauses++;
@@ -308,11 +368,9 @@ TEST(listener_pauses_until_descriptor_is_free, struct fixture *f)
     setrlimit(RLIMIT_NOFILE, &saved);
 
     assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
-    assert_contains(text, " 3 open files");
-    assert_int_equal(pauses, 2);
-    accept_all(f, &accepted, 1);
-    close(fd);
-    listener_free(listener);
+    assert_contains(text, formatted(" %d open files", STANDARD_STREAMS));
+    assert_int_equal(pauses, FAILED_ACCEPTS);
+    accept_exactly(f, &accepted, 1);
 }
 
 RUN_TESTS

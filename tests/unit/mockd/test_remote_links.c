@@ -7,21 +7,48 @@
 #include "mockd/server/host.h"
 #include "mockd/server/host_time.h"
 #include "mockd/server/node_ports.h"
+#include "tests/support/cluster.h"
+#include "tests/support/served.h"
 #include "tests/support/test.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <event2/event.h>
-#include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <stdlib.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
-enum { MB = 1 << 20, CHUNK_SIZE = 1 << 15, LONG_MS = 3600000, BUS_PORT_OFFSET = 10000, HEADER_SIZE = 144 };
-enum { PING = 0, PONG = 1, MEET = 2, REPLJOB = 4 };
+enum {
+    MB = 1 << 20,
+    CHUNK_SIZE = 32 * 1024,
+    RECEIVE_BUFFER_SIZE = 64 * 1024,
+    LISTEN_BACKLOG = 8,
+    SOCKETS_MAX = 8,
+    BUS_PORT_OFFSET = 10000, /* distance from a node's client port to its bus port */
+    STRANGER_PORT = 1,       /* client port announced by a peer that never joins */
+    TICK_US = 100 * MILLISECONDS,
+};
 
-#define PEER_ID "0123456789012345678901234567890123456789"
+#define TIMEOUT_US (1 * HOURS)
+#define SIGNATURE  "DbuZ"
+#define PEER_ID    "0123456789012345678901234567890123456789"
+
+/* The header of a bus message. Integers are in network byte order. */
+struct header {
+    char signature[4];
+    uint32_t message_size;
+    uint16_t version;
+    char unused1[2];
+    uint16_t type;
+    uint16_t gossip_count;
+    char sender_id[40];
+    char unused2[80];
+    uint16_t sender_port;
+    uint16_t sender_flags;
+    char unused3[4];
+};
+
+enum { PREFIX_SIZE = offsetof(struct header, version) }; /* a node validates these bytes first */
+enum { PING = 0, PONG = 1, MEET = 2, REPLJOB = 4 };
+enum { FLAG_MYSELF = 4 };
 
 struct fixture {
     struct event_base *base;
@@ -31,6 +58,8 @@ struct fixture {
     struct node_ports *listeners;
     struct mockd *cluster;
     struct buffer log;
+    int sockets[SOCKETS_MAX]; /* closed after the test */
+    int socket_count;
 };
 
 static void record_event(void *ctx, const char *line)
@@ -51,6 +80,7 @@ static int set_up_nodes(void **state, int nodes)
     assert_null(host_attach(f->loop, f->base, mockd_set_clock, 1));
     f->listeners = node_ports_new(&f->listening, &f->options, f->loop);
     assert_true(node_ports_reserve(f->listeners, f->options.nodes, error));
+
     cluster_options = (struct cluster_options){.options = f->options, .time = host_sample_real_time(1)};
     cluster_options.time.is_exact = true;
     node_ports_configure_cluster(f->listeners, &cluster_options);
@@ -74,6 +104,8 @@ static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
+    for (int i = 0; i < f->socket_count; i++)
+        close(f->sockets[i]);
     mockd_free(f->cluster);
     node_ports_free(f->listeners);
     loop_free(f->loop);
@@ -95,135 +127,143 @@ static void on_ready(evutil_socket_t fd, short what, void *revents)
     *(short *)revents = what;
 }
 
-/* Runs the cluster until `fd` is ready or `ms` milliseconds have elapsed. Returns true if `fd` is ready. */
-static bool wait_for(struct fixture *f, int fd, short events, int ms)
+/* Runs the cluster until `fd` is ready or the timeout expires. Returns true if `fd` is ready. */
+static bool wait_for(struct fixture *f, int fd, short events, int64_t timeout_us)
 {
     short revents = 0;
-    struct event *event;
+    struct event *event = event_new(f->base, fd, events, on_ready, &revents);
 
-    if (fd >= 0)
-        evutil_make_socket_nonblocking(fd);
-    event = event_new(f->base, fd, events, on_ready, &revents);
-    event_add(event, &(struct timeval){ms / 1000, ms % 1000 * 1000});
+    event_add(event, &(struct timeval){.tv_sec = timeout_us / SECONDS, .tv_usec = timeout_us % SECONDS});
     while (revents == 0)
         event_base_loop(f->base, EVLOOP_ONCE);
     event_free(event);
     return revents != EV_TIMEOUT;
 }
 
-static void advance_ms(struct fixture *f, int ms)
+static void wait_until_readable(struct fixture *f, int fd)
 {
-    assert_false(wait_for(f, -1, 0, ms));
+    evutil_make_socket_nonblocking(fd);
+    assert_true(wait_for(f, fd, EV_READ, TIMEOUT_US));
+}
+
+static void run_for(struct fixture *f, int64_t duration_us)
+{
+    assert_false(wait_for(f, -1, 0, duration_us));
 }
 
 /* ---- Socket I/O ---- */
 
-static struct sockaddr_in loopback_address(int port)
+/* Returns a connected socket, which the fixture closes. */
+static int connect_to(struct fixture *f, const char *host, int port)
 {
-    return (struct sockaddr_in){
-        .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-}
+    struct sockaddr_in address = make_address(host, port);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-static int connect_port(int port)
-{
-    struct sockaddr_in address = loopback_address(port);
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), rcvbuf_size = 65536;
+    assert_true(f->socket_count < SOCKETS_MAX);
+    f->sockets[f->socket_count++] = fd;
 
-    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &rcvbuf_size, sizeof(rcvbuf_size)), 0);
-    assert_int_equal(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)), 0);
+    set_option(fd, SOL_SOCKET, SO_RCVBUF, RECEIVE_BUFFER_SIZE);
+    set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
     assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof(address)), 0);
     return fd;
 }
 
-/* Connects to the node's bus port and returns the socket. */
-static int connect_bus(const struct fixture *f, int node)
+static int connect_bus(struct fixture *f, int node)
 {
-    return connect_port(mockd_node_port(f->cluster, node) + BUS_PORT_OFFSET);
+    return connect_to(f, "127.0.0.1", mockd_node_port(f->cluster, node) + BUS_PORT_OFFSET);
 }
 
-/* Sends `bytes` in chunks. The cluster reads each chunk immediately, so the virtual clock does not advance.
- * Returns false if the connection was closed. */
-static bool try_send(struct fixture *f, int fd, const char *bytes, size_t size)
+/* Sends `data` in chunks. The cluster reads each chunk immediately, so the virtual clock does not advance. */
+static void send_all(struct fixture *f, int fd, const void *data, size_t size)
 {
-    while (size > 0) {
-        ssize_t count = send(fd, bytes, size < CHUNK_SIZE ? size : CHUNK_SIZE, MSG_DONTWAIT | MSG_NOSIGNAL);
+    for (size_t sent = 0; sent < size;) {
+        size_t chunk_size = size - sent < CHUNK_SIZE ? size - sent : CHUNK_SIZE;
+        ssize_t count = send(fd, (const char *)data + sent, chunk_size, MSG_DONTWAIT | MSG_NOSIGNAL);
 
-        if (count < 0 && errno != EAGAIN)
-            return false;
+        if (count >= 0)
+            sent += (size_t)count;
+        else
+            assert_int_equal(errno, EAGAIN);
         event_base_loop(f->base, EVLOOP_ONCE);
-        bytes += count > 0 ? count : 0;
-        size -= count > 0 ? (size_t)count : 0;
     }
-    return true;
 }
 
-static void send_all(struct fixture *f, int fd, const char *bytes, size_t size)
+static void recv_all(struct fixture *f, int fd, void *data, size_t size)
 {
-    assert_true(try_send(f, fd, bytes, size));
-}
+    for (size_t received = 0; received < size;) {
+        wait_until_readable(f, fd);
+        ssize_t count = recv(fd, (char *)data + received, size - received, MSG_DONTWAIT);
 
-static void recv_all(struct fixture *f, int fd, char *bytes, size_t size)
-{
-    while (size > 0) {
-        ssize_t count;
-
-        assert_true(wait_for(f, fd, EV_READ, LONG_MS));
-        count = recv(fd, bytes, size, MSG_DONTWAIT);
         assert_true(count > 0);
-        bytes += count;
-        size -= (size_t)count;
+        received += (size_t)count;
     }
 }
 
-/* Asserts that the cluster closes the connection after exactly `ms` milliseconds without sending data. */
-static void assert_closed_after(struct fixture *f, int fd, int ms)
+/* Waits until the cluster sends data or closes the connection. Returns false if it was closed. */
+static bool wait_for_data(struct fixture *f, int fd)
 {
-    int64_t start_us = now_us();
     char byte;
 
-    assert_true(wait_for(f, fd, EV_READ, LONG_MS));
-    assert_true(recv(fd, &byte, 1, MSG_DONTWAIT) <= 0);
-    assert_int_equal(now_us() - start_us, (int64_t)ms * 1000);
-    close(fd);
+    wait_until_readable(f, fd);
+    return recv(fd, &byte, 1, MSG_PEEK) > 0;
 }
 
-static void write_prefix(char prefix[8], uint32_t size)
+static void assert_closed_immediately(struct fixture *f, int fd)
 {
-    size = htonl(size);
-    memcpy(prefix, "DbuZ", 4);
-    memcpy(prefix + 4, &size, 4);
+    int64_t start_us = now_us();
+
+    assert_false(wait_for_data(f, fd));
+    assert_int_equal(now_us(), start_us);
 }
 
 /* Builds a header-only message from a remote peer whose client port is `port`. */
-static void write_header(char message[HEADER_SIZE], int type, int port)
+static struct header make_header(uint16_t type, int port)
 {
-    memset(message, 0, HEADER_SIZE);
-    write_prefix(message, HEADER_SIZE);
-    message[9] = 1; /* protocol version */
-    message[13] = (char)type;
-    memcpy(message + 16, PEER_ID, 40);
-    message[136] = (char)(port >> 8);
-    message[137] = (char)port;
+    struct header header = {
+        .message_size = htonl(sizeof(header)),
+        .version = htons(1),
+        .type = htons(type),
+        .sender_port = htons((uint16_t)port),
+    };
+
+    memcpy(header.signature, SIGNATURE, sizeof(header.signature));
+    memcpy(header.sender_id, PEER_ID, sizeof(header.sender_id));
+    return header;
 }
 
-static void send_header(struct fixture *f, int fd, int type, int port)
+static void send_header(struct fixture *f, int fd, uint16_t type, int port)
 {
-    char message[HEADER_SIZE];
+    const struct header header = make_header(type, port);
 
-    write_header(message, type, port);
-    send_all(f, fd, message, sizeof(message));
+    send_all(f, fd, &header, sizeof(header));
+}
+
+/* Sends only the signature and size of a message. */
+static void send_prefix(struct fixture *f, int fd, uint32_t message_size)
+{
+    struct header header = make_header(PING, STRANGER_PORT);
+
+    header.message_size = htonl(message_size);
+    send_all(f, fd, &header, PREFIX_SIZE);
 }
 
 /* Asserts that the next message on `fd` is a header-only message of the given type from `node`. */
-static void assert_receives(struct fixture *f, int fd, int type, int node)
+static void assert_receives(struct fixture *f, int fd, uint16_t type, int node)
 {
-    char message[HEADER_SIZE], expected[HEADER_SIZE];
+    struct header expected = make_header(type, mockd_node_port(f->cluster, node));
+    struct header actual;
 
-    recv_all(f, fd, message, sizeof(message));
-    write_header(expected, type, mockd_node_port(f->cluster, node));
-    memcpy(expected + 16, mockd_node_id(f->cluster, node), 40);
-    expected[139] = 4; /* sender flags: MYSELF */
-    assert_memory_equal(message, expected, sizeof(message));
+    memcpy(expected.sender_id, mockd_node_id(f->cluster, node), sizeof(expected.sender_id));
+    expected.sender_flags = htons(FLAG_MYSELF);
+
+    recv_all(f, fd, &actual, sizeof(actual));
+    assert_memory_equal(&actual, &expected, sizeof(actual));
+}
+
+static void ping_node(struct fixture *f, int fd, int node)
+{
+    send_header(f, fd, PING, STRANGER_PORT);
+    assert_receives(f, fd, PONG, node);
 }
 
 /* ---- Message framing ---- */
@@ -233,21 +273,21 @@ static void assert_receives(struct fixture *f, int fd, int type, int node)
 
 TEST(fragmented_message_is_reassembled, struct fixture *f)
 {
-    char messages[2 * HEADER_SIZE];
-    int peer = connect_bus(f, 0);
+    const struct header ping = make_header(PING, STRANGER_PORT);
+    const struct header two_pings[] = {ping, ping};
+    int peer = connect_bus(f, NODE_A);
 
-    write_header(messages, PING, 1);
-    write_header(messages + HEADER_SIZE, PING, 1);
-    for (size_t i = 0; i < HEADER_SIZE; i++) {
-        send_all(f, peer, messages + i, 1);
-        advance_ms(f, 50);
+    for (size_t i = 0; i < sizeof(ping); i++) {
+        send_all(f, peer, (const char *)&ping + i, 1);
+        run_for(f, 50 * MILLISECONDS);
     }
-    assert_receives(f, peer, PONG, 0);
-    advance_ms(f, 60000); /* no timeout applies between messages */
-    send_all(f, peer, messages, sizeof(messages));
-    assert_receives(f, peer, PONG, 0);
-    assert_receives(f, peer, PONG, 0);
-    close(peer);
+    assert_receives(f, peer, PONG, NODE_A);
+
+    /* The fragments must leave behind no timeout or partial input that affects later messages. */
+    run_for(f, 1 * MINUTES);
+    send_all(f, peer, two_pings, sizeof(two_pings));
+    assert_receives(f, peer, PONG, NODE_A);
+    assert_receives(f, peer, PONG, NODE_A);
 }
 
 /* A process that resumes after a pause may have unread messages on two connections from the same node. The
@@ -255,32 +295,31 @@ TEST(fragmented_message_is_reassembled, struct fixture *f)
 TEST(older_connection_is_drained_first, struct fixture *f)
 {
     enum { COUNT = 60 };
-    char messages[COUNT * HEADER_SIZE];
-    int first = connect_bus(f, 0), second = connect_bus(f, 0);
+    struct header pings[COUNT];
+    struct header pongs[COUNT];
+    int older = connect_bus(f, NODE_A);
+    int newer = connect_bus(f, NODE_A);
 
     for (int i = 0; i < COUNT; i++)
-        write_header(messages + i * HEADER_SIZE, PING, 1);
-    assert_int_equal(send(first, messages, sizeof(messages), 0), sizeof(messages));
-    assert_int_equal(send(second, messages, HEADER_SIZE, 0), HEADER_SIZE);
-    assert_receives(f, second, PONG, 0);
-    assert_int_equal(recv(first, messages, sizeof(messages), MSG_DONTWAIT), sizeof(messages));
-    close(first);
-    close(second);
+        pings[i] = make_header(PING, STRANGER_PORT);
+    assert_int_equal(send(older, pings, sizeof(pings), 0), sizeof(pings));
+    assert_int_equal(send(newer, &pings[0], sizeof(pings[0]), 0), sizeof(pings[0]));
+
+    assert_receives(f, newer, PONG, NODE_A);
+    assert_int_equal(recv(older, pongs, sizeof(pongs), MSG_DONTWAIT), sizeof(pongs));
 }
 
 TEST(invalid_message_size_closes_connection, struct fixture *f)
 {
-    static const uint32_t sizes[] = {0, HEADER_SIZE - 1, (513 << 20) + 1, UINT32_MAX};
-    char prefix[8];
+    enum { LARGEST_VALID_SIZE = 513 * MB };
+    static const uint32_t sizes[] = {0, sizeof(struct header) - 1, LARGEST_VALID_SIZE + 1, UINT32_MAX};
 
     FOR_EACH_ROW (i, sizes) {
-        int peer = connect_bus(f, 0);
+        int peer = connect_bus(f, NODE_A);
 
-        send_header(f, peer, PING, 1);
-        assert_receives(f, peer, PONG, 0);
-        write_prefix(prefix, sizes[i]);
-        send_all(f, peer, prefix, sizeof(prefix));
-        assert_closed_after(f, peer, 0);
+        ping_node(f, peer, NODE_A);
+        send_prefix(f, peer, sizes[i]);
+        assert_closed_immediately(f, peer);
     }
 }
 
@@ -290,138 +329,145 @@ TEST(invalid_message_size_closes_connection, struct fixture *f)
 TEST(remote_nodes_are_limited_to_10000, struct fixture *f)
 {
     enum { MAX_NODES = 10000, BATCH_SIZE = 100 };
-    char messages[BATCH_SIZE * HEADER_SIZE];
-    int peer = connect_bus(f, 0);
+    struct header pings[BATCH_SIZE];
+    struct header pongs[BATCH_SIZE];
+    int peer = connect_bus(f, NODE_A);
 
     for (int port = 1; port <= MAX_NODES; port += BATCH_SIZE) {
         for (int i = 0; i < BATCH_SIZE; i++)
-            write_header(messages + i * HEADER_SIZE, PING, port + i);
-        send_all(f, peer, messages, sizeof(messages));
-        recv_all(f, peer, messages, sizeof(messages));
+            pings[i] = make_header(PING, port + i);
+        send_all(f, peer, pings, sizeof(pings));
+        recv_all(f, peer, pongs, sizeof(pongs));
     }
-    send_header(f, peer, PING, MAX_NODES + 1); /* ignored because it exceeds the limit */
-    advance_ms(f, 1000);
-    assert_int_equal(recv(peer, &(char){0}, 1, MSG_DONTWAIT), -1);
+
+    /* One more node is ignored, but a known one still gets a reply. */
+    send_header(f, peer, PING, MAX_NODES + 1);
+    assert_false(wait_for(f, peer, EV_READ, 1 * SECONDS));
     send_header(f, peer, PING, MAX_NODES);
-    assert_receives(f, peer, PONG, 0);
-    close(peer);
+    assert_receives(f, peer, PONG, NODE_A);
 }
 
+/* The bus learns of a connection only with its first message, so silent ones are closed separately. */
 TEST(crash_closes_only_crashed_node_connections, struct fixture *f)
 {
-    int peers[] = {connect_bus(f, 0), connect_bus(f, 0), connect_bus(f, 1), connect_bus(f, 1)};
+    int active_to_a = connect_bus(f, NODE_A);
+    int silent_to_a = connect_bus(f, NODE_A);
+    int active_to_b = connect_bus(f, NODE_B);
+    int silent_to_b = connect_bus(f, NODE_B);
 
-    for (int i = 0; i < 2; i++) {
-        send_header(f, peers[2 * i], PING, 1);
-        assert_receives(f, peers[2 * i], PONG, i);
-    }
-    assert_int_equal(mockd_step(f->cluster, "crash A", NULL), 0);
-    for (int i = 0; i < 2; i++)
-        assert_closed_after(f, peers[i], 0);
-    for (int i = 2; i < 4; i++) {
-        send_header(f, peers[i], PING, 1);
-        assert_receives(f, peers[i], PONG, 1);
-        close(peers[i]);
-    }
+    ping_node(f, active_to_a, NODE_A);
+    ping_node(f, active_to_b, NODE_B);
+    run_steps(f->cluster, "crash A");
+
+    assert_closed_immediately(f, active_to_a);
+    assert_closed_immediately(f, silent_to_a);
+    ping_node(f, active_to_b, NODE_B);
+    ping_node(f, silent_to_b, NODE_B);
 }
 
 /* ---- Peers that join the cluster ---- */
 
-/* Listens on the bus port for client port `port`, or on any free port if it is 0. Returns the client port. */
-static int listen_on_bus_port(int *fd, int port)
+/* A remote node, played by the test. */
+struct remote_peer {
+    int port;      /* client port that it announces */
+    int listener;  /* socket that listens on the corresponding bus port */
+    int to_node;   /* connection opened by the peer, which the fixture closes */
+    int from_node; /* connection opened by node A */
+};
+
+/* Listens on `port`, or on any free port if it is 0, and returns the socket. */
+static int listen_on(int port)
 {
-    struct sockaddr_in address = loopback_address(port != 0 ? port + BUS_PORT_OFFSET : 0);
-    socklen_t size = sizeof(address);
+    struct sockaddr_in address = make_address("127.0.0.1", port);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-    *fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    /* Skip SO_REUSEADDR for port 0, because Linux would then favor low ports, which may all be unusable. */
-    assert_int_equal(setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &(int){port != 0}, sizeof(int)), 0);
-    assert_int_equal(bind(*fd, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)), 0);
-    assert_int_equal(listen(*fd, 8), 0);
-    assert_int_equal(getsockname(*fd, (struct sockaddr *)&address, &size), 0);
-    return ntohs(address.sin_port) - BUS_PORT_OFFSET;
-}
-
-/* Listens on a free bus port, retrying until the port exceeds BUS_PORT_OFFSET. Returns the client port. */
-static int peer_listen(int *fd)
-{
-    int port;
-
-    while ((port = listen_on_bus_port(fd, 0)) <= 0)
-        close(*fd);
-    return port;
-}
-
-/* Waits for the node to connect to `listener` and returns the accepted socket. */
-static int accept_from_node(struct fixture *f, int listener)
-{
-    int fd;
-
-    assert_true(wait_for(f, listener, EV_READ, LONG_MS));
-    fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
-    assert_true(fd >= 0);
+    /* For port 0, SO_REUSEADDR must follow the bind, or Linux would favor ports that are too low to use. */
+    set_option(fd, SOL_SOCKET, SO_REUSEADDR, port != 0);
+    assert_int_equal(bind(fd, (struct sockaddr *)&address, sizeof(address)), 0);
+    set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+    assert_int_equal(listen(fd, LISTEN_BACKLOG), 0);
     return fd;
 }
 
-/* Joins the single-node cluster as a remote peer (docs/bus.md, §2). Returns the connection opened by the
- * node, and stores the connection opened by the test in `to_node`. */
-static int peer_join(struct fixture *f, int listener, int port, int *to_node)
+/* Returns a peer that listens on a free bus port. Retries until that corresponds to a valid client port. */
+static struct remote_peer peer_listen(void)
 {
-    int conn;
+    for (;;) {
+        struct remote_peer peer = {.listener = listen_on(0)};
+        struct sockaddr_in address;
+        socklen_t size = sizeof(address);
 
-    *to_node = connect_bus(f, 0);
-    send_header(f, *to_node, MEET, port);
-    assert_receives(f, *to_node, PONG, 0);
-    conn = accept_from_node(f, listener);
-    assert_receives(f, conn, PING, 0);
-    send_header(f, conn, PONG, port);
-    advance_ms(f, 200); /* let the node update its list of reachable peers */
-    return conn;
+        assert_int_equal(getsockname(peer.listener, (struct sockaddr *)&address, &size), 0);
+        peer.port = ntohs(address.sin_port) - BUS_PORT_OFFSET;
+        if (peer.port > 0)
+            return peer;
+        close(peer.listener);
+    }
+}
+
+/* Waits for node A to connect to the peer and send its first PING. */
+static void peer_accept(struct fixture *f, struct remote_peer *peer)
+{
+    wait_until_readable(f, peer->listener);
+    peer->from_node = accept4(peer->listener, NULL, NULL, SOCK_CLOEXEC);
+    assert_true(peer->from_node >= 0);
+    assert_receives(f, peer->from_node, PING, NODE_A);
+}
+
+/* Returns a peer that has joined the single-node cluster (docs/bus.md, §2). */
+static struct remote_peer peer_join(struct fixture *f)
+{
+    struct remote_peer peer = peer_listen();
+
+    peer.to_node = connect_bus(f, NODE_A);
+    send_header(f, peer.to_node, MEET, peer.port);
+    assert_receives(f, peer.to_node, PONG, NODE_A);
+
+    peer_accept(f, &peer);
+    send_header(f, peer.from_node, PONG, peer.port);
+    run_for(f, 2 * TICK_US); /* let the node update its list of reachable peers */
+    return peer;
+}
+
+static void peer_close(const struct remote_peer *peer)
+{
+    close(peer->from_node);
+    close(peer->listener);
 }
 
 TEST_WITH(node_reconnects_to_port_from_latest_heartbeat, set_up_one_node, tear_down, struct fixture *f)
 {
-    int first, second, to_node, conn, first_port = peer_listen(&first), second_port = peer_listen(&second);
+    struct remote_peer peer = peer_join(f);
+    struct remote_peer moved = peer_listen();
 
-    conn = peer_join(f, first, first_port, &to_node);
-    send_header(f, to_node, PING, second_port);
-    assert_receives(f, to_node, PONG, 0);
-    assert_closed_after(f, conn, 0);
-    conn = accept_from_node(f, second);
-    assert_receives(f, conn, PING, 0);
-    close(conn);
-    close(to_node);
-    close(first);
-    close(second);
+    send_header(f, peer.to_node, PING, moved.port);
+    assert_receives(f, peer.to_node, PONG, NODE_A);
+
+    assert_closed_immediately(f, peer.from_node);
+    peer_accept(f, &moved);
+    peer_close(&peer);
+    peer_close(&moved);
 }
 
-/* Returns the number of occurrences of `text` in the event log. */
-static int count_events(const struct fixture *f, const char *text)
+static void assert_reconnects_on_next_tick(struct fixture *f, struct remote_peer *peer)
 {
-    int count = 0;
+    int64_t start_us = now_us();
 
-    for (const char *at = f->log.data; (at = strstr(at, text)) != NULL; at++)
-        count++;
-    return count;
+    wait_until_readable(f, peer->listener);
+    assert_in_range(now_us() - start_us, 1, TICK_US);
+    peer_accept(f, peer);
 }
-
-enum { TICK_MS = 100 };
 
 TEST_WITH(node_reconnects_on_next_tick, set_up_one_node, tear_down, struct fixture *f)
 {
-    int listener, to_node, port = peer_listen(&listener), conn = peer_join(f, listener, port, &to_node);
-    int64_t start_us = now_us();
+    struct remote_peer peer = peer_join(f);
 
-    close(conn);
-    conn = accept_from_node(f, listener);
-    assert_in_range(now_us() - start_us, 1, TICK_MS * 1000);
-    assert_receives(f, conn, PING, 0);
-    send_header(f, conn, PONG, port);
-    assert_int_equal(count_events(f, " lost\n"), 1);
-    close(listener);
-    close(conn);
-    close(to_node);
+    close(peer.from_node);
+    assert_reconnects_on_next_tick(f, &peer);
+
+    send_header(f, peer.from_node, PONG, peer.port);
+    assert_int_equal(count_occurrences(f->log.data, " lost\n"), 1);
+    peer_close(&peer);
 }
 
 /* Closes `fd` without leaving it in TIME_WAIT. Otherwise, an attempt from the same source port would be
@@ -436,135 +482,128 @@ static void reset_connection(int fd)
 
 TEST_WITH(node_retries_refused_connection_on_next_tick, set_up_one_node, tear_down, struct fixture *f)
 {
-    int listener, to_node, port = peer_listen(&listener), conn = peer_join(f, listener, port, &to_node);
-    int64_t start_us;
+    struct remote_peer peer = peer_join(f);
 
     /* Refuse connections but keep the port, or the node could get it as a source port and connect to itself.
      * Only a port that was bound by number stays reserved after shutdown. */
-    close(listener);
-    assert_int_equal(listen_on_bus_port(&listener, port), port);
-    assert_int_equal(shutdown(listener, SHUT_RD), 0);
-    reset_connection(conn);
-    advance_ms(f, 20 * TICK_MS);
-    assert_int_equal(count_events(f, " lost\n"), 1);
+    close(peer.listener);
+    peer.listener = listen_on(peer.port + BUS_PORT_OFFSET);
+    assert_int_equal(shutdown(peer.listener, SHUT_RD), 0);
 
-    assert_int_equal(listen(listener, 8), 0);
-    start_us = now_us();
-    conn = accept_from_node(f, listener);
-    assert_in_range(now_us() - start_us, 1, TICK_MS * 1000);
-    assert_receives(f, conn, PING, 0);
-    close(listener);
-    close(conn);
-    close(to_node);
+    reset_connection(peer.from_node);
+    run_for(f, 20 * TICK_US);
+    assert_int_equal(count_occurrences(f->log.data, " lost\n"), 1);
+
+    assert_int_equal(listen(peer.listener, LISTEN_BACKLOG), 0);
+    assert_reconnects_on_next_tick(f, &peer);
+    peer_close(&peer);
 }
 
-/* Asserts that the node reports `host` as its own address in CLUSTER NODES. */
+/* Sends a request to node A on a new client connection, and returns its socket. */
+static int send_request(struct fixture *f, const char *request)
+{
+    int client = connect_to(f, "127.0.0.1", mockd_node_port(f->cluster, NODE_A));
+
+    send_all(f, client, request, strlen(request));
+    return client;
+}
+
+static const char *read_reply(struct fixture *f, int client)
+{
+    char reply[512] = "";
+
+    wait_until_readable(f, client);
+    assert_true(recv(client, reply, sizeof(reply) - 1, MSG_DONTWAIT) > 0);
+    return formatted("%s", reply);
+}
+
+/* Asserts that node A reports `host` as its own address. */
 static void assert_node_address(struct fixture *f, const char *host)
 {
-    int client = connect_port(mockd_node_port(f->cluster, 0));
-    char expected[64], nodes[512] = "";
+    int client = send_request(f, "CLUSTER NODES\r\n");
 
-    send_all(f, client, "CLUSTER NODES\r\n", 15);
-    snprintf(expected, sizeof(expected), " %s:%d myself ", host, mockd_node_port(f->cluster, 0));
-    assert_true(wait_for(f, client, EV_READ, LONG_MS));
-    assert_true(recv(client, nodes, sizeof(nodes) - 1, MSG_DONTWAIT) > 0);
-    assert_contains(nodes, expected);
-    close(client);
+    assert_contains(read_reply(f, client),
+                    formatted(" %s:%d myself ", host, mockd_node_port(f->cluster, NODE_A)));
+    shutdown(client, SHUT_RDWR);
 }
 
 /* A node adopts the local address of the inbound or outbound connection that carried the latest MEET. */
 TEST_WITH(node_learns_own_address_from_latest_meet, set_up_one_node, tear_down, struct fixture *f)
 {
-    int listener, to_node, port = peer_listen(&listener), conn = peer_join(f, listener, port, &to_node);
-    struct sockaddr_in second = loopback_address(mockd_node_port(f->cluster, 0) + BUS_PORT_OFFSET);
-    int other = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    struct remote_peer peer = peer_join(f);
+    int to_second_address = connect_to(f, "127.0.0.2", mockd_node_port(f->cluster, NODE_A) + BUS_PORT_OFFSET);
 
-    second.sin_addr.s_addr = htonl(INADDR_LOOPBACK + 1);
-    assert_int_equal(connect(other, (struct sockaddr *)&second, sizeof(second)), 0);
+    assert_node_address(f, "127.0.0.1");
+
+    /* Repeat the exchange, because every MEET on a connection counts, not just the first. */
     for (int i = 0; i < 2; i++) {
-        assert_node_address(f, "127.0.0.1");
-        send_header(f, other, MEET, port);
-        assert_receives(f, other, PONG, 0);
+        send_header(f, to_second_address, MEET, peer.port);
+        assert_receives(f, to_second_address, PONG, NODE_A);
         assert_node_address(f, "127.0.0.2");
-        send_header(f, conn, MEET, port);
-        assert_receives(f, conn, PONG, 0);
+
+        send_header(f, peer.from_node, MEET, peer.port);
+        assert_receives(f, peer.from_node, PONG, NODE_A);
+        assert_node_address(f, "127.0.0.1");
     }
-    close(other);
-    close(to_node);
-    close(conn);
-    close(listener);
+    peer_close(&peer);
 }
 
-/* Sends ADDJOB with REPLICATE 2 and a body too large for the socket buffers. Returns the client socket. */
-static int add_large_job(struct fixture *f, bool is_async)
-{
-    enum { SIZE = 8 * MB };
-    int client = connect_port(mockd_node_port(f->cluster, 0));
-    struct buffer request = {0};
+enum { LARGE_BODY_SIZE = 8 * MB }; /* too large for the socket buffers */
 
-    buffer_printf(&request, "*%d\r\n$6\r\nADDJOB\r\n$1\r\nq\r\n$%d\r\n%0*d\r\n$1\r\n0\r\n", is_async ? 7 : 6,
-                  SIZE, SIZE, 0);
-    buffer_printf(&request, "$9\r\nREPLICATE\r\n$1\r\n2\r\n%s", is_async ? "$5\r\nASYNC\r\n" : "");
-    send_all(f, client, request.data, request.size);
-    buffer_fini(&request);
-    return client;
+static const char *large_body(void)
+{
+    return formatted("%0*d", LARGE_BODY_SIZE, 0);
 }
 
-/* Reads one bus message and returns its type, or -1 if the connection was closed. */
-static int recv_message(struct fixture *f, int fd)
+/* Reads bus messages up to and including the next REPLJOB. Returns false if the connection closes first. */
+static bool receive_next_replica(struct fixture *f, int fd)
 {
-    static char rest[16 * MB];
-    char prefix[8];
-    uint32_t size;
+    static char payload[2 * LARGE_BODY_SIZE];
+    struct header header;
 
-    assert_true(wait_for(f, fd, EV_READ, LONG_MS));
-    if (recv(fd, prefix, 1, MSG_PEEK) <= 0)
-        return -1;
-    recv_all(f, fd, prefix, sizeof(prefix));
-    assert_memory_equal(prefix, "DbuZ", 4);
-    memcpy(&size, prefix + 4, 4);
-    assert_in_range(ntohl(size), HEADER_SIZE, sizeof(rest));
-    recv_all(f, fd, rest, ntohl(size) - sizeof(prefix));
-    return rest[13 - sizeof(prefix)];
+    while (wait_for_data(f, fd)) {
+        recv_all(f, fd, &header, sizeof(header));
+        assert_memory_equal(header.signature, SIGNATURE, sizeof(header.signature));
+        assert_in_range(ntohl(header.message_size), sizeof(header), sizeof(payload));
+
+        recv_all(f, fd, payload, ntohl(header.message_size) - sizeof(header));
+        if (ntohs(header.type) == REPLJOB)
+            return true;
+    }
+    return false;
 }
 
 TEST_WITH(sent_data_is_delivered_after_crash, set_up_one_node, tear_down, struct fixture *f)
 {
-    int listener, to_node, port = peer_listen(&listener), conn = peer_join(f, listener, port, &to_node);
-    int client = add_large_job(f, true), jobs = 0, type;
-    char reply[3], prefix[8];
+    struct remote_peer peer = peer_join(f);
+    int client = send_request(f, RESP_REQUEST("ADDJOB", "q", large_body(), "0", "REPLICATE", "2", "ASYNC"));
 
-    recv_all(f, client, reply, sizeof(reply));
-    assert_memory_equal(reply, "+D-", 3);
-    write_prefix(prefix, HEADER_SIZE);
-    send_all(f, conn, prefix, sizeof(prefix)); /* send only the start of a message */
-    assert_int_equal(mockd_step(f->cluster, "crash A", NULL), 0);
-    advance_ms(f, 60000);
-    while ((type = recv_message(f, conn)) >= 0)
-        jobs += type == REPLJOB;
-    assert_int_equal(jobs, 1);
-    close(client);
-    close(to_node);
-    close(conn);
-    close(listener);
+    assert_starts_with(read_reply(f, client), "+D-");
+
+    /* An incomplete incoming message must not make the link close before it has flushed its output. */
+    send_prefix(f, peer.from_node, sizeof(struct header));
+    run_steps(f->cluster, "crash A");
+    run_for(f, 1 * MINUTES);
+
+    assert_true(receive_next_replica(f, peer.from_node));
+    assert_false(receive_next_replica(f, peer.from_node));
+    peer_close(&peer);
 }
 
 TEST_WITH(replica_is_not_resent_during_backlog, set_up_one_node, tear_down, struct fixture *f)
 {
-    int listener, to_node, port = peer_listen(&listener), conn = peer_join(f, listener, port, &to_node);
-    int client = add_large_job(f, false), type;
+    enum { EVENTS_PER_MESSAGE = 2 }; /* logged on send and on delivery */
+    struct remote_peer peer = peer_join(f);
 
-    advance_ms(f, 5000);
-    assert_int_equal(count_events(f, " REPLJOB "), 2); /* logged on send and on delivery */
-    for (int replicas = 0; replicas < 2; replicas += type == REPLJOB) {
-        type = recv_message(f, conn);
-        assert_true(type >= 0);
-    }
-    assert_true(count_events(f, " REPLJOB ") > 2);
-    close(client);
-    close(to_node);
-    close(conn);
-    close(listener);
+    send_request(f, RESP_REQUEST("ADDJOB", "q", large_body(), "0", "REPLICATE", "2"));
+    run_for(f, 5 * SECONDS);
+    assert_int_equal(count_occurrences(f->log.data, " REPLJOB "), EVENTS_PER_MESSAGE);
+
+    /* Reading the replica clears the backlog. The peer never confirms it, so the node then resends it. */
+    assert_true(receive_next_replica(f, peer.from_node));
+    assert_true(receive_next_replica(f, peer.from_node));
+    assert_true(count_occurrences(f->log.data, " REPLJOB ") > EVENTS_PER_MESSAGE);
+    peer_close(&peer);
 }
 
 RUN_TESTS

@@ -2,33 +2,35 @@
 /* Tests mockd_serve, which runs a cluster on a background thread or in the caller's event loop. */
 #include "disq/disq.h"
 #include "mockd/cluster/cluster.h"
+#include "mockd/conn/loop.h"
 #include "mockd/harness.h"
 #include "mockd/serve.h"
 #include "mockd/server/host_time.h"
 #include "mockd/sim/clock.h"
 #include "tests/support/capture.h"
+#include "tests/support/durations.h"
 #include "tests/support/idle_child.h"
+#include "tests/support/protocol.h"
+#include "tests/support/served.h"
 #include "tests/support/test.h"
 
 #include <event2/event.h>
 
-#include <stdio.h>
-#include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
-#include <arpa/inet.h>
 #include <errno.h>
 #include <math.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <unistd.h>
 
-enum { ADDRESS_SIZE = 32 };
+enum { IDLE_TIMEOUT_US = 50 * MILLISECONDS, HIGH_SPEED = 1000, TEXT_SIZE = 1000 };
+
+#define PING "PING\r\n"
+#define PONG "+PONG\r\n"
 
 static struct mockd_server *serve(const struct mockd_serve_options *options)
 {
-    char error[200] = "";
+    char error[TEXT_SIZE] = "";
     struct mockd_server *server = mockd_serve(options, error, sizeof(error));
 
     if (server == NULL)
@@ -45,7 +47,7 @@ static int set_up(void **state)
 static int set_up_auto_clock(void **state)
 {
     *state = serve(&(struct mockd_serve_options){
-        .cluster = {.nodes = 3, .seed = 7, .clock = MOCKD_CLOCK_AUTO, .idle_timeout_us = 50000}});
+        .cluster = {.nodes = 3, .seed = 7, .clock = MOCKD_CLOCK_AUTO, .idle_timeout_us = IDLE_TIMEOUT_US}});
     return 0;
 }
 
@@ -55,13 +57,19 @@ static int tear_down(void **state)
     return 0;
 }
 
+#define SET_UP    set_up
+#define TEAR_DOWN tear_down
+
+static void step(struct mockd_server *server, const char *script)
+{
+    assert_int_equal(mockd_server_step(server, script, NULL), 0);
+}
+
 static struct disq *new_client(const struct mockd_server *server, int node)
 {
-    char address[ADDRESS_SIZE];
-    struct disq *client;
+    const char *address = formatted("127.0.0.1:%d", mockd_server_port(server, node));
+    struct disq *client = disq_new(&(struct disq_options){.nodes = address});
 
-    snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(server, node));
-    client = disq_new(&(struct disq_options){.nodes = address});
     assert_non_null(client);
     return client;
 }
@@ -71,12 +79,32 @@ static void read_clock(struct mockd *cluster, void *now_us)
     *(int64_t *)now_us = mockd_now_us(cluster);
 }
 
-static void blocked_client_receives_job(void **state)
+static int64_t get_cluster_time_us(struct mockd_server *server)
 {
-    struct disq *producer = new_client(*state, 0), *consumer = new_client(*state, 2);
+    int64_t now_us = 0;
+
+    assert_int_equal(mockd_server_call(server, read_clock, &now_us), 0);
+    return now_us;
+}
+
+/* Sends PING on a blocking socket, and returns true if the reply is PONG. Can be called on any thread. */
+static bool ping(int fd)
+{
+    char reply[sizeof(PONG)] = "";
+
+    if (send(fd, PING, strlen(PING), MSG_NOSIGNAL) != (ssize_t)strlen(PING))
+        return false;
+    recv(fd, reply, strlen(PONG), MSG_WAITALL);
+    return strcmp(reply, PONG) == 0;
+}
+
+static void assert_job_reaches_consumer_on_other_node(struct mockd_server *server)
+{
+    struct disq *producer = new_client(server, NODE_A);
+    struct disq *consumer = new_client(server, NODE_C);
     struct disq_job *job = NULL;
 
-    assert_int_equal(disq_addjob(producer, "mail", "hello", 5, NULL, NULL), 0);
+    assert_int_equal(disq_addjob(producer, "mail", "hello", strlen("hello"), NULL, NULL), 0);
     assert_int_equal(disq_getjob(consumer, "mail", NULL, &job), 0);
     assert_string_equal(job->body, "hello");
     assert_int_equal(disq_ackjob(consumer, &job->id, 1, NULL), 0);
@@ -86,45 +114,59 @@ static void blocked_client_receives_job(void **state)
     disq_free(producer);
 }
 
-static void steps_run_while_clients_are_connected(void **state)
+TEST(blocked_client_receives_job, struct mockd_server *server)
 {
-    struct disq *client = new_client(*state, 0);
-    struct mockd_outcome outcome;
+    assert_job_reaches_consumer_on_other_node(server);
+}
+
+TEST_WITH(blocked_client_receives_job_on_auto_clock, set_up_auto_clock, tear_down,
+          struct mockd_server *server)
+{
+    assert_job_reaches_consumer_on_other_node(server);
+}
+
+TEST(steps_run_while_clients_are_connected, struct mockd_server *server)
+{
+    struct disq *client = new_client(server, NODE_A);
 
     assert_int_equal(disq_ping(client), 0);
-    assert_int_equal(mockd_server_step(*state, "expect A PING", &outcome), 0);
-    assert_int_equal(mockd_server_step(*state, "crash A", NULL), 0);
-    assert_int_equal(mockd_server_step(*state, "crash A", &outcome), MOCKD_FAILED);
-    assert_string_equal(outcome.message, "A is down");
-    assert_int_equal(mockd_server_step(*state, "crush A", &outcome), MOCKD_INVALID);
-    assert_int_equal(mockd_server_step(*state, "restart A", NULL), 0);
-    assert_int_equal(disq_ping(client), 0);
+    step(server, "expect A PING");
 
+    step(server, "crash A");
+    step(server, "restart A");
+    assert_int_equal(disq_ping(client), 0);
     disq_free(client);
 }
 
-static void step_waits_for_condition(void **state)
+TEST(failed_step_is_distinguished_from_invalid_step, struct mockd_server *server)
 {
     struct mockd_outcome outcome;
 
-    assert_int_equal(mockd_server_step(*state, "produce A queue=q count=3 every=10s", NULL), 0);
-    assert_int_equal(mockd_server_step(*state, "consume B queue=q", NULL), 0);
-    assert_int_equal(mockd_server_step(*state, "expect A ADDJOB x3 within 1m", &outcome), 0);
+    step(server, "crash A");
+
+    assert_int_equal(mockd_server_step(server, "crash A", &outcome), MOCKD_FAILED);
+    assert_string_equal(outcome.message, "A is down");
+    assert_int_equal(mockd_server_step(server, "crush A", &outcome), MOCKD_INVALID);
 }
 
-static void clock_jumps_while_client_is_blocked(void **state)
+TEST_WITH(step_waits_for_condition, set_up_auto_clock, tear_down, struct mockd_server *server)
+{
+    step(server, "produce A queue=q count=3 every=10s");
+    step(server, "consume B queue=q");
+    step(server, "expect A ADDJOB x3 within 1m");
+}
+
+TEST_WITH(clock_jumps_while_client_is_blocked, set_up_auto_clock, tear_down, struct mockd_server *server)
 {
     const struct disq_getjob_options one_minute = {.timeout_ms = 60000};
-    struct disq *client = new_client(*state, 0);
-    int64_t before_us = 0, after_us = 0;
+    struct disq *client = new_client(server, NODE_A);
+    int64_t start_us = get_cluster_time_us(server);
     struct disq_job *job = NULL;
 
-    mockd_server_call(*state, read_clock, &before_us);
     assert_int_equal(disq_getjob(client, "mail", &one_minute, &job), 0);
-    mockd_server_call(*state, read_clock, &after_us);
 
     assert_null(job);
-    assert_true(after_us - before_us >= 60000000);
+    assert_true(get_cluster_time_us(server) - start_us >= 1 * MINUTES);
     disq_free(client);
 }
 
@@ -142,42 +184,41 @@ static void connect_callback(struct mockd *cluster, void *ctx)
 
 static int connect_fd(struct mockd_server *server, const char *node)
 {
-    struct connect_request request = {node, -1};
+    struct connect_request request = {.node = node, .fd = -1};
 
     mockd_server_call(server, connect_callback, &request);
     return request.fd;
 }
 
-static void client_connects_via_file_descriptor(void **state)
+TEST(client_connects_via_file_descriptor, struct mockd_server *server)
 {
-    int fd = connect_fd(*state, "B.worker");
-    char reply[8] = "", list[512] = "";
+    int fd = connect_fd(server, "B.worker");
+    char list[TEXT_SIZE] = "";
 
     assert_true(fd >= 0);
-    assert_int_equal(send(fd, "PING\r\n", 6, 0), 6);
-    assert_int_equal(recv(fd, reply, 7, MSG_WAITALL), 7);
-    assert_string_equal(reply, "+PONG\r\n");
-    assert_int_equal(send(fd, "CLIENT LIST\r\n", 13, 0), 13);
+    assert_true(ping(fd));
+
+    /* The node lists the connection as an ordinary TCP client. */
+    write_text(fd, "CLIENT LIST\r\n");
     assert_true(recv(fd, list, sizeof(list) - 1, 0) > 0);
     assert_contains(list, " addr=127.0.0.1:");
     assert_contains(list, " flags=N ");
     close(fd);
-    assert_int_equal(connect_fd(*state, "D"), -1);
 }
 
-static void server_survives_shutdown_of_all_nodes(void **state)
+TEST_WITH(server_survives_shutdown_of_all_nodes, set_up_auto_clock, tear_down, struct mockd_server *server)
 {
-    for (int node = 0; node < 3; node++) {
-        struct disq *client = new_client(*state, node);
-        const struct disq_bytes shutdown = {"SHUTDOWN", 8};
+    for (int node = NODE_A; node <= NODE_C; node++) {
+        struct disq *client = new_client(server, node);
+        const struct disq_bytes shutdown = {"SHUTDOWN", strlen("SHUTDOWN")};
 
         assert_int_not_equal(disq_command(client, &shutdown, 1, NULL), 0);
         disq_free(client);
     }
 
-    assert_int_equal(mockd_server_step(*state, "restart A B C", NULL), 0);
-    assert_int_equal(mockd_server_step(*state, "check converged within 1m", NULL), 0);
-    blocked_client_receives_job(state);
+    step(server, "restart A B C");
+    step(server, "check converged within 1m");
+    assert_job_reaches_consumer_on_other_node(server);
 }
 
 struct client_load {
@@ -190,11 +231,9 @@ static void *ping_loop(void *ctx)
 {
     struct client_load *client_load = ctx;
     int fd = connect_fd(client_load->server, "A");
-    char reply[7];
 
     do {
-        if (send(fd, "PING\r\n", 6, MSG_NOSIGNAL) != 6 ||
-            recv(fd, reply, sizeof(reply), MSG_WAITALL) != sizeof(reply)) {
+        if (!ping(fd)) {
             atomic_store(&client_load->has_failed, true);
             break;
         }
@@ -203,16 +242,17 @@ static void *ping_loop(void *ctx)
     return NULL;
 }
 
-static void steps_run_under_client_load(void **state)
+TEST_WITH(steps_run_under_client_load, set_up_auto_clock, tear_down, struct mockd_server *server)
 {
     enum { CLIENTS = 24, STEPS = 20 };
-    struct client_load client_load = {.server = *state};
+    struct client_load client_load = {.server = server};
     pthread_t threads[CLIENTS];
 
     for (int i = 0; i < CLIENTS; i++)
         assert_int_equal(pthread_create(&threads[i], NULL, ping_loop, &client_load), 0);
     for (int i = 0; i < STEPS; i++)
-        assert_int_equal(mockd_server_step(*state, "heal", NULL), 0);
+        step(server, "heal");
+
     atomic_store(&client_load.done, true);
     for (int i = 0; i < CLIENTS; i++)
         pthread_join(threads[i], NULL);
@@ -256,7 +296,7 @@ static void assert_free_aborts_step(enum mockd_clock clock)
     assert_contains(waiter.outcome.message, "stopped");
 }
 
-static void freeing_server_aborts_pending_step(void **state)
+TEST_NO_FIXTURE(freeing_server_aborts_pending_step)
 {
     assert_free_aborts_step(MOCKD_CLOCK_WALL);
     assert_free_aborts_step(MOCKD_CLOCK_AUTO);
@@ -265,8 +305,8 @@ static void freeing_server_aborts_pending_step(void **state)
 struct reentrant_call {
     struct mockd_server *server;
     int fd;
-    int call;
-    int step;
+    int call_rc;
+    int step_rc;
     struct mockd_outcome outcome;
 };
 
@@ -276,47 +316,67 @@ static void reenter_server(struct mockd *cluster, void *ctx)
 
     assert_non_null(cluster);
     reentrant_call->fd = connect_fd(reentrant_call->server, "A");
-    reentrant_call->call = mockd_server_call(reentrant_call->server, reenter_server, reentrant_call);
-    reentrant_call->step = mockd_server_step(reentrant_call->server, "heal", &reentrant_call->outcome);
+    reentrant_call->call_rc = mockd_server_call(reentrant_call->server, reenter_server, reentrant_call);
+    reentrant_call->step_rc = mockd_server_step(reentrant_call->server, "heal", &reentrant_call->outcome);
 }
 
-static void server_thread_rejects_reentrant_calls(void **state)
+TEST(server_thread_rejects_reentrant_calls, struct mockd_server *server)
 {
-    struct reentrant_call reentrant_call = {.server = *state};
+    struct reentrant_call reentrant_call = {.server = server};
 
-    assert_int_equal(mockd_server_call(*state, reenter_server, &reentrant_call), 0);
+    assert_int_equal(mockd_server_call(server, reenter_server, &reentrant_call), 0);
 
     assert_int_equal(reentrant_call.fd, -1);
-    assert_int_equal(reentrant_call.call, MOCKD_INVALID);
-    assert_int_equal(reentrant_call.step, MOCKD_INVALID);
+    assert_int_equal(reentrant_call.call_rc, MOCKD_INVALID);
+    assert_int_equal(reentrant_call.step_rc, MOCKD_INVALID);
     assert_contains(reentrant_call.outcome.message, "deadlock");
 }
 
-static void clock_runs_at_1000x_speed(void **state)
+/* The cluster's clock is read at an unknown moment during each call. Measuring real time both inside and
+ * outside the two calls gives bounds that hold on a machine of any speed. */
+TEST_NO_FIXTURE(clock_runs_at_1000x_speed)
 {
-    struct mockd_server *server = serve(&(struct mockd_serve_options){.speed = 1000});
+    const int64_t rounding_us = 1 * MILLISECONDS;
+    struct mockd_server *server = serve(&(struct mockd_serve_options){.speed = HIGH_SPEED});
     struct mockd_outcome outcome;
+    int64_t outer_start_us = host_monotonic_us();
+    int64_t cluster_start_us = get_cluster_time_us(server);
+    int64_t inner_start_us = host_monotonic_us();
 
     assert_int_equal(mockd_server_step(server, "expect A PING within 5m", &outcome), MOCKD_FAILED);
 
+    int64_t inner_us = host_monotonic_us() - inner_start_us;
+    int64_t cluster_us = get_cluster_time_us(server) - cluster_start_us;
+    int64_t outer_us = host_monotonic_us() - outer_start_us;
+
     mockd_server_free(server);
+    assert_in_range(cluster_us / HIGH_SPEED, inner_us - rounding_us, outer_us + rounding_us);
 }
 
-static void cluster_runs_in_external_event_loop(void **state)
+/* Runs the event loop until a reply arrives on `fd`, and asserts that it is `expected`. */
+static void await_reply(struct event_base *base, int fd, const char *expected)
+{
+    char reply[TEXT_SIZE] = "";
+
+    while (recv(fd, reply, sizeof(reply) - 1, MSG_DONTWAIT) < 0)
+        event_base_loop(base, EVLOOP_ONCE);
+    assert_string_equal(reply, expected);
+}
+
+TEST_NO_FIXTURE(cluster_runs_in_external_event_loop)
 {
     struct event_base *base = event_base_new();
     struct mockd_server *server = serve(&(struct mockd_serve_options){.cluster.nodes = 2, .base = base});
     struct mockd_outcome outcome;
-    char reply[8] = "";
     int fd = connect_fd(server, "B");
 
     assert_int_equal(event_base_priority_init(base, 4), 0); /* fails if the server left an event active */
-    assert_int_equal(send(fd, "PING\r\n", 6, 0), 6);
-    while (recv(fd, reply, 7, MSG_DONTWAIT) != 7)
-        event_base_loop(base, EVLOOP_ONCE);
-    assert_string_equal(reply, "+PONG\r\n");
-    assert_int_equal(mockd_server_step(server, "crash A", &outcome), 0);
+
+    write_text(fd, PING);
+    await_reply(base, fd, PONG);
+    step(server, "crash A");
     assert_int_equal(mockd_server_step(server, "expect A GETJOB within 1ms", &outcome), MOCKD_FAILED);
+
     close(fd);
     mockd_server_free(server);
     event_base_free(base);
@@ -325,23 +385,25 @@ static void cluster_runs_in_external_event_loop(void **state)
 /* Runs a step, and gives up after many iterations so that the test cannot hang. */
 static void poll_with_step(evutil_socket_t fd, short what, void *server)
 {
+    enum { CALLS_MAX = 1000000 };
     static int calls;
 
-    assert_true(++calls < 1000000);
-    assert_int_equal(mockd_server_step(server, "heal", NULL), 0);
+    calls++;
+    assert_true(calls < CALLS_MAX);
+    step(server, "heal");
 }
 
-static void steps_in_every_iteration_do_not_starve_cluster(void **state)
+TEST_NO_FIXTURE(steps_in_every_iteration_do_not_starve_cluster)
 {
     struct event_base *base = event_base_new();
     struct mockd_server *server = serve(&(struct mockd_serve_options){.base = base});
     int fd = connect_fd(server, "A");
-    struct event *writable;
 
     evutil_make_socket_nonblocking(fd);
-    writable = event_new(base, fd, EV_WRITE | EV_PERSIST, poll_with_step, server);
+    struct event *writable = event_new(base, fd, EV_WRITE | EV_PERSIST, poll_with_step, server);
+
     event_add(writable, NULL);
-    assert_int_equal(mockd_server_step(server, "wait 1ms", NULL), 0);
+    step(server, "wait 1ms");
 
     event_free(writable);
     close(fd);
@@ -349,97 +411,111 @@ static void steps_in_every_iteration_do_not_starve_cluster(void **state)
     event_base_free(base);
 }
 
-struct signals {
-    sigset_t blocked;
-    bool was_called;
-};
-
-static void read_signal_mask(struct mockd *cluster, void *ctx)
+static void read_signal_mask(struct mockd *cluster, void *mask)
 {
-    struct signals *signals = ctx;
-
-    pthread_sigmask(SIG_BLOCK, NULL, &signals->blocked);
-    signals->was_called = true;
+    pthread_sigmask(SIG_BLOCK, NULL, mask);
 }
 
 /* The server thread blocks asynchronous signals so that the application's threads receive them. Signals such
  * as SIGSEGV stay unblocked so that a crash on the server thread terminates the process. */
-static void server_thread_blocks_asynchronous_signals(void **state)
+TEST(server_thread_blocks_asynchronous_signals, struct mockd_server *server)
 {
     static const int unblocked[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT, SIGSYS, SIGPROF};
     static const int blocked[] = {SIGINT, SIGTERM, SIGHUP, SIGCHLD, SIGUSR1, SIGALRM};
-    struct signals server_thread = {0}, main_thread = {0};
+    sigset_t server_mask = {0};
+    sigset_t main_mask = {0};
 
-    assert_int_equal(mockd_server_call(*state, read_signal_mask, &server_thread), 0);
-    read_signal_mask(NULL, &main_thread);
-    assert_true(server_thread.was_called);
+    assert_int_equal(mockd_server_call(server, read_signal_mask, &server_mask), 0);
+    read_signal_mask(NULL, &main_mask);
+
     FOR_EACH_ROW (i, unblocked)
-        assert_int_equal(sigismember(&server_thread.blocked, unblocked[i]), 0);
+        assert_int_equal(sigismember(&server_mask, unblocked[i]), 0);
     FOR_EACH_ROW (i, blocked) {
-        assert_int_equal(sigismember(&server_thread.blocked, blocked[i]), 1);
-        assert_int_equal(sigismember(&main_thread.blocked, blocked[i]), 0);
+        assert_int_equal(sigismember(&server_mask, blocked[i]), 1);
+        assert_int_equal(sigismember(&main_mask, blocked[i]), 0);
     }
 }
 
-static void outcome_reflects_only_latest_step(void **state)
+TEST(outcome_reflects_only_latest_step, struct mockd_server *server)
 {
     struct mockd_outcome outcome;
 
-    for (int i = 0; i < 2; i++) {
-        assert_int_equal(mockd_server_step(*state, "crash D", &outcome), MOCKD_INVALID);
-        assert_int_equal(mockd_server_step(*state, "expect A PING within 1ms", &outcome), MOCKD_FAILED);
+    /* The second round checks that a failure is also reported correctly after a success. */
+    for (int round = 0; round < 2; round++) {
+        assert_int_equal(mockd_server_step(server, "crash D", &outcome), MOCKD_INVALID);
+        assert_int_equal(mockd_server_step(server, "expect A PING within 1ms", &outcome), MOCKD_FAILED);
         assert_string_equal(outcome.message, "ping x1 on A");
         assert_string_equal(outcome.actual, "x0");
-        assert_int_equal(mockd_server_step(*state, "heal", &outcome), 0);
+
+        assert_int_equal(mockd_server_step(server, "heal", &outcome), 0);
         assert_string_equal(outcome.message, "");
         assert_string_equal(outcome.actual, "");
     }
 }
 
-static void connect_fd_fails_for_unavailable_node(void **state)
+TEST(connect_fd_fails_only_while_node_refuses, struct mockd_server *server)
 {
-    int fd;
+    step(server, "refuse A");
+    assert_int_equal(connect_fd(server, "A"), -1);
 
-    assert_int_equal(mockd_server_step(*state, "refuse A", NULL), 0);
-    assert_int_equal(connect_fd(*state, "A"), -1);
-    assert_int_equal(mockd_server_step(*state, "accept A", NULL), 0);
-    fd = connect_fd(*state, "A");
+    step(server, "accept A");
+    int fd = connect_fd(server, "A");
+
     assert_true(fd >= 0);
     close(fd);
-    assert_int_equal(mockd_server_step(*state, "crash A", NULL), 0);
-    assert_int_equal(connect_fd(*state, "A"), -1);
 }
 
-/* The clock jumps to the GETJOB timeout only after the idle timeout, even if the loop is idle earlier. */
-static void busy_event_loop_prevents_clock_jump(void **state)
+TEST(connect_fd_fails_for_crashed_node, struct mockd_server *server)
+{
+    step(server, "crash A");
+    assert_int_equal(connect_fd(server, "A"), -1);
+}
+
+TEST(lookup_of_unknown_node_fails, struct mockd_server *server)
+{
+    assert_int_equal(mockd_server_port(server, NODE_D), -1);
+    assert_int_equal(connect_fd(server, "D"), -1);
+}
+
+/* Runs the event loop until the clock jumps, sending PINGs for the first two idle timeouts. Returns the real
+ * time since the last PING that was answered before the jump, which a slow machine can only increase. */
+static int64_t measure_silence_before_jump_us(struct mockd_server *server, struct event_base *base, int fd)
+{
+    int64_t last_ping_at_us = host_monotonic_us();
+    const int64_t busy_until_us = last_ping_at_us + 2 * IDLE_TIMEOUT_US;
+    const struct loop *loop = get_served_cluster(server)->loop;
+
+    while (!loop->has_skipped_ahead) {
+        int64_t now_us = host_monotonic_us();
+
+        assert_true(now_us < busy_until_us + 1 * MINUTES);
+        if (now_us < busy_until_us) {
+            write_text(fd, PING);
+            await_reply(base, fd, PONG);
+            if (!loop->has_skipped_ahead)
+                last_ping_at_us = now_us;
+        }
+        event_base_loop(base, EVLOOP_ONCE); /* an iteration without traffic must not suffice for a jump */
+    }
+    return host_monotonic_us() - last_ping_at_us;
+}
+
+TEST_NO_FIXTURE(busy_event_loop_prevents_clock_jump)
 {
     struct event_base *base = event_base_new();
     struct mockd_server *server = serve(&(struct mockd_serve_options){
-        .cluster = {.nodes = 1, .clock = MOCKD_CLOCK_AUTO, .idle_timeout_us = 50000, .seed = 1},
-        .base = base});
-    int blocked_fd = connect_fd(server, "A"), ping_fd = connect_fd(server, "A");
-    int64_t start_us = 0, busy_us = 0, end_us = 0, real_us;
-    struct disq_env env;
-    char reply[8];
+        .cluster = {.clock = MOCKD_CLOCK_AUTO, .idle_timeout_us = IDLE_TIMEOUT_US}, .base = base});
+    int blocked_fd = connect_fd(server, "A");
+    int ping_fd = connect_fd(server, "A");
+    int64_t start_us = get_cluster_time_us(server);
 
-    disq_env_default(&env);
-    real_us = env.now_us(env.ctx);
-    mockd_server_call(server, read_clock, &start_us);
-    assert_int_equal(send(blocked_fd, "GETJOB TIMEOUT 60000 FROM q\r\n", 29, 0), 29);
-    for (int i = 0; i < 20; i++) {
-        event_base_loop(base, EVLOOP_ONCE); /* one iteration with no client traffic */
-        assert_int_equal(send(ping_fd, "PING\r\n", 6, 0), 6);
-        while (recv(ping_fd, reply, 7, MSG_DONTWAIT) != 7)
-            event_base_loop(base, EVLOOP_ONCE);
-    }
-    mockd_server_call(server, read_clock, &busy_us);
-    if (env.now_us(env.ctx) - real_us < 50000) /* a slow machine may hit the 50 ms idle limit */
-        assert_in_range(busy_us - start_us, 0, 59999999);
-    while (recv(blocked_fd, reply, 5, MSG_DONTWAIT) != 5)
-        event_base_loop(base, EVLOOP_ONCE);
-    assert_memory_equal(reply, "*-1\r\n", 5);
-    mockd_server_call(server, read_clock, &end_us);
-    assert_in_range(end_us - start_us, 60000000, 119999999);
+    write_text(blocked_fd, "GETJOB TIMEOUT 60000 FROM q\r\n");
+    assert_true(measure_silence_before_jump_us(server, base, ping_fd) >= IDLE_TIMEOUT_US);
+
+    /* The jump ends when GETJOB times out. */
+    await_reply(base, blocked_fd, "*-1\r\n");
+    assert_in_range(get_cluster_time_us(server) - start_us, 1 * MINUTES, 2 * MINUTES - 1);
+
     close(blocked_fd);
     close(ping_fd);
     mockd_server_free(server);
@@ -469,7 +545,7 @@ static void assert_step_rejected(struct mockd *cluster, void *server)
     assert_int_equal(mockd_server_step(server, "crash A", NULL), MOCKD_INVALID);
 }
 
-static void callbacks_cannot_reenter_server_in_external_loop(void **state)
+TEST_NO_FIXTURE(callbacks_cannot_reenter_server_in_external_loop)
 {
     struct event_base *base = event_base_new();
     struct callback_state callback_state = {0};
@@ -478,55 +554,76 @@ static void callbacks_cannot_reenter_server_in_external_loop(void **state)
     int fd = connect_fd(server, "A");
 
     callback_state.server = server;
-    assert_int_equal(send(fd, "ADDJOB q body 0\r\n", 17, 0), 17);
+    write_text(fd, "ADDJOB q body 0\r\n");
     while (callback_state.attempts < 3) /* one event each for the request, the job and the reply */
         event_base_loop(base, EVLOOP_ONCE);
     assert_int_equal(mockd_server_call(server, assert_step_rejected, server), 0);
-    assert_int_equal(mockd_server_step(server, "crash A", NULL), 0);
+
+    step(server, "crash A"); /* fails if a rejected step has crashed the node after all */
     close(fd);
     mockd_server_free(server);
     event_base_free(base);
 }
 
-static void rejects_invalid_options(void **state)
+/* Asserts that mockd_serve fails, and returns its error message. */
+static const char *get_serve_error(struct mockd_serve_options options)
+{
+    char error[TEXT_SIZE] = "";
+
+    assert_null(mockd_serve(&options, error, sizeof(error)));
+    return formatted("%s", error);
+}
+
+TEST_NO_FIXTURE(rejects_negative_node_count)
+{
+    assert_contains(get_serve_error((struct mockd_serve_options){.cluster.nodes = -1}), "nodes");
+}
+
+TEST_NO_FIXTURE(rejects_speed_out_of_range)
 {
     static const double speeds[] = {-1, 1e-9, 1e300, NAN, INFINITY};
-    const int port = mockd_server_port(*state, 0);
-    char error[200], expected[200];
 
-    assert_int_equal(mockd_server_port(*state, 3), -1);
-    assert_null(mockd_serve(&(struct mockd_serve_options){.cluster = {.nodes = -1}}, error, sizeof(error)));
-    assert_contains(error, "nodes");
     FOR_EACH_ROW (i, speeds) {
-        assert_null(mockd_serve(&(struct mockd_serve_options){.speed = speeds[i]}, error, sizeof(error)));
+        const char *error = get_serve_error((struct mockd_serve_options){.speed = speeds[i]});
+
         assert_contains(error, "speed");
         assert_contains(error, "0.001 to 1000");
     }
-    assert_null(mockd_serve(&(struct mockd_serve_options){.cluster = {.clock = MOCKD_CLOCK_AUTO}, .speed = 2},
-                            error, sizeof(error)));
-    assert_contains(error, "requires MOCKD_CLOCK_WALL");
-    assert_null(
-        mockd_serve(&(struct mockd_serve_options){.cluster = {.base_port = port}}, error, sizeof(error)));
-    snprintf(expected, sizeof(expected), "cannot listen on 127.0.0.1 port %d: Address already in use", port);
-    assert_string_equal(error, expected);
+}
+
+TEST_NO_FIXTURE(rejects_speed_with_auto_clock)
+{
+    const struct mockd_serve_options options = {.cluster.clock = MOCKD_CLOCK_AUTO, .speed = 2};
+
+    assert_contains(get_serve_error(options), "requires MOCKD_CLOCK_WALL");
+}
+
+TEST(rejects_port_in_use, struct mockd_server *server)
+{
+    const int port = mockd_server_port(server, NODE_A);
+
+    assert_string_equal(get_serve_error((struct mockd_serve_options){.cluster.base_port = port}),
+                        formatted("cannot listen on 127.0.0.1 port %d: Address already in use", port));
+}
+
+TEST_NO_FIXTURE(error_buffer_and_freed_server_may_be_null)
+{
     assert_null(mockd_serve(&(struct mockd_serve_options){.speed = -1}, NULL, 0));
     mockd_server_free(NULL);
 }
 
-static void failure_without_event_log_names_missing_options(void **state)
+TEST(failure_without_event_log_names_missing_options, struct mockd_server *server)
 {
     struct capture capture = capture_start();
-    int rc = mockd_server_print_failure(*state, "test");
-    char output[1000];
+    int rc = mockd_server_print_failure(server, "test");
+    char output[TEXT_SIZE];
 
     capture_stop(&capture, output, sizeof(output));
     assert_int_equal(rc, 0);
     assert_contains(output, "cluster.on_event");
 }
 
-/* ---- Overdue timers. At this speed, a 500 ms fault should have ended after a real millisecond. ---- */
-
-enum { HIGH_SPEED = 1000 };
+/* ---- Overdue timers. At HIGH_SPEED, a 500 ms fault should have ended after a real millisecond. ---- */
 
 static void spin(int64_t duration_us)
 {
@@ -539,27 +636,28 @@ static void spin(int64_t duration_us)
 /* Stores the real time at which the cluster's current millisecond ends. */
 static void read_clock_as_real_time(struct mockd *cluster, void *real_us)
 {
-    *(int64_t *)real_us = clock_to_real_time_us(cluster->clock, mockd_now_us(cluster) + 1000);
+    *(int64_t *)real_us = clock_to_real_time_us(cluster->clock, mockd_now_us(cluster) + 1 * MILLISECONDS);
 }
 
 static void assert_request_starts_at_present(struct mockd_server *server)
 {
-    int64_t requested_at_us, started_at_us = 0;
+    int64_t requested_at_us;
+    int64_t started_at_us = 0;
 
-    spin(1000);
+    spin(1 * MILLISECONDS);
     requested_at_us = host_monotonic_us();
     assert_int_equal(mockd_server_call(server, read_clock_as_real_time, &started_at_us), 0);
     assert_true(started_at_us >= requested_at_us);
 }
 
-static void request_starts_at_present_while_loop_is_not_running(void **state)
+TEST_NO_FIXTURE(request_starts_at_present_while_loop_is_not_running)
 {
     struct event_base *base = event_base_new();
     struct mockd_server *server = serve(&(struct mockd_serve_options){.base = base, .speed = HIGH_SPEED});
 
-    assert_int_equal(mockd_server_step(server, "crash A for 500ms", NULL), 0);
+    step(server, "crash A for 500ms");
     assert_request_starts_at_present(server);
-    assert_int_equal(mockd_server_step(server, "crash A", NULL), 0); /* fails if A is still down */
+    step(server, "crash A"); /* fails if A is still down */
 
     mockd_server_free(server);
     event_base_free(base);
@@ -570,17 +668,17 @@ static void stall_on_crash(void *has_stalled, const char *line)
     if (strstr(line, " A down") == NULL)
         return;
     atomic_store((atomic_bool *)has_stalled, true);
-    spin(100000);
+    spin(100 * MILLISECONDS);
 }
 
-static void request_starts_at_present_on_stalled_thread(void **state)
+TEST_NO_FIXTURE(request_starts_at_present_on_stalled_thread)
 {
     atomic_bool has_stalled = false;
     struct mockd_server *server = serve(&(struct mockd_serve_options){
         .cluster = {.on_event = stall_on_crash, .event_ctx = &has_stalled}, .speed = HIGH_SPEED});
-    int64_t deadline_us = host_monotonic_us() + 60000000;
+    int64_t deadline_us = host_monotonic_us() + 60 * SECONDS;
 
-    assert_int_equal(mockd_server_step(server, "after 10s crash A for 500ms", NULL), 0);
+    step(server, "after 10s crash A for 500ms");
     while (!atomic_load(&has_stalled))
         assert_true(host_monotonic_us() < deadline_us);
 
@@ -591,33 +689,27 @@ static void request_starts_at_present_on_stalled_thread(void **state)
 /* Returns a blocking TCP connection that node A has accepted. Reads time out after a minute. */
 static int open_tcp_connection(const struct mockd_server *server)
 {
-    const struct sockaddr_in address = {.sin_family = AF_INET,
-                                        .sin_port = htons((uint16_t)mockd_server_port(server, 0)),
-                                        .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     const struct timeval timeout = {.tv_sec = 60};
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    char reply[7];
+    int fd = connect_to_served_node(server, NODE_A);
 
     assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout)), 0);
-    assert_int_equal(connect(fd, (const struct sockaddr *)&address, sizeof(address)), 0);
-    assert_int_equal(write(fd, "PING\r\n", 6), 6);
-    assert_int_equal(recv(fd, reply, sizeof(reply), MSG_WAITALL), sizeof(reply));
+    assert_true(ping(fd));
     return fd;
 }
 
-static void forked_child_does_not_keep_connections_open(void **state)
+TEST(forked_child_does_not_keep_connections_open, struct mockd_server *server)
 {
-    int reset_fd = open_tcp_connection(*state);
-    int closed_fd = open_tcp_connection(*state);
+    int reset_fd = open_tcp_connection(server);
+    int closed_fd = open_tcp_connection(server);
     struct idle_child child = idle_child_start();
     char byte;
 
-    assert_int_equal(mockd_server_step(*state, "fault any on PING : reset", NULL), 0);
-    assert_int_equal(write(reset_fd, "PING\r\n", 6), 6);
+    step(server, "fault any on PING : reset");
+    write_text(reset_fd, PING);
     assert_int_equal(read(reset_fd, &byte, 1), -1);
     assert_int_equal(errno, ECONNRESET);
 
-    assert_int_equal(mockd_server_step(*state, "crash A", NULL), 0);
+    step(server, "crash A");
     assert_int_equal(read(closed_fd, &byte, 1), 0);
 
     idle_child_stop(&child);
@@ -625,35 +717,4 @@ static void forked_child_does_not_keep_connections_open(void **state)
     close(closed_fd);
 }
 
-int main(void)
-{
-#define WALL_CLOCK(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-#define AUTO_CLOCK(name) cmocka_unit_test_setup_teardown(name, set_up_auto_clock, tear_down)
-    const struct CMUnitTest tests[] = {
-        WALL_CLOCK(blocked_client_receives_job),
-        AUTO_CLOCK(blocked_client_receives_job),
-        WALL_CLOCK(steps_run_while_clients_are_connected),
-        AUTO_CLOCK(step_waits_for_condition),
-        AUTO_CLOCK(clock_jumps_while_client_is_blocked),
-        WALL_CLOCK(client_connects_via_file_descriptor),
-        AUTO_CLOCK(server_survives_shutdown_of_all_nodes),
-        AUTO_CLOCK(steps_run_under_client_load),
-        WALL_CLOCK(server_thread_blocks_asynchronous_signals),
-        WALL_CLOCK(outcome_reflects_only_latest_step),
-        WALL_CLOCK(connect_fd_fails_for_unavailable_node),
-        cmocka_unit_test(busy_event_loop_prevents_clock_jump),
-        WALL_CLOCK(server_thread_rejects_reentrant_calls),
-        WALL_CLOCK(rejects_invalid_options),
-        WALL_CLOCK(failure_without_event_log_names_missing_options),
-        WALL_CLOCK(forked_child_does_not_keep_connections_open),
-        cmocka_unit_test(cluster_runs_in_external_event_loop),
-        cmocka_unit_test(steps_in_every_iteration_do_not_starve_cluster),
-        cmocka_unit_test(callbacks_cannot_reenter_server_in_external_loop),
-        cmocka_unit_test(freeing_server_aborts_pending_step),
-        cmocka_unit_test(clock_runs_at_1000x_speed),
-        cmocka_unit_test(request_starts_at_present_while_loop_is_not_running),
-        cmocka_unit_test(request_starts_at_present_on_stalled_thread),
-    };
-
-    return run_test_list(tests, ARRAY_LEN(tests));
-}
+RUN_TESTS

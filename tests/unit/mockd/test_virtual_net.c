@@ -4,16 +4,16 @@
 #include "mockd/clock.h"
 #include "tests/support/capture.h"
 #include "tests/support/idle_child.h"
+#include "tests/support/served.h"
 #include "tests/support/test.h"
 
 #include <event2/event.h>
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/ip.h>
 #include <netinet/tcp.h>
 #include <poll.h>
-#include <stdio.h>
 #include <sys/resource.h>
 #include <sys/uio.h>
 #include <sys/wait.h>
@@ -25,27 +25,26 @@
         assert_int_equal(errno, error);                                                                      \
     } while (0)
 
-enum { TEXT_SIZE = 1000, OVERSIZED_BYTES = 1 << 20 };
+enum { TEXT_SIZE = 1000, OVERSIZED_BYTES = 1 << 20, FIRST_LOCAL_PORT = 40001 };
 
 struct fixture {
     struct event_base *base;
     struct mockd_server *server;
     struct sockaddr_in node;
-    int fd; /* a non-blocking TCP socket, not yet connected */
+    int fd;                /* a non-blocking TCP socket, not yet connected */
+    char reply[TEXT_SIZE]; /* set by receive_reply */
 };
 
 static int set_up(void **state)
 {
-    struct mockd_serve_options options = {.cluster.track_jobs = true, .set_clock = mockd_set_clock};
-    struct fixture *f = calloc(1, sizeof(*f));
+    struct fixture *f = free_after_test(calloc(1, sizeof(*f)));
+    const struct mockd_serve_options options = {
+        .cluster.track_jobs = true, .base = event_base_new(), .set_clock = mockd_set_clock};
 
-    f->base = event_base_new();
-    options.base = f->base;
+    f->base = options.base;
     f->server = mockd_serve(&options, NULL, 0);
     assert_non_null(f->server);
-    f->node.sin_family = AF_INET;
-    f->node.sin_port = htons((uint16_t)mockd_server_port(f->server, 0));
-    f->node.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    f->node = make_address("127.0.0.1", mockd_server_port(f->server, 0));
     f->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
     *state = f;
     return 0;
@@ -58,7 +57,6 @@ static int tear_down(void **state)
 
     close(f->fd);
     event_base_free(f->base);
-    free(f);
     return rc;
 }
 
@@ -83,17 +81,17 @@ static ssize_t send_text(const struct fixture *f, const char *text)
     return send(f->fd, text, strlen(text), MSG_NOSIGNAL);
 }
 
-/* Lets the node run, and then reads its reply into `text`. Returns like recv. */
-static ssize_t receive_text(struct fixture *f, char text[TEXT_SIZE])
+/* Lets the node run, and then reads its reply into f->reply. Returns like recv. */
+static ssize_t receive_reply(struct fixture *f)
 {
     step(f, "wait 1ms");
-    memset(text, 0, TEXT_SIZE);
-    return recv(f->fd, text, TEXT_SIZE - 1, MSG_DONTWAIT);
+    memset(f->reply, 0, sizeof(f->reply));
+    return recv(f->fd, f->reply, sizeof(f->reply) - 1, MSG_DONTWAIT);
 }
 
-static void set_option(int fd, int level, int name, int value)
+static void make_blocking(int fd)
 {
-    assert_int_equal(setsockopt(fd, level, name, &value, sizeof(value)), 0);
+    assert_int_equal(fcntl(fd, F_SETFL, 0), 0);
 }
 
 static int get_option(int fd, int level, int name)
@@ -132,11 +130,6 @@ TEST(connect_keeps_descriptor_flags, struct fixture *f)
     close(blocking_fd);
 }
 
-static void set_flag(evutil_socket_t fd, short what, void *flag)
-{
-    *(bool *)flag = true;
-}
-
 TEST(event_added_before_connect_fires, struct fixture *f)
 {
     bool is_writable = false;
@@ -173,7 +166,7 @@ TEST(reconnect_from_same_port_is_refused_at_once, struct fixture *f)
     assert_int_equal(bind(reservation, (struct sockaddr *)&local, size), 0);
 
     open_connection(f);
-    step(f, "crash A\nwait 1ms");
+    step(f, LINES("crash A", "wait 1ms"));
     close(f->fd);
     step(f, "wait 1ms");
 
@@ -186,7 +179,7 @@ TEST(ignored_attempt_stays_in_progress, struct fixture *f)
 {
     step(f, "ignore A");
     open_connection(f);
-    step(f, "accept A\nwait 1m");
+    step(f, LINES("accept A", "wait 1m"));
     assert_fails(connect_to_node(f, f->fd), EALREADY);
 }
 
@@ -195,7 +188,7 @@ TEST(forked_child_connects_over_tcp, struct fixture *f)
 {
     int status = -1;
 
-    fcntl(f->fd, F_SETFL, 0);
+    make_blocking(f->fd);
 
     pid_t child = fork();
 
@@ -203,7 +196,7 @@ TEST(forked_child_connects_over_tcp, struct fixture *f)
         _exit(connect_to_node(f, f->fd) == 0 ? 0 : 1);
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_int_equal(status, 0);
-    assert_int_equal(send_text(f, "PING\r\n"), 6);
+    assert_int_equal(send_text(f, "PING\r\n"), strlen("PING\r\n"));
 }
 
 TEST(udp_socket_is_not_replaced, struct fixture *f)
@@ -222,7 +215,7 @@ TEST(descriptor_limit_is_reported_once, struct fixture *f)
     char text[TEXT_SIZE];
     int errors[2];
 
-    /* The limit must leave no descriptor free. */
+    /* The three standard streams use up the limit, which leaves no descriptor free. */
     getrlimit(RLIMIT_NOFILE, &saved);
     setrlimit(RLIMIT_NOFILE, &(struct rlimit){3, saved.rlim_max});
     for (size_t i = 0; i < ARRAY_LEN(errors); i++)
@@ -248,7 +241,7 @@ TEST(options_can_be_set_before_and_after_connect, struct fixture *f)
     assert_int_equal(setsockopt(f->fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, size), 0);
     open_connection(f);
     set_option(f->fd, IPPROTO_TCP, TCP_KEEPIDLE, 15);
-    set_option(f->fd, IPPROTO_IP, IP_TOS, 0x10);
+    set_option(f->fd, IPPROTO_IP, IP_TOS, IPTOS_LOWDELAY);
 
     assert_int_equal(get_option(f->fd, IPPROTO_TCP, TCP_NODELAY), 1);
     assert_int_equal(get_option(f->fd, SOL_SOCKET, SO_KEEPALIVE), 1);
@@ -277,13 +270,9 @@ TEST(other_unix_sockets_are_not_disguised, struct fixture *f)
 /* Asserts that CLIENT LIST shows the connection as coming from `host` and `port`. */
 static void assert_listed_as(struct fixture *f, const char *host, in_port_t port)
 {
-    char expected[100];
-    char text[TEXT_SIZE];
-
-    snprintf(expected, sizeof(expected), " addr=%s:%d ", host, ntohs(port));
     send_text(f, "CLIENT LIST\r\n");
-    receive_text(f, text);
-    assert_contains(text, expected);
+    receive_reply(f);
+    assert_contains(f->reply, formatted(" addr=%s:%d ", host, ntohs(port)));
 }
 
 TEST(addresses_match_node_and_client_list, struct fixture *f)
@@ -324,7 +313,7 @@ TEST(ipv6_addresses_reach_node, struct fixture *f)
 
         /* Unlike TCP's, the local ports are sequential. */
         assert_int_equal(getsockname(f->fd, (struct sockaddr *)&address, &size), 0);
-        assert_int_equal(ntohs(address.sin6_port), 40001 + i);
+        assert_int_equal(ntohs(address.sin6_port), FIRST_LOCAL_PORT + i);
         assert_listed_as(f, rows[i].listed_host, address.sin6_port);
     }
 }
@@ -334,22 +323,18 @@ TEST(ipv6_addresses_reach_node, struct fixture *f)
 /* Sends a GETJOB for a job with RETRY 0, which the node reads only in the next step. */
 static void request_job(struct fixture *f)
 {
-    char text[TEXT_SIZE];
-
     open_connection(f);
     send_text(f, "ADDJOB mail x 0 RETRY 0\r\n");
-    assert_true(receive_text(f, text) > 0);
+    assert_true(receive_reply(f) > 0);
     send_text(f, "GETJOB FROM mail\r\n");
 }
 
 TEST(job_reaches_half_closed_client, struct fixture *f)
 {
-    char text[TEXT_SIZE];
-
     request_job(f);
     shutdown(f->fd, SHUT_WR);
 
-    assert_true(receive_text(f, text) > 0);
+    assert_true(receive_reply(f) > 0);
     step(f, "drain mail within 1s");
 }
 
@@ -364,49 +349,41 @@ TEST(job_does_not_reach_closed_client, struct fixture *f)
 
 TEST(reset_fails_next_read_and_write, struct fixture *f)
 {
-    char text[TEXT_SIZE];
-
     open_connection(f);
     step(f, "fault any : reset");
     send_text(f, "PING\r\n");
-    assert_fails(receive_text(f, text), ECONNRESET);
+    assert_fails(receive_reply(f), ECONNRESET);
     assert_fails(send_text(f, "PING\r\n"), EPIPE);
 }
 
 /* Failing with EPIPE instead would raise SIGPIPE, which kills a hiredis client that survives with TCP. */
 TEST(reset_fails_first_write_without_signal, struct fixture *f)
 {
-    char text[TEXT_SIZE];
-
     open_connection(f);
     step(f, "fault any : reset");
     send_text(f, "PING\r\n");
     step(f, "wait 1ms");
-    assert_fails(write(f->fd, "PING\r\n", 6), ECONNRESET);
-    assert_int_equal(receive_text(f, text), 0);
+    assert_fails(write(f->fd, "PING\r\n", strlen("PING\r\n")), ECONNRESET);
+    assert_int_equal(receive_reply(f), 0);
     assert_fails(send_text(f, "PING\r\n"), EPIPE);
 }
 
 TEST(truncated_reply_is_followed_by_eof, struct fixture *f)
 {
-    char text[TEXT_SIZE];
-
     open_connection(f);
     step(f, "fault any : truncate 3");
     send_text(f, "PING\r\n");
-    receive_text(f, text);
-    assert_string_equal(text, "+PO");
-    assert_int_equal(receive_text(f, text), 0);
+    receive_reply(f);
+    assert_string_equal(f->reply, "+PO");
+    assert_int_equal(receive_reply(f), 0);
 }
 
 TEST(only_first_write_after_crash_succeeds, struct fixture *f)
 {
-    char text[TEXT_SIZE];
-
     open_connection(f);
-    step(f, "crash A\nwait 1ms");
-    assert_int_equal(send_text(f, "PING\r\n"), 6);
-    assert_int_equal(receive_text(f, text), 0);
+    step(f, LINES("crash A", "wait 1ms"));
+    assert_int_equal(send_text(f, "PING\r\n"), strlen("PING\r\n"));
+    assert_int_equal(receive_reply(f), 0);
     assert_fails(send_text(f, "PING\r\n"), EPIPE);
 }
 
@@ -414,35 +391,31 @@ TEST(second_write_after_crash_fails_before_loop_runs, struct fixture *f)
 {
     open_connection(f);
     step(f, "crash A");
-    assert_int_equal(send_text(f, "PING\r\n"), 6);
+    assert_int_equal(send_text(f, "PING\r\n"), strlen("PING\r\n"));
     assert_fails(send_text(f, "PING\r\n"), EPIPE);
 }
 
 TEST(forked_child_does_not_hide_crash, struct fixture *f)
 {
-    char text[TEXT_SIZE];
-
     open_connection(f);
 
     struct idle_child child = idle_child_start();
 
     step(f, "crash A");
-    assert_int_equal(receive_text(f, text), 0);
+    assert_int_equal(receive_reply(f), 0);
     idle_child_stop(&child);
 }
 
 /* With TCP, the read would fail with ECONNRESET. */
 TEST(forked_child_turns_reset_into_eof, struct fixture *f)
 {
-    char text[TEXT_SIZE];
-
     open_connection(f);
 
     struct idle_child child = idle_child_start();
 
     step(f, "fault any : reset");
     send_text(f, "PING\r\n");
-    assert_int_equal(receive_text(f, text), 0);
+    assert_int_equal(receive_reply(f), 0);
     idle_child_stop(&child);
 }
 
@@ -456,23 +429,22 @@ TEST(blocking_write_can_exceed_buffer, struct fixture *f)
     char trailer[] = "\r\n$1\r\n0\r\n";
     const struct iovec parts[] = {
         {header, strlen(header)}, {oversized, sizeof(oversized)}, {trailer, strlen(trailer)}};
-    char text[TEXT_SIZE];
 
     open_connection(f);
-    fcntl(f->fd, F_SETFL, 0);
-    assert_int_equal(writev(f->fd, parts, 3), strlen(header) + sizeof(oversized) + strlen(trailer));
-    receive_text(f, text);
-    assert_contains(text, "+D-");
+    make_blocking(f->fd);
+    assert_int_equal(writev(f->fd, parts, ARRAY_LEN(parts)),
+                     strlen(header) + sizeof(oversized) + strlen(trailer));
+    receive_reply(f);
+    assert_contains(f->reply, "+D-");
 }
 
 /* A Unix socket charges each write several hundred bytes, so small writes soon fill its buffer. */
 TEST(many_small_blocking_writes_succeed, struct fixture *f)
 {
     const char *request = "ADDJOB q x 0\r\n";
-    char text[TEXT_SIZE];
 
     open_connection(f);
-    fcntl(f->fd, F_SETFL, 0);
+    make_blocking(f->fd);
     for (int i = 0; i < 1000; i++)
         assert_int_equal(send_text(f, request), strlen(request));
     step(f, "wait 1ms");
@@ -481,16 +453,16 @@ TEST(many_small_blocking_writes_succeed, struct fixture *f)
     f->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
     open_connection(f);
     send_text(f, "QLEN q\r\n");
-    receive_text(f, text);
-    assert_string_equal(text, ":1000\r\n");
+    receive_reply(f);
+    assert_string_equal(f->reply, ":1000\r\n");
 }
 
 /* With TCP, the write would return a short count. The client learns of the crash from its next call. */
 TEST(large_blocking_write_after_crash_is_discarded, struct fixture *f)
 {
     open_connection(f);
-    fcntl(f->fd, F_SETFL, 0);
-    step(f, "crash A\nwait 1ms");
+    make_blocking(f->fd);
+    step(f, LINES("crash A", "wait 1ms"));
     assert_int_equal(write(f->fd, oversized, sizeof(oversized)), sizeof(oversized));
 }
 
@@ -501,7 +473,7 @@ TEST(blocking_write_fails_with_one_warning, struct fixture *f)
     char text[TEXT_SIZE];
 
     open_connection(f);
-    fcntl(f->fd, F_SETFL, 0);
+    make_blocking(f->fd);
     step(f, "freeze A");
 
     struct capture capture = capture_start();
@@ -517,6 +489,7 @@ TEST(blocking_write_fails_with_one_warning, struct fixture *f)
     assert_fails(sendmsg(f->fd, &(struct msghdr){.msg_iov = &part, .msg_iovlen = 1}, 0), EDEADLK);
 }
 
+/* A write cannot hang if the socket is non-blocking, the call has MSG_DONTWAIT, or a send timeout is set. */
 TEST(write_that_cannot_hang_fails_with_eagain, struct fixture *f)
 {
     const struct timeval timeout = {.tv_usec = 1};
@@ -525,7 +498,7 @@ TEST(write_that_cannot_hang_fails_with_eagain, struct fixture *f)
     assert_true(write(f->fd, oversized, sizeof(oversized)) > 0);
     assert_fails(write(f->fd, oversized, sizeof(oversized)), EAGAIN);
 
-    fcntl(f->fd, F_SETFL, 0);
+    make_blocking(f->fd);
     assert_fails(send(f->fd, oversized, sizeof(oversized), MSG_DONTWAIT), EAGAIN);
 
     step(f, "freeze A");
