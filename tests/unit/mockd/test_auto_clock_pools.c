@@ -7,6 +7,7 @@
 #include "mockd/cluster/ledger.h"
 #include "mockd/conn/loop.h"
 #include "mockd/steps/control.h"
+#include "tests/support/durations.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>
@@ -16,7 +17,13 @@ enum {
     JOBS = 8,
     SPECIAL_JOB = 0, /* is delayed or fails; its connection ends up at the bottom of a LIFO pool */
     TICK_MS = 10,
-    DRAIN_MS = 20000,
+    NO_JOB = -1,
+    QUICK_HANDLER_MS = 20,
+    PAUSE_MS = 70,          /* the first worker's pause before it fetches again */
+    PAUSE_STEP_MS = 30,     /* how much longer each further worker pauses */
+    QUIET_PERIOD_MS = 5000, /* time after which the clock gives up on a job in progress */
+    DRAIN_TIMEOUT_MS = 18000,
+    SLACK_MS = 1000, /* time that the workers' pauses may add to a run */
 };
 
 enum connections {
@@ -46,7 +53,7 @@ struct worker {
     struct mockd_conn *own[2];  /* connections that it keeps open, if any */
     struct mockd_conn *pending; /* connection on which it is waiting for a reply, or NULL */
     int wake_at_ms;
-    int job; /* body of the job in progress, or -1 */
+    int job; /* body of the job in progress, or NO_JOB */
     char job_id[JOB_ID_SIZE + 1];
     bool is_stopped;
 };
@@ -81,7 +88,7 @@ static struct mockd_conn *take_from_pool(struct program *program)
 static struct mockd_conn *acquire_connection(struct program *program, struct worker *worker)
 {
     if (program->connections == ONE_PER_WORKER || program->connections == TWO_PER_WORKER) {
-        bool needs_second = program->connections == TWO_PER_WORKER && worker->job >= 0;
+        bool needs_second = program->connections == TWO_PER_WORKER && worker->job != NO_JOB;
         struct mockd_conn **own = &worker->own[needs_second ? 1 : 0];
 
         if (*own == NULL)
@@ -125,6 +132,7 @@ static void finish_request(struct program *program, struct worker *worker)
     release_connection(program, worker->pending);
     worker->pending = NULL;
 
+    /* A GETJOB reply holds the queue, the job ID and the body. Each space in the format matches a CRLF. */
     if (sscanf(reply, "*1 *3 $1 q $40 %40s $1 %d", worker->job_id, &worker->job) == 2) {
         program->deliveries++;
         worker->wake_at_ms = program->now_ms + program->workload->handler_ms;
@@ -132,7 +140,7 @@ static void finish_request(struct program *program, struct worker *worker)
     }
 
     /* Unequal pauses keep the workers out of step, so that some pooled connections lie idle. */
-    worker->wake_at_ms = program->now_ms + 70 + 30 * (int)(worker - program->workers);
+    worker->wake_at_ms = program->now_ms + PAUSE_MS + PAUSE_STEP_MS * (int)(worker - program->workers);
 }
 
 static void finish_job(struct program *program, struct worker *worker)
@@ -154,7 +162,7 @@ static void finish_job(struct program *program, struct worker *worker)
     }
 
     worker->is_stopped = failure == DIES || failure == HANGS;
-    worker->job = -1;
+    worker->job = NO_JOB;
 }
 
 static void run_worker(struct program *program, struct worker *worker)
@@ -167,7 +175,7 @@ static void run_worker(struct program *program, struct worker *worker)
     if (worker->is_stopped || program->now_ms < worker->wake_at_ms)
         return;
 
-    if (worker->job >= 0)
+    if (worker->job != NO_JOB)
         finish_job(program, worker);
     else
         start_request(program, worker, program->getjob, "FROM q");
@@ -177,9 +185,9 @@ static void run_worker(struct program *program, struct worker *worker)
 
 static void serve_one_tick(struct program *program)
 {
-    const int64_t start_us = 1000000; /* the loop treats a real time of 0 as unset */
-    int64_t real_us = start_us + program->now_ms * INT64_C(1000);
-    int64_t end_us = real_us + TICK_MS * 1000;
+    const int64_t start_us = 1 * SECONDS; /* the loop treats a real time of 0 as unset */
+    int64_t real_us = start_us + program->now_ms * MILLISECONDS;
+    int64_t end_us = real_us + TICK_MS * MILLISECONDS;
 
     while (real_us < end_us) {
         int64_t wake_at_us = loop_run_once(program->cluster->loop, real_us);
@@ -195,14 +203,31 @@ static void add_jobs(struct program *program)
     struct mockd_conn *producer = mockd_connect(program->cluster, "A");
 
     for (int i = 0; i < JOBS; i++) {
-        char arguments[32];
+        int delay_s = i == SPECIAL_JOB ? program->workload->delay_s : 0;
 
-        snprintf(arguments, sizeof(arguments), "q %d 0 DELAY %d", i,
-                 i == SPECIAL_JOB ? program->workload->delay_s : 0);
-        send_command(producer, "ADDJOB", arguments);
+        send_command(producer, "ADDJOB", formatted("q %d 0 DELAY %d", i, delay_s));
         serve_one_tick(program);
     }
     assert_int_equal(program->cluster->ledger->totals.id_returned, JOBS);
+}
+
+/* Runs the workers until a `drain` step returns. Returns true if the step passed. */
+static bool drain(struct program *program, struct control *control)
+{
+    struct mockd_conn *conn = control_connect(control);
+    char reply_type;
+
+    send_command(conn, "drain", formatted("q within %dms", DRAIN_TIMEOUT_MS));
+    while (!mockd_is_readable(conn)) {
+        assert_true(program->now_ms < DRAIN_TIMEOUT_MS + SLACK_MS);
+        for (int i = 0; i < WORKERS; i++)
+            run_worker(program, &program->workers[i]);
+        serve_one_tick(program);
+    }
+
+    assert_int_equal(mockd_recv(conn, &reply_type, 1), 1);
+    mockd_close(conn);
+    return reply_type == '+';
 }
 
 static struct result run_program(const struct workload *workload, enum connections connections,
@@ -215,95 +240,88 @@ static struct result run_program(const struct workload *workload, enum connectio
         .workload = workload, .connections = connections, .getjob = getjob, .cluster = cluster};
     const struct control_host host = {0};
     struct control *control = control_new(cluster, &options, &host);
-    struct mockd_conn *test = control_connect(control);
-    char verdict;
 
     for (int i = 0; i < WORKERS; i++)
-        program.workers[i].job = -1;
+        program.workers[i].job = NO_JOB;
     add_jobs(&program);
 
-    send_command(test, "drain", "q within 18s");
-    while (!mockd_is_readable(test)) {
-        assert_true(program.now_ms < DRAIN_MS);
-        for (int i = 0; i < WORKERS; i++)
-            run_worker(&program, &program.workers[i]);
-        serve_one_tick(&program);
-    }
-    assert_int_equal(mockd_recv(test, &verdict, 1), 1);
+    bool is_drained = drain(&program, control);
 
-    mockd_close(test);
     control_free(control);
     mockd_free(cluster);
     loop_free(loop);
-    return (struct result){verdict == '+', program.deliveries, program.now_ms};
+    return (struct result){is_drained, program.deliveries, program.now_ms};
 }
 
 /* Asserts that the workload has the expected result with every kind of connection, and with workers that
- * block or poll. expected.real_ms excludes the pauses between polls, for which a run may take a second. */
+ * block or poll. expected.real_ms excludes the pauses between polls. */
 static void assert_result(struct workload workload, struct result expected)
 {
     static const char *const getjobs[] = {"GETJOB TIMEOUT 1000", "GETJOB NOHANG"};
-    static const enum connections columns[] = {ONE_PER_WORKER, LIFO_POOL, FIFO_POOL, ONE_PER_COMMAND,
-                                               TWO_PER_WORKER};
+    static const enum connections kinds[] = {ONE_PER_WORKER, LIFO_POOL, FIFO_POOL, ONE_PER_COMMAND,
+                                             TWO_PER_WORKER};
 
     FOR_EACH_ROW (getjob, getjobs) {
-        FOR_EACH_ROW (column, columns) {
-            struct result result = run_program(&workload, columns[column], getjobs[getjob]);
+        FOR_EACH_ROW (kind, kinds) {
+            struct result result = run_program(&workload, kinds[kind], getjobs[getjob]);
 
             assert_int_equal(result.is_drained, expected.is_drained);
             assert_int_equal(result.deliveries, expected.deliveries);
-            assert_in_range(result.real_ms, expected.real_ms, expected.real_ms + 1000);
+            assert_in_range(result.real_ms, expected.real_ms, expected.real_ms + SLACK_MS);
         }
     }
 }
 
 TEST_NO_FIXTURE(every_job_succeeds)
 {
-    assert_result((struct workload){.handler_ms = 20}, (struct result){true, JOBS, 0});
+    assert_result((struct workload){.handler_ms = QUICK_HANDLER_MS},
+                  (struct result){.is_drained = true, .deliveries = JOBS, .real_ms = 0});
 }
 
-/* The redelivery takes one quiet period of five seconds. */
 TEST_NO_FIXTURE(one_job_fails_once)
 {
-    assert_result((struct workload){.handler_ms = 20, .failure = FAILS_ONCE},
-                  (struct result){true, JOBS + 1, 5000});
+    assert_result((struct workload){.handler_ms = QUICK_HANDLER_MS, .failure = FAILS_ONCE},
+                  (struct result){.is_drained = true, .deliveries = JOBS + 1, .real_ms = QUIET_PERIOD_MS});
 }
 
 /* Three quiet periods pass before `drain` times out. */
 TEST_NO_FIXTURE(one_job_always_fails)
 {
-    assert_result((struct workload){.handler_ms = 20, .failure = ALWAYS_FAILS},
-                  (struct result){false, JOBS + 3, 18000});
+    assert_result((struct workload){.handler_ms = QUICK_HANDLER_MS, .failure = ALWAYS_FAILS},
+                  (struct result){.is_drained = false, .deliveries = JOBS + 3, .real_ms = DRAIN_TIMEOUT_MS});
 }
 
 /* Each worker processes two jobs. The one that gets the delayed job is busy while the others ask for more. */
 TEST_NO_FIXTURE(handlers_take_three_seconds)
 {
-    assert_result((struct workload){.handler_ms = 3000}, (struct result){true, JOBS, 6000});
-    assert_result((struct workload){.handler_ms = 3000, .delay_s = 600}, (struct result){true, JOBS, 9000});
+    assert_result((struct workload){.handler_ms = 3000},
+                  (struct result){.is_drained = true, .deliveries = JOBS, .real_ms = 2 * 3000});
+    assert_result((struct workload){.handler_ms = 3000, .delay_s = 600},
+                  (struct result){.is_drained = true, .deliveries = JOBS, .real_ms = 3 * 3000});
 }
 
 TEST_NO_FIXTURE(worker_dies)
 {
-    assert_result((struct workload){.handler_ms = 20, .failure = DIES},
-                  (struct result){true, JOBS + 1, 5000});
+    assert_result((struct workload){.handler_ms = QUICK_HANDLER_MS, .failure = DIES},
+                  (struct result){.is_drained = true, .deliveries = JOBS + 1, .real_ms = QUIET_PERIOD_MS});
 }
 
 TEST_NO_FIXTURE(worker_hangs)
 {
-    assert_result((struct workload){.handler_ms = 20, .failure = HANGS},
-                  (struct result){true, JOBS + 1, 5000});
+    assert_result((struct workload){.handler_ms = QUICK_HANDLER_MS, .failure = HANGS},
+                  (struct result){.is_drained = true, .deliveries = JOBS + 1, .real_ms = QUIET_PERIOD_MS});
 }
 
 TEST_NO_FIXTURE(one_job_is_delayed)
 {
-    assert_result((struct workload){.handler_ms = 20, .delay_s = 600}, (struct result){true, JOBS, 0});
+    assert_result((struct workload){.handler_ms = QUICK_HANDLER_MS, .delay_s = 600},
+                  (struct result){.is_drained = true, .deliveries = JOBS, .real_ms = 0});
 }
 
 TEST_NO_FIXTURE(one_job_is_nacked)
 {
-    assert_result((struct workload){.handler_ms = 20, .failure = NACKS_ONCE},
-                  (struct result){true, JOBS + 1, 0});
+    assert_result((struct workload){.handler_ms = QUICK_HANDLER_MS, .failure = NACKS_ONCE},
+                  (struct result){.is_drained = true, .deliveries = JOBS + 1, .real_ms = 0});
 }
 
 RUN_TESTS

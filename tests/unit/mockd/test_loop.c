@@ -1,22 +1,27 @@
 /* SPDX-License-Identifier: MIT */
+/* Tests the order in which the loop runs timers, tasks and requests. The tests simulate real time:
+ * loop_run_once takes the current real time, and returns the real time at which to call it again. */
 #include "mockd/conn/loop.h"
 #include "mockd/server/host.h"
 
 #include "mockd/cluster/cluster.h"
 #include "mockd/server/host_files.h"
 #include "mockd/server/host_time.h"
+#include "tests/support/cluster.h"
+#include "tests/support/files.h"
 #include "tests/support/test.h"
+#include "tests/support/wildcard.h"
 
-#include <stdlib.h>
-#include <unistd.h>
+enum { START_US = 1 * MILLISECONDS };
 
-enum { START_US = 1000 };
+/* Clock speeds, as multiples of real time. On the manual clock, sessions run one request at a time. */
+enum { MANUAL_SPEED = 0, WALL_SPEED = 1 };
 
 struct fixture {
     struct clock *clock;
     struct loop *loop;
     struct timer timer;
-    int fired;
+    int fire_count;
     int64_t fired_at_us;
 };
 
@@ -24,33 +29,16 @@ static void on_timer(struct timer *timer)
 {
     struct fixture *f = container_of(timer, struct fixture, timer);
 
-    f->fired++;
+    f->fire_count++;
     f->fired_at_us = clock_now_us(f->clock);
-}
-
-static void fixture_init(struct fixture *f)
-{
-    *f = (struct fixture){.clock = clock_new(START_US)};
-    f->timer = (struct timer){.fire = on_timer};
-    f->loop = loop_new();
-    f->loop->clock = f->clock;
 }
 
 static int setup(void **state)
 {
     struct fixture *f = malloc(sizeof(*f));
 
-    fixture_init(f);
-    *state = f;
-    return 0;
-}
-
-static int setup_wall(void **state)
-{
-    struct fixture *f = malloc(sizeof(*f));
-
-    fixture_init(f);
-    clock_follow_real_time(f->clock, START_US, host_sample_real_time(1).real_us, 1);
+    *f = (struct fixture){.clock = clock_new(START_US), .loop = loop_new(), .timer.fire = on_timer};
+    f->loop->clock = f->clock;
     *state = f;
     return 0;
 }
@@ -68,6 +56,20 @@ static int teardown(void **state)
 #define SET_UP    setup
 #define TEAR_DOWN teardown
 
+/* Makes the clock follow real time, such that it shows `start_us` at real time 0. */
+static void start_wall_clock(struct fixture *f, int64_t start_us)
+{
+    clock_follow_real_time(f->clock, start_us, 0, WALL_SPEED);
+}
+
+/* Runs the loop once, and asserts that it asks to be called again immediately. */
+static void run_with_work_remaining(struct loop *loop, int64_t real_us)
+{
+    assert_int_equal(loop_run_once(loop, real_us), real_us);
+}
+
+/* ---- Timers ---- */
+
 static void rearm_immediately(struct timer *timer)
 {
     struct fixture *f = container_of(timer, struct fixture, timer);
@@ -78,10 +80,10 @@ static void rearm_immediately(struct timer *timer)
 TEST(run_detects_livelock, struct fixture *f)
 {
     f->timer.fire = rearm_immediately;
-    clock_arm(f->clock, &f->timer, 2000);
+    clock_arm(f->clock, &f->timer, 2 * MILLISECONDS);
 
-    assert_int_equal(loop_run(f->loop, 9000, NULL, NULL), MOCKD_LIVELOCK);
-    assert_int_equal(clock_now_us(f->clock), 2000);
+    assert_int_equal(loop_run(f->loop, 9 * MILLISECONDS, NULL, NULL), MOCKD_LIVELOCK);
+    assert_int_equal(clock_now_us(f->clock), 2 * MILLISECONDS);
 }
 
 static int livelock_count;
@@ -95,77 +97,99 @@ TEST(livelock_is_reported_and_clock_advances, struct fixture *f)
 {
     f->timer.fire = rearm_immediately;
     f->loop->on_livelock = count_livelock;
-    clock_follow_real_time(f->clock, START_US, 0, 1);
-    clock_arm(f->clock, &f->timer, 2000);
-    loop_run_once(f->loop, 9000);
+    start_wall_clock(f, START_US);
+    clock_arm(f->clock, &f->timer, 2 * MILLISECONDS);
+    loop_run_once(f->loop, 9 * MILLISECONDS);
 
     assert_int_equal(livelock_count, 1);
-    assert_int_equal(clock_now_us(f->clock), START_US + 9000);
+    assert_int_equal(clock_now_us(f->clock), START_US + 9 * MILLISECONDS);
 }
 
+/* The process resumes 800 ms after the timer was due. Only a lag of over a second makes the clock jump. */
 TEST(short_pause_preserves_timer_deadlines, struct fixture *f)
 {
-    clock_follow_real_time(f->clock, START_US, 0, 1);
-    clock_arm(f->clock, &f->timer, 2000000);
+    start_wall_clock(f, START_US);
+    clock_arm(f->clock, &f->timer, 2 * SECONDS);
 
-    loop_run_once(f->loop, 1900000);
-    loop_run_once(f->loop, 2800000);
-    assert_int_equal(f->fired_at_us, 2000000);
+    loop_run_once(f->loop, 1900 * MILLISECONDS);
+    loop_run_once(f->loop, 2800 * MILLISECONDS);
+    assert_int_equal(f->fired_at_us, 2 * SECONDS);
 }
 
 /* Input must be read before timers fire, because a client may have acknowledged a job during the pause. */
 TEST(input_is_read_before_timers_after_long_pause, struct fixture *f)
 {
-    clock_follow_real_time(f->clock, START_US, 0, 1);
-    clock_arm(f->clock, &f->timer, 2000000);
+    start_wall_clock(f, START_US);
+    clock_arm(f->clock, &f->timer, 2 * SECONDS);
 
-    assert_int_equal(loop_run_once(f->loop, 4000000), 4000000);
-    assert_int_equal(f->fired, 0);
-    loop_run_once(f->loop, 4000000);
-    assert_int_equal(f->fired, 1);
+    run_with_work_remaining(f->loop, 4 * SECONDS);
+    assert_int_equal(f->fire_count, 0);
+
+    loop_run_once(f->loop, 4 * SECONDS);
+    assert_int_equal(f->fire_count, 1);
 }
 
 TEST(clock_jumps_after_each_long_pause, struct fixture *f)
 {
-    clock_follow_real_time(f->clock, 0, 0, 1);
-    for (int64_t us = 2000000, i = 0; i < 3; us += 5000000, i++) {
-        clock_arm(f->clock, &f->timer, us + 1000000);
-        loop_run_once(f->loop, us);
-        assert_int_equal(loop_run_once(f->loop, us + 3000000), us + 3000000);
-        assert_int_equal(f->fired, i);
-        loop_run_once(f->loop, us + 3000000);
-        assert_int_equal(f->fired, i + 1);
-        assert_int_equal(f->fired_at_us, us + 3000000);
+    int64_t paused_at_us = 2 * SECONDS;
+
+    start_wall_clock(f, 0);
+    for (int pauses = 0; pauses < 3; pauses++) {
+        const int64_t due_at_us = paused_at_us + 1 * SECONDS;
+        const int64_t resumed_at_us = due_at_us + 2 * SECONDS;
+
+        clock_arm(f->clock, &f->timer, due_at_us);
+        loop_run_once(f->loop, paused_at_us);
+
+        /* The first call after the pause only moves the clock, and the second fires the timer. */
+        run_with_work_remaining(f->loop, resumed_at_us);
+        assert_int_equal(f->fire_count, pauses);
+        loop_run_once(f->loop, resumed_at_us);
+        assert_int_equal(f->fire_count, pauses + 1);
+        assert_int_equal(f->fired_at_us, resumed_at_us);
+
+        paused_at_us = resumed_at_us + 2 * SECONDS;
     }
 }
 
-/* The loop assumes that the process was suspended only if a timer is overdue. */
+/* However long the loop has waited, it assumes a pause only if a timer is more than a second overdue. */
 TEST(idle_wait_is_not_treated_as_pause, struct fixture *f)
 {
-    clock_follow_real_time(f->clock, 0, 0, 1);
-    clock_arm(f->clock, &f->timer, 60000000);
-    loop_run_once(f->loop, 1000000);
-    loop_run_once(f->loop, 60900000);
-    assert_int_equal(f->fired_at_us, 60000000);
-    clock_arm(f->clock, &f->timer, 90000000);
-    assert_int_equal(loop_run_once(f->loop, 91100000), 91100000);
-    assert_int_equal(f->fired, 1);
+    start_wall_clock(f, 0);
+    clock_arm(f->clock, &f->timer, 60 * SECONDS);
+    loop_run_once(f->loop, 1 * SECONDS);
+
+    loop_run_once(f->loop, 60 * SECONDS + 900 * MILLISECONDS);
+    assert_int_equal(f->fired_at_us, 60 * SECONDS);
 }
 
-/* Input must be read before timers fire, because a remote node may have replied during the pause. */
+TEST(timer_overdue_by_just_over_a_second_indicates_pause, struct fixture *f)
+{
+    start_wall_clock(f, 0);
+    clock_arm(f->clock, &f->timer, 90 * SECONDS);
+    loop_run_once(f->loop, 60 * SECONDS);
+
+    run_with_work_remaining(f->loop, 90 * SECONDS + 1100 * MILLISECONDS);
+    assert_int_equal(f->fire_count, 0);
+}
+
+/* With a remote node, any lag of over 100 ms counts as a pause, during which that node may have replied. */
 TEST(remote_node_input_is_read_before_timers_after_pause, struct fixture *f)
 {
     const struct bus bus = {.remote_count = 1};
+    const int64_t due_at_us = 2 * SECONDS;
+    const int64_t resumed_at_us = due_at_us + 300 * MILLISECONDS;
 
     f->loop->bus = &bus;
-    clock_follow_real_time(f->clock, START_US, 0, 1);
-    clock_arm(f->clock, &f->timer, 2000000);
+    start_wall_clock(f, START_US);
+    clock_arm(f->clock, &f->timer, due_at_us);
 
-    assert_int_equal(loop_run_once(f->loop, 4000000), 4000000);
-    assert_int_equal(f->fired, 0);
+    run_with_work_remaining(f->loop, resumed_at_us);
+    assert_int_equal(f->fire_count, 0);
 
-    loop_run_once(f->loop, 4200000); /* a slow read does not count as a second pause */
-    assert_int_equal(f->fired, 1);
+    /* A slow read does not count as a second pause. */
+    loop_run_once(f->loop, resumed_at_us + 200 * MILLISECONDS);
+    assert_int_equal(f->fire_count, 1);
 }
 
 static void stop_loop(struct timer *timer)
@@ -173,16 +197,19 @@ static void stop_loop(struct timer *timer)
     host_stop(container_of(timer, struct fixture, timer)->loop);
 }
 
-TEST_WITH(wall_clock_loop_runs_until_stopped, setup_wall, teardown, struct fixture *f)
+TEST(wall_clock_loop_runs_until_stopped, struct fixture *f)
 {
-    int64_t at_us = clock_now_us(f->clock) + 2000;
+    const int64_t at_us = START_US + 2 * MILLISECONDS;
 
+    clock_follow_real_time(f->clock, START_US, host_sample_real_time(WALL_SPEED).real_us, WALL_SPEED);
     f->timer.fire = stop_loop;
     clock_arm(f->clock, &f->timer, at_us);
     host_run_loop(f->loop);
 
     assert_true(clock_now_us(f->clock) >= at_us);
 }
+
+/* ---- Tasks ---- */
 
 /* A task that waits until the cluster time reaches `until_us`. */
 struct wait_task {
@@ -205,35 +232,41 @@ static int64_t run_wait(struct task *task)
 
 TEST(virtual_clock_advances_to_task_deadline, struct fixture *f)
 {
-    struct wait_task wait = {.task.run = run_wait, .f = f, .until_us = START_US + 3600000000};
+    struct wait_task wait = {.task.run = run_wait, .f = f, .until_us = START_US + 1 * HOURS};
 
-    clock_arm(f->clock, &f->timer, START_US + 5000);
+    clock_arm(f->clock, &f->timer, START_US + 5 * MILLISECONDS);
     loop_start_task(f->loop, &wait.task);
     host_run_loop(f->loop);
 
     assert_int_equal(clock_now_us(f->clock), wait.until_us);
-    assert_int_equal(f->fired_at_us, START_US + 5000);
+    assert_int_equal(f->fired_at_us, START_US + 5 * MILLISECONDS);
 }
 
+/* The earliest task is neither the first nor the last to start. */
 TEST(virtual_clock_stops_at_earliest_task, struct fixture *f)
 {
-    struct wait_task first = {.task.run = run_wait, .f = f, .until_us = START_US + 5000};
-    struct wait_task second = {.task.run = run_wait, .f = f, .until_us = START_US + 9000};
+    struct wait_task first = {.task.run = run_wait, .f = f, .until_us = START_US + 7 * MILLISECONDS};
+    struct wait_task earliest = {.task.run = run_wait, .f = f, .until_us = START_US + 5 * MILLISECONDS};
+    struct wait_task last = {.task.run = run_wait, .f = f, .until_us = START_US + 9 * MILLISECONDS};
 
     loop_start_task(f->loop, &first.task);
-    loop_start_task(f->loop, &second.task);
+    loop_start_task(f->loop, &earliest.task);
+    loop_start_task(f->loop, &last.task);
     loop_run_once(f->loop, 0);
 
-    assert_int_equal(clock_now_us(f->clock), first.until_us);
+    assert_int_equal(clock_now_us(f->clock), earliest.until_us);
     list_remove(&first.task.in_loop);
-    list_remove(&second.task.in_loop);
+    list_remove(&earliest.task.in_loop);
+    list_remove(&last.task.in_loop);
 }
 
 static int64_t arm_immediate_timer(struct task *task)
 {
     struct wait_task *wait = container_of(task, struct wait_task, task);
 
-    if (wait->runs++ == 1)
+    /* The first run happens in loop_start_task, before the loop is running. */
+    wait->runs++;
+    if (wait->runs == 2)
         clock_arm(wait->f->clock, &wait->f->timer, 0);
     return TASK_WAITING;
 }
@@ -260,111 +293,139 @@ static void count_instant(void *ctx)
 /* After a timer fires, clients get a chance to react before the clock advances. */
 TEST(virtual_clock_advances_only_when_idle, struct fixture *f)
 {
-    struct wait_task wait = {.task.run = run_wait, .f = f, .until_us = START_US + 9000};
+    struct wait_task wait = {.task.run = run_wait, .f = f, .until_us = START_US + 9 * MILLISECONDS};
     int instants = 0;
 
     f->loop->on_instant = count_instant;
     f->loop->instant_ctx = &instants;
     loop_start_task(f->loop, &wait.task);
     clock_arm(f->clock, &f->timer, START_US);
-    assert_int_equal(loop_run_once(f->loop, 7), 7);
-    assert_int_equal(f->fired, 1);
+
+    run_with_work_remaining(f->loop, 7 * MILLISECONDS);
+    assert_int_equal(f->fire_count, 1);
     assert_int_equal(instants, 0);
     assert_int_equal(clock_now_us(f->clock), START_US);
 
-    assert_int_equal(loop_run_once(f->loop, 8), 8);
+    run_with_work_remaining(f->loop, 8 * MILLISECONDS);
     assert_int_equal(instants, 1);
     assert_int_equal(clock_now_us(f->clock), wait.until_us);
     list_remove(&wait.task.in_loop);
 }
 
+/* Only tasks can advance a virtual clock. */
+TEST(clock_sync_does_not_move_virtual_clock, struct fixture *f)
+{
+    loop_sync_clock(f->loop, 9 * MILLISECONDS);
+    assert_int_equal(clock_now_us(f->clock), START_US);
+}
+
 /* Syncing must stop just before a pending timer, because a replay fires timers before anything else. */
 TEST(clock_sync_does_not_skip_pending_timer, struct fixture *f)
 {
-    loop_sync_clock(f->loop, 9000);
-    assert_int_equal(clock_now_us(f->clock), START_US); /* a virtual clock is not affected */
+    const int64_t real_start_us = 9 * MILLISECONDS;
+    const int64_t due_at_us = START_US + 5 * MILLISECONDS;
 
-    clock_follow_real_time(f->clock, START_US, 9000, 1);
-    clock_arm(f->clock, &f->timer, START_US + 5000);
-    loop_sync_clock(f->loop, 13000);
-    assert_int_equal(clock_now_us(f->clock), START_US + 4000);
-    loop_sync_clock(f->loop, 20000);
-    assert_int_equal(clock_now_us(f->clock), START_US + 4999);
-    assert_int_equal(f->fired, 0);
-    loop_run_once(f->loop, 20000);
-    assert_int_equal(f->fired_at_us, START_US + 5000);
-    assert_int_equal(clock_now_us(f->clock), START_US + 11000);
+    clock_follow_real_time(f->clock, START_US, real_start_us, WALL_SPEED);
+    clock_arm(f->clock, &f->timer, due_at_us);
+    loop_sync_clock(f->loop, real_start_us + 4 * MILLISECONDS);
+    assert_int_equal(clock_now_us(f->clock), START_US + 4 * MILLISECONDS);
+
+    loop_sync_clock(f->loop, real_start_us + 11 * MILLISECONDS);
+    assert_int_equal(clock_now_us(f->clock), due_at_us - 1);
+    assert_int_equal(f->fire_count, 0);
+
+    loop_run_once(f->loop, real_start_us + 11 * MILLISECONDS);
+    assert_int_equal(f->fired_at_us, due_at_us);
+    assert_int_equal(clock_now_us(f->clock), START_US + 11 * MILLISECONDS);
 }
 
 TEST(event_loop_reports_next_deadline, struct fixture *f)
 {
-    struct wait_task wait = {.task.run = run_wait, .f = f, .until_us = START_US + 3000};
+    const int64_t task_delay_us = 3 * MILLISECONDS;
+    const int64_t timer_delay_us = 5 * MILLISECONDS;
+    struct wait_task wait = {.task.run = run_wait, .f = f, .until_us = START_US + task_delay_us};
 
-    clock_follow_real_time(f->clock, START_US, 0, 1);
+    start_wall_clock(f, START_US);
     f->clock->is_exact = true;
     assert_int_equal(loop_run_once(f->loop, 0), CLOCK_NEVER);
-    clock_arm(f->clock, &f->timer, START_US + 5000);
-    assert_int_equal(loop_run_once(f->loop, 1000), 5000);
+
+    clock_arm(f->clock, &f->timer, START_US + timer_delay_us);
+    assert_int_equal(loop_run_once(f->loop, 1 * MILLISECONDS), timer_delay_us);
+
+    /* The task's earlier deadline applies until the task is canceled. */
     loop_start_task(f->loop, &wait.task);
-    assert_int_equal(loop_run_once(f->loop, 2000), 3000);
+    assert_int_equal(loop_run_once(f->loop, 2 * MILLISECONDS), task_delay_us);
     list_remove(&wait.task.in_loop);
-    assert_int_equal(loop_run_once(f->loop, 4999), 5000);
-    assert_int_equal(f->fired, 0);
-    assert_int_equal(loop_run_once(f->loop, 5000), CLOCK_NEVER);
-    assert_int_equal(f->fired, 1);
+    assert_int_equal(loop_run_once(f->loop, timer_delay_us - 1), timer_delay_us);
+    assert_int_equal(f->fire_count, 0);
+
+    assert_int_equal(loop_run_once(f->loop, timer_delay_us), CLOCK_NEVER);
+    assert_int_equal(f->fire_count, 1);
 }
+
+enum { RERUNS = 2, RERUN_DELAY_US = 1 * MILLISECONDS };
 
 static int64_t request_rerun(struct task *task)
 {
     struct wait_task *wait = container_of(task, struct wait_task, task);
 
-    if (++wait->runs < 3)
-        loop_run_tasks_at(wait->f->loop, wait->f->loop->real_us + 1000);
+    if (wait->runs < RERUNS)
+        loop_run_tasks_at(wait->f->loop, wait->f->loop->real_us + RERUN_DELAY_US);
+    wait->runs++;
     return TASK_WAITING;
 }
 
 TEST(task_can_request_rerun, struct fixture *f)
 {
+    const int64_t real_us = 5 * MILLISECONDS;
     struct wait_task wait = {.task.run = request_rerun, .f = f};
 
     loop_start_task(f->loop, &wait.task);
-    assert_int_equal(loop_run_once(f->loop, 5000), 6000); /* due again after 1 ms */
-    assert_int_equal(loop_run_once(f->loop, 6000), CLOCK_NEVER);
-    assert_int_equal(wait.runs, 3);
+    assert_int_equal(loop_run_once(f->loop, real_us), real_us + RERUN_DELAY_US);
+    assert_int_equal(loop_run_once(f->loop, real_us + RERUN_DELAY_US), CLOCK_NEVER);
+
+    assert_int_equal(wait.runs, 1 + RERUNS);
     assert_int_equal(clock_now_us(f->clock), START_US);
     list_remove(&wait.task.in_loop);
 }
 
 /* ---- Client sessions ---- */
 
-/* In virtual time, all requests in a pipeline run before another client's requests. */
-TEST_NO_FIXTURE(pipelines_are_not_interleaved)
+/* Creates a cluster that, like a served one, runs only when its owner calls loop_run_once. */
+static struct mockd *new_cluster(struct cluster_options options)
 {
-    struct loop *loop = loop_new();
-    struct mockd *cluster = cluster_new(&(struct cluster_options){.loop = loop});
-    struct mockd_conn *one = mockd_connect(cluster, "A"), *two = mockd_connect(cluster, "A");
-    char reply[1000] = "";
-    const char *at = reply;
+    options.loop = loop_new();
+    return cluster_new(&options);
+}
 
-    mockd_send(one, "ADDJOB q 1 0\r\nADDJOB q 2 0\r\nADDJOB q 3 0\r\n", 42);
-    mockd_send(two, "ADDJOB q 4 0\r\nADDJOB q 5 0\r\n", 28);
-    loop_run_once(loop, 0);
-    mockd_recv(one, reply, sizeof(reply));
-    mockd_send(one, "QPEEK q 9\r\n", 11);
-    loop_run_once(loop, 0);
-    reply[mockd_recv(one, reply, sizeof(reply) - 1)] = '\0';
-    for (char body[] = "$1\r\n1\r\n"; body[4] <= '5'; body[4]++) {
-        at = strstr(at, body);
-        assert_non_null(at);
-    }
+static void free_cluster(struct mockd *cluster)
+{
+    struct loop *loop = cluster->loop;
+
     mockd_free(cluster);
     loop_free(loop);
 }
 
-static int64_t count_run(struct task *task)
+/* Runs the loop once without letting real time pass. */
+static void serve_once(struct mockd *cluster)
 {
-    container_of(task, struct wait_task, task)->runs++;
-    return TASK_WAITING;
+    loop_run_once(cluster->loop, 0);
+}
+
+/* In virtual time, all requests in a pipeline run before another client's requests. */
+TEST_NO_FIXTURE(pipelines_are_not_interleaved)
+{
+    struct mockd *cluster = new_cluster((struct cluster_options){0});
+    struct mockd_conn *observer = connect_client(cluster, "A");
+
+    send_text(connect_client(cluster, "A"), "ADDJOB q one 0\r\nADDJOB q two 0\r\nADDJOB q three 0\r\n");
+    send_text(connect_client(cluster, "A"), "ADDJOB q four 0\r\nADDJOB q five 0\r\n");
+    serve_once(cluster);
+
+    send_text(observer, "QPEEK q 9\r\n");
+    serve_once(cluster);
+    assert_matches(receive_text(observer), "**one\r\n**two\r\n**three\r\n**four\r\n**five\r\n");
+    free_cluster(cluster);
 }
 
 struct request_task {
@@ -378,154 +439,147 @@ static int64_t send_on_third_run(struct task *task)
 {
     struct request_task *requester = container_of(task, struct request_task, task);
 
-    if (++requester->runs == 3)
-        mockd_send(requester->conn, "TIME\r\n", 6);
-    return MOCKD_EPOCH_US + requester->runs * 1000000;
+    requester->runs++;
+    if (requester->runs == 3)
+        send_text(requester->conn, "TIME\r\n");
+    return MOCKD_EPOCH_US + requester->runs * SECONDS;
 }
 
 TEST_NO_FIXTURE(request_sent_by_task_runs_before_clock_advances)
 {
-    struct loop *loop = loop_new();
-    struct mockd *cluster = cluster_new(&(struct cluster_options){.loop = loop});
-    struct request_task requester = {.task.run = send_on_third_run, .conn = mockd_connect(cluster, "A")};
-    char reply[100] = "";
+    const int third_run_at_s = MOCKD_EPOCH_US / SECONDS + 2;
+    struct mockd *cluster = new_cluster((struct cluster_options){0});
+    struct request_task requester = {.task.run = send_on_third_run, .conn = connect_client(cluster, "A")};
 
-    loop_start_task(loop, &requester.task);
+    loop_start_task(cluster->loop, &requester.task);
     while (requester.runs < 5)
-        loop_run_once(loop, 0);
-    assert_true(mockd_recv(requester.conn, reply, sizeof(reply) - 1) > 0);
-    assert_string_equal(reply, "*2\r\n$10\r\n1700000002\r\n$1\r\n0\r\n");
+        serve_once(cluster);
+
+    assert_string_equal(receive_text(requester.conn),
+                        formatted("*2\r\n$10\r\n%d\r\n$1\r\n0\r\n", third_run_at_s));
     list_remove(&requester.task.in_loop);
-    mockd_free(cluster);
-    loop_free(loop);
+    free_cluster(cluster);
+}
+
+static int64_t count_run(struct task *task)
+{
+    container_of(task, struct wait_task, task)->runs++;
+    return TASK_WAITING;
 }
 
 /* In real time, tasks must get a chance to run even while clients still have pending requests. */
 TEST_NO_FIXTURE(busy_clients_do_not_starve_tasks)
 {
-    enum { CLIENTS = 100 };
-    struct loop *loop = loop_new();
-    struct mockd *cluster =
-        cluster_new(&(struct cluster_options){.loop = loop, .time = {.speed = 1, .unix_time_us = 1000000}});
+    enum { CLIENTS = 100, REAL_TIME_US = 500 };
+    const struct real_time wall_time = {.speed = WALL_SPEED, .unix_time_us = 1 * SECONDS};
+    struct mockd *cluster = new_cluster((struct cluster_options){.time = wall_time});
     struct wait_task wait = {.task.run = count_run};
 
-    loop_start_task(loop, &wait.task);
+    loop_start_task(cluster->loop, &wait.task);
     for (int i = 0; i < CLIENTS; i++)
-        mockd_send(mockd_connect(cluster, "A"), "PING\r\n", 6);
-    assert_int_equal(loop_run_once(loop, 500), 500);
-    assert_int_equal(wait.runs, 2);
+        send_text(connect_client(cluster, "A"), "PING\r\n");
+
+    run_with_work_remaining(cluster->loop, REAL_TIME_US);
+    assert_int_equal(wait.runs, 2); /* once when it started, and once in the loop */
     list_remove(&wait.task.in_loop);
-    mockd_free(cluster);
-    loop_free(loop);
+    free_cluster(cluster);
+}
+
+static const struct mockd_options two_nodes_without_latency = {.nodes = 2, .link_delay_us = -1};
+
+static void assert_import_precedes_next_request(const char *config, const char *aof_path)
+{
+    struct disk disks[2] = {0};
+
+    write_file(aof_path, "");
+    disk_replace_file(&disks[NODE_A], DISK_CONFIG, bytes_of(config));
+    assert_int_equal(host_file_load(&disks[NODE_A], DISK_JOBS, aof_path), 0);
+
+    struct mockd *cluster =
+        new_cluster((struct cluster_options){.options = two_nodes_without_latency, .disks = disks});
+    struct mockd_conn *worker = connect_client(cluster, "A");
+
+    send_text(connect_client(cluster, "B"), "ADDJOB q body 0 REPLICATE 1\r\n");
+    serve_once(cluster);
+
+    /* GETJOB finds nothing, but makes node A import the job in time for QLEN to count it. */
+    send_text(worker, "GETJOB NOHANG FROM q\r\nQLEN q\r\n");
+    serve_once(cluster);
+    assert_string_equal(receive_text(worker), "*-1\r\n:1\r\n");
+
+    free_cluster(cluster);
+    disk_fini(&disks[NODE_A]);
+    disk_fini(&disks[NODE_B]);
 }
 
 /* In virtual time, all immediate effects of a request complete before the next request runs, even if the node
  * writes an append-only file. */
 TEST_NO_FIXTURE(cluster_messages_are_handled_before_next_request)
 {
-    char path[] = "aof.XXXXXX";
+    char dir[TEMP_DIR_SIZE];
 
-    assert_int_equal(close(mkstemp(path)), 0);
-    for (int has_file = 0; has_file < 2; has_file++) {
-        struct disk disks[2] = {0};
-        struct loop *loop = loop_new();
-        struct mockd *cluster;
-        struct mockd_conn *conn, *other;
-        char reply[100] = "";
-
-        disk_replace_file(&disks[0], DISK_CONFIG,
-                          bytes_of(has_file ? "appendonly yes\n" : "appendonly no\n"));
-        assert_int_equal(host_file_load(&disks[0], DISK_JOBS, path), 0);
-        cluster = cluster_new(&(struct cluster_options){
-            .options = {.nodes = 2, .link_delay_us = -1}, .loop = loop, .disks = disks});
-        conn = mockd_connect(cluster, "A");
-        other = mockd_connect(cluster, "B");
-        mockd_send(other, "ADDJOB q body 0 REPLICATE 1\r\n", 29);
-        loop_run_once(loop, 0);
-        mockd_send(conn, "GETJOB NOHANG FROM q\r\nQLEN q\r\n", 30); /* GETJOB makes node A import the job */
-        loop_run_once(loop, 0);
-        assert_true(mockd_recv(conn, reply, sizeof(reply) - 1) > 0);
-        assert_string_equal(reply, "*-1\r\n:1\r\n");
-        mockd_free(cluster);
-        loop_free(loop);
-        disk_fini(&disks[0]);
-        disk_fini(&disks[1]);
-    }
-    unlink(path);
+    temp_dir_create(dir);
+    assert_import_precedes_next_request("appendonly no\n", formatted("%s/unused.aof", dir));
+    assert_import_precedes_next_request("appendonly yes\n", formatted("%s/used.aof", dir));
+    temp_dir_remove(dir);
 }
 
 /* Timers fire before requests at the same instant, which matches the order used in a replay. */
 TEST_NO_FIXTURE(timers_fire_before_simultaneous_requests)
 {
-    struct loop *loop = loop_new();
-    struct mockd *cluster = cluster_new(&(struct cluster_options){
-        .loop = loop, .time = {.speed = 1, .unix_time_us = 1000000, .is_exact = true}});
-    struct mockd_conn *conn = mockd_connect(cluster, "A");
-    char reply[100] = "";
+    const int64_t queued_at_us = 1 * SECONDS;
+    const struct real_time exact_time = {.speed = WALL_SPEED, .unix_time_us = 1 * SECONDS, .is_exact = true};
+    struct mockd *cluster = new_cluster((struct cluster_options){.time = exact_time});
+    struct mockd_conn *conn = connect_client(cluster, "A");
 
-    mockd_send(conn, "ADDJOB q body 0 DELAY 1\r\n", 25);
-    loop_run_once(loop, 0);
-    mockd_recv(conn, reply, sizeof(reply));
-    loop_run_once(loop, 999999);
-    mockd_send(conn, "QLEN q\r\n", 8);
-    loop_run_once(loop, 999999);
-    mockd_send(conn, "QLEN q\r\n", 8);
-    loop_run_once(loop, 1000000);
-    reply[mockd_recv(conn, reply, sizeof(reply) - 1)] = '\0';
-    assert_string_equal(reply, ":0\r\n:1\r\n");
-    mockd_free(cluster);
-    loop_free(loop);
+    send_text(conn, "ADDJOB q body 0 DELAY 1\r\n");
+    serve_once(cluster);
+    assert_starts_with(receive_text(conn), "+D-");
+    loop_run_once(cluster->loop, queued_at_us - 1);
+
+    send_text(conn, "QLEN q\r\n");
+    loop_run_once(cluster->loop, queued_at_us - 1);
+    assert_string_equal(receive_text(conn), ":0\r\n");
+
+    send_text(conn, "QLEN q\r\n");
+    loop_run_once(cluster->loop, queued_at_us);
+    assert_string_equal(receive_text(conn), ":1\r\n");
+    free_cluster(cluster);
 }
 
-/* Clock speeds for the wall clock and for the manual clock, on which sessions run one request at a time. */
-static const int speeds[] = {1, 0};
+static const int speeds[] = {WALL_SPEED, MANUAL_SPEED};
 
-static struct mockd *new_served_cluster(struct loop *loop, int speed)
+static struct mockd *new_two_node_cluster(int speed)
 {
-    return cluster_new(&(struct cluster_options){.options = {.nodes = 2, .link_delay_us = -1},
-                                                 .loop = loop,
-                                                 .time = {.speed = speed, .unix_time_us = 1000000}});
-}
-
-static void send_text(struct mockd_conn *conn, const char *text)
-{
-    assert_int_equal(mockd_send(conn, text, strlen(text)), strlen(text));
+    return new_cluster((struct cluster_options){.options = two_nodes_without_latency,
+                                                .time = {.speed = speed, .unix_time_us = 1 * SECONDS}});
 }
 
 /* Reads all available replies and counts their jobs, whose IDs are the only lines that start with D. */
 static int count_received_jobs(struct mockd_conn *conn)
 {
-    char previous = '\0', current;
-    int count = 0;
-
-    while (mockd_recv(conn, &current, 1) == 1) {
-        if (current == 'D' && previous == '\n')
-            count++;
-        previous = current;
-    }
-    return count;
+    return count_occurrences(receive_text(conn), "\nD");
 }
 
+/* The fault crashes the node from a timer, so the worker gets its job only if the reply is sent first. */
 TEST_NO_FIXTURE(unblocked_clients_get_replies_before_timers_fire)
 {
     static const char *const requests[] = {"GETJOB FROM q\r\n", "GETJOB FROM q\r\nPING\r\n"};
 
     FOR_EACH_ROW (i, speeds) {
         FOR_EACH_ROW (k, requests) {
-            struct loop *loop = loop_new();
-            struct mockd *cluster = new_served_cluster(loop, speeds[i]);
-            struct mockd_conn *worker = mockd_connect(cluster, "A");
+            struct mockd *cluster = new_two_node_cluster(speeds[i]);
+            struct mockd_conn *worker = connect_client(cluster, "A");
 
-            assert_int_equal(mockd_step(cluster, "fault A on ADDJOB : crash here", NULL), 0);
+            run_steps(cluster, "fault A on ADDJOB : crash here");
             send_text(worker, requests[k]);
-            loop_run_once(loop, 0);
-            send_text(mockd_connect(cluster, "A"), "ADDJOB q x 0 REPLICATE 1\r\n");
-            loop_run_once(loop, 0);
+            serve_once(cluster);
+            send_text(connect_client(cluster, "A"), "ADDJOB q x 0 REPLICATE 1\r\n");
+            serve_once(cluster);
 
-            assert_false(mockd_node_is_up(cluster, 0));
+            assert_false(mockd_node_is_up(cluster, NODE_A));
             assert_int_equal(count_received_jobs(worker), 1);
-            mockd_free(cluster);
-            loop_free(loop);
+            free_cluster(cluster);
         }
     }
 }
@@ -534,21 +588,17 @@ TEST_NO_FIXTURE(unblocked_clients_get_replies_before_timers_fire)
 TEST_NO_FIXTURE(pipeline_that_freezes_node_keeps_its_turn)
 {
     FOR_EACH_ROW (i, speeds) {
-        struct loop *loop = loop_new();
-        struct mockd *cluster = new_served_cluster(loop, speeds[i]);
-        struct mockd_conn *other = mockd_connect(cluster, "A");
-        char reply[16] = "";
+        struct mockd *cluster = new_two_node_cluster(speeds[i]);
+        struct mockd_conn *other = connect_client(cluster, "A");
 
-        assert_int_equal(mockd_step(cluster, "fault A on PING : freeze here", NULL), 0);
-        send_text(mockd_connect(cluster, "A"), "PING\r\nADDJOB q x 0 REPLICATE 1\r\n");
+        run_steps(cluster, "fault A on PING : freeze here");
+        send_text(connect_client(cluster, "A"), "PING\r\nADDJOB q x 0 REPLICATE 1\r\n");
         send_text(other, "QLEN q\r\n");
-        loop_run_once(loop, 0);
-        assert_int_equal(mockd_step(cluster, "thaw A", NULL), 0);
+        serve_once(cluster);
+        run_steps(cluster, "thaw A");
 
-        mockd_recv(other, reply, sizeof(reply) - 1);
-        assert_string_equal(reply, ":1\r\n");
-        mockd_free(cluster);
-        loop_free(loop);
+        assert_string_equal(receive_text(other), ":1\r\n");
+        free_cluster(cluster);
     }
 }
 
@@ -557,82 +607,72 @@ TEST_NO_FIXTURE(pipeline_that_freezes_node_keeps_its_turn)
 TEST_NO_FIXTURE(sleeping_node_sends_nothing_to_unblocked_clients)
 {
     enum { WORKERS = 100 };
-    struct loop *loop = loop_new();
-    struct mockd *cluster = new_served_cluster(loop, 1 /* wall clock */);
-    struct mockd_conn *producer = mockd_connect(cluster, "A");
+    struct mockd *cluster = new_two_node_cluster(WALL_SPEED);
+    struct mockd_conn *producer = connect_client(cluster, "A");
     struct mockd_conn *workers[WORKERS];
 
     for (int i = 0; i < WORKERS; i++) {
-        workers[i] = mockd_connect(cluster, "A");
+        workers[i] = connect_client(cluster, "A");
         send_text(workers[i], "GETJOB FROM q\r\n");
     }
-    loop_run_once(loop, 0);
+    serve_once(cluster);
 
     for (int i = 0; i < WORKERS; i++)
         send_text(producer, "ADDJOB q x 0 REPLICATE 1\r\n");
     send_text(producer, "DEBUG SLEEP 0.01\r\n");
-    loop_run_once(loop, 0);
+    serve_once(cluster);
     for (int i = 0; i < WORKERS; i++)
         assert_false(mockd_is_readable(workers[i]));
 
-    loop_run_once(loop, 10000 /* the end of the sleep */);
+    loop_run_once(cluster->loop, 10 * MILLISECONDS); /* the end of the sleep */
     for (int i = 0; i < WORKERS; i++)
         assert_int_equal(count_received_jobs(workers[i]), 1);
-    mockd_free(cluster);
-    loop_free(loop);
+    free_cluster(cluster);
 }
 
 /* Thaws node A. A `thaw` step would run the loop as a scenario does, whereas a fault uses loop_run_once. */
-static void thaw_served_node(struct loop *loop, struct mockd *cluster)
+static void thaw_served_node(struct mockd *cluster)
 {
-    assert_int_equal(mockd_step(cluster, "fault B on PING : thaw A", NULL), 0);
-    send_text(mockd_connect(cluster, "B"), "PING\r\n");
-    loop_run_once(loop, 0);
+    run_steps(cluster, "fault B on PING : thaw A");
+    send_text(connect_client(cluster, "B"), "PING\r\n");
+    serve_once(cluster);
 }
 
 /* The node reads both ADDJOBs before the freeze, and QLEN after it. The GETJOB times out at the thaw. */
 TEST_NO_FIXTURE(thawed_node_runs_pipeline_before_backlog)
 {
-    struct loop *loop = loop_new();
-    struct mockd *cluster = new_served_cluster(loop, 0 /* manual clock */);
-    struct mockd_conn *other = mockd_connect(cluster, "A");
-    char reply[16] = "";
+    struct mockd *cluster = new_two_node_cluster(MANUAL_SPEED);
+    struct mockd_conn *other = connect_client(cluster, "A");
 
-    send_text(mockd_connect(cluster, "A"),
+    send_text(connect_client(cluster, "A"),
               "GETJOB TIMEOUT 1000 FROM empty\r\nADDJOB q x 0 REPLICATE 1\r\nADDJOB q y 0 REPLICATE 1\r\n");
-    loop_run_once(loop, 0);
-    assert_int_equal(mockd_step(cluster, "freeze A\nwait 2s", NULL), 0);
+    serve_once(cluster);
+    run_steps(cluster, LINES("freeze A", "wait 2s"));
     send_text(other, "QLEN q\r\n");
-    thaw_served_node(loop, cluster);
+    thaw_served_node(cluster);
 
-    mockd_recv(other, reply, sizeof(reply) - 1);
-    assert_string_equal(reply, ":2\r\n");
-    mockd_free(cluster);
-    loop_free(loop);
+    assert_string_equal(receive_text(other), ":2\r\n");
+    free_cluster(cluster);
 }
 
 /* The first ADDJOB unblocks `relay`. The job that `relay` then adds must find `closer` still blocked. */
 TEST_NO_FIXTURE(thawed_node_runs_unblocked_pipeline_before_noticing_close)
 {
-    struct loop *loop = loop_new();
-    struct mockd *cluster = new_served_cluster(loop, 0 /* manual clock */);
-    struct mockd_conn *relay = mockd_connect(cluster, "A");
-    struct mockd_conn *closer = mockd_connect(cluster, "A");
-    struct mockd_conn *observer = mockd_connect(cluster, "A");
-    char reply[16] = "";
+    struct mockd *cluster = new_two_node_cluster(MANUAL_SPEED);
+    struct mockd_conn *relay = connect_client(cluster, "A");
+    struct mockd_conn *closer = connect_client(cluster, "A");
+    struct mockd_conn *observer = connect_client(cluster, "A");
 
-    assert_int_equal(mockd_step(cluster, "freeze A", NULL), 0);
+    run_steps(cluster, "freeze A");
     send_text(relay, "GETJOB FROM first\r\nADDJOB second x 0 REPLICATE 1\r\n");
     send_text(closer, "ADDJOB first x 0 REPLICATE 1\r\nGETJOB FROM second\r\n");
     mockd_close(closer);
-    thaw_served_node(loop, cluster);
+    thaw_served_node(cluster);
 
     send_text(observer, "QLEN second\r\n");
-    loop_run_once(loop, 0);
-    mockd_recv(observer, reply, sizeof(reply) - 1);
-    assert_string_equal(reply, ":0\r\n");
-    mockd_free(cluster);
-    loop_free(loop);
+    serve_once(cluster);
+    assert_string_equal(receive_text(observer), ":0\r\n");
+    free_cluster(cluster);
 }
 
 /* Sockets are polled between calls of loop_run_once, so each call must do only part of the work. */
@@ -641,32 +681,27 @@ TEST_NO_FIXTURE(pipelines_that_unblock_each_other_do_not_starve_others)
     enum { JOBS = 1000, JOBS_PER_CALL_MAX = 64 };
 
     FOR_EACH_ROW (i, speeds) {
-        struct loop *loop = loop_new();
-        struct mockd *cluster = new_served_cluster(loop, speeds[i]);
-        struct mockd_conn *ping = mockd_connect(cluster, "A");
-        struct mockd_conn *pong = mockd_connect(cluster, "A");
-        struct mockd_conn *bystander = mockd_connect(cluster, "A");
+        struct mockd *cluster = new_two_node_cluster(speeds[i]);
+        struct mockd_conn *ping = connect_client(cluster, "A");
+        struct mockd_conn *pong = connect_client(cluster, "A");
+        struct mockd_conn *bystander = connect_client(cluster, "A");
 
-        loop->on_livelock = abort;
+        cluster->loop->on_livelock = abort;
         for (int job = 0; job < JOBS; job++) {
             send_text(ping, "ADDJOB pong x 0 REPLICATE 1\r\nGETJOB FROM ping\r\n");
             send_text(pong, "GETJOB FROM pong\r\nADDJOB ping x 0 REPLICATE 1\r\n");
         }
 
         for (int total = 0; total < JOBS;) {
-            char reply[16];
-            int received;
-
             send_text(bystander, "PING\r\n");
-            loop_run_once(loop, 0);
-            assert_int_equal(mockd_recv(bystander, reply, sizeof(reply)), strlen("+PONG\r\n"));
+            serve_once(cluster);
+            assert_string_equal(receive_text(bystander), "+PONG\r\n");
 
-            received = count_received_jobs(ping);
+            int received = count_received_jobs(ping);
             assert_in_range(received, 1, JOBS_PER_CALL_MAX);
             total += received;
         }
-        mockd_free(cluster);
-        loop_free(loop);
+        free_cluster(cluster);
     }
 }
 
