@@ -1,38 +1,55 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/mockd.h"
+#include "tests/support/cluster.h"
 #include "tests/support/test.h"
 
 #include <limits.h>
-#include <stdio.h>
-#include <string.h>
 
-#define MS      INT64_C(1000)
-#define SECONDS (1000 * MS)
+struct fixture {
+    struct mockd *cluster;
+    struct mockd_conn *conn; /* connected to node A */
+};
 
 static int setup(void **state)
 {
-    *state = mockd_new(&(struct mockd_options){.nodes = 3, .seed = 7});
-    return *state == NULL;
+    struct fixture *f = free_after_test(malloc(sizeof(*f)));
+
+    f->cluster = mockd_new(&(struct mockd_options){.nodes = 3, .seed = 7});
+    f->conn = connect_client(f->cluster, "A");
+    *state = f;
+    return 0;
 }
 
 static int teardown(void **state)
 {
-    mockd_free(*state);
-    return 0;
+    struct fixture *f = *state;
+
+    mockd_close(f->conn);
+    return mockd_free(f->cluster);
 }
 
-static void send_text(struct mockd_conn *conn, const char *text)
-{
-    assert_int_equal(mockd_send(conn, text, strlen(text)), strlen(text));
-}
-
+/* Asserts that a single read returns `expected`. */
 static void assert_reply(struct mockd_conn *conn, const char *expected)
 {
     char got[1024] = "";
-    ssize_t size = mockd_recv(conn, got, sizeof(got) - 1);
 
-    assert_true(size > 0);
+    assert_int_equal(mockd_recv(conn, got, sizeof(got) - 1), strlen(expected));
     assert_string_equal(got, expected);
+}
+
+/* Like assert_reply, but asks for only as many bytes as `expected` has. */
+static void assert_partial_read(struct mockd_conn *conn, const char *expected)
+{
+    char got[1024] = "";
+
+    assert_int_equal(mockd_recv(conn, got, strlen(expected)), strlen(expected));
+    assert_string_equal(got, expected);
+}
+
+static void assert_eof(struct mockd_conn *conn)
+{
+    assert_true(mockd_is_readable(conn));
+    assert_reply(conn, "");
 }
 
 static bool is_readable(void *conn)
@@ -80,145 +97,128 @@ TEST_NO_FIXTURE(null_options_create_single_node)
     struct mockd *cluster = mockd_new(NULL);
 
     assert_int_equal(mockd_node_count(cluster), 1);
-    assert_string_equal(mockd_node_name(cluster, 0), "A");
-    assert_string_equal(mockd_node_host(cluster, 0), "127.0.0.1");
-    assert_int_equal(mockd_node_port(cluster, 0), 7711);
+    assert_string_equal(mockd_node_name(cluster, NODE_A), "A");
+    assert_string_equal(mockd_node_host(cluster, NODE_A), "127.0.0.1");
+    assert_int_equal(mockd_node_port(cluster, NODE_A), 7711);
     assert_int_equal(mockd_now_us(cluster), MOCKD_EPOCH_US);
     mockd_free(cluster);
 }
 
-TEST(lookup_of_unknown_node_fails, struct mockd *cluster)
+TEST(lookup_of_unknown_node_fails, struct fixture *f)
 {
-    assert_null(mockd_node_name(cluster, 3));
-    assert_null(mockd_node_id(cluster, -1));
-    assert_null(mockd_node_host(cluster, 3));
-    assert_int_equal(mockd_node_port(cluster, 3), -1);
-    assert_null(mockd_connect(cluster, "D"));
-    assert_null(mockd_connect(cluster, "127.0.0.1:7714"));
+    assert_null(mockd_node_name(f->cluster, NODE_D));
+    assert_null(mockd_node_id(f->cluster, -1));
+    assert_null(mockd_node_host(f->cluster, NODE_D));
+    assert_int_equal(mockd_node_port(f->cluster, NODE_D), -1);
+    assert_null(mockd_connect(f->cluster, "D"));
+    assert_null(mockd_connect(f->cluster, "127.0.0.1:7714"));
 }
 
-TEST(node_ids_derive_from_seed)
+TEST(node_ids_derive_from_seed, struct fixture *f)
 {
     struct mockd *same = mockd_new(&(struct mockd_options){.nodes = 2, .seed = 7});
     struct mockd *other = mockd_new(&(struct mockd_options){.nodes = 2, .seed = 8});
 
-    assert_string_equal(mockd_node_id(same, 0), mockd_node_id(*state, 0));
-    assert_string_not_equal(mockd_node_id(other, 0), mockd_node_id(*state, 0));
-    assert_string_not_equal(mockd_node_id(same, 0), mockd_node_id(same, 1));
-    assert_int_equal(strspn(mockd_node_id(same, 0), "0123456789abcdef"), 40);
+    assert_string_equal(mockd_node_id(same, NODE_A), mockd_node_id(f->cluster, NODE_A));
+    assert_string_not_equal(mockd_node_id(other, NODE_A), mockd_node_id(f->cluster, NODE_A));
+    assert_string_not_equal(mockd_node_id(same, NODE_A), mockd_node_id(same, NODE_B));
+    assert_int_equal(strspn(mockd_node_id(same, NODE_A), "0123456789abcdef"), 40);
     mockd_free(same);
     mockd_free(other);
 }
 
-TEST(connect_accepts_node_address)
+TEST(connect_accepts_node_address, struct fixture *f)
 {
-    struct mockd_conn *conn = mockd_connect(*state, "127.0.0.1:7712");
-    char expected[64];
+    struct mockd_conn *conn = mockd_connect(f->cluster, "127.0.0.1:7712");
 
-    snprintf(expected, sizeof(expected), "$40\r\n%s\r\n", mockd_node_id(*state, 1));
     send_text(conn, "CLUSTER MYID\r\n");
-    mockd_advance(*state, 0);
+    advance(f->cluster, 0);
 
-    assert_reply(conn, expected);
+    assert_reply(conn, formatted("$40\r\n%s\r\n", mockd_node_id(f->cluster, NODE_B)));
 }
 
-TEST(run_stops_at_deadline)
+TEST(run_stops_at_deadline, struct fixture *f)
 {
-    struct mockd_conn *conn = mockd_connect(*state, "A");
     int64_t deadline_us = MOCKD_EPOCH_US + 1234567;
 
-    send_text(conn, "GETJOB FROM q\r\n");
+    send_text(f->conn, "GETJOB FROM q\r\n");
 
-    assert_int_equal(mockd_run_until(*state, deadline_us, is_readable, conn), MOCKD_TIMEOUT);
-    assert_int_equal(mockd_now_us(*state), deadline_us);
-    assert_int_equal(mockd_run_until(*state, deadline_us - 1, is_readable, conn), MOCKD_TIMEOUT);
-    assert_int_equal(mockd_now_us(*state), deadline_us);
+    assert_int_equal(mockd_run_until(f->cluster, deadline_us, is_readable, f->conn), MOCKD_TIMEOUT);
+    assert_int_equal(mockd_now_us(f->cluster), deadline_us);
+
+    /* A deadline in the past does not move the clock back. */
+    assert_int_equal(mockd_run_until(f->cluster, deadline_us - 1, is_readable, f->conn), MOCKD_TIMEOUT);
+    assert_int_equal(mockd_now_us(f->cluster), deadline_us);
 }
 
-TEST(advance_rejects_out_of_range_duration)
+TEST(advance_rejects_out_of_range_duration, struct fixture *f)
 {
-    assert_int_equal(mockd_advance(*state, -1), MOCKD_INVALID);
-    assert_int_equal(mockd_advance(*state, INT64_MAX), MOCKD_INVALID);
-    assert_int_equal(mockd_now_us(*state), MOCKD_EPOCH_US);
+    assert_int_equal(mockd_advance(f->cluster, -1), MOCKD_INVALID);
+    assert_int_equal(mockd_advance(f->cluster, INT64_MAX), MOCKD_INVALID);
+    assert_int_equal(mockd_now_us(f->cluster), MOCKD_EPOCH_US);
 }
 
-TEST(eof_follows_pending_replies)
+TEST(eof_follows_pending_replies, struct fixture *f)
 {
-    struct mockd_conn *conn = mockd_connect(*state, "A");
-    char byte;
+    send_text(f->conn, "QUIT\r\n");
+    advance(f->cluster, 0);
 
-    send_text(conn, "QUIT\r\n");
-    mockd_advance(*state, 0);
-
-    assert_reply(conn, "+OK\r\n");
-    assert_true(mockd_is_readable(conn));
-    assert_int_equal(mockd_recv(conn, &byte, 1), 0);
-    mockd_close(conn);
+    assert_reply(f->conn, "+OK\r\n");
+    assert_eof(f->conn);
 }
 
-TEST(recv_supports_partial_reads)
+TEST(recv_supports_partial_reads, struct fixture *f)
 {
-    struct mockd_conn *conn = mockd_connect(*state, "A");
-    char got[20] = "";
+    send_text(f->conn, "PING\r\n");
+    assert_false(mockd_is_readable(f->conn));
+    advance(f->cluster, 0);
+    assert_true(mockd_is_readable(f->conn));
+    assert_partial_read(f->conn, "+PO");
 
-    send_text(conn, "PING\r\n");
-    assert_false(mockd_is_readable(conn));
-    mockd_advance(*state, 0);
-    assert_true(mockd_is_readable(conn));
-    assert_int_equal(mockd_recv(conn, got, 0), 0);
-    assert_int_equal(mockd_recv(conn, got, 3), 3);
-    assert_string_equal(got, "+PO");
-
-    send_text(conn, "QLEN q\r\nPING\r\nQUIT\r\n"); /* queue more replies after the unread bytes */
-    mockd_advance(*state, 0);
-    assert_int_equal(mockd_recv(conn, got, 8), 8);
-    assert_string_equal(got, "NG\r\n:0\r\n");
-    assert_true(mockd_is_readable(conn));
-    assert_reply(conn, "+PONG\r\n+OK\r\n");
-    assert_true(mockd_is_readable(conn)); /* EOF also counts as readable */
-    assert_int_equal(mockd_recv(conn, got, sizeof(got)), 0);
-    assert_int_equal(mockd_recv(conn, got, 0), 0);
-    mockd_close(conn);
+    send_text(f->conn, "QLEN q\r\nPING\r\nQUIT\r\n"); /* queue more replies after the unread bytes */
+    advance(f->cluster, 0);
+    assert_partial_read(f->conn, "NG\r\n:0\r\n");
+    assert_true(mockd_is_readable(f->conn));
+    assert_reply(f->conn, "+PONG\r\n+OK\r\n");
+    assert_eof(f->conn);
 }
 
-TEST(crash_preserves_replies_already_sent)
+TEST(zero_length_read_succeeds_before_and_at_eof, struct fixture *f)
 {
-    struct mockd_conn *conn = mockd_connect(*state, "A");
-    char byte;
+    send_command(f->cluster, f->conn, "PING");
+    assert_partial_read(f->conn, "");
 
-    send_text(conn, "PING\r\n");
-    assert_int_equal(mockd_advance(*state, 0), 0);
-    send_text(conn, "PING\r\n");
-    assert_int_equal(mockd_step(*state, "crash A", NULL), 0);
-
-    assert_reply(conn, "+PONG\r\n");
-    assert_true(mockd_is_readable(conn));
-    assert_int_equal(mockd_recv(conn, &byte, 1), 0);
-    assert_null(mockd_connect(*state, "A"));
-    mockd_close(conn);
+    send_command(f->cluster, f->conn, "QUIT");
+    assert_reply(f->conn, "+PONG\r\n+OK\r\n");
+    assert_partial_read(f->conn, "");
 }
 
-TEST(only_first_send_after_close_succeeds)
+TEST(crash_preserves_replies_already_sent, struct fixture *f)
 {
-    struct mockd_conn *conn = mockd_connect(*state, "A");
-    char byte;
+    send_text(f->conn, "PING\r\n");
+    advance(f->cluster, 0);
+    send_text(f->conn, "PING\r\n");
+    run_steps(f->cluster, "crash A");
 
-    assert_int_equal(mockd_step(*state, "crash A", NULL), 0);
-    assert_int_equal(mockd_send(conn, "PING\r\n", 6), 6);
-    assert_int_equal(mockd_recv(conn, &byte, 1), 0);
-    assert_int_equal(mockd_send(conn, "PING\r\n", 6), MOCKD_RESET);
-    mockd_close(conn);
+    assert_reply(f->conn, "+PONG\r\n");
+    assert_eof(f->conn);
+    assert_null(mockd_connect(f->cluster, "A"));
 }
 
-TEST(first_send_after_reset_fails)
+TEST(only_first_send_after_close_succeeds, struct fixture *f)
 {
-    struct mockd_conn *conn = mockd_connect(*state, "A");
+    run_steps(f->cluster, "crash A");
+    send_text(f->conn, "PING\r\n");
+    assert_eof(f->conn);
+    assert_int_equal(mockd_send(f->conn, "PING\r\n", strlen("PING\r\n")), MOCKD_RESET);
+}
 
-    assert_int_equal(mockd_step(*state, "freeze A", NULL), 0);
-    send_text(conn, "PING\r\n"); /* unread input turns the close into a reset */
-    assert_int_equal(mockd_step(*state, "crash A", NULL), 0);
-    assert_int_equal(mockd_send(conn, "PING\r\n", 6), MOCKD_RESET);
-    mockd_close(conn);
+TEST(first_send_after_reset_fails, struct fixture *f)
+{
+    assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0);
+    send_text(f->conn, "PING\r\n"); /* unread input turns the close into a reset */
+    run_steps(f->cluster, "crash A");
+    assert_int_equal(mockd_send(f->conn, "PING\r\n", strlen("PING\r\n")), MOCKD_RESET);
 }
 
 TEST_NO_FIXTURE(cluster_can_be_freed_with_blocked_clients)
@@ -229,7 +229,7 @@ TEST_NO_FIXTURE(cluster_can_be_freed_with_blocked_clients)
 
     send_text(worker, "GETJOB FROM q\r\n");
     send_text(producer, "PAUSE q in\r\nADDJOB other body 0\r\n");
-    mockd_advance(cluster, 1 * MS);
+    advance(cluster, 1 * MILLISECONDS);
     send_text(producer, "ADDJOB third body 0\r\n*2\r\n$4\r\nhal");
 
     mockd_free(cluster);

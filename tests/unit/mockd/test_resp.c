@@ -7,6 +7,13 @@
         literal, sizeof(literal) - 1                                                                         \
     }
 
+#define INCOMPLETE        ""
+#define UNBALANCED_QUOTES "!ERR Protocol error: unbalanced quotes in request"
+#define INVALID_COUNT     "!ERR Protocol error: invalid multibulk length"
+#define INVALID_LENGTH    "!ERR Protocol error: invalid bulk length"
+
+enum { LARGE_BODY_SIZE = 100000 };
+
 static const struct row {
     struct bytes input;
     const char *requests; /* expected parse: "(arg)" per argument, ";" per request, "!" before an error */
@@ -16,9 +23,12 @@ static const struct row {
     {BYTES("  PING \t one  \r\n"), "(PING)(one);"},
     {BYTES("PING\r\r\n"), "(PING);"},
     {BYTES("\r\n   \r\n\t\r\nPING\r\n"), "(PING);"},
-    {BYTES("PING"), ""},
-    {BYTES("PING\r"), ""},
+    {BYTES("PING"), INCOMPLETE},
+    {BYTES("PING\r"), INCOMPLETE},
     {BYTES("PING\v\fone \v\ftwo\r\n"), "(PING\v\fone)(two);"},
+    {BYTES("$4\r\n:1\r\n"), "($4);(:1);"},
+
+    /* Quotes and escapes. Empty arguments are dropped. */
     {BYTES("a\"b c\" d\r\n"), "(ab c)(d);"},
     {BYTES("a'b c'\td\r\n"), "(ab c)(d);"},
     {BYTES("\"one\" 'two'\r\n"), "(one)(two);"},
@@ -29,45 +39,55 @@ static const struct row {
     {BYTES("a\\n b\\\"c\"\r\n"), "(a\\n)(b\\c);"},
     {BYTES("PING \"\" '' one\r\n"), "(PING)(one);"},
     {BYTES("\"\"\r\n''\r\nPING\r\n"), "(PING);"},
-    {BYTES("$4\r\n:1\r\n"), "($4);(:1);"},
-    {BYTES("PING \"\r\n"), "!ERR Protocol error: unbalanced quotes in request"},
-    {BYTES("PING 'one\r\nPING\r\n"), "!ERR Protocol error: unbalanced quotes in request"},
-    {BYTES("PING \"one\\\"\r\n"), "!ERR Protocol error: unbalanced quotes in request"},
-    {BYTES("PING \"one\\\r\n"), "!ERR Protocol error: unbalanced quotes in request"},
-    {BYTES("PING 'one\\'\r\n"), "!ERR Protocol error: unbalanced quotes in request"},
-    {BYTES("PING \"a\"b\r\n"), "!ERR Protocol error: unbalanced quotes in request"},
-    {BYTES("PING 'a''b'\r\n"), "!ERR Protocol error: unbalanced quotes in request"},
+
+    /* A quote must be closed, and then followed by whitespace. */
+    {BYTES("PING \"\r\n"), UNBALANCED_QUOTES},
+    {BYTES("PING 'one\r\nPING\r\n"), UNBALANCED_QUOTES},
+    {BYTES("PING \"one\\\"\r\n"), UNBALANCED_QUOTES},
+    {BYTES("PING \"one\\\r\n"), UNBALANCED_QUOTES},
+    {BYTES("PING 'one\\'\r\n"), UNBALANCED_QUOTES},
+    {BYTES("PING \"a\"b\r\n"), UNBALANCED_QUOTES},
+    {BYTES("PING 'a''b'\r\n"), UNBALANCED_QUOTES},
 
     /* Multibulk requests */
     {BYTES("*1\r\n$4\r\nPING\r\n"), "(PING);"},
     {BYTES("*2\r\n$4\r\nPING\r\n$5\r\na\r\nb\xff\r\n"), "(PING)(a\r\nb\xff);"},
     {BYTES("*2\r\n$0\r\n\r\n$0\r\n\r\n"), "()();"},
-    {BYTES("*1\rx$4\rxPINGxy*1\r\n$1\r\na\x00\xff"), "(PING);(a);"},
+    {BYTES("*1\rx$4\rxPINGxy*1\r\n$1\r\na\x00\xff"), "(PING);(a);"}, /* terminators are not verified */
     {BYTES("*-1\r\n*1\r\n$4\r\nPING\r\nPING one\r\nPING two\r\n"), "(PING);(PING)(one);(PING)(two);"},
     {BYTES("PING one\r\n*1\r\n$3\r\ntwo\r\nPING three\r\n"), "(PING)(one);(two);(PING)(three);"},
-    {BYTES("*1\r\n$4\r\nPING"), ""},
-    {BYTES("*1\r\n$4\r\nPING\r"), ""},
-    {BYTES("*1\r\n$4\r"), ""},
-    {BYTES("*2\r\n$4\r\nPING\r\n"), ""},
+    {BYTES("*1\r\n$4\r\nPING"), INCOMPLETE},
+    {BYTES("*1\r\n$4\r\nPING\r"), INCOMPLETE},
+    {BYTES("*1\r\n$4\r"), INCOMPLETE},
+    {BYTES("*2\r\n$4\r\nPING\r\n"), INCOMPLETE},
     {BYTES("*1\r\nPING"), "!ERR Protocol error: expected '$', got 'P'"},
-    {BYTES("*1048576\r\n"), ""},
-    {BYTES("*1\r\n$536870912\r\n"), ""},
-    {BYTES("*1048577\r\n"), "!ERR Protocol error: invalid multibulk length"},
-    {BYTES("*99999999999999999999\r\n"), "!ERR Protocol error: invalid multibulk length"},
-    {BYTES("*9223372036854775808\r\n"), "!ERR Protocol error: invalid multibulk length"},
-    {BYTES("*-9223372036854775809\r\n"), "!ERR Protocol error: invalid multibulk length"},
-    {BYTES("*\r\n"), "!ERR Protocol error: invalid multibulk length"},
-    {BYTES("*-\r\n"), "!ERR Protocol error: invalid multibulk length"},
-    {BYTES("* 1\r\n"), "!ERR Protocol error: invalid multibulk length"},
-    {BYTES("*1 \r\n"), "!ERR Protocol error: invalid multibulk length"},
-    {BYTES("PING\r\n*one\r\nPING\r\n"), "(PING);!ERR Protocol error: invalid multibulk length"},
+
+    /* The argument count must be an integer of at most 2^20. */
+    {BYTES("*1048576\r\n"), INCOMPLETE},
+    {BYTES("*1048577\r\n"), INVALID_COUNT},
+    {BYTES("*99999999999999999999\r\n"), INVALID_COUNT},
+    {BYTES("*9223372036854775808\r\n"), INVALID_COUNT},
+    {BYTES("*-9223372036854775809\r\n"), INVALID_COUNT},
+    {BYTES("*\r\n"), INVALID_COUNT},
+    {BYTES("*-\r\n"), INVALID_COUNT},
+    {BYTES("* 1\r\n"), INVALID_COUNT},
+    {BYTES("*1 \r\n"), INVALID_COUNT},
+    {BYTES("PING\r\n*one\r\nPING\r\n"), "(PING);" INVALID_COUNT},
+
+    /* Each argument must be a bulk string of at most 512 MB. */
     {BYTES("*1\r\nPING\r\n"), "!ERR Protocol error: expected '$', got 'P'"},
     {BYTES("*2\r\n$1\r\na\r\n\xff\r\n"), "!ERR Protocol error: expected '$', got '\xff'"},
-    {BYTES("*1\r\n$536870913\r\n"), "!ERR Protocol error: invalid bulk length"},
-    {BYTES("*1\r\n$-1\r\n"), "!ERR Protocol error: invalid bulk length"},
-    {BYTES("*1\r\n$abc\r\n"), "!ERR Protocol error: invalid bulk length"},
-    {BYTES("*1\r\n$\r\n"), "!ERR Protocol error: invalid bulk length"},
+    {BYTES("*1\r\n$536870912\r\n"), INCOMPLETE},
+    {BYTES("*1\r\n$536870913\r\n"), INVALID_LENGTH},
+    {BYTES("*1\r\n$-1\r\n"), INVALID_LENGTH},
+    {BYTES("*1\r\n$abc\r\n"), INVALID_LENGTH},
+    {BYTES("*1\r\n$\r\n"), INVALID_LENGTH},
 };
+
+static void feed_text(struct resp *resp, const char *text)
+{
+    resp_feed(resp, text, strlen(text));
+}
 
 static void format_request(struct buffer *parsed, const struct bytes *argv, size_t argc)
 {
@@ -88,10 +108,8 @@ static enum resp_result parse_all(struct resp *resp, struct buffer *parsed)
 
     while ((result = resp_next_request(resp, &argv, &argc)) == RESP_REQUEST)
         format_request(parsed, argv, argc);
-    if (result == RESP_ERROR) {
-        buffer_add_text(parsed, "!");
-        buffer_add_text(parsed, resp->error);
-    }
+    if (result == RESP_ERROR)
+        buffer_printf(parsed, "!%s", resp->error);
     return result;
 }
 
@@ -102,10 +120,13 @@ static struct buffer parse_in_chunks(struct bytes input, size_t (*chunk_size)(vo
     struct buffer parsed = {0};
     struct resp resp = {0};
 
-    for (size_t offset = 0, size; offset < input.size && result == RESP_MORE; offset += size) {
-        size = chunk_size(ctx);
-        size = size < input.size - offset ? size : input.size - offset;
+    for (size_t offset = 0; offset < input.size && result == RESP_MORE;) {
+        size_t size = chunk_size(ctx);
+
+        if (size > input.size - offset)
+            size = input.size - offset;
         resp_feed(&resp, input.data + offset, size);
+        offset += size;
         result = parse_all(&resp, &parsed);
     }
     resp_fini(&resp);
@@ -131,28 +152,24 @@ static size_t random_size(void *ctx)
     return 1 + (size_t)(*seed >> 61);
 }
 
-static void assert_parsed(struct buffer parsed, struct bytes expected)
+/* Takes ownership of `parsed`. */
+static void assert_parsed(struct buffer parsed, const char *expected)
 {
-    struct bytes actual = {parsed.data, parsed.size};
-    bool matches = bytes_equal(actual, expected);
-
-    if (!matches)
-        print_error("got      %.*s\nexpected %.*s\n", (int)actual.size, actual.data, (int)expected.size,
-                    expected.data);
+    assert_string_equal(buffer_bytes(&parsed).data, expected);
+    assert_int_equal(parsed.size, strlen(expected));
     buffer_fini(&parsed);
-    assert_true(matches);
 }
 
 TEST_NO_FIXTURE(parses_requests_like_disque)
 {
     FOR_EACH_ROW (i, rows)
-        assert_parsed(parse_in_chunks(rows[i].input, whole_input, NULL), bytes_of(rows[i].requests));
+        assert_parsed(parse_in_chunks(rows[i].input, whole_input, NULL), rows[i].requests);
 }
 
 TEST_NO_FIXTURE(parses_input_byte_by_byte)
 {
     FOR_EACH_ROW (i, rows)
-        assert_parsed(parse_in_chunks(rows[i].input, single_byte, NULL), bytes_of(rows[i].requests));
+        assert_parsed(parse_in_chunks(rows[i].input, single_byte, NULL), rows[i].requests);
 }
 
 /* Returns true if the row ends with a complete request, so that any other row can follow it in a pipeline. */
@@ -160,27 +177,27 @@ static bool is_complete(const struct row *row)
 {
     size_t size = strlen(row->requests);
 
-    return size > 0 && row->requests[size - 1] == ';' &&
-           memchr(row->input.data, '\0', row->input.size) == NULL;
+    return size > 0 && row->requests[size - 1] == ';';
 }
 
 TEST_NO_FIXTURE(parses_pipeline_split_at_random_offsets)
 {
-    struct buffer input = {0}, expected = {0};
+    enum { TABLE_COPIES = 14, RUNS = 50 };
+    struct buffer input = {0};
+    struct buffer expected = {0};
     uint64_t seed = 7;
 
-    for (int count = 0; count < 300;) {
-        const struct row *row = &rows[random_size(&seed) * random_size(&seed) % ARRAY_LEN(rows)];
-
-        if (!is_complete(row))
-            continue;
-        buffer_add(&input, row->input.data, row->input.size);
-        buffer_add_text(&expected, row->requests);
-        count++;
+    for (int copy = 0; copy < TABLE_COPIES; copy++) {
+        FOR_EACH_ROW (i, rows) {
+            if (!is_complete(&rows[i]))
+                continue;
+            buffer_add_bytes(&input, rows[i].input);
+            buffer_add_text(&expected, rows[i].requests);
+        }
     }
 
-    for (int i = 0; i < 50; i++)
-        assert_parsed(parse_in_chunks(buffer_bytes(&input), random_size, &seed), buffer_bytes(&expected));
+    for (int run = 0; run < RUNS; run++)
+        assert_parsed(parse_in_chunks(buffer_bytes(&input), random_size, &seed), expected.data);
 
     buffer_fini(&input);
     buffer_fini(&expected);
@@ -192,9 +209,9 @@ TEST_NO_FIXTURE(accepts_maximum_argument_count)
     struct resp resp = {0};
     size_t argc = 0;
 
-    resp_feed(&resp, "*1048576\r\n", 10);
+    feed_text(&resp, formatted("*%d\r\n", RESP_ARGS_MAX));
     for (int i = 0; i < RESP_ARGS_MAX; i++)
-        resp_feed(&resp, "$1\r\na\r\n", 7);
+        feed_text(&resp, "$1\r\na\r\n");
 
     assert_int_equal(resp_next_request(&resp, &argv, &argc), RESP_REQUEST);
     assert_int_equal(argc, RESP_ARGS_MAX);
@@ -204,25 +221,25 @@ TEST_NO_FIXTURE(accepts_maximum_argument_count)
 
 TEST_NO_FIXTURE(arguments_survive_buffer_reallocation)
 {
-    char body[100000];
+    const char *body = repeated("x", LARGE_BODY_SIZE);
     const struct bytes *argv;
     struct resp resp = {0};
     size_t argc;
 
-    memset(body, 'x', sizeof(body));
-    resp_feed(&resp, "PING\r\n*3\r\n$3\r\none\r\n", 19);
+    feed_text(&resp, "PING\r\n*3\r\n$3\r\none\r\n");
     assert_int_equal(resp_next_request(&resp, &argv, &argc), RESP_REQUEST);
     assert_int_equal(resp_next_request(&resp, &argv, &argc), RESP_MORE);
-    resp_feed(&resp, "$100000\r\n", 9);
+
+    feed_text(&resp, formatted("$%d\r\n", LARGE_BODY_SIZE));
     assert_int_equal(resp_next_request(&resp, &argv, &argc), RESP_MORE);
-    resp_feed(&resp, body, sizeof(body));
+    feed_text(&resp, body);
     assert_int_equal(resp_next_request(&resp, &argv, &argc), RESP_MORE);
-    resp_feed(&resp, "\r\n$0\r\n\r\n", 8);
+    feed_text(&resp, "\r\n$0\r\n\r\n");
 
     assert_int_equal(resp_next_request(&resp, &argv, &argc), RESP_REQUEST);
     assert_int_equal(argc, 3);
     assert_true(bytes_equal(argv[0], bytes_of("one")));
-    assert_true(bytes_equal(argv[1], (struct bytes){body, sizeof(body)}));
+    assert_true(bytes_equal(argv[1], bytes_of(body)));
     assert_int_equal(argv[2].size, 0);
     resp_fini(&resp);
 }
@@ -233,9 +250,9 @@ TEST_NO_FIXTURE(parser_stops_after_error)
     struct resp resp = {0};
     struct buffer parsed = {0};
 
-    resp_feed(&resp, "\"\r\n", 3);
+    feed_text(&resp, "\"\r\n");
     assert_int_equal(parse_all(&resp, &parsed), RESP_ERROR);
-    resp_feed(&resp, "PING\r\n", 6);
+    feed_text(&resp, "PING\r\n");
 
     assert_int_equal(parse_all(&resp, &parsed), RESP_ERROR);
     buffer_fini(&parsed);
@@ -244,16 +261,13 @@ TEST_NO_FIXTURE(parser_stops_after_error)
 
 TEST_NO_FIXTURE(large_request_buffers_are_freed)
 {
-    char body[100000];
+    enum { EMPTY_ARGS = 2000 };
     struct resp resp = {0};
     struct buffer parsed = {0};
 
-    memset(body, 'x', sizeof(body));
-    resp_feed(&resp, "*2001\r\n$100000\r\n", 16);
-    resp_feed(&resp, body, sizeof(body));
-    resp_feed(&resp, "\r\n", 2);
-    for (int i = 0; i < 2000; i++)
-        resp_feed(&resp, "$0\r\n\r\n", 6);
+    feed_text(&resp, formatted("*%d\r\n", 1 + EMPTY_ARGS));
+    feed_text(&resp, formatted("$%d\r\n%s\r\n", LARGE_BODY_SIZE, repeated("x", LARGE_BODY_SIZE)));
+    feed_text(&resp, repeated("$0\r\n\r\n", EMPTY_ARGS));
 
     assert_int_equal(parse_all(&resp, &parsed), RESP_MORE);
     assert_int_equal(resp.in.capacity, 0);
@@ -270,21 +284,16 @@ TEST_NO_FIXTURE(saved_invalid_input_reproduces_parse_error)
                                          "PING\r\nPING \"a\\x41\"b\r\n"};
 
     FOR_EACH_ROW (i, inputs) {
-        struct resp resp = {0}, replay = {0};
-        struct buffer parsed = {0}, reparsed = {0};
-        struct bytes bad;
+        struct resp resp = {0};
+        struct buffer parsed = {0};
 
-        resp_feed(&resp, inputs[i], strlen(inputs[i]));
+        feed_text(&resp, inputs[i]);
         assert_int_equal(parse_all(&resp, &parsed), RESP_ERROR);
-        bad = resp_get_invalid_input(&resp);
-        resp_feed(&replay, bad.data, bad.size);
-        assert_int_equal(parse_all(&replay, &reparsed), RESP_ERROR);
-        assert_string_equal(replay.error, resp.error);
-        assert_int_equal(reparsed.size, 1 + strlen(resp.error)); /* only the error, with no requests */
+
+        assert_parsed(parse_in_chunks(resp_get_invalid_input(&resp), whole_input, NULL),
+                      formatted("!%s", resp.error));
         buffer_fini(&parsed);
-        buffer_fini(&reparsed);
         resp_fini(&resp);
-        resp_fini(&replay);
     }
 }
 

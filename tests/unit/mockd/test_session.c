@@ -3,12 +3,10 @@
 
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/loop.h"
-#include "mockd/server/host_files.h"
+#include "tests/support/cluster.h"
 #include "tests/support/test.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
+enum { MB = 1 << 20 };
 
 /* A fake transport that accepts at most `send_limit` bytes per send. */
 struct fake_peer {
@@ -23,6 +21,10 @@ struct fixture {
     struct fake_peer *peer;
     bool is_freed;
     struct buffer log;
+
+    struct observer observer; /* used only by setup_observer */
+    struct buffer observed;   /* one line per observer callback */
+    const char *last_observed;
 };
 
 static void peer_send(struct session *session)
@@ -59,11 +61,9 @@ static struct fake_peer *connect_peer(struct mockd *cluster, bool *is_freed)
 
 static void record_event(void *ctx, const char *line)
 {
-    const char *after_time = strchr(line, ' ');
     struct fixture *f = ctx;
 
-    buffer_add_text(&f->log, after_time + 1);
-    buffer_add_text(&f->log, "\n");
+    buffer_printf(&f->log, "%s\n", text_after(line, " ")); /* without the timestamp */
 }
 
 static int setup(void **state)
@@ -82,8 +82,16 @@ static int teardown(void **state)
 
     mockd_free(f->cluster);
     buffer_fini(&f->log);
+    buffer_fini(&f->observed);
     free(f);
     return 0;
+}
+
+static void reconnect(struct fixture *f)
+{
+    session_free(&f->peer->session);
+    f->is_freed = false;
+    f->peer = connect_peer(f->cluster, &f->is_freed);
 }
 
 static void send_input(struct fixture *f, const char *text)
@@ -93,17 +101,20 @@ static void send_input(struct fixture *f, const char *text)
 
 static void run_until_idle(struct fixture *f)
 {
-    assert_int_equal(mockd_advance(f->cluster, 0), 0);
+    advance(f->cluster, 0);
 }
 
-static void assert_received(const struct fixture *f, const char *expected)
+static void send_and_run(struct fixture *f, const char *text)
 {
-    const struct buffer *received = &f->peer->received;
+    send_input(f, text);
+    run_until_idle(f);
+}
 
+static void assert_output(const struct fixture *f, const char *expected)
+{
     assert_false(f->is_freed);
-    assert_int_equal(received->size, strlen(expected));
-    if (received->size > 0)
-        assert_memory_equal(received->data, expected, received->size);
+    assert_string_equal(buffer_bytes(&f->peer->received).data, expected);
+    assert_int_equal(f->peer->received.size, strlen(expected));
 }
 
 /* Prevents the session from being freed when the node closes it, so that the test can read its output. */
@@ -115,7 +126,7 @@ static void retain_session(struct fixture *f)
 static void assert_closed_after(struct fixture *f, const char *expected)
 {
     assert_true(f->peer->session.is_closed);
-    assert_received(f, expected);
+    assert_output(f, expected);
     session_free(&f->peer->session);
     assert_true(f->is_freed);
 }
@@ -127,8 +138,7 @@ TEST(pending_replies_are_flushed_before_close, struct fixture *f)
 {
     retain_session(f);
     f->peer->send_limit = 1;
-    send_input(f, "PING\r\nPING two\r\nQUIT\r\n");
-    run_until_idle(f);
+    send_and_run(f, "PING\r\nPING two\r\nQUIT\r\n");
 
     assert_closed_after(f, "+PONG\r\n$3\r\ntwo\r\n+OK\r\n");
 }
@@ -147,8 +157,7 @@ TEST(requests_before_eof_get_replies, struct fixture *f)
 TEST(eof_closes_blocked_client, struct fixture *f)
 {
     retain_session(f);
-    send_input(f, "GETJOB FROM q\r\nADDJOB q body 0\r\n");
-    run_until_idle(f);
+    send_and_run(f, "GETJOB FROM q\r\nADDJOB q body 0\r\n");
     session_end_input(&f->peer->session);
     run_until_idle(f);
 
@@ -170,14 +179,14 @@ static void send_large_ping(struct fixture *f, size_t size)
 
 TEST(pipeline_runs_while_client_is_not_reading, struct fixture *f)
 {
-    enum { SIZE = 1 << 20, REQUESTS = 30 };
+    enum { REQUESTS = 30 };
 
     f->peer->send_limit = 0;
     for (int i = 0; i < REQUESTS; i++)
-        send_large_ping(f, SIZE);
+        send_large_ping(f, MB);
     run_until_idle(f);
 
-    assert_true(session_peek_output(&f->peer->session).size > (size_t)REQUESTS * SIZE);
+    assert_true(session_peek_output(&f->peer->session).size > (size_t)REQUESTS * MB);
     assert_int_equal(resp_unread_size(&f->peer->session.reader), 0);
 }
 
@@ -188,9 +197,9 @@ TEST(unsent_reply_limit_pauses_input, struct fixture *f)
     f->peer->send_limit = 0;
     for (int i = 0; i < 3; i++)
         send_large_ping(f, SESSION_UNSENT_MAX / 2);
-    send_input(f, "PING\r\n");
-    run_until_idle(f);
-    assert_true(session_output_is_full(session) && !session_accepts_input(session));
+    send_and_run(f, "PING\r\n");
+    assert_true(session_output_is_full(session));
+    assert_false(session_accepts_input(session));
     assert_true(session_unread_size(session) > 0);
 
     f->peer->send_limit = SIZE_MAX;
@@ -204,59 +213,60 @@ TEST(session_yields_between_large_replies, struct fixture *f)
 {
     struct session *session = &f->peer->session;
 
-    send_large_ping(f, 1 << 20);
-    send_large_ping(f, 1 << 20);
+    send_large_ping(f, MB);
+    send_large_ping(f, MB);
     session_serve(session);
 
-    assert_true(resp_unread_size(&session->reader) >= 1 << 20);
+    assert_true(resp_unread_size(&session->reader) >= MB);
     run_until_idle(f);
     assert_int_equal(resp_unread_size(&session->reader), 0);
 }
 
 TEST(fault_preserves_partially_sent_earlier_reply, struct fixture *f)
 {
-    assert_int_equal(mockd_step(f->cluster, "fault A on GETJOB : reply 7", NULL), 0);
+    run_steps(f->cluster, "fault A on GETJOB : reply 7");
     f->peer->send_limit = 0;
-    send_input(f, "PING 0123456789\r\nGETJOB TIMEOUT 300 FROM q\r\n");
-    run_until_idle(f);
-    f->peer->send_limit = 10; /* send part of the first reply before GETJOB times out */
+    send_and_run(f, "PING 0123456789\r\nGETJOB TIMEOUT 300 FROM q\r\n");
+
+    /* Send part of the first reply before GETJOB times out. */
+    f->peer->send_limit = strlen("$10\r\n01234");
     session_serve(&f->peer->session);
     f->peer->send_limit = 0;
-    assert_int_equal(mockd_advance(f->cluster, 500000), 0);
+    advance(f->cluster, 500 * MILLISECONDS);
+
     f->peer->send_limit = SIZE_MAX;
     loop_wake(f->cluster->loop, &f->peer->session);
     run_until_idle(f);
 
-    assert_received(f, "$10\r\n0123456789\r\n:7\r\n");
+    assert_output(f, "$10\r\n0123456789\r\n:7\r\n");
 }
 
 /* session_is_waiting returns true only if the pending reply requires the clock to advance. */
 TEST_NO_FIXTURE(detects_clients_waiting_on_clock)
 {
     static const struct {
-        const char *step, *request;
+        const char *step;
+        const char *request;
         bool is_waiting;
     } rows[] = {
-        {NULL, "PING\r\n", false},
-        {NULL, "GETJOB FROM q\r\n", true},
-        {"fault A on PING : delay 1s", "PING\r\n", true},
-        {"fault A on PING : dribble 1 every 1s", "PING\r\n", true},
-        {"fault A on PING : late", "PING\r\n", false},
-        {"fault A on PING : no-reply", "PING\r\n", false},
-        {"freeze A", "", false},
-        {"freeze A", "PING\r\n", true},
+        {"", "PING\r\n", .is_waiting = false},
+        {"", "GETJOB FROM q\r\n", .is_waiting = true},
+        {"fault A on PING : delay 1s", "PING\r\n", .is_waiting = true},
+        {"fault A on PING : dribble 1 every 1s", "PING\r\n", .is_waiting = true},
+        {"fault A on PING : late", "PING\r\n", .is_waiting = false},
+        {"fault A on PING : no-reply", "PING\r\n", .is_waiting = false},
+        {"freeze A", "", .is_waiting = false},
+        {"freeze A", "PING\r\n", .is_waiting = true},
     };
 
     FOR_EACH_ROW (i, rows) {
         struct fixture f = {.cluster = mockd_new(NULL)};
 
         f.peer = connect_peer(f.cluster, &f.is_freed);
-        if (rows[i].step != NULL)
-            assert_int_equal(mockd_step(f.cluster, rows[i].step, NULL), 0);
-        send_input(&f, rows[i].request);
-        run_until_idle(&f);
-        if (session_is_waiting(&f.peer->session) != rows[i].is_waiting)
-            fail_msg("row %zu", i);
+        run_steps(f.cluster, rows[i].step);
+        send_and_run(&f, rows[i].request);
+
+        assert_int_equal(session_is_waiting(&f.peer->session), rows[i].is_waiting);
         assert_int_equal(mockd_free(f.cluster), 0); /* fails unless the fault was triggered */
     }
 }
@@ -264,23 +274,23 @@ TEST_NO_FIXTURE(detects_clients_waiting_on_clock)
 TEST(session_with_unsent_output_waits_for_frozen_node, struct fixture *f)
 {
     f->peer->send_limit = 0;
-    send_input(f, "PING\r\n");
-    run_until_idle(f);
+    send_and_run(f, "PING\r\n");
     assert_false(session_is_waiting(&f->peer->session));
-    assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0);
+    run_steps(f->cluster, "freeze A");
     assert_true(session_is_waiting(&f->peer->session));
 }
 
 /* Delaying one reply also delays the replies to all later requests. */
 TEST(delayed_reply_is_never_partially_sent, struct fixture *f)
 {
-    assert_int_equal(mockd_step(f->cluster, "fault A on QLEN : delay 10ms", NULL), 0);
+    run_steps(f->cluster, "fault A on QLEN : delay 10ms");
     f->peer->send_limit = 4;
-    send_input(f, "PING\r\nQLEN q\r\nPING two\r\n");
-    run_until_idle(f);
-    assert_received(f, "+PONG\r\n");
-    assert_int_equal(mockd_advance(f->cluster, 9999), 0);
-    assert_received(f, "+PONG\r\n");
+    send_and_run(f, "PING\r\nQLEN q\r\nPING two\r\n");
+    assert_output(f, "+PONG\r\n");
+
+    advance(f->cluster, 10 * MILLISECONDS - 1);
+    assert_output(f, "+PONG\r\n");
+
     session_end_input(&f->peer->session); /* EOF closes a session with a delayed reply */
     run_until_idle(f);
     assert_true(f->is_freed);
@@ -290,15 +300,16 @@ TEST(frozen_node_buffers_limited_input, struct fixture *f)
 {
     struct session *session = &f->peer->session;
 
-    assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0);
+    run_steps(f->cluster, "freeze A");
     send_input(f, "PI");
-    for (size_t size = 2; size < SESSION_WAITING_MAX; size++) {
+    for (size_t size = strlen("PI"); size < SESSION_WAITING_MAX; size++) {
         assert_true(session_accepts_input(session));
         session_feed(session, "x", 1);
     }
     assert_false(session_accepts_input(session));
     assert_int_equal(session_unread_size(session), SESSION_WAITING_MAX);
-    assert_int_equal(mockd_step(f->cluster, "thaw A", NULL), 0);
+
+    run_steps(f->cluster, "thaw A");
     run_until_idle(f);
     assert_true(session_accepts_input(session));
 }
@@ -306,8 +317,7 @@ TEST(frozen_node_buffers_limited_input, struct fixture *f)
 TEST(log_records_requests_and_replies, struct fixture *f)
 {
     send_input(f, "PING \"a\\n\\x00\"\r\nGETJOB TIMEOUT 1 FROM q\r\nNO\r\nQUIT\r\n");
-    assert_int_equal(mockd_advance(f->cluster, 1000000), 0);
-    buffer_add(&f->log, "", 1);
+    advance(f->cluster, 1 * SECONDS);
 
     assert_string_equal(f->log.data, "cluster 1\n"
                                      "A.1 connected\n"
@@ -325,39 +335,31 @@ TEST(log_records_requests_and_replies, struct fixture *f)
 
 TEST(log_truncates_long_arguments_and_requests, struct fixture *f)
 {
-    struct buffer request = {0};
+    const char *argument = formatted(" %s", repeated("x", 99));
+    const char *arguments = repeated(argument, 100);
 
-    buffer_add_text(&request, "NO");
-    for (int i = 0; i < 10000; i++)
-        buffer_add_text(&request, i % 100 == 0 ? " " : "x");
-    buffer_add_text(&request, "\r\n");
-    f->log.size = 0;
-    session_feed(&f->peer->session, request.data, request.size);
-    buffer_fini(&request);
-    run_until_idle(f);
-    buffer_add(&f->log, "", 1);
+    send_and_run(f, formatted("NO%s\r\n", arguments));
 
     assert_contains(f->log.data, "xxxx\"... \"xxxx");
-    assert_true(f->log.size < 1000);
+    assert_true(f->log.size < strlen(arguments) / 10);
 }
 
 TEST(disconnect_does_not_discard_requests_unless_they_hang, struct fixture *f)
 {
-    assert_int_equal(mockd_step(f->cluster, "fault A on QLEN : hang", NULL), 0);
+    run_steps(f->cluster, "fault A on QLEN : hang");
     send_input(f, "PING\r\nPING\r\nQLEN q\r\nPING\r\n");
     session_report_disconnect(&f->peer->session);
     run_until_idle(f);
 
     assert_true(f->is_freed);
-    assert_int_equal(mockd_step(f->cluster, "expect A PING x2", NULL), 0);
+    run_steps(f->cluster, "expect A PING x2");
 }
 
 /* The session stays open because the reply to QUIT cannot be sent. */
 TEST(input_after_quit_is_not_buffered, struct fixture *f)
 {
     f->peer->send_limit = 0;
-    send_input(f, "QUIT\r\n");
-    run_until_idle(f);
+    send_and_run(f, "QUIT\r\n");
 
     send_input(f, "PING\r\n");
 
@@ -366,157 +368,176 @@ TEST(input_after_quit_is_not_buffered, struct fixture *f)
 
 TEST(disconnect_does_not_resume_hung_session, struct fixture *f)
 {
-    assert_int_equal(mockd_step(f->cluster, "fault A on QLEN : hang", NULL), 0);
-    send_input(f, "QLEN q\r\nPING\r\n");
-    run_until_idle(f);
+    run_steps(f->cluster, "fault A on QLEN : hang");
+    send_and_run(f, "QLEN q\r\nPING\r\n");
     session_report_disconnect(&f->peer->session);
     run_until_idle(f);
 
     assert_true(f->is_freed);
-    assert_int_equal(mockd_step(f->cluster, "expect A PING x0", NULL), 0);
+    run_steps(f->cluster, "expect A PING x0");
 }
 
-TEST(log_records_unread_requests_and_disconnects, struct fixture *f)
+/* Returns the events that have been logged since the previous call. */
+static const char *take_log(struct fixture *f)
 {
-    assert_int_equal(mockd_step(f->cluster, "freeze A for 100ms", NULL), 0);
-    f->log.size = 0;
-    send_input(f, "QLEN q\r\nPING\r\n"); /* only the first unread request is logged */
-    send_input(f, "PING two\r\n");
-    run_until_idle(f);
-    buffer_add_text(&f->log, "later:\n");
-    assert_int_equal(mockd_advance(f->cluster, 1000000), 0);
-    send_input(f, "GETJOB FROM q\r\n");
-    run_until_idle(f);
-    send_input(f, "PING three\r\n"); /* queued behind GETJOB, so not logged as waiting */
-    run_until_idle(f);
-    session_report_disconnect(&f->peer->session);
-    run_until_idle(f);
-    assert_true(f->is_freed);
-    f->is_freed = false;
-    f->peer = connect_peer(f->cluster, &f->is_freed);
-    session_reset(&f->peer->session);
-    session_report_disconnect(&f->peer->session); /* must not override the reset */
-    run_until_idle(f);
-    buffer_add(&f->log, "", 1);
+    const char *events = formatted("%.*s", BYTES_ARG(buffer_bytes(&f->log)));
 
-    assert_string_equal(f->log.data, "A.1 waits with \"QLEN\" \"q\"\n"
-                                     "later:\n"
-                                     "step thaw A\n"
+    f->log.size = 0;
+    return events;
+}
+
+TEST(log_records_only_first_request_that_waits_for_frozen_node, struct fixture *f)
+{
+    run_steps(f->cluster, "freeze A for 100ms");
+    take_log(f);
+
+    send_input(f, "QLEN q\r\nPING\r\n");
+    send_and_run(f, "PING two\r\n");
+    assert_string_equal(take_log(f), "A.1 waits with \"QLEN\" \"q\"\n");
+
+    advance(f->cluster, 1 * SECONDS);
+    assert_string_equal(take_log(f), "step thaw A\n"
                                      "A thawed\n"
                                      "A.1 > \"QLEN\" \"q\"\n"
                                      "A.1 < :0\n"
                                      "A.1 > \"PING\"\n"
                                      "A.1 < +PONG\n"
                                      "A.1 > \"PING\" \"two\"\n"
-                                     "A.1 < $3 two\n"
-                                     "A.1 > \"GETJOB\" \"FROM\" \"q\"\n"
+                                     "A.1 < $3 two\n");
+}
+
+TEST(log_omits_request_that_waits_behind_getjob, struct fixture *f)
+{
+    take_log(f);
+    send_and_run(f, "GETJOB FROM q\r\n");
+    send_and_run(f, "PING three\r\n");
+    session_report_disconnect(&f->peer->session);
+    run_until_idle(f);
+
+    assert_true(f->is_freed);
+    assert_string_equal(take_log(f), "A.1 > \"GETJOB\" \"FROM\" \"q\"\n"
                                      "A queue \"q\" made\n"
-                                     "A.1 closed\n"
-                                     "A.2 connected\n"
-                                     "A.2 reset\n");
+                                     "A.1 closed\n");
+}
+
+TEST(log_records_reset_although_disconnect_follows, struct fixture *f)
+{
+    reconnect(f);
+    session_reset(&f->peer->session);
+    session_report_disconnect(&f->peer->session);
+    run_until_idle(f);
+
+    assert_string_equal(text_after(f->log.data, "A.2 connected\n"), "A.2 reset\n");
 }
 
 /* Job IDs are never truncated, because the diagnoses (why.h) need every ID in a request. */
 TEST(log_keeps_all_job_ids_in_long_request, struct fixture *f)
 {
-    enum { IDS = 20 };
-    struct buffer request = {0}, expected = {0};
+    const char *quoted_ids = "";
 
-    buffer_add_text(&request, "ACKJOB");
-    buffer_add_text(&expected, "A.1 > \"ACKJOB\"");
-    for (int i = 0; i < IDS; i++) {
-        buffer_printf(&request, " D-00000000-%024d-05a1", i);
-        buffer_printf(&expected, " \"D-00000000-%024d-05a1\"", i);
-    }
-    buffer_add_text(&request, " other\r\n");
-    buffer_add_text(&expected, "\n");
-    f->log.size = 0;
-    session_feed(&f->peer->session, request.data, request.size);
-    run_until_idle(f);
-    buffer_add(&f->log, "", 1);
+    for (int i = 0; i < 20; i++)
+        quoted_ids = formatted("%s \"D-00000000-%024d-05a1\"", quoted_ids, i);
+    send_and_run(f, formatted("ACKJOB%s other\r\n", quoted_ids));
 
-    assert_contains(f->log.data, expected.data);
-    buffer_fini(&request);
-    buffer_fini(&expected);
+    assert_contains(f->log.data, formatted("A.1 > \"ACKJOB\"%s\n", quoted_ids));
 }
 
 /* ---- Session observer ---- */
 
+static void observe(struct fixture *f, const char *event)
+{
+    buffer_printf(&f->observed, "%s\n", event);
+    f->last_observed = event;
+}
+
 static void observe_request(void *ctx, struct session *session, const struct bytes *argv, size_t argc)
 {
-    buffer_printf(ctx, "> %.*s %zu\n", BYTES_ARG(argv[0]), argc);
+    observe(ctx, formatted("> %.*s argc=%zu", BYTES_ARG(argv[0]), argc));
 }
 
 static void observe_bad_input(void *ctx, struct session *session, struct bytes input)
 {
-    buffer_printf(ctx, "> bad %zu\n", input.size);
+    observe(ctx, formatted("> bad %.*s", BYTES_ARG(input)));
 }
 
 static void observe_output(void *ctx, struct session *session, struct bytes output)
 {
-    buffer_printf(ctx, "< %zu\n", output.size);
+    observe(ctx, formatted("< %.*s", BYTES_ARG(output)));
 }
 
-/* Records a session change, ignoring repeated SESSION_DEFERRED and SESSION_SENT notifications. */
 static void observe_change(void *ctx, struct session *session, enum session_change change)
 {
     static const char *const names[] = {
-        [SESSION_OPENED] = "opened",   [SESSION_DEFERRED] = "in line", [SESSION_READ] = "read",
-        [SESSION_MATCHED] = "matched", [SESSION_FAULTED] = "faulted",  [SESSION_SENT] = "sent",
+        [SESSION_OPENED] = "opened",   [SESSION_DEFERRED] = "deferred", [SESSION_READ] = "read",
+        [SESSION_MATCHED] = "matched", [SESSION_FAULTED] = "faulted",   [SESSION_SENT] = "sent",
         [SESSION_CLOSED] = "closed"};
-    struct buffer *events = ctx;
-    const char *last = (const char *)memrchr(events->data, '\n', events->size - 1) + 1;
+    struct fixture *f = ctx;
+    bool completes_output = f->last_observed[0] == '<' && session->sent >= session->client.out.size;
 
-    if (change == SESSION_SENT && session->sent < session->client.out.size)
-        return; /* only part of the output was sent */
+    /* These two notifications can repeat any number of times, so only one of each series is recorded. */
+    if (change == SESSION_SENT && !completes_output)
+        return;
+    if (change == SESSION_DEFERRED && strcmp(f->last_observed, "deferred") == 0)
+        return;
+
     if (change == SESSION_READ)
         assert_int_equal(session_unread_size(session), 0);
-    if (change == SESSION_SENT ? last[0] == '<'
-                               : change != SESSION_DEFERRED || strcmp(last, "in line\n") != 0)
-        buffer_printf(events, "%s\n", names[change]);
+    observe(f, names[change]);
 }
 
-TEST(observer_receives_all_events_in_order, struct fixture *f)
+static int setup_observer(void **state)
 {
-    struct buffer events = {0};
-    struct observer observer = {observe_request, observe_bad_input, observe_output, observe_change, &events};
+    setup(state);
+    struct fixture *f = *state;
 
-    f->cluster->loop->observer = &observer;
-    session_free(&f->peer->session);
-    f->is_freed = false;
-    f->peer = connect_peer(f->cluster, &f->is_freed);
+    f->observer = (struct observer){observe_request, observe_bad_input, observe_output, observe_change, f};
+    f->last_observed = "";
+    f->cluster->loop->observer = &f->observer;
+    reconnect(f); /* only new sessions get the observer */
+    return 0;
+}
 
-    buffer_add_text(&events, "in two parts:\n");
-    f->peer->send_limit = 5;
-    send_input(f, "PING\r\nQLEN q\r\n");
-    run_until_idle(f);
-    f->peer->send_limit = SIZE_MAX;
+TEST_WITH(observer_sees_whole_replies_despite_partial_sends, setup_observer, teardown, struct fixture *f)
+{
+    f->peer->send_limit = strlen("+PONG");
+    send_and_run(f, "PING\r\nQLEN q\r\n");
 
-    buffer_add_text(&events, "faults:\n");
-    assert_int_equal(mockd_step(f->cluster, "fault A on PING : reply +PONG", NULL), 0);
-    assert_int_equal(mockd_step(f->cluster, "fault A on QLEN : link *->* delay=1ms", NULL), 0);
-    send_input(f, "PING\r\nQLEN q\r\n");
+    assert_string_equal(f->observed.data,
+                        LINES("> PING argc=1", "< +PONG\r\n", "> QLEN argc=2", "< :0\r\n", "sent"));
+}
+
+TEST_WITH(observer_sees_fault_between_request_and_reply, setup_observer, teardown, struct fixture *f)
+{
+    run_steps(f->cluster, "fault A on PING : reply +PONG");
+    run_steps(f->cluster, "fault A on QLEN : link *->* delay=1ms");
+    send_and_run(f, "PING\r\nQLEN q\r\n");
+
+    assert_string_equal(f->observed.data, LINES("> PING argc=1", "matched", "faulted", "< +PONG\r\n",
+                                                "> QLEN argc=2", "matched", "faulted", "< :0\r\n", "sent"));
+}
+
+TEST_WITH(observer_sees_when_deferred_input_has_been_read, setup_observer, teardown, struct fixture *f)
+{
+    enum { ARGUMENT_SIZE = 20000 };
+    const char *echo = formatted("< $%d\r\n%s\r\n", ARGUMENT_SIZE, repeated("x", ARGUMENT_SIZE));
+
+    run_steps(f->cluster, "freeze A");
+    send_large_ping(f, ARGUMENT_SIZE);
+    send_and_run(f, "PING\r\n");
+    run_steps(f->cluster, "thaw A");
     run_until_idle(f);
 
-    buffer_add_text(&events, "frozen:\n");
-    assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0);
-    send_large_ping(f, 20000);
-    send_input(f, "PING\r\n");
-    run_until_idle(f);
-    assert_int_equal(mockd_step(f->cluster, "thaw A", NULL), 0);
-    run_until_idle(f);
+    assert_string_equal(f->observed.data,
+                        LINES("deferred", "> PING argc=2", echo, "> PING argc=1", "< +PONG\r\n", "read"));
+}
 
-    buffer_add_text(&events, "bad:\n");
-    send_input(f, "*x\r\n");
-    run_until_idle(f);
-    assert_string_equal(events.data, "in two parts:\n> PING 1\n< 7\n> QLEN 2\n< 4\nsent\n"
-                                     "faults:\n> PING 1\nmatched\nfaulted\n< 7\n"
-                                     "> QLEN 2\nmatched\nfaulted\n< 4\nsent\n"
-                                     "frozen:\nin line\n"
-                                     "> PING 2\n< 20010\n> PING 1\n< 7\nread\n"
-                                     "bad:\n> bad 4\n< 47\nsent\nclosed\n");
-    buffer_fini(&events);
-    f->cluster->loop->observer = NULL;
+TEST_WITH(observer_sees_bad_input_and_close, setup_observer, teardown, struct fixture *f)
+{
+    const char *error = "< -ERR Protocol error: invalid multibulk length\r\n";
+
+    send_and_run(f, "*x\r\n");
+
+    assert_string_equal(f->observed.data, LINES("> bad *x\r\n", error, "sent", "closed"));
 }
 
 RUN_TESTS

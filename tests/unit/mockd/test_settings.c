@@ -8,9 +8,6 @@
 #include "tests/support/test.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <unistd.h>
 
 struct row {
     const char *args[8];
@@ -29,11 +26,12 @@ static void describe_text(struct buffer *text, const char *name, const char *val
         buffer_printf(text, "%s=%s ", name, value);
 }
 
-/* Returns a string that lists the settings that differ from `defaults`. The caller frees the string. */
-static char *describe(const struct settings *settings, const struct settings *defaults)
-{
 #define NUMBER(field) describe_number(&text, #field, (int64_t)settings->field, (int64_t)defaults->field)
 #define TEXT(field)   describe_text(&text, #field, settings->field, defaults->field)
+
+/* Returns a string that lists the settings that differ from `defaults`. */
+static const char *describe(const struct settings *settings, const struct settings *defaults)
+{
     struct buffer text = {0};
 
     buffer_add_text(&text, "");
@@ -55,7 +53,7 @@ static char *describe(const struct settings *settings, const struct settings *de
     NUMBER(web_port);
     TEXT(web_hosts);
     TEXT(control_hosts);
-    describe_number(&text, "thousandths", (int64_t)(settings->speed * 1000),
+    describe_number(&text, "speed_x1000", (int64_t)(settings->speed * 1000),
                     (int64_t)(defaults->speed * 1000));
     TEXT(directory);
     TEXT(log_path);
@@ -67,14 +65,7 @@ static char *describe(const struct settings *settings, const struct settings *de
     TEXT(pidfile);
     NUMBER(exit_with_parent);
     NUMBER(show_help);
-    return text.data;
-}
-
-static void assert_text(const struct row *row, char *text)
-{
-    if (strcmp(text, row->expected) != 0)
-        fail_msg("%s %s %s: expected \"%s\", got \"%s\"", row->args[0], row->args[1], row->args[2],
-                 row->expected, text);
+    return free_after_test(text.data);
 }
 
 static char **row_argv(const struct row *row)
@@ -94,18 +85,16 @@ TEST_NO_FIXTURE(mockd_defaults_to_one_node_on_loopback)
         "nodes_conf_name=nodes.conf aof_name=disque.aof ready_fd=-1 "};
     const struct settings zeroed = {0};
     struct settings settings;
-    char *text;
 
     settings_init(&settings);
     assert_true(settings_parse_args(&settings, row_argv(&no_args)));
-    text = describe(&settings, &zeroed);
-    assert_text(&no_args, text);
-    free(text);
+    assert_string_equal(describe(&settings, &zeroed), no_args.expected);
 }
+
+#define CONTROL_SETTINGS "cluster.track_jobs=1 cluster.record=1 control_enabled=1 "
 
 TEST_NO_FIXTURE(each_option_sets_expected_fields)
 {
-#define STEPS "cluster.track_jobs=1 cluster.record=1 control_enabled=1 "
     static const struct row rows[] = {
         {{"--nodes", "1000"}, "cluster.nodes=1000 "},
         {{"--port", "0"}, "cluster.base_port=0 "},
@@ -118,6 +107,8 @@ TEST_NO_FIXTURE(each_option_sets_expected_fields)
          "cluster.nodes=2 cluster.base_port=55534 listening.has_bus=1 "},
         {{"--bind", "localhost,-::1"}, "listening.hosts=localhost,-::1 "},
         {{"--announce", "cluster.example"}, "listening.announced=cluster.example "},
+
+        /* Cluster options. An empty result means that the value is the default. */
         {{"--bus", "no"}, ""},
         {{"--joined", "no"}, "cluster.no_join=1 "},
         {{"--joined", "yes"}, ""},
@@ -125,18 +116,24 @@ TEST_NO_FIXTURE(each_option_sets_expected_fields)
         {{"--seed", "9223372036854775807"}, "cluster.seed=9223372036854775807 has_explicit_seed=1 "},
         {{"--nodes", "3", "--seed", "2", "--joined", "no"},
          "cluster.nodes=3 cluster.seed=2 has_explicit_seed=1 cluster.no_join=1 "},
-        {{"--control", "0"}, STEPS "control_port=0 "},
-        {{"--control", "65535"}, STEPS "control_port=65535 "},
-        {{"--web", "0"}, STEPS "web_port=0 "},
+
+        /* The control and web ports also enable job tracking and recording. */
+        {{"--control", "0"}, CONTROL_SETTINGS "control_port=0 "},
+        {{"--control", "65535"}, CONTROL_SETTINGS "control_port=65535 "},
+        {{"--web", "0"}, CONTROL_SETTINGS "web_port=0 "},
         {{"--web-hosts", "a,b"}, "web_hosts=a,b "},
         {{"--control-bind", "::1"}, "control_hosts=::1 "},
+
+        /* Clock 1 is MOCKD_CLOCK_MANUAL, and clock 2 is MOCKD_CLOCK_AUTO. */
         {{"--clock", "wall"}, ""},
         {{"--clock", "auto"}, "cluster.clock=2 "},
-        {{"--clock", "manual", "--web", "0"}, "cluster.clock=1 " STEPS "web_port=0 "},
+        {{"--clock", "manual", "--web", "0"}, "cluster.clock=1 " CONTROL_SETTINGS "web_port=0 "},
         {{"--clock", "auto", "--idle-timeout", "50ms"}, "cluster.clock=2 cluster.idle_timeout_us=50000 "},
         {{"--clock", "auto", "--idle-timeout", "0s"}, "cluster.clock=2 cluster.idle_timeout_us=-1 "},
-        {{"--speed", "0.001"}, "thousandths=1 "},
-        {{"--speed", "1000"}, "thousandths=1000000 "},
+        {{"--speed", "0.001"}, "speed_x1000=1 "},
+        {{"--speed", "1000"}, "speed_x1000=1000000 "},
+
+        /* Files and process control */
         {{"--dir", "d"}, "directory=d "},
         {{"--log", "l"}, "log_path=l "},
         {{"--record", "r"}, "cluster.record=1 record_path=r "},
@@ -144,24 +141,22 @@ TEST_NO_FIXTURE(each_option_sets_expected_fields)
         {{"--pidfile", "p", "--daemonize", "--exit-with-parent"},
          "daemonize=1 pidfile=p exit_with_parent=1 "},
     };
-    struct settings settings, defaults;
+    struct settings settings;
+    struct settings defaults;
 
     settings_init(&defaults);
     assert_true(settings_parse_args(&defaults, (char *[]){NULL}));
     FOR_EACH_ROW (i, rows) {
-        char *text;
-
         settings_init(&settings);
         assert_true(settings_parse_args(&settings, row_argv(&rows[i])));
-        text = describe(&settings, &defaults);
-        assert_text(&rows[i], text);
-        free(text);
+        assert_string_equal(describe(&settings, &defaults), rows[i].expected);
     }
 }
 
+#define HIGH_PORT "ports above 55535"
+
 TEST_NO_FIXTURE(rejects_invalid_options)
 {
-#define HIGH_PORT "ports above 55535"
     static const struct row rows[] = {
         {{"--nodes"}, "--nodes: missing value"},
         {{"--nodes", "0"}, "got \"0\""},
@@ -183,7 +178,9 @@ TEST_NO_FIXTURE(rejects_invalid_options)
         {{"--speed", "10x"}, "got \"10x\""},
         {{"--bind", ", "}, "got \", \""},
         {{"--dir", ""}, "got \"\""},
-        {{"--ready-fd", "1023"}, "got \"1023\""},
+        {{"--ready-fd", "1023"}, "got \"1023\""}, /* not an open descriptor */
+
+        /* Conflicting options and syntax errors */
         {{"--clock", "auto", "--speed", "1"}, "--clock wall"},
         {{"--clock", "manual"}, "--control or --web"},
         {{"--clock", "auto", "--bus", "yes"}, "--clock wall"},
@@ -203,8 +200,9 @@ TEST_NO_FIXTURE(rejects_invalid_options)
         settings_init(&settings);
         parsed = settings_parse_args(&settings, row_argv(&rows[i]));
         capture_stop(&capture, text, sizeof(text));
+
         assert_false(parsed);
-        assert_memory_equal(text, "mockd: ", 7);
+        assert_starts_with(text, "mockd: ");
         assert_contains(text, rows[i].expected);
     }
 }
@@ -216,14 +214,11 @@ static void assert_server_settings(const struct row *row, const struct settings 
 {
     struct disque_server server;
     struct settings settings;
-    char *text;
 
     settings_init(&settings);
-    assert_int_equal(disque_server_parse_args(&server, &settings, row_argv(row)), -1);
+    assert_int_equal(disque_server_parse_args(&server, &settings, row_argv(row)), DISQUE_SERVER_CONTINUE);
     assert_ptr_equal(settings.server, &server);
-    text = describe(&settings, defaults);
-    assert_text(row, text);
-    free(text);
+    assert_string_equal(describe(&settings, defaults), row->expected);
     disque_server_fini(&server);
 }
 
@@ -252,7 +247,7 @@ TEST_NO_FIXTURE(disque_server_mode_also_accepts_mockd_options)
         {{"--seed", "5", "--port", "7712", "--nodes", "2"},
          "cluster.nodes=2 cluster.base_port=7712 cluster.seed=5 has_explicit_seed=1 "},
         {{"--port", "7712", "--control", "0", "--hz", "20"},
-         "cluster.base_port=7712 cluster.seed=7712 " STEPS "control_port=0 "},
+         "cluster.base_port=7712 cluster.seed=7712 " CONTROL_SETTINGS "control_port=0 "},
         {{"--bus", "no"}, "listening.has_bus=0 "},
         {{"--clock", "auto", "--announce", "a"},
          "cluster.clock=2 listening.announced=a listening.has_bus=0 "},
@@ -261,7 +256,7 @@ TEST_NO_FIXTURE(disque_server_mode_also_accepts_mockd_options)
     struct settings defaults;
 
     settings_init(&defaults);
-    assert_int_equal(disque_server_parse_args(&server, &defaults, (char *[]){NULL}), -1);
+    assert_int_equal(disque_server_parse_args(&server, &defaults, (char *[]){NULL}), DISQUE_SERVER_CONTINUE);
     FOR_EACH_ROW (i, rows)
         assert_server_settings(&rows[i], &defaults);
     disque_server_fini(&server);
