@@ -3,15 +3,15 @@
  * time, whatever state its predecessor left the event loop in. */
 #include "mockd/clock.h"
 #include "mockd/sim/rng.h"
+#include "tests/support/durations.h"
+#include "tests/support/protocol.h"
+#include "tests/support/served.h"
 #include "tests/support/test.h"
 
-#include <arpa/inet.h>
 #include <event2/event.h>
 #include <inttypes.h>
-#include <stdio.h>
-#include <unistd.h>
 
-enum { SEEDS = 20, ACTIONS_PER_SEED = 200, ITERATIONS_MAX = 1000, LIMIT_US = 10000000 };
+enum { SEEDS = 20, ACTIONS_PER_SEED = 200, ITERATIONS_MAX = 1000, LIMIT_US = 10 * SECONDS };
 
 #define PING "PING\r\n"
 
@@ -41,30 +41,20 @@ static void on_ready(evutil_socket_t fd, short what, void *ctx)
     f->is_done = true;
 }
 
-static void get_cluster(struct mockd *cluster, void *ctx)
-{
-    struct fixture *f = ctx;
-
-    f->cluster = cluster;
-}
-
 static void fixture_start(struct fixture *f, uint64_t seed)
 {
     const struct mockd_serve_options options = {
         .cluster = {.nodes = 3, .seed = seed, .on_event = on_event, .event_ctx = f},
         .base = event_base_new(),
         .set_clock = mockd_set_clock};
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
 
     *f = (struct fixture){.base = options.base, .rng = rng_derive_stream(seed, "actions", 0)};
     f->server = mockd_serve(&options, NULL, 0);
     assert_non_null(f->server);
-    mockd_server_call(f->server, get_cluster, f);
+    f->cluster = get_served_cluster(f->server);
     f->conn = mockd_connect(f->cluster, "A");
 
-    address.sin_port = htons((uint16_t)mockd_server_port(f->server, 1));
-    f->fd = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(connect(f->fd, (struct sockaddr *)&address, sizeof(address)), 0);
+    f->fd = connect_to_served_node(f->server, NODE_B);
     evutil_make_socket_nonblocking(f->fd);
     f->readable = event_new(f->base, f->fd, EV_READ | EV_PERSIST, on_ready, f);
     event_add(f->readable, NULL);
@@ -99,9 +89,9 @@ static bool poll_for_restart(void *ctx)
 {
     struct fixture *f = ctx;
 
-    assert_int_equal(mockd_server_call(f->server, get_cluster, f), 0);
+    assert_ptr_equal(get_served_cluster(f->server), f->cluster);
     assert_int_equal(mockd_server_step(f->server, "heal", NULL), 0);
-    return mockd_node_is_up(f->cluster, 2);
+    return mockd_node_is_up(f->cluster, NODE_C);
 }
 
 /* Waits using either mockd_server_run or bare loop iterations. */
@@ -120,16 +110,15 @@ static void wait_until(struct fixture *f, bool (*done)(void *ctx))
 
 static int64_t draw_duration_us(struct fixture *f)
 {
-    return 1 + (int64_t)rng_next_below(&f->rng, 300000);
+    return 1 + (int64_t)rng_next_below(&f->rng, 300 * MILLISECONDS);
 }
 
 /* Runs the step that consists of `prefix` and a random duration, and returns that duration. */
 static int64_t run_timed_step(struct fixture *f, const char *prefix)
 {
     int64_t duration_us = draw_duration_us(f);
-    char step[100];
+    const char *step = formatted("%s %" PRId64 "us", prefix, duration_us);
 
-    snprintf(step, sizeof(step), "%s %" PRId64 "us", prefix, duration_us);
     assert_int_equal(mockd_server_step(f->server, step, NULL), 0);
     return duration_us;
 }
@@ -190,7 +179,7 @@ static int64_t ping_over_socket(struct fixture *f)
 {
     char reply[16];
 
-    assert_int_equal(write(f->fd, PING, strlen(PING)), strlen(PING));
+    write_text(f->fd, PING);
     wait_until(f, is_done);
     assert_int_equal(read(f->fd, reply, sizeof(reply)), strlen("+PONG\r\n"));
     return 0;

@@ -7,19 +7,18 @@
 #include "disq/libevent.h"
 #include "mockd/base/bytes.h"
 #include "mockd/clock.h"
+#include "tests/support/durations.h"
+#include "tests/support/served.h"
 #include "tests/support/test.h"
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
 #include <hiredis/adapters/libevent.h>
 
-#include <arpa/inet.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdio.h>
-#include <unistd.h>
 
-enum { RUNS = 3, SEND_INTERVAL_US = 100000 };
+enum { SEND_INTERVAL_US = 100 * MILLISECONDS, CLIENTS_MAX = 32 };
 
 enum client_kind {
     CLIENT_WORKER,      /* a disq worker */
@@ -39,7 +38,7 @@ struct program {
     int pipeline;       /* number of requests that a hiredis client sends in each round */
     const char *before; /* script to run before the clients start, or NULL */
     const char *script;
-    int pause_at_s;       /* virtual time at which every other run pauses like a busy machine; 0 for never */
+    int pause_at_s;       /* virtual time at which the second run pauses like a busy machine; 0 for never */
     const char *evidence; /* text that appears in the log if the program did what it is meant to */
 };
 
@@ -178,10 +177,9 @@ static enum disq_outcome log_job(void *client, struct disq_worker *worker, const
 static void start_worker(struct client *client)
 {
     const struct run *run = client->run;
-    char address[DISQ_ADDRESS_SIZE];
+    const char *host = run->program->host != NULL ? run->program->host : "127.0.0.1";
+    const char *address = formatted("%s:%d", host, run->port);
 
-    snprintf(address, sizeof(address), "%s:%d", run->program->host != NULL ? run->program->host : "127.0.0.1",
-             run->port);
     client->disq =
         disq_new(&(struct disq_options){.nodes = address, .on_event = log_disq_event, .event_ctx = client});
     client->worker = disq_worker_new(
@@ -231,9 +229,7 @@ static void log_bufferevent_input(struct bufferevent *bufferevent, void *client)
 
 static void connect_bufferevent(struct client *client)
 {
-    const struct sockaddr_in address = {.sin_family = AF_INET,
-                                        .sin_port = htons((uint16_t)client->run->port),
-                                        .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    const struct sockaddr_in address = make_address("127.0.0.1", client->run->port);
 
     client->bufferevent = bufferevent_socket_new(client->run->base, -1, BEV_OPT_CLOSE_ON_FREE);
     bufferevent_setcb(client->bufferevent, log_bufferevent_input, NULL, NULL, client);
@@ -248,9 +244,9 @@ static void send_fragments(const struct client *client)
 {
     int fd = bufferevent_getfd(client->bufferevent);
 
-    assert_int_equal(write(fd, "PI", 2), 2);
-    assert_int_equal(write(fd, "NG", 2), 2);
-    assert_int_equal(write(fd, "\r\n", 2), 2);
+    write_text(fd, "PI");
+    write_text(fd, "NG");
+    write_text(fd, "\r\n");
 }
 
 static void send_round(evutil_socket_t fd, short what, void *ctx)
@@ -281,6 +277,22 @@ static void client_start(struct client *client, enum client_kind kind)
     event_add(client->timer, &(struct timeval){.tv_usec = SEND_INTERVAL_US});
 }
 
+/* Starts all of the program's clients, and returns their number. */
+static int start_clients(struct run *run, struct client clients[CLIENTS_MAX])
+{
+    int count = 0;
+
+    for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
+        for (int i = 0; i < run->program->clients[kind]; i++) {
+            assert_true(count < CLIENTS_MAX);
+            clients[count] = (struct client){.run = run, .index = count};
+            client_start(&clients[count], kind);
+            count++;
+        }
+    }
+    return count;
+}
+
 static void client_stop(struct client *client)
 {
     if (client->timer != NULL)
@@ -304,47 +316,44 @@ static void pause_in_real_time(evutil_socket_t fd, short what, void *may_pause)
         ppoll(NULL, 0, &(struct timespec){.tv_sec = 1, .tv_nsec = 200000000}, NULL);
 }
 
-/* Runs `program` once and returns its log as a string. The caller must free it. */
-static char *run_program(const struct program *program, bool may_pause)
+/* Every run adds the timer, because it affects the order in which libevent fires simultaneous timers. */
+static void schedule_pause(const struct run *run, bool *may_pause)
 {
-    struct run run = {
-        .program = program, .base = event_base_new(), .body = xcalloc(program->body_bytes + 1, 1)};
+    const struct timeval delay = {.tv_sec = run->program->pause_at_s};
+
+    if (delay.tv_sec != 0)
+        event_base_once(run->base, -1, EV_TIMEOUT, pause_in_real_time, may_pause, &delay);
+}
+
+/* Runs `program` once and returns its log. */
+static const char *run_program(const struct program *program, bool may_pause)
+{
+    struct run run = {.program = program,
+                      .base = event_base_new(),
+                      .body = free_after_test(xcalloc(program->body_bytes + 1, 1))};
     const struct mockd_serve_options options = {
         .cluster = {.seed = 1, .on_event = log_cluster_event, .event_ctx = &run},
         .base = run.base,
         .set_clock = mockd_set_clock};
     struct mockd_server *server = mockd_serve(&options, NULL, 0);
-    struct client clients[32];
-    int count = 0;
+    struct client clients[CLIENTS_MAX];
 
     assert_non_null(server);
     run.port = mockd_server_port(server, 0);
     memset(run.body, 'x', program->body_bytes);
     if (program->before != NULL)
         assert_int_equal(mockd_server_step(server, program->before, NULL), 0);
+    int client_count = start_clients(&run, clients);
 
-    for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
-        for (int i = 0; i < program->clients[kind]; i++) {
-            assert_true(count < (int)ARRAY_LEN(clients));
-            clients[count] = (struct client){.run = &run, .index = count};
-            client_start(&clients[count++], kind);
-        }
-    }
-
-    /* Every run adds the timer, because it affects the order in which libevent fires simultaneous timers. */
-    if (program->pause_at_s != 0)
-        event_base_once(run.base, -1, EV_TIMEOUT, pause_in_real_time, &may_pause,
-                        &(struct timeval){.tv_sec = program->pause_at_s});
+    schedule_pause(&run, &may_pause);
     assert_int_equal(mockd_server_step(server, program->script, NULL), 0);
+    const char *log = formatted("%s", run.log.data); /* excludes the events of the cleanup */
 
-    char *log = strndup(run.log.data, run.log.size);
-
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < client_count; i++)
         client_stop(&clients[i]);
     assert_int_equal(mockd_server_free(server), 0);
     event_base_free(run.base);
     buffer_fini(&run.log);
-    free(run.body);
     return log;
 }
 
@@ -365,16 +374,11 @@ static void assert_same_log(const char *first, const char *other)
 static void runs_are_identical(void **state)
 {
     const struct program *program = *state;
-    char *first = run_program(program, false);
+    const char *first = run_program(program, false /* may_pause */);
 
     assert_contains(first, program->evidence);
-    for (int i = 1; i < RUNS; i++) {
-        char *other = run_program(program, i % 2 == 1);
-
-        assert_same_log(first, other);
-        free(other);
-    }
-    free(first);
+    assert_same_log(first, run_program(program, true /* may_pause */));
+    assert_same_log(first, run_program(program, false /* may_pause */));
 }
 
 int main(int argc, char **argv)

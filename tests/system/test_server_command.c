@@ -3,11 +3,11 @@
 #include "mockd/clock.h"
 #include "scenarios/scn/runner/run.h"
 #include "tests/support/capture.h"
+#include "tests/support/durations.h"
+#include "tests/support/served.h"
 #include "tests/support/test.h"
 
 #include <event2/event.h>
-
-#define SECOND INT64_C(1000000)
 
 struct fixture {
     struct event_base *base;
@@ -34,13 +34,6 @@ static void send_from_on_event(void *ctx, const char *line)
         assert_misuse(ctx, "A", "PING", "callback");
 }
 
-static void get_cluster(struct mockd *cluster, void *ctx)
-{
-    struct fixture *f = ctx;
-
-    f->cluster = cluster;
-}
-
 static int set_up(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
@@ -52,7 +45,8 @@ static int set_up(void **state)
     *state = f;
     f->base = options.base;
     f->server = mockd_serve(&options, NULL, 0);
-    return mockd_server_call(f->server, get_cluster, f);
+    f->cluster = get_served_cluster(f->server);
+    return 0;
 }
 
 static int tear_down(void **state)
@@ -67,7 +61,7 @@ static int tear_down(void **state)
 
 static void assert_replays(const struct fixture *f)
 {
-    char *text = mockd_transcript(f->cluster);
+    const char *text = free_after_test(mockd_transcript(f->cluster));
     struct scenario *scenario = parse_scenario("saved.scn", text, strlen(text));
     struct buffer error = {0};
     struct target *target;
@@ -81,7 +75,6 @@ static void assert_replays(const struct fixture *f)
     run_fini(&run);
     target_free(target);
     scenario_free(scenario);
-    free(text);
 }
 
 #define step(f, script) assert_int_equal(mockd_server_step((f)->server, script, NULL), 0)
@@ -94,33 +87,41 @@ static void assert_replays(const struct fixture *f)
 TEST(returns_result_at_exact_time, struct fixture *f)
 {
     static const struct {
-        const char *script, *node, *command, *expected;
+        const char *script; /* runs before the command; its effects carry over to later rows */
+        const char *node;
+        const char *command;
+        const char *result;
         int64_t duration_us;
     } rows[] = {
-        {"", "A", "PING", "+PONG", 0},
-        {"fault any conn=2 : close", "A", "PING", "closed", 0},
-        {"expect A PING x2", "A", "GETJOB NOHANG FROM q", "nil[]", 0},
-        {"", "A", "GETJOB q", "-ERR syntax error", 0},
-        {"", "A", "PING ''", "\"\"", 0},
-        {"", "A", " PING \"a \\x00\\n\" ", "\"a \\x00\\n\"", 0},
-        {"", "A", "QLEN $q", "0", 0},
-        {"fault admin : reset", "A", "PING", "+PONG", 0},
-        {"", "A.admin", "PING", "reset", 0},
-        {"fault A : truncate 3", "A", "PING", "closed", 0},
-        {"fault A : dribble 3 every 1s", "A", "PING", "+PONG", 2 * SECOND},
-        {"fault A : hang", "A", "PING", "nothing", 60 * SECOND},
-        {"freeze A for 5s", "A", "PING", "+PONG", 5 * SECOND},
-        {"freeze C for 61s", "C", "PING", "nothing", 60 * SECOND},
-        {"wait 2s\ncrash A", "A", "PING", "refused", 0},
-        {"", "B", "PING", "+PONG", 0},
-        {"restart A", "A", "PING", "+PONG", 0},
+        /* Each command opens a new connection. */
+        {"", "A", "PING", .result = "+PONG"},
+        {"fault any conn=2 : close", "A", "PING", .result = "closed"},
+        {"expect A PING x2", "A", "GETJOB NOHANG FROM q", .result = "nil[]"},
+
+        /* Syntax and quoting */
+        {"", "A", "GETJOB q", .result = "-ERR syntax error"},
+        {"", "A", "PING ''", .result = "\"\""},
+        {"", "A", " PING \"a \\x00\\n\" ", .result = "\"a \\x00\\n\""},
+        {"", "A", "QLEN $q", .result = "0"},
+
+        /* Faults. A command gives up if it gets no reply for a minute. */
+        {"fault admin : reset", "A", "PING", .result = "+PONG"},
+        {"", "A.admin", "PING", .result = "reset"},
+        {"fault A : truncate 3", "A", "PING", .result = "closed"},
+        {"fault A : dribble 3 every 1s", "A", "PING", .result = "+PONG", .duration_us = 2 * SECONDS},
+        {"fault A : hang", "A", "PING", .result = "nothing", .duration_us = 1 * MINUTES},
+        {"freeze A for 5s", "A", "PING", .result = "+PONG", .duration_us = 5 * SECONDS},
+        {"freeze C for 61s", "C", "PING", .result = "nothing", .duration_us = 1 * MINUTES},
+        {"wait 2s\ncrash A", "A", "PING", .result = "refused"},
+        {"", "B", "PING", .result = "+PONG"},
+        {"restart A", "A", "PING", .result = "+PONG"},
     };
 
     FOR_EACH_ROW (i, rows) {
         step(f, rows[i].script);
         int64_t start_us = mockd_now_us(f->cluster);
 
-        assert_string_equal(mockd_server_command(f->server, rows[i].node, rows[i].command), rows[i].expected);
+        assert_string_equal(mockd_server_command(f->server, rows[i].node, rows[i].command), rows[i].result);
         assert_int_equal(mockd_now_us(f->cluster) - start_us, rows[i].duration_us);
         assert_replays(f);
     }
@@ -129,31 +130,20 @@ TEST(returns_result_at_exact_time, struct fixture *f)
 TEST(results_are_complete_and_stay_valid, struct fixture *f)
 {
     enum { BODY_SIZE = 100000 };
-    struct buffer addjob = {0};
-    struct buffer expected = {0};
-
-    buffer_printf(&addjob, "ADDJOB q %0*d 0", BODY_SIZE, 0);
-    const char *status = mockd_server_command(f->server, "A", addjob.data);
+    const char *body = repeated("0", BODY_SIZE);
+    const char *status = mockd_server_command(f->server, "A", formatted("ADDJOB q %s 0", body));
     const char *on_a = mockd_server_command(f->server, "A", "QPEEK q 1");
     const char *on_b = mockd_server_command(f->server, "B", "QPEEK q 1");
 
-    buffer_printf(&expected, "[[\"q\", \"%s\", \"%0*d\"]]", status + 1, BODY_SIZE, 0);
-    assert_string_equal(on_a, expected.data);
+    assert_string_equal(on_a, formatted("[[\"q\", \"%s\", \"%s\"]]", text_after(status, "+"), body));
     assert_string_equal(on_b, "[]");
     assert_replays(f);
-
-    buffer_fini(&addjob);
-    buffer_fini(&expected);
 }
 
 TEST(abandoned_getjob_ends_before_return, struct fixture *f)
 {
     assert_string_equal(mockd_server_command(f->server, "A", "GETJOB FROM q"), "nothing");
-
-    char *report = mockd_server_report(f->server);
-
-    assert_not_contains(report, "note A.");
-    free(report);
+    assert_not_contains(free_after_test(mockd_server_report(f->server)), "note A.");
 
     step(f, "fault A on GETJOB : close");
     assert_string_equal(mockd_server_command(f->server, "A", "GETJOB FROM q"), "closed");
@@ -186,7 +176,7 @@ TEST(counts_outstanding_jobs_by_queue_and_body, struct fixture *f)
     assert_int_equal(mockd_server_count_outstanding(f->server, "unused", NULL), 0);
 }
 
-static bool has_two_letters(void *server)
+static bool has_two_dead_letters(void *server)
 {
     return mockd_server_count_outstanding(server, "dead", NULL) == 2;
 }
@@ -194,8 +184,8 @@ static bool has_two_letters(void *server)
 TEST(count_ends_run_at_exact_time, struct fixture *f)
 {
     step(f, "produce A queue=dead count=2 every=10s replicate=1");
-    assert_int_equal(mockd_server_run(f->server, 60 * SECOND, has_two_letters, f->server), 0);
-    assert_int_equal(mockd_now_us(f->cluster) - MOCKD_EPOCH_US, 10 * SECOND);
+    assert_int_equal(mockd_server_run(f->server, 60 * SECONDS, has_two_dead_letters, f->server), 0);
+    assert_int_equal(mockd_now_us(f->cluster) - MOCKD_EPOCH_US, 10 * SECONDS);
 }
 
 TEST_NO_FIXTURE(counts_jobs_on_server_thread)
@@ -203,7 +193,7 @@ TEST_NO_FIXTURE(counts_jobs_on_server_thread)
     struct mockd_server *server = mockd_serve(
         &(struct mockd_serve_options){.cluster = {.track_jobs = true, .clock = MOCKD_CLOCK_MANUAL}}, NULL, 0);
 
-    assert_int_equal(mockd_server_step(server, "produce A queue=dead count=2\nwait 1s", NULL), 0);
+    assert_int_equal(mockd_server_step(server, LINES("produce A queue=dead count=2", "wait 1s"), NULL), 0);
     assert_int_equal(mockd_server_count_outstanding(server, "dead", "2"), 1);
     assert_int_equal(mockd_server_free(server), 0);
 }
@@ -218,6 +208,7 @@ TEST_NO_FIXTURE(count_requires_track_jobs)
 
 /* ---- Misuse ---- */
 
+/* The only connection that node A counts is the one that sends this INFO. */
 static void assert_no_connection_was_opened(const struct fixture *f)
 {
     assert_contains(mockd_server_command(f->server, "A", "INFO stats"), "total_connections_received:1\\r");
@@ -252,7 +243,7 @@ static void send_from_timer(evutil_socket_t fd, short what, void *ctx)
 
 TEST(rejects_calls_from_callbacks, struct fixture *f)
 {
-    assert_int_equal(mockd_server_run(f->server, SECOND, send_from_done, f), 0);
+    assert_int_equal(mockd_server_run(f->server, 1 * SECONDS, send_from_done, f), 0);
     assert_int_equal(mockd_server_call(f->server, send_from_call, f), 0);
     mockd_close(mockd_connect(f->cluster, "B.misuse")); /* see send_from_on_event */
     event_base_once(f->base, -1, EV_TIMEOUT, send_from_timer, f, NULL);

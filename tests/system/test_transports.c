@@ -8,13 +8,14 @@
 #include <event2/event.h>
 #include <stdio.h>
 
+enum { POLLS_MAX = 3000 };
 enum transport { TRANSPORT_LAB, TRANSPORT_SHARED_CLOCK, TRANSPORT_TCP };
 enum call { CALL_ADDJOB, CALL_GETJOB, CALL_ACKJOB, CALL_NACK, CALL_PIPELINE, CALL_WORKER, CALL_COUNT };
 
 /* FAULT_UNREAD_CRASH crashes the node before it reads the call's request. The others precede the call. */
 enum fault { FAULT_CRASH, FAULT_STOP, FAULT_RESTART, FAULT_KILL, FAULT_FREEZE, FAULT_UNREAD_CRASH };
 
-/* Results measured on real Disque, or NULL if there is no measurement. */
+/* Results measured on real Disque, or NULL if there is no measurement. The columns follow enum call. */
 static const char *const expected[][CALL_COUNT] = {
     [FAULT_CRASH] = {"ok", "ok", "ok", "ok", "ok,ok", "handled"},
     [FAULT_STOP] = {"ok", "ok", "ok", "ok", "ok,ok", "handled"},
@@ -48,7 +49,7 @@ static void step(struct fixture *f, const char *script)
 /* Lets the cluster run between two polls. Fails the test if polling has gone on for too long. */
 static void wait_to_poll(struct fixture *f, int polls)
 {
-    assert_in_range(polls, 0, 3000);
+    assert_in_range(polls, 0, POLLS_MAX);
     step(f, "wait 10ms");
 }
 
@@ -134,28 +135,48 @@ static void stop_cluster(struct fixture *f)
     event_base_free(f->base);
 }
 
-static void inject_fault(struct fixture *f, enum fault fault)
+static void kill_clients(struct fixture *f)
 {
-    const struct disq_bytes kill_all[] = {{"CLIENT", 6}, {"KILL", 4}, {"SKIPME", 6}, {"no", 2}};
+    const struct disq_bytes words[] = {{"CLIENT", strlen("CLIENT")},
+                                       {"KILL", strlen("KILL")},
+                                       {"SKIPME", strlen("SKIPME")},
+                                       {"no", strlen("no")}};
 
-    if (fault == FAULT_FREEZE || fault == FAULT_UNREAD_CRASH) {
-        step(f, "freeze A");
-        return;
-    }
+    assert_int_equal(disq_command_start(f->client, words, ARRAY_LEN(words)), 0);
+    wait_for_call(f);
+    assert_int_equal(disq_finish(f->client), 0);
+}
 
-    if (fault == FAULT_KILL) {
-        assert_int_equal(disq_command_start(f->client, kill_all, ARRAY_LEN(kill_all)), 0);
-        wait_for_call(f);
-        assert_int_equal(disq_finish(f->client), 0);
-    } else {
-        step(f, fault == FAULT_STOP ? "stop A" : "crash A");
-    }
-    if (fault == FAULT_RESTART)
-        step(f, "restart A");
-
-    /* Over TCP, the close might otherwise reach the client during the call, rather than before it. */
+static void wait_for_close(struct fixture *f)
+{
     for (int polls = 0; f->env.recv(f->env.ctx, f->handle, &(char){0}, 1) != 0; polls++)
         wait_to_poll(f, polls);
+}
+
+static void inject_fault(struct fixture *f, enum fault fault)
+{
+    switch (fault) {
+    case FAULT_FREEZE:
+    case FAULT_UNREAD_CRASH:
+        step(f, "freeze A");
+        return; /* the connection stays open */
+    case FAULT_CRASH:
+        step(f, "crash A");
+        break;
+    case FAULT_STOP:
+        step(f, "stop A");
+        break;
+    case FAULT_RESTART:
+        step(f, "crash A");
+        step(f, "restart A");
+        break;
+    case FAULT_KILL:
+        kill_clients(f);
+        break;
+    }
+
+    /* Over TCP, the close might otherwise reach the client during the call, rather than before it. */
+    wait_for_close(f);
 }
 
 static int start_call(struct fixture *f, enum call call)
@@ -218,7 +239,7 @@ static void check_addjob_behind_blocked_getjob(enum transport transport)
     start_cluster(&f, transport);
     assert_int_equal(disq_getjob_start(f.client, "empty", NULL), 0);
     disq_process(f.client);
-    step(&f, "expect A GETJOB within 10s\ncrash A");
+    step(&f, LINES("expect A GETJOB within 10s", "crash A"));
 
     assert_int_equal(start_call(&f, CALL_ADDJOB), 0);
     disq_wait(f.client);

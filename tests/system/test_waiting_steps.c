@@ -3,15 +3,16 @@
  * the shared clock it skips the polls while nothing happens. That must not change when it returns. */
 #include "disq/libevent.h"
 #include "mockd/clock.h"
+#include "tests/support/durations.h"
+#include "tests/support/served.h"
 #include "tests/support/test.h"
 
 #include <event2/event.h>
 #include <poll.h>
-#include <stdio.h>
 
 enum {
-    POLL_MS = 10,    /* interval between the polls of a waiting step */
-    HANDLER_MS = 18, /* duration of the sleep_and_finish handler */
+    POLL_US = 10 * MILLISECONDS, /* interval between the polls of a waiting step */
+    HANDLER_MS = 18,             /* duration of the sleep_and_finish handler */
 };
 
 struct fixture {
@@ -51,13 +52,6 @@ static void crash_node(evutil_socket_t fd, short what, void *ctx)
     assert_int_equal(mockd_step(f->cluster, "crash A", NULL), 0);
 }
 
-static void get_cluster(struct mockd *cluster, void *ctx)
-{
-    struct fixture *f = ctx;
-
-    f->cluster = cluster;
-}
-
 static int set_up(void **state)
 {
     struct fixture *f = calloc(1, sizeof(*f));
@@ -70,7 +64,8 @@ static int set_up(void **state)
     f->base = options.base;
     f->server = mockd_serve(&options, NULL, 0);
     f->crash = evtimer_new(f->base, crash_node, f);
-    return mockd_server_call(f->server, get_cluster, f);
+    f->cluster = get_served_cluster(f->server);
+    return 0;
 }
 
 static int tear_down(void **state)
@@ -96,9 +91,8 @@ typedef enum disq_outcome handler_fn(void *ctx, struct disq_worker *worker, cons
 
 static void start_worker(struct fixture *f, handler_fn *handler)
 {
-    char address[32];
+    const char *address = formatted("127.0.0.1:%d", mockd_server_port(f->server, 0));
 
-    snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(f->server, 0));
     f->client = disq_new(&(struct disq_options){.nodes = address});
     f->worker = disq_worker_new(f->client, &(struct disq_worker_options){.queue = "q", .handler = handler});
     f->adapter = disq_libevent_new_worker(f->base, f->client, f->worker, NULL, NULL);
@@ -123,12 +117,12 @@ static int64_t time_script_us(struct fixture *f, const char *script, int rc)
 /* The clock changes once for each wakeup. The timeout starts at the first poll. */
 TEST(drain_does_not_poll_while_nothing_happens, struct fixture *f)
 {
-    int polls_per_minute = 60000 / POLL_MS;
+    int polls_per_minute = 1 * MINUTES / POLL_US;
 
     add_job(f, "ADDJOB q x 0");
     clock_changes = 0;
 
-    assert_int_equal(time_script_us(f, "drain q within 1m", MOCKD_FAILED), (60000 + POLL_MS) * 1000);
+    assert_int_equal(time_script_us(f, "drain q within 1m", MOCKD_FAILED), POLL_US + 1 * MINUTES);
     assert_in_range(clock_changes, 1, polls_per_minute / 100);
 }
 
@@ -144,17 +138,17 @@ TEST(drain_notices_ack_after_handler_sleeps, struct fixture *f)
 {
     start_worker(f, sleep_and_finish);
 
-    assert_int_equal(time_script_us(f, "produce A queue=q count=2 every=234ms\ndrain q", 0),
-                     (234 + HANDLER_MS + POLL_MS) * 1000);
+    assert_int_equal(time_script_us(f, LINES("produce A queue=q count=2 every=234ms", "drain q"), 0),
+                     (234 + HANDLER_MS) * MILLISECONDS + POLL_US);
 }
 
 /* The timer is due at the same time as the first poll, but fires after it. The crash loses the job. */
 TEST(drain_notices_crash_from_timer, struct fixture *f)
 {
     add_job(f, "ADDJOB q x 0");
-    evtimer_add(f->crash, &(struct timeval){.tv_usec = POLL_MS * 1000});
+    evtimer_add(f->crash, &(struct timeval){.tv_usec = POLL_US});
 
-    assert_int_equal(time_script_us(f, "drain q within 10s", MOCKD_FAILED), 2 * POLL_MS * 1000);
+    assert_int_equal(time_script_us(f, "drain q within 10s", MOCKD_FAILED), 2 * POLL_US);
 }
 
 /* The first poll logs the step, which makes on_event activate the crash. The crash loses the job. */
@@ -163,16 +157,16 @@ TEST(drain_notices_crash_activated_by_on_event, struct fixture *f)
     add_job(f, "ADDJOB q x 0");
     f->crash_trigger = "step drain";
 
-    assert_int_equal(time_script_us(f, "drain q within 10s", MOCKD_FAILED), 2 * POLL_MS * 1000);
+    assert_int_equal(time_script_us(f, "drain q within 10s", MOCKD_FAILED), 2 * POLL_US);
 }
 
 /* The crash loses the job between two skipped polls, and the step must return at the second of them. */
 TEST(polling_resumes_on_original_schedule, struct fixture *f)
 {
     add_job(f, "ADDJOB q x 0");
-    evtimer_add(f->crash, &(struct timeval){.tv_usec = (5 * POLL_MS + 3) * 1000});
+    evtimer_add(f->crash, &(struct timeval){.tv_usec = 5 * POLL_US + 3 * MILLISECONDS});
 
-    assert_int_equal(time_script_us(f, "drain q within 10s", MOCKD_FAILED), 6 * POLL_MS * 1000);
+    assert_int_equal(time_script_us(f, "drain q within 10s", MOCKD_FAILED), 6 * POLL_US);
 }
 
 /* The timeout starts at the first poll, so it expires after 65 ms. That is after the crash, but before the
@@ -180,9 +174,9 @@ TEST(polling_resumes_on_original_schedule, struct fixture *f)
 TEST(resumed_polling_does_not_overrun_timeout, struct fixture *f)
 {
     add_job(f, "ADDJOB q x 0");
-    evtimer_add(f->crash, &(struct timeval){.tv_usec = 63000});
+    evtimer_add(f->crash, &(struct timeval){.tv_usec = 63 * MILLISECONDS});
 
-    assert_int_equal(time_script_us(f, "drain q within 55ms", MOCKD_FAILED), (POLL_MS + 55) * 1000);
+    assert_int_equal(time_script_us(f, "drain q within 55ms", MOCKD_FAILED), POLL_US + 55 * MILLISECONDS);
 }
 
 static enum disq_outcome never_finish(void *ctx, struct disq_worker *worker, const struct disq_job *job)
