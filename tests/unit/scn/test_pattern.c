@@ -400,12 +400,14 @@ TEST(pattern_retains_source_text, struct fixture *f)
 
 TEST(parse_error_quotes_up_to_40_bytes_of_invalid_token, struct fixture *f)
 {
+    const char *long_token = "x234567890123456789012345678901234567890123";
+
     assert_error_at_column(f, "hello world", 1, "got hello");
     assert_contains(f->cursor.error, "expected a value");
     assert_string_equal(text_after(f->cursor.error, "got "), "hello");
 
-    assert_error_at_column(f, repeated("x", 43), 1, "got x");
-    assert_string_equal(text_after(f->cursor.error, "got "), repeated("x", 40));
+    assert_error_at_column(f, long_token, 1, "got x");
+    assert_string_equal(text_after(f->cursor.error, "got "), formatted("%.40s", long_token));
 }
 
 /* Converts a pattern to RESP, as the step `fault A : reply VALUE` does. Returns NULL on failure. */

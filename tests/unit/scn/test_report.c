@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/node/job_id.h"
 #include "scenarios/scn/runner/report.h"
 #include "tests/support/durations.h"
 #include "tests/support/test.h"
+
+#include <regex.h>
 
 enum { SEED = 7 };
 
@@ -71,17 +72,22 @@ static const char *output(struct fixture *f)
     return f->text;
 }
 
-/* Returns the output with `mask` in place of the `size` bytes that start at each occurrence of `prefix`. */
-static const char *masked_output(struct fixture *f, const char *prefix, size_t size, const char *mask)
+/* Returns the output with `mask` in place of each match of the regular expression `pattern`. */
+static const char *masked_output(struct fixture *f, const char *pattern, const char *mask)
 {
     const char *rest = output(f);
     struct buffer masked = {0};
+    regex_t regex;
+    regmatch_t match;
 
-    for (const char *found = strstr(rest, prefix); found != NULL; found = strstr(rest, prefix)) {
-        buffer_add(&masked, rest, (size_t)(found - rest));
+    assert_int_equal(regcomp(&regex, pattern, REG_EXTENDED), 0);
+    while (regexec(&regex, rest, 1, &match, 0) == 0) {
+        buffer_add(&masked, rest, (size_t)match.rm_so);
         buffer_add_text(&masked, mask);
-        rest = found + size;
+        rest += match.rm_eo;
     }
+    regfree(&regex);
+
     buffer_add_text(&masked, rest);
     return free_after_test(masked.data);
 }
@@ -161,7 +167,7 @@ TEST(junit_has_one_test_case_per_scenario, struct fixture *f)
 
     /* The real time of each test case varies, so it is masked. */
     assert_string_equal(
-        masked_output(f, "time=\"0.", strlen("time=\"0.000000\""), "TIME"),
+        masked_output(f, "time=\"0\\.[0-9]{6}\"", "TIME"),
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
         "<testsuites tests=\"3\" failures=\"1\" errors=\"0\" skipped=\"1\" time=\"1.500000\">\n"
         "<testsuite name=\"scn\" tests=\"3\" failures=\"1\" errors=\"0\" skipped=\"1\" time=\"1.500000\">\n"
@@ -231,7 +237,7 @@ TEST(failure_report_includes_all_sections, struct fixture *f)
     report_end(&f->report, 1 * MINUTES + 1 * SECONDS);
 
     assert_string_equal(
-        masked_output(f, "D-", JOB_ID_SIZE, "ID"),
+        masked_output(f, "D-[A-Za-z0-9+/-]{38}", "ID"),
         formatted("✗ x.scn  Much.  (2.500 s)\n"
                   "    x.scn:12: A> PING $job\n"
                   "    expected: nil\n"

@@ -136,14 +136,18 @@ TEST(invalid_call_or_client_option_fails_run, struct fixture *f)
     assert_step_error(f, "client v colour=red", "colour");
     assert_step_error(f, "client v call_timeout_ms=500", "unknown");
     assert_step_error(f, "client v call_timeout=soon", "invalid value");
-    assert_step_error(f, "client v nodes=A,", "missing address");
-    assert_step_error(f, "A> PING soon\n  $x\nclient v nodes=A call_timeout=$x", "soon");
+
+    run_failing(f, LINES("cluster 1", "client w nodes=A,"));
+    assert_error_on_line(f, 2, "missing address");
+
+    run_failing(f, LINES("cluster 1", "A> PING soon", "  $x", "client w nodes=A call_timeout=$x"));
+    assert_error_on_line(f, 4, "soon");
 }
 
 TEST(call_accepts_variables_as_arguments, struct fixture *f)
 {
-    assert_passes(f, with_client(LINES("w: qpeek q $negative", "  nil[]")));
-    assert_passes(f, with_client(LINES("w: pause q $word", "  1", "w: pause q", "  1")));
+    assert_passes(f, with_client(LINES("w: qpeek q $negative", "  nil[]", "w: pause q $word", "  1",
+                                       "w: pause q", "  1")));
 }
 
 TEST(getjob_blocks_if_nohang_is_off, struct fixture *f)

@@ -129,14 +129,15 @@ TEST(scenario_changes_are_undone_on_every_node, struct fixture *f)
                      "  _", "B> PAUSE r", "  _", "A> GETJOB FROM q", "  [[\"q\", $job, \"b\"]]"));
     assert_requests(f, "B CLUSTER MYID|A ADDJOB q b 0 REPLICATE 1|B pause r in|B PAUSE r|A GETJOB FROM q|"
                        "A DELJOB ID|A PAUSE r none|B DELJOB ID|B PAUSE r none|");
-}
 
-TEST(cleanup_ignores_replies_that_only_resemble_added_jobs, struct fixture *f)
-{
+    /* The next scenario has nothing to undo: PING only echoes an ID, and the queue is now empty. */
     run_script(open_target(f),
                LINES("A> PING D-01234567-0123456789abcdefghijklmn-0123", "B> GETJOB NOHANG FROM q"));
     assert_requests(f, "A PING ID|B GETJOB NOHANG FROM q|");
+}
 
+TEST(cleanup_ignores_status_that_is_too_short_for_job_id, struct fixture *f)
+{
     step(f, "fault A on PING : reply +D-1");
     run_script(open_target(f), "A> PING\n");
     assert_requests(f, "A PING|");
@@ -191,10 +192,14 @@ TEST(cleanup_undoes_pipelined_and_broadcast_requests, struct fixture *f)
     assert_requests(f, "A PAUSE q in bcast|A PAUSE q none|B PAUSE q none|");
 }
 
-TEST(password_is_not_resolved_as_node_name, struct fixture *f)
+TEST(password_is_sent_verbatim_and_only_by_its_own_client, struct fixture *f)
 {
+    /* The password is also the name of a node, but must not be replaced with that node's address. */
     run_script(open_target(f), LINES("client w nodes=A password=B", "w: ping", "  _"));
     assert_requests(f, "A AUTH B|A HELLO|A PING|");
+
+    run_script(open_target(f), LINES("client v nodes=A", "v: ping"));
+    assert_requests(f, "A HELLO|A PING|");
 }
 
 /* Returns steps that connect a new client to `nodes`, and match the name of the node that it chose. */
@@ -414,9 +419,15 @@ TEST(target_setup_skips_queue_that_disappears_during_scan, struct fixture *f)
 {
     send_to_b(f, "PAUSE q all\r\n");
     send_to_b(f, "PAUSE r in\r\n");
-    step(f, "fault B on QSTAT queue=q always : reply nil[]");
+    step(f, "fault vanish = B on QSTAT queue=q always : reply nil[]");
 
     assert_matches(prepare_error(f, DELETE_JOBS), formatted("*paused on %s*PAUSE r none*", f->addr_b));
+
+    /* Setup succeeds once both queues are visible and neither is paused. */
+    step(f, "cancel vanish");
+    send_to_b(f, "PAUSE r none\r\n");
+    send_to_b(f, "PAUSE q none\r\n");
+    assert_int_equal(prepare(f, DELETE_JOBS), 0);
 }
 
 TEST(target_setup_reports_failure_to_delete_job, struct fixture *f)
@@ -474,8 +485,10 @@ static const char *quote_invalid_node_id(struct fixture *f, const char *id)
 
 TEST(error_quotes_up_to_200_bytes_of_invalid_node_id, struct fixture *f)
 {
-    const char *longest = repeated("0", 200 - strlen("\"\""));
-    const char *too_long = formatted("%s1", longest);
+    const int id_size_max = 200 - (int)strlen("\"\"");
+    const char *digits = repeated("0123456789", 20);
+    const char *longest = formatted("%.*s", id_size_max, digits);
+    const char *too_long = formatted("%.*s", id_size_max + 1, digits);
 
     assert_string_equal(quote_invalid_node_id(f, "0123456789"), "\"0123456789\"");
     assert_string_equal(quote_invalid_node_id(f, longest), formatted("\"%s\"", longest));

@@ -77,4 +77,15 @@ TEST_NO_FIXTURE(duration_prints_hours_minutes_and_seconds)
     assert_string_equal(format_duration(2 * HOURS), "2 h 0 min 0.000 s");
 }
 
+TEST_NO_FIXTURE(duration_is_appended_to_existing_text)
+{
+    struct buffer text = {0};
+
+    buffer_add_text(&text, "after ");
+    text_add_duration(&text, 1 * HOURS);
+
+    assert_string_equal(text.data, "after 1 h 0 min 0.000 s");
+    buffer_fini(&text);
+}
+
 RUN_TESTS
