@@ -243,7 +243,7 @@ TEST(variables_in_reply_value_expand_to_reply_syntax, struct fixture *f)
                       "fault|A|:|reply|[\"a\\\"b\\${x}\", \"a\\\"b\\${x}\"]");
 }
 
-TEST(only_arguments_of_expect_keep_double_quotes, struct fixture *f)
+TEST(expect_keeps_double_quotes_unlike_ordinary_arguments, struct fixture *f)
 {
     assert_step_words(f, "expect A ADDJOB \"a b\" /\"/ 'c d' e", "expect|A|ADDJOB|\"a b\"|/\"/|c d|e");
     assert_step_words(f, "Expect A ADDJOB \"a b\"", "Expect|A|ADDJOB|\"a b\"");

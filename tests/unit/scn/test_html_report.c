@@ -143,7 +143,7 @@ TEST(markup_is_escaped_in_all_fields_of_run, struct fixture *f)
 TEST(report_includes_failure_details, struct fixture *f)
 {
     f->report.seed = 7;
-    f->report.real_start_us = real_now_us() - 7200 * SECONDS; /* so that real_us starts with 72 */
+    f->report.real_start_us = real_now_us() - 2 * HOURS; /* 7200 s, so real_us starts with 72 */
 
     const char *data = run_and_report(
         f, LINES("# It fails.", "cluster 1", "A> PING a", "  $x", "wait 90s", "A> PING", "  [1, 2]"));

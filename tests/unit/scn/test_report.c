@@ -49,13 +49,12 @@ static void run_and_report(struct fixture *f, const char *path, const char *text
 {
     struct scenario *scenario = parse(path, text);
     struct buffer error = {0};
-    struct target *target;
     struct run run = {.steps_out = f->steps_out};
 
     scenario->cluster.seed = SEED;
     scenario->cluster.on_event = report_event;
     scenario->cluster.event_ctx = &f->report;
-    target = target_mock_new(&scenario->cluster, false /* use_sockets */, &error);
+    struct target *target = target_mock_new(&scenario->cluster, false /* use_sockets */, &error);
     assert_non_null(target);
 
     run_scenario(&run, scenario, target);

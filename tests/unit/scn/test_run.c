@@ -109,7 +109,7 @@ static void assert_step_error(struct fixture *f, const char *step, const char *m
     assert_error_on_line(f, last_line, message_part);
 }
 
-TEST(invalid_call_or_client_option_fails_run, struct fixture *f)
+TEST(invalid_call_fails_run, struct fixture *f)
 {
     assert_step_error(f, "w: pong", "pong");
     assert_step_error(f, "w: getjbo q", "getjob");
@@ -130,7 +130,10 @@ TEST(invalid_call_or_client_option_fails_run, struct fixture *f)
     assert_step_error(f, "w: qpeek q \"-\"", "number");
     assert_step_error(f, "w: pause q $negative", "in, out");
     assert_step_error(f, "w: getjob q nohang=$negative", "yes or no");
+}
 
+TEST(invalid_client_option_fails_run, struct fixture *f)
+{
     assert_step_error(f, "client v A", "=A");
     assert_step_error(f, "client v call_timeout=5\"x\"", "5x");
     assert_step_error(f, "client v colour=red", "colour");

@@ -143,7 +143,7 @@ TEST_NO_FIXTURE(rejects_wrong_indentation)
     assert_error(LINES("cluster 1", "repeat 2", "wait 1s", "  wait 1s", "end"), "4:3", "inside `repeat`");
 }
 
-TEST_NO_FIXTURE(rejects_invalid_name_or_argument_in_node_step)
+TEST_NO_FIXTURE(rejects_invalid_node_or_connection_name)
 {
     assert_error(LINES("cluster 1", "a> PING"), "2:1", "uppercase");
     assert_error(LINES("cluster 1", "a.x> PING"), "2:1", "uppercase");
@@ -152,7 +152,10 @@ TEST_NO_FIXTURE(rejects_invalid_name_or_argument_in_node_step)
     assert_error(LINES("cluster 1", "A.X> PING"), "2:3", "lowercase");
     assert_error(LINES("cluster 1", "A.> PING"), "2:3", "lowercase");
     assert_error(LINES("cluster 1", "A.1x> PING"), "2:1", "A.1x>");
+}
 
+TEST_NO_FIXTURE(rejects_invalid_argument_in_node_step)
+{
     assert_error(LINES("cluster 1", "A>"), "2:3", "command");
     assert_error(LINES("cluster 1", "A> PING \"x"), "2:9", "closing quote");
     assert_error(LINES("cluster 1", "A> PING $x"), "2:9", "$x");
@@ -281,10 +284,11 @@ TEST_NO_FIXTURE(rejects_invalid_repeat_blocks)
 
 TEST_NO_FIXTURE(repeat_nesting_is_limited_to_32_levels)
 {
-    const char *too_deep = formatted("cluster 1\n%s", repeated("repeat 2\n", 32 + 1));
+    enum { DEPTH_MAX = 32 };
+    const char *too_deep = formatted("cluster 1\n%s", repeated("repeat 2\n", DEPTH_MAX + 1));
     int last_line = count_occurrences(too_deep, "\n");
 
-    assert_error(too_deep, formatted("%d:1", last_line), "32");
+    assert_error(too_deep, formatted("%d:1", last_line), formatted("%d", DEPTH_MAX));
 }
 
 TEST_NO_FIXTURE(rejects_invalid_client_steps)

@@ -347,8 +347,7 @@ static void send_to_b(struct fixture *f, const char *requests)
     arena_fini(&arena);
 }
 
-/* Values of `delete_jobs`. */
-enum { KEEP_JOBS = false, DELETE_JOBS = true };
+enum { KEEP_JOBS = false, DELETE_JOBS = true }; /* values of `delete_jobs` */
 
 /* Asserts that the cluster can be prepared for a run, and returns the number of jobs that were deleted. */
 static int64_t prepare(struct fixture *f, bool delete_jobs)
