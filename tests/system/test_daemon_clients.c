@@ -12,8 +12,8 @@ DAEMON_TEST(half_closed_client_receives_replies, struct daemon_fixture *f)
     send_text(client, "PING\r\nPING two\r\n");
     shutdown(client, SHUT_WR);
 
-    assert_received(client, "+PONG");
-    assert_received(client, "\"two\"");
+    assert_raw_reply(client, "+PONG\r\n");
+    assert_raw_reply(client, resp_bulk("two"));
     assert_eof(client);
 }
 
@@ -108,7 +108,7 @@ DAEMON_TEST(reports_protocol_error_while_client_sends, struct daemon_fixture *f)
     /* The result is ignored because the daemon may close the connection before everything has been sent. */
     send(client, make_payload(MEGABYTE), MEGABYTE, MSG_NOSIGNAL | MSG_DONTWAIT);
 
-    assert_received(client, "-ERR Protocol error: too big inline request");
+    assert_raw_reply(client, "-ERR Protocol error: too big inline request\r\n");
 }
 
 DAEMON_TEST(clients_can_disconnect_at_any_byte, struct daemon_fixture *f)

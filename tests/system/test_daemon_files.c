@@ -18,7 +18,8 @@ static int start_persistent_node(struct daemon_fixture *f)
 static int restart_persistent_node(struct daemon_fixture *f)
 {
     assert_clean_shutdown(f, SIGTERM);
-    return start_persistent_node(f);
+    START(f, "--port", "0", "--dir", f->dir);
+    return new_client(f, NODE_A);
 }
 
 DAEMON_TEST(restart_preserves_node_id_and_jobs, struct daemon_fixture *f)
@@ -92,7 +93,7 @@ TEST(each_node_has_its_own_directory, struct daemon_fixture *f)
     assert_contains(read_text_file(fixture_path(f, "data/B/nodes.conf")), "myself");
 }
 
-DAEMON_TEST(restarted_nodes_rejoin_on_new_ports, struct daemon_fixture *f)
+TEST(restarted_nodes_rejoin_on_new_ports, struct daemon_fixture *f)
 {
     const char *id_of_a;
 
@@ -110,6 +111,10 @@ DAEMON_TEST(restarted_nodes_rejoin_on_new_ports, struct daemon_fixture *f)
     assert_int_equal(count_occurrences(hello, "127.0.0.1"), 2);
     assert_contains(hello, formatted(FIELDS("127.0.0.1", "%d", "1"), f->ports[NODE_B]));
     assert_contains(query_text(client, "CLUSTER INFO"), "cluster_size:2");
+
+    assert_clean_shutdown(f, SIGTERM);
+    assert_contains(read_text_file(fixture_path(f, "A/nodes.conf")), "myself");
+    assert_contains(read_text_file(fixture_path(f, "B/nodes.conf")), "myself");
 }
 
 DAEMON_TEST(second_server_rejects_locked_directory, struct daemon_fixture *f)
