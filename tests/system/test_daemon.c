@@ -34,8 +34,9 @@ TEST(nodes_meet_on_any_bound_address, struct daemon_fixture *f)
 
 TEST(sigint_stops_daemon, struct daemon_fixture *f)
 {
-    START(f, "--port", "0");
-    send_line(new_client(f, NODE_A), "GETJOB FROM q");
+    int client = start_single_node(f);
+
+    send_line(client, "GETJOB FROM q"); /* a blocked client must not delay the shutdown */
 
     assert_clean_shutdown(f, SIGINT);
 }
