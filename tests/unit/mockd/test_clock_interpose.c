@@ -595,6 +595,15 @@ TEST(rejects_second_cluster, struct fixture *f)
     event_base_free(base);
 }
 
+/* A rejected server must not keep the thread's clock, or no other server could use it. */
+static void assert_new_server_starts(void)
+{
+    struct fixture f;
+
+    fixture_start(&f, SEED);
+    fixture_stop(&f);
+}
+
 TEST_NO_FIXTURE(rejects_base_with_pending_timer)
 {
     struct event_base *base = event_base_new();
@@ -602,6 +611,7 @@ TEST_NO_FIXTURE(rejects_base_with_pending_timer)
     event_base_once(base, -1, EV_TIMEOUT, NULL, NULL, &(struct timeval){.tv_sec = 9});
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "pending timer");
     event_base_free(base);
+    assert_new_server_starts();
 }
 
 TEST_NO_FIXTURE(rejects_set_clock_that_has_no_effect)
@@ -610,6 +620,7 @@ TEST_NO_FIXTURE(rejects_set_clock_that_has_no_effect)
 
     expect_error(options, "with -lmockd-clock");
     event_base_free(options.base);
+    assert_new_server_starts();
 }
 
 TEST_NO_FIXTURE(rejects_base_that_serves_cluster_in_real_time)
@@ -620,6 +631,7 @@ TEST_NO_FIXTURE(rejects_base_that_serves_cluster_in_real_time)
     expect_error((struct mockd_serve_options){.set_clock = mockd_set_clock, .base = base}, "pending timer");
     assert_int_equal(mockd_server_free(server), 0);
     event_base_free(base);
+    assert_new_server_starts();
 }
 
 TEST(clock_skips_to_common_timeout, struct fixture *f)

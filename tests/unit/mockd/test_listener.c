@@ -19,7 +19,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { ANY_PORT = 0, ERROR_SIZE = 256, LISTENERS_MAX = 16 };
+enum { ANY_PORT = 0, ERROR_SIZE = 256, LISTENERS_MAX = 2 };
 
 struct fixture {
     struct loop *loop;
@@ -168,6 +168,7 @@ TEST(local_clients_use_first_address, struct fixture *f)
         for (count = 0; rows[i].reachable[count] != NULL; count++)
             assert_true(try_connect(rows[i].reachable[count], listener->port));
         accept_exactly(f, &accepted, count);
+        free_listeners(f);
     }
 }
 
@@ -251,6 +252,9 @@ TEST(port_of_freed_listener_can_be_bound_again, struct fixture *f)
     const int port = listener->port;
     struct accepted accepted = {0};
 
+    /* Closing and reopening must not leave behind a socket that holds the port. */
+    listener_open(listener, &accepted);
+    listener_open(listener, NULL);
     listener_open(listener, &accepted);
     assert_true(try_connect("127.0.0.2", port));
     accept_exactly(f, &accepted, 1);
@@ -314,6 +318,7 @@ TEST(connect_uses_first_address_of_same_family, struct fixture *f)
         accept_exactly(f, &accepted, 1);
         assert_string_equal(accepted.from, routes[i].from);
         close(fd);
+        free_listeners(f);
     }
 }
 
@@ -324,12 +329,16 @@ TEST(connect_rejects_oversized_port_and_host_name, struct fixture *f)
             continue;
 
         struct listener *listener = listen_on(f, routes[i].hosts, ANY_PORT);
-        const int oversized_port = listener->port + (1 << 16); /* valid if truncated to 16 bits */
+        struct listener *peer = listen_on(f, routes[i].to, ANY_PORT);
+        const int oversized_port = peer->port + (1 << 16); /* valid if truncated to 16 bits */
+        struct accepted accepted = {0};
 
+        listener_open(peer, &accepted);
         errno = 0;
         assert_int_equal(listener_connect(listener, routes[i].to, oversized_port), -1);
         assert_int_equal(errno, EADDRNOTAVAIL);
-        assert_int_equal(listener_connect(listener, "localhost", listener->port), -1);
+        assert_int_equal(listener_connect(listener, "localhost", peer->port), -1);
+        free_listeners(f);
     }
 }
 

@@ -147,13 +147,16 @@ TEST(failed_step_is_distinguished_from_invalid_step, struct mockd_server *server
     assert_int_equal(mockd_server_step(server, "crash A", &outcome), MOCKD_FAILED);
     assert_string_equal(outcome.message, "A is down");
     assert_int_equal(mockd_server_step(server, "crush A", &outcome), MOCKD_INVALID);
+    step(server, "restart A"); /* neither error affects later steps */
 }
 
 TEST_WITH(step_waits_for_condition, set_up_auto_clock, tear_down, struct mockd_server *server)
 {
+    struct mockd_outcome outcome;
+
     step(server, "produce A queue=q count=3 every=10s");
     step(server, "consume B queue=q");
-    step(server, "expect A ADDJOB x3 within 1m");
+    assert_int_equal(mockd_server_step(server, "expect A ADDJOB x3 within 1m", &outcome), 0);
 }
 
 TEST_WITH(clock_jumps_while_client_is_blocked, set_up_auto_clock, tear_down, struct mockd_server *server)
@@ -374,7 +377,7 @@ TEST_NO_FIXTURE(cluster_runs_in_external_event_loop)
 
     write_text(fd, PING);
     await_reply(base, fd, PONG);
-    step(server, "crash A");
+    assert_int_equal(mockd_server_step(server, "crash A", &outcome), 0);
     assert_int_equal(mockd_server_step(server, "expect A GETJOB within 1ms", &outcome), MOCKD_FAILED);
 
     close(fd);
@@ -453,7 +456,7 @@ TEST(outcome_reflects_only_latest_step, struct mockd_server *server)
     }
 }
 
-TEST(connect_fd_fails_only_while_node_refuses, struct mockd_server *server)
+TEST(connect_fd_fails_only_while_node_is_unavailable, struct mockd_server *server)
 {
     step(server, "refuse A");
     assert_int_equal(connect_fd(server, "A"), -1);
@@ -463,10 +466,7 @@ TEST(connect_fd_fails_only_while_node_refuses, struct mockd_server *server)
 
     assert_true(fd >= 0);
     close(fd);
-}
 
-TEST(connect_fd_fails_for_crashed_node, struct mockd_server *server)
-{
     step(server, "crash A");
     assert_int_equal(connect_fd(server, "A"), -1);
 }

@@ -408,7 +408,12 @@ TEST(log_records_only_first_request_that_waits_for_frozen_node, struct fixture *
 
 TEST(log_omits_request_that_waits_behind_getjob, struct fixture *f)
 {
+    /* An earlier wait for a frozen node must not cause later waits to be logged. */
+    run_steps(f->cluster, "freeze A for 100ms");
+    send_and_run(f, "PING\r\n");
+    advance(f->cluster, 1 * SECONDS);
     take_log(f);
+
     send_and_run(f, "GETJOB FROM q\r\n");
     send_and_run(f, "PING three\r\n");
     session_report_disconnect(&f->peer->session);
@@ -497,6 +502,14 @@ static int setup_observer(void **state)
     return 0;
 }
 
+/* Asserts that no earlier output or notification is reported again with the next request. */
+static void assert_next_request_is_observed_alone(struct fixture *f)
+{
+    f->observed.size = 0;
+    send_and_run(f, "PING\r\n");
+    assert_string_equal(f->observed.data, LINES("> PING argc=1", "< +PONG\r\n", "sent"));
+}
+
 TEST_WITH(observer_sees_whole_replies_despite_partial_sends, setup_observer, teardown, struct fixture *f)
 {
     f->peer->send_limit = strlen("+PONG");
@@ -504,6 +517,7 @@ TEST_WITH(observer_sees_whole_replies_despite_partial_sends, setup_observer, tea
 
     assert_string_equal(f->observed.data,
                         LINES("> PING argc=1", "< +PONG\r\n", "> QLEN argc=2", "< :0\r\n", "sent"));
+    assert_next_request_is_observed_alone(f);
 }
 
 TEST_WITH(observer_sees_fault_between_request_and_reply, setup_observer, teardown, struct fixture *f)
@@ -514,6 +528,7 @@ TEST_WITH(observer_sees_fault_between_request_and_reply, setup_observer, teardow
 
     assert_string_equal(f->observed.data, LINES("> PING argc=1", "matched", "faulted", "< +PONG\r\n",
                                                 "> QLEN argc=2", "matched", "faulted", "< :0\r\n", "sent"));
+    assert_next_request_is_observed_alone(f);
 }
 
 TEST_WITH(observer_sees_when_deferred_input_has_been_read, setup_observer, teardown, struct fixture *f)
@@ -529,6 +544,7 @@ TEST_WITH(observer_sees_when_deferred_input_has_been_read, setup_observer, teard
 
     assert_string_equal(f->observed.data,
                         LINES("deferred", "> PING argc=2", echo, "> PING argc=1", "< +PONG\r\n", "read"));
+    assert_next_request_is_observed_alone(f);
 }
 
 TEST_WITH(observer_sees_bad_input_and_close, setup_observer, teardown, struct fixture *f)
