@@ -644,11 +644,10 @@ TEST(clock_skips_for_job_that_reappears_during_silence, struct fixture *f)
 /* mockd_server_step runs a step between two iterations of the loop, which may be far apart. */
 TEST(sync_moves_clock_up_to_next_timer, struct fixture *f)
 {
-    int64_t next_us = clock_next_deadline_us(f->cluster->clock);
+    int64_t last_ms_before_timer = (clock_next_deadline_us(f->cluster->clock) - 1) / MILLISECONDS;
 
     loop_sync_clock(f->loop, f->real_us + 60 * SECONDS);
-    assert_int_equal(mockd_now_us(f->cluster),
-                     (next_us - 1) / MILLISECONDS * MILLISECONDS); /* rounded down */
+    assert_int_equal(mockd_now_us(f->cluster), last_ms_before_timer * MILLISECONDS);
 
     f->real_us += 60 * SECONDS;
     serve(f, 1 * MILLISECONDS);

@@ -250,7 +250,8 @@ static struct result run_program(const struct workload *workload, enum connectio
     control_free(control);
     mockd_free(cluster);
     loop_free(loop);
-    return (struct result){is_drained, program.deliveries, program.now_ms};
+    return (struct result){
+        .is_drained = is_drained, .deliveries = program.deliveries, .real_ms = program.now_ms};
 }
 
 /* Asserts that the workload has the expected result with every kind of connection, and with workers that

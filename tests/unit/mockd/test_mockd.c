@@ -215,7 +215,7 @@ TEST(only_first_send_after_close_succeeds, struct fixture *f)
 
 TEST(first_send_after_reset_fails, struct fixture *f)
 {
-    assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0);
+    assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0); /* the outcome is optional */
     send_text(f->conn, "PING\r\n"); /* unread input turns the close into a reset */
     run_steps(f->cluster, "crash A");
     assert_int_equal(mockd_send(f->conn, "PING\r\n", strlen("PING\r\n")), MOCKD_RESET);

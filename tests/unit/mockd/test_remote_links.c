@@ -389,7 +389,7 @@ static int listen_on(int port)
     return fd;
 }
 
-/* Returns a peer that listens on a free bus port. Retries until that corresponds to a valid client port. */
+/* Returns a peer that listens on a free bus port. Retries until the port exceeds BUS_PORT_OFFSET. */
 static struct remote_peer peer_listen(void)
 {
     for (;;) {

@@ -641,11 +641,11 @@ static void read_clock_as_real_time(struct mockd *cluster, void *real_us)
 
 static void assert_request_starts_at_present(struct mockd_server *server)
 {
-    int64_t requested_at_us;
     int64_t started_at_us = 0;
 
     spin(1 * MILLISECONDS);
-    requested_at_us = host_monotonic_us();
+    int64_t requested_at_us = host_monotonic_us();
+
     assert_int_equal(mockd_server_call(server, read_clock_as_real_time, &started_at_us), 0);
     assert_true(started_at_us >= requested_at_us);
 }
