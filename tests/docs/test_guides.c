@@ -88,12 +88,12 @@ TEST(reminder_is_delayed_by_an_hour)
     int64_t length;
 
     assert_int_equal(add_reminder(client, "hello", id), 0);
-    run_steps(lab->cluster, "wait 3599s");
+    run_passing_steps(lab->cluster, "wait 3599s");
     assert_int_equal(disq_qlen(client, "mail", 0, &length), 0);
     assert_int_equal(length, 0);
 
-    run_steps(lab->cluster, "consume A queue=mail count=1");
-    run_steps(lab->cluster, "drain within 2s");
+    run_passing_steps(lab->cluster, "consume A queue=mail count=1");
+    run_passing_steps(lab->cluster, "drain within 2s");
 }
 
 static bool count_job(const struct disq_job *job)
@@ -105,12 +105,12 @@ static bool count_job(const struct disq_job *job)
 /* Adds one job, and consumes until a permanent error ends the loop after 100 polls. */
 static void consume_with_fault(const char *fault)
 {
-    run_steps(lab->cluster, fault);
-    run_steps(lab->cluster, "produce A queue=mail retry=30s");
-    run_steps(lab->cluster, "fault any on GETJOB after 100 : error \"-ERR stop\"");
+    run_passing_steps(lab->cluster, fault);
+    run_passing_steps(lab->cluster, "produce A queue=mail retry=30s");
+    run_passing_steps(lab->cluster, "fault any on GETJOB after 100 : error \"-ERR stop\"");
     assert_int_equal(consume(client, count_job), DISQ_SERVER_ERROR);
     assert_true(sleeps > 0);
-    run_steps(lab->cluster, "drain added=1");
+    run_passing_steps(lab->cluster, "drain added=1");
 }
 
 TEST(consume_survives_node_crash)
@@ -133,32 +133,32 @@ TEST(consume_repeats_job_after_failed_ack)
 
 TEST(add_with_retry_survives_node_crash)
 {
-    run_steps(lab->cluster, "fault A on ADDJOB : crash A");
+    run_passing_steps(lab->cluster, "fault A on ADDJOB : crash A");
     assert_int_equal(add_with_retry(client, "hello"), 0);
     assert_true(sleeps > 0);
 }
 
 TEST(add_with_retry_leaves_node_without_memory)
 {
-    run_steps(lab->cluster, "fault A on ADDJOB always : error \"-OOM no memory\"");
+    run_passing_steps(lab->cluster, "fault A on ADDJOB always : error \"-OOM no memory\"");
     assert_int_equal(add_with_retry(client, "hello"), 0);
 }
 
 TEST(add_with_retry_leaves_node_with_full_disk)
 {
-    run_steps(lab->cluster, "fault A on ADDJOB always : error \"-MISCONF disk full\"");
+    run_passing_steps(lab->cluster, "fault A on ADDJOB always : error \"-MISCONF disk full\"");
     assert_int_equal(add_with_retry(client, "hello"), 0);
 }
 
 TEST(add_with_retry_returns_permanent_error)
 {
-    run_steps(lab->cluster, "fault A on ADDJOB : error \"-ERR rejected\"");
+    run_passing_steps(lab->cluster, "fault A on ADDJOB : error \"-ERR rejected\"");
     assert_int_equal(add_with_retry(client, "hello"), DISQ_SERVER_ERROR);
 }
 
 TEST(add_with_retry_gives_up_on_dead_cluster)
 {
-    run_steps(lab->cluster, "crash A B C");
+    run_passing_steps(lab->cluster, "crash A B C");
     assert_int_equal(add_with_retry(client, "hello"), DISQ_CANNOT_CONNECT);
 }
 
@@ -190,14 +190,14 @@ static void assert_batch_is_delivered(void)
 
 TEST(add_all_continues_after_node_crash)
 {
-    run_steps(lab->cluster, "fault A on ADDJOB after 10 : crash A");
+    run_passing_steps(lab->cluster, "fault A on ADDJOB after 10 : crash A");
     assert_int_equal(add_batch(), 0);
     assert_batch_is_delivered();
 }
 
 TEST(add_all_resends_jobs_in_flight_after_reset)
 {
-    run_steps(lab->cluster, "fault any on ADDJOB after 10 : reset");
+    run_passing_steps(lab->cluster, "fault any on ADDJOB after 10 : reset");
     assert_int_equal(add_batch(), 0);
     assert_int_equal(sleeps, 0);
     assert_batch_is_delivered();
@@ -205,16 +205,17 @@ TEST(add_all_resends_jobs_in_flight_after_reset)
 
 TEST(add_all_resends_only_failed_job)
 {
-    run_steps(lab->cluster, "fault A on ADDJOB after 10 : error \"-NOREPL too few nodes\"");
+    run_passing_steps(lab->cluster, "fault A on ADDJOB after 10 : error \"-NOREPL too few nodes\"");
     assert_int_equal(add_batch(), 0);
-    run_steps(lab->cluster, "expect any ADDJOB mail 10 ... x2"); /* the body of the failed job is "10" */
-    run_steps(lab->cluster, formatted("consume A queue=mail count=%d", BATCH_SIZE));
-    run_steps(lab->cluster, formatted("drain added=%d", BATCH_SIZE));
+    run_passing_steps(lab->cluster,
+                      "expect any ADDJOB mail 10 ... x2"); /* the body of the failed job is "10" */
+    run_passing_steps(lab->cluster, formatted("consume A queue=mail count=%d", BATCH_SIZE));
+    run_passing_steps(lab->cluster, formatted("drain added=%d", BATCH_SIZE));
 }
 
 TEST(add_all_leaves_node_with_full_disk)
 {
-    run_steps(lab->cluster, "fault A on ADDJOB always : error \"-MISCONF disk full\"");
+    run_passing_steps(lab->cluster, "fault A on ADDJOB always : error \"-MISCONF disk full\"");
     assert_int_equal(add_batch(), 0);
     assert_batch_is_delivered();
 }
@@ -225,17 +226,17 @@ TEST(add_all_sends_jobs_beyond_max_pending)
     client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env, .max_pending = 20});
 
     assert_int_equal(add_batch(), 0);
-    run_steps(lab->cluster, formatted("expect any ADDJOB ... x%d", BATCH_SIZE));
+    run_passing_steps(lab->cluster, formatted("expect any ADDJOB ... x%d", BATCH_SIZE));
     assert_batch_is_delivered();
 }
 
 TEST(add_all_stops_at_permanent_error)
 {
     /* Reject the first job, and also its resend, which follows the first chunk. */
-    run_steps(lab->cluster, "fault A on ADDJOB : error \"-ERR rejected\"");
-    run_steps(lab->cluster, "fault A on ADDJOB after 100 : error \"-ERR rejected\"");
+    run_passing_steps(lab->cluster, "fault A on ADDJOB : error \"-ERR rejected\"");
+    run_passing_steps(lab->cluster, "fault A on ADDJOB after 100 : error \"-ERR rejected\"");
     assert_int_equal(add_batch(), DISQ_SERVER_ERROR);
-    run_steps(lab->cluster, "expect any ADDJOB mail 0 ... x2");
+    run_passing_steps(lab->cluster, "expect any ADDJOB mail 0 ... x2");
 
     /* Only the calls that were in flight behind the first one succeed. */
     assert_false(was_added[0]);
@@ -245,9 +246,10 @@ TEST(add_all_stops_at_permanent_error)
 
 TEST(add_all_limits_chunk_to_100_jobs)
 {
-    run_steps(lab->cluster, "fault A on ADDJOB always : error \"-ERR rejected\"");
+    run_passing_steps(lab->cluster, "fault A on ADDJOB always : error \"-ERR rejected\"");
     assert_int_equal(add_batch(), DISQ_SERVER_ERROR);
-    run_steps(lab->cluster, "expect any ADDJOB ... x101"); /* one chunk, and the resend of its first job */
+    run_passing_steps(lab->cluster,
+                      "expect any ADDJOB ... x101"); /* one chunk, and the resend of its first job */
 }
 
 TEST(add_all_limits_chunk_to_one_megabyte)
@@ -256,9 +258,9 @@ TEST(add_all_limits_chunk_to_one_megabyte)
     const char *body = repeated("x", BODY_SIZE);
     const char *bodies[] = {body, body, body, body, body, body};
 
-    run_steps(lab->cluster, "fault A on ADDJOB always : error \"-ERR rejected\"");
+    run_passing_steps(lab->cluster, "fault A on ADDJOB always : error \"-ERR rejected\"");
     assert_int_equal(add_all(client, bodies, ARRAY_LEN(bodies), was_added), DISQ_SERVER_ERROR);
-    run_steps(lab->cluster, "expect any ADDJOB ... x5"); /* a chunk of four jobs, and one resend */
+    run_passing_steps(lab->cluster, "expect any ADDJOB ... x5"); /* a chunk of four jobs, and one resend */
 }
 
 static int64_t seconds_since(int64_t start_us)
@@ -270,7 +272,7 @@ TEST(add_all_gives_up_after_60_seconds_of_errors)
 {
     int64_t start_us = disq_now_us(client);
 
-    run_steps(lab->cluster, "fault any on ADDJOB always : error \"-NOREPL too few nodes\"");
+    run_passing_steps(lab->cluster, "fault any on ADDJOB always : error \"-NOREPL too few nodes\"");
     assert_int_equal(add_batch(), DISQ_NOREPL);
     assert_int_equal(seconds_since(start_us), 60);
 }
@@ -282,7 +284,7 @@ TEST(add_all_gives_up_after_90_seconds_of_timeouts)
     enum { ADDJOB_TIMEOUT_S = 5 };
     int64_t start_us = disq_now_us(client);
 
-    run_steps(lab->cluster, "link *->* loss=100% only=REPLJOB");
+    run_passing_steps(lab->cluster, "link *->* loss=100% only=REPLJOB");
     assert_int_equal(add_batch(), DISQ_NOREPL);
     assert_in_range(seconds_since(start_us), 90, 90 + 2 * ADDJOB_TIMEOUT_S);
 }
@@ -290,16 +292,16 @@ TEST(add_all_gives_up_after_90_seconds_of_timeouts)
 /* Each job takes a round trip of 400 ms, so a chunk takes 40 s and outlasts its deadline. */
 TEST(add_all_does_not_cancel_slow_healthy_chunk)
 {
-    run_steps(lab->cluster, "link *->* delay=200ms");
+    run_passing_steps(lab->cluster, "link *->* delay=200ms");
     assert_int_equal(add_batch(), 0);
-    run_steps(lab->cluster, formatted("expect any ADDJOB ... x%d", BATCH_SIZE));
+    run_passing_steps(lab->cluster, formatted("expect any ADDJOB ... x%d", BATCH_SIZE));
 }
 
 /* Each job takes a round trip of 200 ms, so the reset comes after 80 s. */
 TEST(add_all_resends_late_in_long_batch)
 {
-    run_steps(lab->cluster, "link *->* delay=100ms");
-    run_steps(lab->cluster, "fault any on ADDJOB after 400 : reset");
+    run_passing_steps(lab->cluster, "link *->* delay=100ms");
+    run_passing_steps(lab->cluster, "fault any on ADDJOB after 400 : reset");
     assert_int_equal(add_batch(), 0);
     assert_batch_is_delivered();
 }
@@ -310,8 +312,8 @@ TEST(print_origins_shows_count)
     FILE *out = fmemopen(text, sizeof(text), "w");
     struct disq_job *jobs;
 
-    run_steps(lab->cluster, "produce A queue=mail count=3");
-    run_steps(lab->cluster, "wait 1s");
+    run_passing_steps(lab->cluster, "produce A queue=mail count=3");
+    run_passing_steps(lab->cluster, "wait 1s");
     assert_int_equal(disq_getjob(client, "mail", &(struct disq_getjob_options){.count = 3}, &jobs), 0);
     disq_job_list_free(client, jobs);
 
@@ -337,10 +339,10 @@ TEST(slow_job_is_not_requeued)
     const struct disq_worker_options options = {.queue = "mail", .handler = handle_one_slow_job};
     struct disq_worker *worker = disq_worker_new(client, &options);
 
-    run_steps(lab->cluster, "produce A queue=mail replicate=1 retry=20s");
+    run_passing_steps(lab->cluster, "produce A queue=mail replicate=1 retry=20s");
     assert_int_equal(disq_worker_run(worker), 0);
     disq_worker_free(worker);
-    run_steps(lab->cluster, "drain added=1");
+    run_passing_steps(lab->cluster, "drain added=1");
 }
 
 TEST_NO_FIXTURE(print_job_fails_if_output_cannot_be_written)
@@ -363,7 +365,7 @@ TEST(created_worker_moves_job_to_dead_queue)
     enum { MAX_DELIVERIES = 25 }; /* as in the example */
     struct disq_worker *worker;
 
-    run_steps(lab->cluster, "produce A queue=mail");
+    run_passing_steps(lab->cluster, "produce A queue=mail");
     for (int i = 0; i < MAX_DELIVERIES; i++) {
         struct disq_job *job;
 
@@ -373,11 +375,11 @@ TEST(created_worker_moves_job_to_dead_queue)
     }
 
     /* Only a permanent error stops the example's worker. */
-    run_steps(lab->cluster, "fault any on GETJOB after 5 : error \"-ERR stop\"");
+    run_passing_steps(lab->cluster, "fault any on GETJOB after 5 : error \"-ERR stop\"");
     worker = create_worker(client);
     assert_int_equal(disq_worker_run(worker), DISQ_SERVER_ERROR);
     disq_worker_free(worker);
-    run_steps(lab->cluster, "expect A ADDJOB dead ... TTL 2678400 ..."); /* 31 days */
+    run_passing_steps(lab->cluster, "expect A ADDJOB dead ... TTL 2678400 ..."); /* 31 days */
 }
 
 /* ---- Event-driven functions, in the fixture ---- */

@@ -17,7 +17,7 @@ static const struct mockd_outcome *run_expecting(struct mockd *cluster, const ch
     return outcome;
 }
 
-const struct mockd_outcome *run_steps(struct mockd *cluster, const char *script)
+const struct mockd_outcome *run_passing_steps(struct mockd *cluster, const char *script)
 {
     return run_expecting(cluster, script, 0);
 }

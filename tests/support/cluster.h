@@ -12,7 +12,7 @@
 #define COMMAND_TIME_US (10 * MILLISECONDS)
 
 /* These functions run a script of steps. They assert that it passes, fails or is rejected, respectively. */
-const struct mockd_outcome *run_steps(struct mockd *cluster, const char *script);
+const struct mockd_outcome *run_passing_steps(struct mockd *cluster, const char *script);
 const struct mockd_outcome *run_failing_steps(struct mockd *cluster, const char *script);
 const struct mockd_outcome *run_invalid_steps(struct mockd *cluster, const char *script);
 

@@ -71,7 +71,7 @@ static inline void run_script(struct fixture *f, const char *script)
         if (strstr(line, "> ") != NULL)
             run_request(f, line);
         else
-            run_steps(f->cluster, line);
+            run_passing_steps(f->cluster, line);
     }
 }
 

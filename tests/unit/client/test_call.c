@@ -152,7 +152,7 @@ TEST(unresponsive_nodes_do_not_delay_call)
         int node = NODE_B + i;
 
         jobs[i] = formatted("D-%.8s-000000000000000000000007-05a1", mockd_node_id(lab->cluster, node));
-        run_steps(lab->cluster, formatted("freeze %s", mockd_node_name(lab->cluster, node)));
+        run_passing_steps(lab->cluster, formatted("freeze %s", mockd_node_name(lab->cluster, node)));
     }
 
     /* Acknowledging a job makes the client connect to the node that created it. */

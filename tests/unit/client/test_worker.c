@@ -75,7 +75,7 @@ CLUSTER_TEST(checkpoint_does_not_wait_long_for_frozen_node, struct worker_fixtur
     produce_jobs(f, 3);
     start_worker(f);
     run_until_handled(f, 1);
-    run_steps(f->cluster, "freeze A");
+    run_passing_steps(f->cluster, "freeze A");
     f->handler.blocking_us = job_us;
 
     run_until_handled(f, 3);

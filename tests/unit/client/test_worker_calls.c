@@ -497,8 +497,8 @@ static void assert_few_connections(const char *fault)
 
     f.cluster = f.lab->cluster;
     f.env = mockd_lab_env(f.lab, "worker");
-    run_steps(f.cluster, fault);
-    run_steps(f.cluster, "produce A queue=mail count=5 replicate=1 retry=2s");
+    run_passing_steps(f.cluster, fault);
+    run_passing_steps(f.cluster, "produce A queue=mail count=5 replicate=1 retry=2s");
     create_client(&f);
     start_worker(&f);
 

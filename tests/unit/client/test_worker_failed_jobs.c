@@ -480,8 +480,8 @@ CLUSTER_TEST(dead_letter_is_not_sent_on_closed_connection, struct worker_fixture
     produce_job(f, "b");
     f->handler = (struct handler){.outcome = DISQ_JOB_DEAD, .blocking_us = 200 * MILLISECONDS};
     start_worker(f, .max_batch = 1, .dead_queue = "dead");
-    run_steps(f->cluster, "refuse B");
-    run_steps(f->cluster, "after 300ms crash A for 10ms");
+    run_passing_steps(f->cluster, "refuse B");
+    run_passing_steps(f->cluster, "after 300ms crash A for 10ms");
 
     run_and_stop_after_jobs(f, 2);
     assert_int_equal(disq_worker_get_counts(f->worker).dead, 2);
@@ -492,11 +492,11 @@ CLUSTER_TEST(dead_letter_timeout_changes_home_node, struct worker_fixture *f)
 {
     create_client(f, .count_origins = true, .move_min_jobs = 1);
     start_worker(f, .max_batch = 1, .dead_queue = "dead", .dead_options.replicate = 1);
-    run_steps(f->cluster, "produce B queue=mail count=5 replicate=1");
+    run_passing_steps(f->cluster, "produce B queue=mail count=5 replicate=1");
     run_until_handled(f, 2);
 
     /* Of the three remaining jobs, the first times out on A, and the other two go to B. */
-    run_steps(f->cluster, "freeze A");
+    run_passing_steps(f->cluster, "freeze A");
     f->handler.outcome = DISQ_JOB_DEAD;
     run_and_stop_after_jobs(f, 5);
 

@@ -36,8 +36,8 @@ CLUSTER_TEST(heartbeats_protect_whole_batch, struct worker_fixture *f)
 /* The job takes a minute. A restarts without it, so only heartbeats to B can prevent its redelivery. */
 CLUSTER_TEST(heartbeats_follow_job_to_other_replica, struct worker_fixture *f)
 {
-    run_steps(f->cluster, "produce A queue=mail replicate=2 retry=10s");
-    run_steps(f->cluster, "after 3s crash A for 1s");
+    run_passing_steps(f->cluster, "produce A queue=mail replicate=2 retry=10s");
+    run_passing_steps(f->cluster, "after 3s crash A for 1s");
     f->handler.heartbeating_us = 60 * SECONDS;
     start_worker(f);
 
@@ -79,7 +79,7 @@ CLUSTER_TEST(heartbeat_accounts_for_time_in_queue, struct worker_fixture *f)
 CLUSTER_TEST(unanswered_heartbeat_is_retried, struct worker_fixture *f)
 {
     produce_job(f, "long", .retry_s = 10, .ttl_s = 3600);
-    run_steps(f->cluster, "fault A on WORKING : no-reply");
+    run_passing_steps(f->cluster, "fault A on WORKING : no-reply");
     f->handler.heartbeating_us = 20 * SECONDS;
     start_worker(f);
 

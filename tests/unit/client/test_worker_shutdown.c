@@ -199,7 +199,7 @@ static void assert_timely_stop_for_each_outcome(const char *origin, const char *
         struct worker_fixture *f = new_cluster_fixture();
         const struct disq_job *job = start_job_from(f, origin);
 
-        run_steps(f->cluster, freeze_step);
+        run_passing_steps(f->cluster, freeze_step);
         assert_int_equal(disq_worker_done(f->worker, job, outcome), 0);
 
         assert_in_range(measure_stop_us(f, delay_us), 0, DEFAULT_POLL_US + DEFAULT_STOP_GRACE_US);
@@ -228,7 +228,7 @@ CLUSTER_TEST(stopping_worker_acks_on_another_node, struct worker_fixture *f)
     const struct disq_job *job = start_job_from(f, "A");
     struct disq_show_result show;
 
-    run_steps(f->cluster, "freeze A");
+    run_passing_steps(f->cluster, "freeze A");
     assert_int_equal(disq_worker_done(f->worker, job, DISQ_JOB_DONE), 0);
 
     assert_int_equal(measure_stop_us(f, 0), DEFAULT_POLL_US + DEFAULT_STOP_GRACE_US / 2);
@@ -310,7 +310,7 @@ CLUSTER_TEST(stopping_worker_keeps_slow_node, struct worker_fixture *f)
     enum { JOBS = 16 };
 
     produce_jobs(f, JOBS);
-    run_steps(f->cluster, formatted("fault any on ADDJOB x%d : delay 120ms", JOBS));
+    run_passing_steps(f->cluster, formatted("fault any on ADDJOB x%d : delay 120ms", JOBS));
     f->handler.outcome = DISQ_JOB_DEAD;
     start_worker(f, .dead_queue = "dead");
 
@@ -327,7 +327,7 @@ static void stop_behind_slow_dead_letter(struct worker_fixture *f, int64_t stop_
 
     produce_job(f, "dead");
     produce_job(f, "done");
-    run_steps(f->cluster, "fault any on ADDJOB : delay 4s");
+    run_passing_steps(f->cluster, "fault any on ADDJOB : delay 4s");
     f->handler.outcome = DISQ_JOB_PENDING;
     start_worker(f, .dead_queue = "dead", .max_in_flight = 2, .stop_grace_ms = stop_grace_ms);
     dead = start_next_job(f);

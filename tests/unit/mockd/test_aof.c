@@ -311,7 +311,7 @@ TEST(job_ids_are_unique_across_restarts, struct fixture *f)
         for (size_t earlier = 0; earlier < i; earlier++)
             assert_string_not_equal(ids[i], ids[earlier]);
 
-        run_steps(f->cluster, runs[i].shutdown);
+        run_passing_steps(f->cluster, runs[i].shutdown);
         if (runs[i].loses_nodes_conf)
             disk_delete_file(&f->disks[NODE_A], DISK_NODES_CONF);
         restart_with_config(f, "appendonly yes\n");
@@ -428,7 +428,7 @@ TEST_WITH(randomly_generated_jobs_survive_restart, set_up_disks, tear_down, stru
     }
     assert_int_equal(get_node(f, NODE_B)->jobs.count, JOBS / 2);
 
-    run_steps(f->cluster, LINES("crash B", "restart B"));
+    run_passing_steps(f->cluster, LINES("crash B", "restart B"));
     assert_int_equal(get_node(f, NODE_B)->jobs.count, JOBS / 2);
 }
 

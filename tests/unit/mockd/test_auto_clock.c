@@ -185,7 +185,7 @@ TEST(clock_skips_after_sender_of_working_disconnects, struct fixture *f)
 
 TEST(clock_skips_after_node_of_worker_crashes, struct fixture *f)
 {
-    run_steps(f->cluster, "crash A");
+    run_passing_steps(f->cluster, "crash A");
     assert_reply_after_idle_timeout(f, f->idle_worker);
 }
 
@@ -211,7 +211,7 @@ TEST(pipeline_is_executed_although_client_has_closed, struct fixture *f)
     mockd_close(producer);
     serve(f, 1 * MILLISECONDS);
 
-    run_steps(f->cluster, "expect A ADDJOB x21"); /* including that of setup */
+    run_passing_steps(f->cluster, "expect A ADDJOB x21"); /* including that of setup */
 }
 
 TEST(client_traffic_resets_idle_timeout, struct fixture *f)
@@ -253,7 +253,7 @@ TEST(clock_does_not_skip_while_unreachable_job_may_expire, struct fixture *f)
 {
     send_job_command(f, "ACKJOB");
     serve(f, 1 * MILLISECONDS);
-    run_steps(f->cluster, "partition A | B");
+    run_passing_steps(f->cluster, "partition A | B");
     send_text(f->worker, "ADDJOB q body 0 REPLICATE 1 TTL 600\r\n");
     serve(f, 20 * SECONDS);
     assert_elapsed_about(f, 20 * SECONDS, 1 * SECONDS);
@@ -292,7 +292,7 @@ TEST(nack_on_other_node_ends_attempt, struct fixture *f)
 
 TEST(ack_on_unreachable_node_ends_attempt, struct fixture *f)
 {
-    run_steps(f->cluster, "partition A | B");
+    run_passing_steps(f->cluster, "partition A | B");
     f->worker = connect_client(f->cluster, "B");
     send_job_command(f, "ACKJOB");
     assert_skips_for_one_minute_getjob(f, "A");
@@ -302,7 +302,7 @@ TEST(ack_on_unreachable_node_ends_attempt, struct fixture *f)
 TEST(redelivery_by_other_node_ends_attempt, struct fixture *f)
 {
     /* The skew makes B requeue the job first. Its client then leaves without acknowledging it. */
-    run_steps(f->cluster, formatted("skew B +%ds", RETRY_S - 2));
+    run_passing_steps(f->cluster, formatted("skew B +%ds", RETRY_S - 2));
     serve(f, (IDLE_TIMEOUT_S + 1) * SECONDS);
     assert_true(mockd_is_readable(f->idle_worker));
     mockd_close(f->idle_worker);
@@ -380,7 +380,7 @@ TEST(diagnosis_says_why_working_did_not_prevent_skip, struct fixture *f)
 
 TEST(diagnosis_blames_crash_rather_than_skip, struct fixture *f)
 {
-    run_steps(f->cluster, "crash A");
+    run_passing_steps(f->cluster, "crash A");
     assert_reply_after_idle_timeout(f, f->idle_worker);
     assert_false(is_skip_blamed(f));
 }
@@ -447,7 +447,7 @@ TEST(worker_keeps_job_after_single_empty_poll, struct fixture *f)
 /* The worker may still acknowledge the job on a new connection. */
 TEST(job_stays_in_progress_when_its_node_restarts, struct fixture *f)
 {
-    run_steps(f->cluster, LINES("crash A", "restart A"));
+    run_passing_steps(f->cluster, LINES("crash A", "restart A"));
     poll_for_seconds(f, QUIET_PERIOD_S - 1);
     assert_false(may_skip(f));
 }
@@ -467,7 +467,7 @@ TEST(job_stays_in_progress_when_its_last_copy_is_gone, struct fixture *f)
 TEST(job_stays_in_progress_after_requeue_on_other_node, struct fixture *f)
 {
     mockd_close(f->idle_worker);
-    run_steps(f->cluster, LINES("partition A | B", formatted("skew B +%ds", RETRY_S - 1)));
+    run_passing_steps(f->cluster, LINES("partition A | B", formatted("skew B +%ds", RETRY_S - 1)));
     serve(f, 3 * SECONDS);
 
     assert_non_null(queue_find(f->cluster->processes[NODE_B].node, bytes_of("q")));
@@ -477,7 +477,7 @@ TEST(job_stays_in_progress_after_requeue_on_other_node, struct fixture *f)
 TEST(acknowledged_job_is_not_in_progress_after_requeue_on_other_node, struct fixture *f)
 {
     mockd_close(f->idle_worker);
-    run_steps(f->cluster, "partition A | B");
+    run_passing_steps(f->cluster, "partition A | B");
     send_job_command(f, "ACKJOB");
     serve(f, (RETRY_S + 1) * SECONDS);
 
@@ -501,7 +501,7 @@ TEST(job_is_in_progress_although_reply_was_lost, struct fixture *f)
 {
     send_job_command(f, "ACKJOB");
     serve(f, 1 * MILLISECONDS);
-    run_steps(f->cluster, "fault A on GETJOB : execute-then reset");
+    run_passing_steps(f->cluster, "fault A on GETJOB : execute-then reset");
     send_text(f->worker, "ADDJOB r body 0 ASYNC\r\nGETJOB FROM r\r\n");
     serve(f, 1 * MILLISECONDS);
 
@@ -560,18 +560,18 @@ TEST(outage_begins_in_real_time, struct fixture *f)
 {
     send_job_command(f, "ACKJOB");
     serve(f, 1 * MILLISECONDS);
-    run_steps(f->cluster, "crash B for 2m");
+    run_passing_steps(f->cluster, "crash B for 2m");
     assert_may_skip_only_after(f, IDLE_TIMEOUT_S);
 
     /* A later outage holds the clock again, but no longer than it lasts. */
-    run_steps(f->cluster, "fault A on PING : close for 1500ms");
+    run_passing_steps(f->cluster, "fault A on PING : close for 1500ms");
     poll_for_seconds(f, 1);
     assert_false(may_skip(f));
     poll_for_seconds(f, 1);
     assert_true(may_skip(f));
 
     /* A partition is not an outage, even while a node is still down. */
-    run_steps(f->cluster, "partition A | B for 2m");
+    run_passing_steps(f->cluster, "partition A | B for 2m");
     assert_true(may_skip(f));
 }
 
@@ -579,8 +579,8 @@ TEST(brief_outage_does_not_shorten_earlier_one, struct fixture *f)
 {
     send_job_command(f, "ACKJOB");
     serve(f, 1 * MILLISECONDS);
-    run_steps(f->cluster, "crash B for 2m");
-    run_steps(f->cluster, "freeze A for 100ms");
+    run_passing_steps(f->cluster, "crash B for 2m");
+    run_passing_steps(f->cluster, "freeze A for 100ms");
     assert_may_skip_only_after(f, IDLE_TIMEOUT_S);
 }
 
@@ -589,7 +589,7 @@ TEST(client_of_restarted_node_does_not_inherit_job, struct fixture *f)
 {
     send_job_command(f, "WORKING");
     serve(f, 1 * MILLISECONDS);
-    run_steps(f->cluster, LINES("crash A", "restart A"));
+    run_passing_steps(f->cluster, LINES("crash A", "restart A"));
     f->worker = connect_client(f->cluster, "A.new");
     serve(f, IDLE_TIMEOUT_S * SECONDS + 100 * MILLISECONDS);
     assert_true(get_elapsed_us(f->cluster) > (RETRY_S - 1) * SECONDS);
@@ -633,7 +633,7 @@ TEST(clock_skips_for_job_that_reappears_during_silence, struct fixture *f)
     send_job_command(f, "ACKJOB");
     send_text(f->worker, "ADDJOB q body 0 REPLICATE 1 DELAY 600\r\n");
     serve(f, 1 * MILLISECONDS);
-    run_steps(f->cluster, "stop A for 10s");
+    run_passing_steps(f->cluster, "stop A for 10s");
     serve(f, 9 * SECONDS);
     assert_false(mockd_is_readable(f->idle_worker));
 
@@ -662,7 +662,7 @@ TEST(job_whose_reply_is_withheld_is_redelivered, struct fixture *f)
     FOR_EACH_ROW (i, faults) {
         struct mockd_conn *client = connect_client(f->cluster, "A");
 
-        run_steps(f->cluster, faults[i]);
+        run_passing_steps(f->cluster, faults[i]);
         connect_and_send(f, "A", "ADDJOB r body 0 REPLICATE 1\r\nGETJOB FROM r\r\n");
         serve(f, 1 * MILLISECONDS);
         send_text(client, "GETJOB FROM r\r\n");
@@ -679,7 +679,7 @@ TEST(clock_ignores_jobs_on_frozen_node, struct fixture *f)
     send_job_command(f, "ACKJOB");
     send_text(f->worker, "ADDJOB r body 0 REPLICATE 1\r\n");
     serve(f, 1 * MILLISECONDS);
-    run_steps(f->cluster, "freeze A");
+    run_passing_steps(f->cluster, "freeze A");
     connect_and_send(f, "B", "GETJOB FROM r\r\n");
     serve(f, 10 * SECONDS);
 
@@ -693,7 +693,7 @@ TEST(continuous_traffic_does_not_prolong_fault, struct fixture *f)
 
     mockd_close(f->idle_worker);
     serve(f, 1 * MILLISECONDS);
-    run_steps(f->cluster, "crash B for 1s");
+    run_passing_steps(f->cluster, "crash B for 1s");
     for (int64_t us = 0; us < 1 * SECONDS + 10 * MILLISECONDS; us += ping_interval_us) {
         send_text(client, "PING\r\n");
         f->real_us += ping_interval_us;
@@ -708,7 +708,7 @@ TEST(reply_delay_elapses_in_real_time, struct fixture *f)
     struct mockd_conn *client = connect_client(f->cluster, "A");
 
     send_job_command(f, "ACKJOB"); /* so that only the delayed reply holds the clock */
-    run_steps(f->cluster, "fault A on PING : delay 30s");
+    run_passing_steps(f->cluster, "fault A on PING : delay 30s");
     send_text(client, "PING\r\n");
     serve(f, 30 * SECONDS - 10 * MILLISECONDS);
     assert_false(mockd_is_readable(client));

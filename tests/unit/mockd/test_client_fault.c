@@ -18,9 +18,9 @@ TEST(delay_canceled_while_command_is_blocked_has_no_effect, struct mockd *cluste
 {
     struct mockd_conn *worker = connect_client(cluster, "A.worker");
 
-    run_steps(cluster, "fault slow = any on GETJOB : delay 1h");
+    run_passing_steps(cluster, "fault slow = any on GETJOB : delay 1h");
     send_command(cluster, worker, "GETJOB FROM q");
-    run_steps(cluster, LINES("hits slow 1", "cancel slow"));
+    run_passing_steps(cluster, LINES("hits slow 1", "cancel slow"));
     run_command(cluster, connect_client(cluster, "A.producer"), "ADDJOB q hello 0");
 
     assert_contains(receive_text(worker), "hello");
@@ -30,11 +30,11 @@ TEST(fault_can_be_canceled_after_its_client_disconnects, struct mockd *cluster)
 {
     struct mockd_conn *worker = connect_client(cluster, "A.worker");
 
-    run_steps(cluster, "fault fake = any : reply 1");
+    run_passing_steps(cluster, "fault fake = any : reply 1");
     send_command(cluster, worker, "GETJOB FROM q");
-    run_steps(cluster, "hits fake 1");
+    run_passing_steps(cluster, "hits fake 1");
     mockd_close(worker);
-    run_steps(cluster, LINES("cancel fake", "wait 10s"));
+    run_passing_steps(cluster, LINES("cancel fake", "wait 10s"));
 }
 
 static void corrupt_reply(struct session *session, struct client_fault *fault, size_t start)
@@ -59,7 +59,7 @@ TEST(new_action_need_not_report_destroyed_reply, struct mockd *cluster)
     send_text(connect_client(cluster, "A.worker"), requests);
     advance(cluster, 0);
 
-    run_steps(cluster, "drain q lost=1");
+    run_passing_steps(cluster, "drain q lost=1");
 }
 
 RUN_TESTS

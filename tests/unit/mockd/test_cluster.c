@@ -40,11 +40,11 @@ TEST_NO_FIXTURE(cluster_tracks_when_last_fault_ended)
         advance(cluster, 1 * SECONDS);
         assert_true(cluster_is_fault_free_since(cluster, MOCKD_EPOCH_US + 1));
 
-        run_steps(cluster, cases[i].start);
+        run_passing_steps(cluster, cases[i].start);
         advance(cluster, 1 * SECONDS);
         assert_int_equal(cluster_is_fault_free_since(cluster, mockd_now_us(cluster)), cases[i].is_harmless);
 
-        run_steps(cluster, cases[i].end);
+        run_passing_steps(cluster, cases[i].end);
         int64_t ended_at_us = mockd_now_us(cluster);
 
         assert_int_equal(cluster_is_fault_free_since(cluster, ended_at_us), cases[i].is_harmless);

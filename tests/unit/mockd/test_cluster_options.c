@@ -196,7 +196,7 @@ TEST_NO_FIXTURE(socket_client_is_served_until_node_crashes)
     char reply[100] = "";
 
     assert_true(fd >= 0);
-    run_steps(cluster, "fault A.worker on PING : reply +HERE");
+    run_passing_steps(cluster, "fault A.worker on PING : reply +HERE");
     assert_int_equal(write(fd, pings, strlen(pings)), strlen(pings));
     advance(cluster, 0);
     assert_int_equal(read(fd, reply, sizeof(reply) - 1), strlen(expected));

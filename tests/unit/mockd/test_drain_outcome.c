@@ -22,7 +22,7 @@ static void assert_passes_at_once(struct fixture *f, const char *script, const c
     start_new_cluster(f, script);
     int64_t start_us = mockd_now_us(f->cluster);
 
-    run_steps(f->cluster, step);
+    run_passing_steps(f->cluster, step);
     assert_int_equal(mockd_now_us(f->cluster), start_us);
 }
 
@@ -235,7 +235,7 @@ TEST(drain_ignores_consumer_that_will_not_acknowledge_lost_job, struct fixture *
 
     FOR_EACH_ROW (i, consumers) {
         start_with_expired_job(f, consumers[i]);
-        run_steps(f->cluster, "drain mail lost=1 within 0s");
+        run_passing_steps(f->cluster, "drain mail lost=1 within 0s");
     }
 }
 
@@ -271,7 +271,7 @@ TEST_WITH(produce_that_added_nothing_fails_later_checks, set_up, tear_down, stru
 
     FOR_EACH_ROW (i, checks) {
         start_with_producer(f, "produce A queue=p count=3 replicate=2");
-        run_steps(f->cluster, checks[i]);
+        run_passing_steps(f->cluster, checks[i]);
 
         /* Two nodes reject every ADDJOB with REPLICATE 3. */
         start_with_producer(f, "produce A queue=p count=3 replicate=3");
@@ -290,7 +290,7 @@ static void start_with_p_settled(struct fixture *f, const char *script)
 TEST_WITH(settle_waits_for_queued_job_only_in_named_queues, set_up, tear_down, struct fixture *f)
 {
     start_with_p_settled(f, ADD_TWO_COPIES);
-    run_steps(f->cluster, "settle p within 0s");
+    run_passing_steps(f->cluster, "settle p within 0s");
 
     start_with_p_settled(f, ADD_TWO_COPIES);
     assert_string_equal(get_failure(f->cluster, "settle p q within 1s"),
@@ -302,7 +302,7 @@ TEST_WITH(settle_waits_for_job_in_flight_only_in_named_queues, set_up, tear_down
     const char *hold_job_in_flight = LINES("hold A->B only=YOURJOBS", ADD_RETRY_0, FETCH_ON_B);
 
     start_with_p_settled(f, hold_job_in_flight);
-    run_steps(f->cluster, "settle p within 0s");
+    run_passing_steps(f->cluster, "settle p within 0s");
 
     start_with_p_settled(f, hold_job_in_flight);
     assert_string_equal(get_failure(f->cluster, "settle q within 0s"),

@@ -44,10 +44,10 @@ TEST_NO_FIXTURE(commands_are_counted_with_or_without_recording)
         assert_wrong_count(cluster, "expect B PING x0", "ping x0 on B", "x1");
 
         /* Only a passing step consumes the requests that it matches. */
-        run_steps(cluster, "expect B PING");
-        run_steps(cluster, "expect B PING x0");
-        run_steps(cluster, "expect any PING X2");
-        run_steps(cluster, "expect any PING x0");
+        run_passing_steps(cluster, "expect B PING");
+        run_passing_steps(cluster, "expect B PING x0");
+        run_passing_steps(cluster, "expect any PING X2");
+        run_passing_steps(cluster, "expect any PING x0");
 
         assert_int_equal(get_elapsed_us(cluster), COMMAND_TIME_US); /* none of the steps waited */
         mockd_free(cluster);
@@ -60,17 +60,17 @@ TEST(only_requests_with_matching_arguments_are_counted, struct mockd *cluster)
 
     assert_wrong_count(cluster, "expect any QLEN 5 x0", "qlen with these arguments x0 on any node", "x1");
     assert_wrong_count(cluster, "expect A QLEN _ x0", "qlen with these arguments x0 on A", "x2");
-    run_steps(cluster, "expect B QLEN 5 x0");
-    run_steps(cluster, "expect B QLEN mail x0");
-    run_steps(cluster, "expect A QLEN 5 6 x0");
+    run_passing_steps(cluster, "expect B QLEN 5 x0");
+    run_passing_steps(cluster, "expect B QLEN mail x0");
+    run_passing_steps(cluster, "expect A QLEN 5 6 x0");
 
     /* These steps consume one request each, which leaves none. */
-    run_steps(cluster, "expect B QLEN Mail");
-    run_steps(cluster, "expect B QLEN 0");
-    run_steps(cluster, "expect A QLEN // ");
-    run_steps(cluster, "expect A QLEN 5");
-    run_steps(cluster, "expect A QLEN ... x0");
-    run_steps(cluster, "expect A QLEN x0");
+    run_passing_steps(cluster, "expect B QLEN Mail");
+    run_passing_steps(cluster, "expect B QLEN 0");
+    run_passing_steps(cluster, "expect A QLEN // ");
+    run_passing_steps(cluster, "expect A QLEN 5");
+    run_passing_steps(cluster, "expect A QLEN ... x0");
+    run_passing_steps(cluster, "expect A QLEN x0");
 
     assert_int_equal(get_elapsed_us(cluster), COMMAND_TIME_US); /* none of the steps waited */
 }
@@ -146,7 +146,7 @@ TEST(matching_request_is_not_shown, struct mockd *cluster)
 TEST(consumed_request_is_not_shown, struct mockd *cluster)
 {
     send_request(cluster, "A", "QLEN sms");
-    run_steps(cluster, "expect A QLEN sms");
+    run_passing_steps(cluster, "expect A QLEN sms");
 
     assert_string_equal(get_failure(cluster, "expect A QLEN mail"), "x0");
 }

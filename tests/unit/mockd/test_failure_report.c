@@ -44,12 +44,12 @@ static const char *get_report(struct mockd *cluster)
 
 TEST(lost_jobs_come_first_and_omissions_are_counted, struct mockd *cluster)
 {
-    run_steps(cluster, "produce A queue=left count=30 replicate=1\n"
-                       "produce A queue=twice count=5 replicate=1 retry=5s\n"
-                       "consume A queue=twice count=10 ack=no\n"
-                       "wait 1s\n"
-                       "produce A queue=lost count=68 replicate=1 ttl=1s\n"
-                       "wait 6s");
+    run_passing_steps(cluster, "produce A queue=left count=30 replicate=1\n"
+                               "produce A queue=twice count=5 replicate=1 retry=5s\n"
+                               "consume A queue=twice count=10 ack=no\n"
+                               "wait 1s\n"
+                               "produce A queue=lost count=68 replicate=1 ttl=1s\n"
+                               "wait 6s");
     run_client(cluster, "B.w", "GETJOB FROM other\r\n");
 
     const char *report = get_report(cluster);
@@ -68,10 +68,10 @@ TEST(backlog_does_not_hide_other_queues, struct mockd *cluster)
     const int job_count = 10 + 3 + 4;
     const int other_queues_shown = 4; /* with one job each */
 
-    run_steps(cluster, LINES("produce A queue=app:1 count=10", "wait 1s"));
-    run_steps(cluster, LINES("produce A queue=app:2 count=3", "wait 1s"));
-    run_steps(cluster, LINES("produce A queue=a", "produce A queue=b", "produce A queue=c",
-                             "produce A queue=d", "wait 1s"));
+    run_passing_steps(cluster, LINES("produce A queue=app:1 count=10", "wait 1s"));
+    run_passing_steps(cluster, LINES("produce A queue=app:2 count=3", "wait 1s"));
+    run_passing_steps(cluster, LINES("produce A queue=a", "produce A queue=b", "produce A queue=c",
+                                     "produce A queue=d", "wait 1s"));
 
     const char *report = get_report(cluster);
 
@@ -83,13 +83,13 @@ TEST(backlog_does_not_hide_other_queues, struct mockd *cluster)
 TEST(lost_jobs_are_counted_after_log_is_truncated, struct mockd *cluster)
 {
     cluster->log.half_size_max = TINY_CAPACITY_BYTES;
-    run_steps(cluster, LINES("produce A queue=q count=68 replicate=1 ttl=1s", "wait 3s"));
+    run_passing_steps(cluster, LINES("produce A queue=q count=68 replicate=1 ttl=1s", "wait 3s"));
     assert_matches(get_report(cluster), "*too old*: 68\n**");
 }
 
 TEST(unread_requests_omit_passwords, struct mockd *cluster)
 {
-    run_steps(cluster, "freeze A");
+    run_passing_steps(cluster, "freeze A");
     run_client(cluster, "A.w", "AUTH hush\r\n");
     run_client(cluster, "A.v", "QLEN mail\r\n");
     session_log_unread(&cluster->log, "B", "B.w", true, bytes_of("CONFIG SET requirepass hush\r\n"));
@@ -120,7 +120,7 @@ static void run_polling_workers(struct mockd *cluster)
 
     send_and_wait(cluster, worker_a, "ADDJOB sms hello 0\r\n");
     poll_in_turn(cluster, worker_a, worker_b, ROUNDS / 2);
-    run_steps(cluster, "fault A on GETJOB after 10 : delay 1ms");
+    run_passing_steps(cluster, "fault A on GETJOB after 10 : delay 1ms");
     poll_in_turn(cluster, worker_a, worker_b, ROUNDS / 2);
 }
 
@@ -253,9 +253,9 @@ TEST(reused_number_is_named_only_if_names_agree, struct mockd *cluster)
     run_client(cluster, "A", SETNAME("mailer") HOLD_JOB("mail"));
     run_client(cluster, "A", SETNAME("texter") HOLD_JOB("sms"));
     run_client(cluster, "A", HOLD_JOB("push"));
-    run_steps(cluster, LINES("crash A", "restart A"));
+    run_passing_steps(cluster, LINES("crash A", "restart A"));
     run_client(cluster, "A.helper", "PING\r\n"); /* has number 1, but is not logged as A.1 */
-    run_steps(cluster, LINES("crash A", "restart A"));
+    run_passing_steps(cluster, LINES("crash A", "restart A"));
     for (int i = 1; i <= 3; i++)
         run_client(cluster, "A", SETNAME("mailer"));
 
@@ -267,7 +267,7 @@ TEST(reused_number_is_not_named_after_first_client_is_evicted, struct mockd *clu
 {
     cluster->recording->size_max = TINY_CAPACITY_BYTES;
     run_client(cluster, "A", SETNAME("mailer") HOLD_JOB("mail"));
-    run_steps(cluster, LINES("crash A", "restart A"));
+    run_passing_steps(cluster, LINES("crash A", "restart A"));
     run_client(cluster, "A", SETNAME("texter"));
     run_client(cluster, "B", SETNAME("pusher") HOLD_JOB("push"));
     send_many_requests(cluster);
@@ -294,8 +294,9 @@ TEST(summary_reports_that_no_job_was_added, struct mockd *cluster)
 
 static void add_mail_and_expired_sms(struct mockd *cluster)
 {
-    run_steps(cluster, LINES("produce A queue=mail count=3", "consume A queue=mail count=2", "wait 1s"));
-    run_steps(cluster, LINES("produce A queue=sms count=4 ttl=1s", "wait 3s"));
+    run_passing_steps(cluster,
+                      LINES("produce A queue=mail count=3", "consume A queue=mail count=2", "wait 1s"));
+    run_passing_steps(cluster, LINES("produce A queue=sms count=4 ttl=1s", "wait 3s"));
 }
 
 TEST(summary_has_totals_of_each_queue, struct mockd *cluster)
@@ -316,7 +317,7 @@ TEST(summary_is_limited_to_first_queues, struct mockd *cluster)
 
     add_mail_and_expired_sms(cluster);
     for (int i = 0; i < EXTRA_QUEUES; i++)
-        run_steps(cluster, LINES(formatted("produce A queue=q%d", i), "wait 1s"));
+        run_passing_steps(cluster, LINES(formatted("produce A queue=q%d", i), "wait 1s"));
 
     assert_contains(get_summary(cluster), formatted("... %d more queues", QUEUES - QUEUES_SHOWN));
     assert_in_range(count_occurrences(get_summary(cluster), "\n"), 0, LINES_MAX);
@@ -324,10 +325,10 @@ TEST(summary_is_limited_to_first_queues, struct mockd *cluster)
 
 TEST(summary_lists_first_hits_with_their_faults, struct mockd *cluster)
 {
-    run_steps(cluster, "fault A on AUTH : delay 1ms\n"
-                       "fault A on CONFIG : error \"-ERR no\"\n"
-                       "fault B on QLEN : skew here +1s\n"
-                       "fault B on PING always : delay 1ms");
+    run_passing_steps(cluster, "fault A on AUTH : delay 1ms\n"
+                               "fault A on CONFIG : error \"-ERR no\"\n"
+                               "fault B on QLEN : skew here +1s\n"
+                               "fault B on PING always : delay 1ms");
     run_client(cluster, "A", SETNAME("admin") "AUTH hunter2\r\nCONFIG SET requirepass hunter2\r\n");
     run_client(cluster, "B", "QLEN mail\r\nPING\r\nPING\r\nPING\r\n");
 
@@ -344,7 +345,7 @@ TEST(summary_lists_first_hits_with_their_faults, struct mockd *cluster)
 
 TEST(summary_omits_only_idle_workers, struct mockd *cluster)
 {
-    run_steps(cluster, LINES("produce A queue=mail replicate=1", "wait 1s", "partition A | B"));
+    run_passing_steps(cluster, LINES("produce A queue=mail replicate=1", "wait 1s", "partition A | B"));
     run_client(cluster, "B", SETNAME("texter") "GETJOB FROM sms\r\n");
     run_client(cluster, "B", SETNAME("mailer") "GETJOB FROM mail\r\n");
 
@@ -367,7 +368,7 @@ TEST(summary_shortens_long_lines, struct mockd *cluster)
     const char *queue = repeated("2", WORD_BYTES);
     const char *body = repeated("3", WORD_BYTES);
 
-    run_steps(cluster, "fault A on ADDJOB : delay 1ms");
+    run_passing_steps(cluster, "fault A on ADDJOB : delay 1ms");
     run_client(cluster, "A", formatted("CLIENT SETNAME %s\r\nADDJOB %s %s 0 RETRY 7\r\n", name, queue, body));
 
     assert_matches(get_summary(cluster),
@@ -380,14 +381,14 @@ TEST(summary_reports_missing_evidence, struct mockd *cluster)
     struct mockd_conn *worker = connect_client(cluster, "A");
 
     cluster->log.half_size_max = TINY_CAPACITY_BYTES;
-    run_steps(cluster, "fault A on QLEN : delay 1ms");
+    run_passing_steps(cluster, "fault A on QLEN : delay 1ms");
     send_and_wait(cluster, worker, "GETJOB FROM mail\r\n");
     assert_not_contains(get_summary(cluster), "too old");
 
     /* These requests push the first fault and the blocked GETJOB out of the log. */
     send_many_requests(cluster);
     run_client(cluster, "A", "QLEN mail\r\n");
-    run_steps(cluster, "fault A on GETJOB : close");
+    run_passing_steps(cluster, "fault A on GETJOB : close");
     assert_matches(get_summary(cluster), LINES("no job*", "*too old*", "*fault that predates*A.2: QLEN mail",
                                                "*fault A on GETJOB*A.1: *request that predates*"));
 }

@@ -77,7 +77,7 @@ static const struct samples *get_samples(void)
     for (int i = 0; i < JOBS; i++)
         send_text(producer, formatted("ADDJOB q x 0 RETRY %d REPLICATE 2 ASYNC\r\n", RETRY_MS / 1000));
     advance(cluster, LINK_DELAY_MS * MILLISECONDS);
-    run_steps(cluster, "freeze B");
+    run_passing_steps(cluster, "freeze B");
     assert_int_equal(cluster->processes[NODE_B].node->jobs.count, JOBS);
 
     sample_job_timers(&samples, cluster->processes[NODE_A].node, cluster->processes[NODE_B].node);

@@ -227,7 +227,7 @@ TEST(job_from_file_or_peer_can_be_lost, struct fixture *f)
 
         job->retry_s = 5;
         job_add_replica(job, arrivals[i]);
-        run_steps(f->cluster, LINES("crash A", "drain q lost=1"));
+        run_passing_steps(f->cluster, LINES("crash A", "drain q lost=1"));
     }
 }
 

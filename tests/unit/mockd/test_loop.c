@@ -571,7 +571,7 @@ TEST_NO_FIXTURE(unblocked_clients_get_replies_before_timers_fire)
             struct mockd *cluster = new_two_node_cluster(speeds[i]);
             struct mockd_conn *worker = connect_client(cluster, "A");
 
-            run_steps(cluster, "fault A on ADDJOB : crash here");
+            run_passing_steps(cluster, "fault A on ADDJOB : crash here");
             send_text(worker, requests[k]);
             serve_once(cluster);
             send_text(connect_client(cluster, "A"), "ADDJOB q x 0 REPLICATE 1\r\n");
@@ -591,11 +591,11 @@ TEST_NO_FIXTURE(pipeline_that_freezes_node_keeps_its_turn)
         struct mockd *cluster = new_two_node_cluster(speeds[i]);
         struct mockd_conn *other = connect_client(cluster, "A");
 
-        run_steps(cluster, "fault A on PING : freeze here");
+        run_passing_steps(cluster, "fault A on PING : freeze here");
         send_text(connect_client(cluster, "A"), "PING\r\nADDJOB q x 0 REPLICATE 1\r\n");
         send_text(other, "QLEN q\r\n");
         serve_once(cluster);
-        run_steps(cluster, "thaw A");
+        run_passing_steps(cluster, "thaw A");
 
         assert_string_equal(receive_text(other), ":1\r\n");
         free_cluster(cluster);
@@ -633,7 +633,7 @@ TEST_NO_FIXTURE(sleeping_node_sends_nothing_to_unblocked_clients)
 /* Thaws node A. A `thaw` step would run the loop as a scenario does, whereas a fault uses loop_run_once. */
 static void thaw_served_node(struct mockd *cluster)
 {
-    run_steps(cluster, "fault B on PING : thaw A");
+    run_passing_steps(cluster, "fault B on PING : thaw A");
     send_text(connect_client(cluster, "B"), "PING\r\n");
     serve_once(cluster);
 }
@@ -647,7 +647,7 @@ TEST_NO_FIXTURE(thawed_node_runs_pipeline_before_backlog)
     send_text(connect_client(cluster, "A"),
               "GETJOB TIMEOUT 1000 FROM empty\r\nADDJOB q x 0 REPLICATE 1\r\nADDJOB q y 0 REPLICATE 1\r\n");
     serve_once(cluster);
-    run_steps(cluster, LINES("freeze A", "wait 2s"));
+    run_passing_steps(cluster, LINES("freeze A", "wait 2s"));
     send_text(other, "QLEN q\r\n");
     thaw_served_node(cluster);
 
@@ -663,7 +663,7 @@ TEST_NO_FIXTURE(thawed_node_runs_unblocked_pipeline_before_noticing_close)
     struct mockd_conn *closer = connect_client(cluster, "A");
     struct mockd_conn *observer = connect_client(cluster, "A");
 
-    run_steps(cluster, "freeze A");
+    run_passing_steps(cluster, "freeze A");
     send_text(relay, "GETJOB FROM first\r\nADDJOB second x 0 REPLICATE 1\r\n");
     send_text(closer, "ADDJOB first x 0 REPLICATE 1\r\nGETJOB FROM second\r\n");
     mockd_close(closer);

@@ -198,7 +198,7 @@ TEST(crash_preserves_replies_already_sent, struct fixture *f)
     send_text(f->conn, "PING\r\n");
     advance(f->cluster, 0);
     send_text(f->conn, "PING\r\n");
-    run_steps(f->cluster, "crash A");
+    run_passing_steps(f->cluster, "crash A");
 
     assert_reply(f->conn, "+PONG\r\n");
     assert_eof(f->conn);
@@ -207,7 +207,7 @@ TEST(crash_preserves_replies_already_sent, struct fixture *f)
 
 TEST(only_first_send_after_close_succeeds, struct fixture *f)
 {
-    run_steps(f->cluster, "crash A");
+    run_passing_steps(f->cluster, "crash A");
     send_text(f->conn, "PING\r\n");
     assert_eof(f->conn);
     assert_int_equal(mockd_send(f->conn, "PING\r\n", strlen("PING\r\n")), MOCKD_RESET);
@@ -217,7 +217,7 @@ TEST(first_send_after_reset_fails, struct fixture *f)
 {
     assert_int_equal(mockd_step(f->cluster, "freeze A", NULL), 0); /* the outcome is optional */
     send_text(f->conn, "PING\r\n"); /* unread input turns the close into a reset */
-    run_steps(f->cluster, "crash A");
+    run_passing_steps(f->cluster, "crash A");
     assert_int_equal(mockd_send(f->conn, "PING\r\n", strlen("PING\r\n")), MOCKD_RESET);
 }
 

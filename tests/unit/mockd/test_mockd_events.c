@@ -73,13 +73,13 @@ TEST(logs_message_outcomes_and_job_change_causes, struct fixture *f)
 {
     const int job_count = 2 * 300;
 
-    run_steps(f->cluster, "produce A queue=q count=300 every=20ms retry=1s ttl=8s");
-    run_steps(f->cluster, "produce C queue=r count=300 every=20ms retry=0s replicate=1 delay=1s");
-    run_steps(f->cluster, "consume B queue=q");
-    run_steps(f->cluster, "consume B queue=r");
-    run_steps(f->cluster, "link *->* delay=1ms..20ms loss=10%");
-    run_steps(f->cluster, "chaos for 20s crash=1/5s stop=1/10s freeze=1/5s partition=1/5s");
-    run_steps(f->cluster, "settle within 5m");
+    run_passing_steps(f->cluster, "produce A queue=q count=300 every=20ms retry=1s ttl=8s");
+    run_passing_steps(f->cluster, "produce C queue=r count=300 every=20ms retry=0s replicate=1 delay=1s");
+    run_passing_steps(f->cluster, "consume B queue=q");
+    run_passing_steps(f->cluster, "consume B queue=r");
+    run_passing_steps(f->cluster, "link *->* delay=1ms..20ms loss=10%");
+    run_passing_steps(f->cluster, "chaos for 20s crash=1/5s stop=1/10s freeze=1/5s partition=1/5s");
+    run_passing_steps(f->cluster, "settle within 5m");
     advance(f->cluster, 1 * SECONDS);
 
     assert_true(f->job_changes > job_count);
@@ -93,8 +93,8 @@ TEST(logs_message_outcomes_and_job_change_causes, struct fixture *f)
 
 TEST(chaos_injects_every_fault_kind, struct fixture *f)
 {
-    run_steps(f->cluster, "chaos for 1m stop=1/5s freeze=1/5s partition=1/5s link=1/5s duration=1s");
-    run_steps(f->cluster, "chaos for 20s crash=1/5s duration=1s");
+    run_passing_steps(f->cluster, "chaos for 1m stop=1/5s freeze=1/5s partition=1/5s link=1/5s duration=1s");
+    run_passing_steps(f->cluster, "chaos for 20s crash=1/5s duration=1s");
 
     assert_contains(f->log.data, " chaos crash ");
     assert_contains(f->log.data, " chaos stop ");
@@ -123,7 +123,7 @@ TEST(client_fault_is_logged_with_action, struct fixture *f)
     FOR_EACH_ROW (i, rows) {
         size_t fault_number = i + 1;
 
-        run_steps(f->cluster, formatted("fault A.w : %s", rows[i].action));
+        run_passing_steps(f->cluster, formatted("fault A.w : %s", rows[i].action));
         send_command(f->cluster, conn, "PING");
         assert_contains(f->log.data,
                         formatted(" A.w fault %s by fault %zu\n", rows[i].logged_as, fault_number));
@@ -136,7 +136,7 @@ static struct mockd_conn *start_blocked_addjob(struct fixture *f, int timeout_ms
 {
     struct mockd_conn *producer = connect_client(f->cluster, "A.producer");
 
-    run_steps(f->cluster, "hold A->*");
+    run_passing_steps(f->cluster, "hold A->*");
     send_command(f->cluster, producer, formatted("ADDJOB q body %d REPLICATE 2", timeout_ms));
     assert_not_contains(f->log.data, " gone by ");
     return producer;
@@ -176,7 +176,7 @@ TEST(fault_is_logged_as_cause, struct fixture *f)
 {
     start_blocked_addjob(f, NO_TIMEOUT);
     send_command(f->cluster, connect_client(f->cluster, "A.other"), "PING");
-    run_steps(f->cluster, "fault A on ADDJOB : close");
+    run_passing_steps(f->cluster, "fault A on ADDJOB : close");
     assert_job_deleted_by(f, "A.producer fault");
 }
 
@@ -220,7 +220,7 @@ TEST_NO_FIXTURE(event_callback_cannot_modify_cluster)
 
     mutation.cluster = cluster;
     send_command(cluster, conn, "ADDJOB q body 0"); /* triggers both request and message events */
-    run_steps(cluster, "crash B");
+    run_passing_steps(cluster, "crash B");
     run_failing_steps(cluster, "crash B");
 
     assert_int_equal(get_elapsed_us(cluster), COMMAND_TIME_US);

@@ -32,7 +32,7 @@ static void for_each_fault(void (*check)(struct mockd *cluster, const struct nod
         const char *argument = action->undo_argument != NULL ? " +3s" : ""; /* `skew` needs an offset */
 
         assert_false(action->is_in_effect(&cluster->processes[NODE_A]));
-        run_steps(cluster, formatted("%s A%s", action->name, argument));
+        run_passing_steps(cluster, formatted("%s A%s", action->name, argument));
         check(cluster, action);
         mockd_free(cluster);
         checked++;
@@ -47,11 +47,11 @@ static void assert_fault_lasts_until_settle(struct mockd *cluster, const struct 
     assert_true(fault->is_in_effect(&cluster->processes[NODE_A]));
     assert_ptr_equal(node_outage_begun_by(get_last_node_event(cluster)), fault->outage);
 
-    run_steps(cluster, "wait 1s");
+    run_passing_steps(cluster, "wait 1s");
     assert_true(fault->is_in_effect(&cluster->processes[NODE_A]));
     assert_ptr_equal(node_outage_begun_by(get_last_node_event(cluster)), fault->outage);
 
-    run_steps(cluster, LINES("settle", "wait 1s"));
+    run_passing_steps(cluster, LINES("settle", "wait 1s"));
     assert_false(fault->is_in_effect(&cluster->processes[NODE_A]));
     assert_int_equal(node_outage_is_ended_by(get_last_node_event(cluster)), causes_outage);
 }
@@ -66,11 +66,11 @@ static void assert_disruption_is_tracked(struct mockd *cluster, const struct nod
     bool is_harmless = !fault->excuses_redelivery;
     int64_t after_injection_us = mockd_now_us(cluster) + 1;
 
-    run_steps(cluster, "wait 1s");
+    run_passing_steps(cluster, "wait 1s");
     assert_int_equal(cluster_is_fault_free_since(cluster, mockd_now_us(cluster)), is_harmless);
 
     /* Once the fault is cleared, it affects only the periods that overlap it. */
-    run_steps(cluster, LINES("settle", "wait 1s"));
+    run_passing_steps(cluster, LINES("settle", "wait 1s"));
     assert_int_equal(cluster_is_fault_free_since(cluster, after_injection_us), is_harmless);
     assert_true(cluster_is_fault_free_since(cluster, mockd_now_us(cluster)));
 }

@@ -112,14 +112,14 @@ TEST(records_requests_replies_steps_and_waits, struct fixture *f)
     advance(f->cluster, 1 * SECONDS);
     send_from(f, "B.v", "GETJOB FROM mail");
     advance(f->cluster, 20 * MILLISECONDS);
-    run_steps(f->cluster, "fault A.w on QLEN : close");
+    run_passing_steps(f->cluster, "fault A.w on QLEN : close");
     send_from(f, "A.w", "QLEN mail");
     send_from(f, "A.x", "GETJOB FROM post other");
     advance(f->cluster, 2500 * MILLISECONDS);
     send_from(f, "B.v", "PING");
     send_from(f, "A.y", "ADDJOB post x 0 REPLICATE 1");
     send_from(f, "B.v", "GETJOB FROM none");
-    run_steps(f->cluster, "crash B");
+    run_passing_steps(f->cluster, "crash B");
     send_from(f, "A.y", "GETJOB FROM none");
 
     assert_transcript(f, "# Recorded by mockd: 8 requests in 3520ms\n"
@@ -213,7 +213,7 @@ TEST(transcript_adds_options_that_replay_needs, struct fixture *f)
     advance(f->cluster, 95 * SECONDS);
     send_from(f, "A.w", "GETJOB TIMEOUT 70000 FROM q");
     advance(f->cluster, 80 * SECONDS);
-    run_steps(f->cluster, "fault f = B on QLEN : close");
+    run_passing_steps(f->cluster, "fault f = B on QLEN : close");
 
     assert_transcript(f,
                       "# Recorded by mockd: 3 requests in 175s\n"
@@ -233,9 +233,9 @@ TEST(transcript_adds_options_that_replay_needs, struct fixture *f)
 
 TEST(failed_step_becomes_comment, struct fixture *f)
 {
-    run_steps(f->cluster, "fault f = A on PING optional : close");
+    run_passing_steps(f->cluster, "fault f = A on PING optional : close");
     run_failing_steps(f->cluster, "hits f 1 within 2s");
-    run_steps(f->cluster, "hits f 0");
+    run_passing_steps(f->cluster, "hits f 0");
 
     assert_recorded(f, "0 requests in 2s",
                     "fault f = A on PING optional : close\n"
@@ -257,9 +257,9 @@ TEST(failed_step_keeps_quotes_in_its_argument, struct fixture *f)
 TEST(time_spent_in_blocking_step_becomes_wait, struct fixture *f)
 {
     send_from(f, "A.w", "ADDJOB q b 0 REPLICATE 1");
-    run_steps(f->cluster, "consume A queue=q count=1 takes=2s");
-    run_steps(f->cluster, "drain within 9s");
-    run_steps(f->cluster, "expect A ACKJOB");
+    run_passing_steps(f->cluster, "consume A queue=q count=1 takes=2s");
+    run_passing_steps(f->cluster, "drain within 9s");
+    run_passing_steps(f->cluster, "expect A ACKJOB");
 
     assert_recorded(f, "1 request in 2s",
                     "A.w> ADDJOB q b 0 REPLICATE 1\n"
@@ -272,10 +272,10 @@ TEST(time_spent_in_blocking_step_becomes_wait, struct fixture *f)
 
 TEST(timed_fault_is_recorded_as_one_step, struct fixture *f)
 {
-    run_steps(f->cluster, "partition A | B for 2s");
-    run_steps(f->cluster, "crash B for 1500us");
+    run_passing_steps(f->cluster, "partition A | B for 2s");
+    run_passing_steps(f->cluster, "crash B for 1500us");
     advance(f->cluster, 3 * SECONDS);
-    run_steps(f->cluster, "heal");
+    run_passing_steps(f->cluster, "heal");
 
     assert_recorded(f, "0 requests in 3s",
                     "partition A | B for 2s\n"
@@ -287,8 +287,8 @@ TEST(timed_fault_is_recorded_as_one_step, struct fixture *f)
 /* The faults and their times follow from the seed. */
 TEST(chaos_is_replaced_by_its_faults, struct fixture *f)
 {
-    run_steps(f->cluster, "chaos for 9s crash=1/1s duration=3s");
-    run_steps(f->cluster, "settle");
+    run_passing_steps(f->cluster, "chaos for 9s crash=1/1s duration=3s");
+    run_passing_steps(f->cluster, "settle");
 
     assert_recorded(f, "0 requests in 9003ms",
                     "wait 280ms\n"
@@ -312,9 +312,9 @@ TEST(chaos_is_replaced_by_its_faults, struct fixture *f)
 
 TEST(values_regexes_and_quoted_strings_keep_their_meaning, struct fixture *f)
 {
-    run_steps(f->cluster, "fault A on PING optional : reply [1, \"a b\"]");
-    run_steps(f->cluster, "expect A QLEN '/a b/' /ab/ '\"a b\"' x0");
-    run_steps(f->cluster, "wait 1500us");
+    run_passing_steps(f->cluster, "fault A on PING optional : reply [1, \"a b\"]");
+    run_passing_steps(f->cluster, "expect A QLEN '/a b/' /ab/ '\"a b\"' x0");
+    run_passing_steps(f->cluster, "wait 1500us");
     send_from(f, "A.w", "QLEN 'a b'");
 
     assert_recorded(f, "1 request in 2ms",
@@ -369,10 +369,10 @@ TEST(configured_password_is_replaced, struct fixture *f)
 TEST(expect_step_that_may_contain_password_becomes_comment, struct fixture *f)
 {
     send_from(f, "A.w", "AUTH sesame");
-    run_steps(f->cluster, "expect A AUTH sesame");
-    run_steps(f->cluster, "expect A config set requirepass x0");
-    run_steps(f->cluster, "expect A Hello 3 AUTH x x0");
-    run_steps(f->cluster, "expect A PING a x0");
+    run_passing_steps(f->cluster, "expect A AUTH sesame");
+    run_passing_steps(f->cluster, "expect A config set requirepass x0");
+    run_passing_steps(f->cluster, "expect A Hello 3 AUTH x x0");
+    run_passing_steps(f->cluster, "expect A PING a x0");
 
     assert_recorded(f, "1 request in 0ms",
                     "A.w> AUTH password1\n"
@@ -398,9 +398,9 @@ TEST(every_argument_after_auth_is_replaced, struct fixture *f)
 TEST(unread_input_is_recorded_without_its_contents, struct fixture *f)
 {
     send_from(f, "A.w", "GETJOB FROM mail");
-    run_steps(f->cluster, "freeze A");
+    run_passing_steps(f->cluster, "freeze A");
     send_from(f, "A.w", "AUTH sesame");
-    run_steps(f->cluster, "crash A");
+    run_passing_steps(f->cluster, "crash A");
 
     assert_recorded(f, "1 request in 0ms",
                     "A.w> GETJOB FROM mail\n"
@@ -440,7 +440,7 @@ TEST(job_id_becomes_variable_once_it_appears_in_reply, struct fixture *f)
 TEST(job_id_in_injected_reply_becomes_variable, struct fixture *f)
 {
     send_from(f, "A.w", "ADDJOB q 'say \"" SAMPLE_ID "' 0 REPLICATE 1");
-    run_steps(f->cluster, "fault A on QLEN : reply [+" SAMPLE_ID ", 1]");
+    run_passing_steps(f->cluster, "fault A on QLEN : reply [+" SAMPLE_ID ", 1]");
     send_from(f, "A.w", "QLEN q");
     send_from(f, "A.w", "QPEEK q 1");
 
@@ -484,7 +484,7 @@ TEST(each_connection_gets_unique_name, struct fixture *f)
 {
     send_from(f, "A", "CLIENT SETNAME w");
     send_from(f, "127.0.0.1:7711", "CLIENT SETNAME w");
-    run_steps(f->cluster, "fault A on QLEN : error \"-NOJOB " SAMPLE_ID "\"");
+    run_passing_steps(f->cluster, "fault A on QLEN : error \"-NOJOB " SAMPLE_ID "\"");
     send_from(f, "A", "QLEN q");
     send_from(f, "127.0.0.1:7711", "QLEN q");
 
@@ -503,7 +503,7 @@ TEST(each_connection_gets_unique_name, struct fixture *f)
 
 TEST(name_stays_label_if_fault_selects_command, struct fixture *f)
 {
-    run_steps(f->cluster, "fault w on PING optional : close");
+    run_passing_steps(f->cluster, "fault w on PING optional : close");
     send_from(f, "A", "CLIENT SETNAME w");
 
     assert_recorded(f, "1 request in 0ms",
@@ -579,7 +579,7 @@ TEST(disconnects_are_recorded, struct fixture *f)
 
 TEST(disconnect_is_omitted_if_node_closed_first, struct fixture *f)
 {
-    run_steps(f->cluster, "fault A on QLEN : close");
+    run_passing_steps(f->cluster, "fault A on QLEN : close");
     send_from(f, "A.w", "QLEN q");
     disconnect(f, "A.w");
     send_from(f, "A.w", "PING");
@@ -598,7 +598,7 @@ TEST(records_refused_requests, struct fixture *f)
     const char *request = RESP_REQUEST("QLEN", "q");
 
     replace_cluster(f, (struct mockd_options){.record = true});
-    run_steps(f->cluster, "refuse A");
+    run_passing_steps(f->cluster, "refuse A");
     mockd_record_refused(f->cluster, "A.w", request, strlen(request));
     mockd_record_refused(f->cluster, "A.w", request, strlen(request));
 
@@ -640,10 +640,10 @@ TEST(pipelined_requests_are_recorded_individually, struct fixture *f)
 
 TEST(pipeline_to_frozen_node_is_answered_after_thaw, struct fixture *f)
 {
-    run_steps(f->cluster, "freeze A");
+    run_passing_steps(f->cluster, "freeze A");
     send_from(f, "A.w", "QLEN q\r\nTIME\r\nPING");
     advance(f->cluster, 5 * MILLISECONDS);
-    run_steps(f->cluster, "thaw A");
+    run_passing_steps(f->cluster, "thaw A");
     send_from(f, "B.w", "PING");
 
     assert_recorded(f, "4 requests in 5ms",
@@ -670,10 +670,10 @@ TEST(pipeline_to_frozen_node_is_answered_after_thaw, struct fixture *f)
 TEST(pipelines_request_that_runs_ahead_of_backlog, struct fixture *f)
 {
     send_from(f, "A.w", "GETJOB TIMEOUT 100 FROM mail\r\nPING");
-    run_steps(f->cluster, "freeze A");
+    run_passing_steps(f->cluster, "freeze A");
     send_from(f, "A.w", "QLEN mail");
     advance(f->cluster, 1 * SECONDS);
-    run_steps(f->cluster, "thaw A");
+    run_passing_steps(f->cluster, "thaw A");
 
     assert_recorded(f, "3 requests in 1s",
                     "A.w> GETJOB TIMEOUT 100 FROM mail\n"
@@ -697,7 +697,7 @@ TEST(pipelines_request_that_runs_ahead_of_backlog, struct fixture *f)
 TEST(records_requests_sent_to_frozen_node, struct fixture *f)
 {
     send_from(f, "A.w", "PING");
-    run_steps(f->cluster, "freeze A");
+    run_passing_steps(f->cluster, "freeze A");
     advance(f->cluster, 5 * MILLISECONDS);
     send_from(f, "A.x", "ADDJOB mail one 0 REPLICATE 1");
     advance(f->cluster, 5 * MILLISECONDS);
@@ -707,7 +707,7 @@ TEST(records_requests_sent_to_frozen_node, struct fixture *f)
     advance(f->cluster, 5 * MILLISECONDS);
     disconnect(f, "A.x");
     advance(f->cluster, 5 * MILLISECONDS);
-    run_steps(f->cluster, "thaw A");
+    run_passing_steps(f->cluster, "thaw A");
     advance(f->cluster, 5 * MILLISECONDS);
     send_from(f, "A.w", "QLEN mail");
 
@@ -736,10 +736,10 @@ TEST(records_requests_sent_to_frozen_node, struct fixture *f)
 /* A reply delayed by a fault is recorded at the time it was sent, so that the replay has the same timing. */
 TEST(delayed_replies_are_recorded_when_sent, struct fixture *f)
 {
-    run_steps(f->cluster, "fault A on PING x2 : delay 20ms");
-    run_steps(f->cluster, "fault A on QLEN : late");
-    run_steps(f->cluster, "fault any on SHOW : hang");
-    run_steps(f->cluster, "fault any on QSTAT : link A->B delay=1ms");
+    run_passing_steps(f->cluster, "fault A on PING x2 : delay 20ms");
+    run_passing_steps(f->cluster, "fault A on QLEN : late");
+    run_passing_steps(f->cluster, "fault any on SHOW : hang");
+    run_passing_steps(f->cluster, "fault any on QSTAT : link A->B delay=1ms");
     send_from(f, "A.w", "PING one"); /* answered at 20 ms */
     send_from(f, "A.x", "QLEN q");
     advance(f->cluster, 15 * MILLISECONDS);
@@ -790,7 +790,7 @@ TEST(delayed_replies_are_recorded_when_sent, struct fixture *f)
 
 TEST(reply_discarded_by_reset_is_omitted, struct fixture *f)
 {
-    run_steps(f->cluster, "fault A on QLEN : reset");
+    run_passing_steps(f->cluster, "fault A on QLEN : reset");
     send_from(f, "A.w", "PING");
     send_from(f, "A.w", "ADDJOB mail x 0 REPLICATE 1\r\nQLEN mail");
 
@@ -812,7 +812,7 @@ TEST(transcript_marks_request_hit_by_fault, struct fixture *f)
 {
     send_from(f, "A.w", "GETJOB FROM mail");
     send_from(f, "A.v", "PING");
-    run_steps(f->cluster, "fault A.w on GETJOB : close");
+    run_passing_steps(f->cluster, "fault A.w on GETJOB : close");
     send_from(f, "A.v", "ADDJOB mail tea 0 REPLICATE 1");
 
     assert_recorded(f, "3 requests in 0ms",

@@ -357,7 +357,7 @@ TEST(crash_closes_only_crashed_node_connections, struct fixture *f)
 
     ping_node(f, active_to_a, NODE_A);
     ping_node(f, active_to_b, NODE_B);
-    run_steps(f->cluster, "crash A");
+    run_passing_steps(f->cluster, "crash A");
 
     assert_closed_immediately(f, active_to_a);
     assert_closed_immediately(f, silent_to_a);
@@ -582,7 +582,7 @@ TEST_WITH(sent_data_is_delivered_after_crash, set_up_one_node, tear_down, struct
 
     /* An incomplete incoming message must not make the link close before it has flushed its output. */
     send_prefix(f, peer.from_node, sizeof(struct header));
-    run_steps(f->cluster, "crash A");
+    run_passing_steps(f->cluster, "crash A");
     run_for(f, 1 * MINUTES);
 
     assert_true(receive_next_replica(f, peer.from_node));

@@ -224,7 +224,7 @@ TEST(session_yields_between_large_replies, struct fixture *f)
 
 TEST(fault_preserves_partially_sent_earlier_reply, struct fixture *f)
 {
-    run_steps(f->cluster, "fault A on GETJOB : reply 7");
+    run_passing_steps(f->cluster, "fault A on GETJOB : reply 7");
     f->peer->send_limit = 0;
     send_and_run(f, "PING 0123456789\r\nGETJOB TIMEOUT 300 FROM q\r\n");
 
@@ -263,7 +263,7 @@ TEST_NO_FIXTURE(detects_clients_waiting_on_clock)
         struct fixture f = {.cluster = mockd_new(NULL)};
 
         f.peer = connect_peer(f.cluster, &f.is_freed);
-        run_steps(f.cluster, rows[i].step);
+        run_passing_steps(f.cluster, rows[i].step);
         send_and_run(&f, rows[i].request);
 
         assert_int_equal(session_is_waiting(&f.peer->session), rows[i].is_waiting);
@@ -276,14 +276,14 @@ TEST(session_with_unsent_output_waits_for_frozen_node, struct fixture *f)
     f->peer->send_limit = 0;
     send_and_run(f, "PING\r\n");
     assert_false(session_is_waiting(&f->peer->session));
-    run_steps(f->cluster, "freeze A");
+    run_passing_steps(f->cluster, "freeze A");
     assert_true(session_is_waiting(&f->peer->session));
 }
 
 /* Delaying one reply also delays the replies to all later requests. */
 TEST(delayed_reply_is_never_partially_sent, struct fixture *f)
 {
-    run_steps(f->cluster, "fault A on QLEN : delay 10ms");
+    run_passing_steps(f->cluster, "fault A on QLEN : delay 10ms");
     f->peer->send_limit = 4;
     send_and_run(f, "PING\r\nQLEN q\r\nPING two\r\n");
     assert_output(f, "+PONG\r\n");
@@ -300,7 +300,7 @@ TEST(frozen_node_buffers_limited_input, struct fixture *f)
 {
     struct session *session = &f->peer->session;
 
-    run_steps(f->cluster, "freeze A");
+    run_passing_steps(f->cluster, "freeze A");
     send_input(f, "PI");
     for (size_t size = strlen("PI"); size < SESSION_WAITING_MAX; size++) {
         assert_true(session_accepts_input(session));
@@ -309,7 +309,7 @@ TEST(frozen_node_buffers_limited_input, struct fixture *f)
     assert_false(session_accepts_input(session));
     assert_int_equal(session_unread_size(session), SESSION_WAITING_MAX);
 
-    run_steps(f->cluster, "thaw A");
+    run_passing_steps(f->cluster, "thaw A");
     run_until_idle(f);
     assert_true(session_accepts_input(session));
 }
@@ -346,13 +346,13 @@ TEST(log_truncates_long_arguments_and_requests, struct fixture *f)
 
 TEST(disconnect_does_not_discard_requests_unless_they_hang, struct fixture *f)
 {
-    run_steps(f->cluster, "fault A on QLEN : hang");
+    run_passing_steps(f->cluster, "fault A on QLEN : hang");
     send_input(f, "PING\r\nPING\r\nQLEN q\r\nPING\r\n");
     session_report_disconnect(&f->peer->session);
     run_until_idle(f);
 
     assert_true(f->is_freed);
-    run_steps(f->cluster, "expect A PING x2");
+    run_passing_steps(f->cluster, "expect A PING x2");
 }
 
 /* The session stays open because the reply to QUIT cannot be sent. */
@@ -368,13 +368,13 @@ TEST(input_after_quit_is_not_buffered, struct fixture *f)
 
 TEST(disconnect_does_not_resume_hung_session, struct fixture *f)
 {
-    run_steps(f->cluster, "fault A on QLEN : hang");
+    run_passing_steps(f->cluster, "fault A on QLEN : hang");
     send_and_run(f, "QLEN q\r\nPING\r\n");
     session_report_disconnect(&f->peer->session);
     run_until_idle(f);
 
     assert_true(f->is_freed);
-    run_steps(f->cluster, "expect A PING x0");
+    run_passing_steps(f->cluster, "expect A PING x0");
 }
 
 /* Returns the events that have been logged since the previous call. */
@@ -388,7 +388,7 @@ static const char *take_log(struct fixture *f)
 
 TEST(log_records_only_first_request_that_waits_for_frozen_node, struct fixture *f)
 {
-    run_steps(f->cluster, "freeze A for 100ms");
+    run_passing_steps(f->cluster, "freeze A for 100ms");
     take_log(f);
 
     send_input(f, "QLEN q\r\nPING\r\n");
@@ -409,7 +409,7 @@ TEST(log_records_only_first_request_that_waits_for_frozen_node, struct fixture *
 TEST(log_omits_request_that_waits_behind_getjob, struct fixture *f)
 {
     /* An earlier wait for a frozen node must not cause later waits to be logged. */
-    run_steps(f->cluster, "freeze A for 100ms");
+    run_passing_steps(f->cluster, "freeze A for 100ms");
     send_and_run(f, "PING\r\n");
     advance(f->cluster, 1 * SECONDS);
     take_log(f);
@@ -522,8 +522,8 @@ TEST_WITH(observer_sees_whole_replies_despite_partial_sends, setup_observer, tea
 
 TEST_WITH(observer_sees_fault_between_request_and_reply, setup_observer, teardown, struct fixture *f)
 {
-    run_steps(f->cluster, "fault A on PING : reply +PONG");
-    run_steps(f->cluster, "fault A on QLEN : link *->* delay=1ms");
+    run_passing_steps(f->cluster, "fault A on PING : reply +PONG");
+    run_passing_steps(f->cluster, "fault A on QLEN : link *->* delay=1ms");
     send_and_run(f, "PING\r\nQLEN q\r\n");
 
     assert_string_equal(f->observed.data, LINES("> PING argc=1", "matched", "faulted", "< +PONG\r\n",
@@ -536,10 +536,10 @@ TEST_WITH(observer_sees_when_deferred_input_has_been_read, setup_observer, teard
     enum { ARGUMENT_SIZE = 20000 };
     const char *echo = formatted("< $%d\r\n%s\r\n", ARGUMENT_SIZE, repeated("x", ARGUMENT_SIZE));
 
-    run_steps(f->cluster, "freeze A");
+    run_passing_steps(f->cluster, "freeze A");
     send_large_ping(f, ARGUMENT_SIZE);
     send_and_run(f, "PING\r\n");
-    run_steps(f->cluster, "thaw A");
+    run_passing_steps(f->cluster, "thaw A");
     run_until_idle(f);
 
     assert_string_equal(f->observed.data,

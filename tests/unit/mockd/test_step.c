@@ -317,7 +317,7 @@ TEST(accepts_boundary_values, struct mockd *cluster)
     };
 
     FOR_EACH_ROW (i, lines)
-        assert_string_equal(run_steps(cluster, lines[i])->message, "");
+        assert_string_equal(run_passing_steps(cluster, lines[i])->message, "");
     assert_null(mockd_unfinished(cluster, NULL));
 }
 
@@ -341,7 +341,7 @@ TEST(reply_value_uses_scenario_syntax, struct mockd *cluster)
 
     FOR_EACH_ROW (i, rows) {
         /* The parser must find the value whatever the case and spacing of the words before it. */
-        run_steps(cluster, formatted("FAULT\vA ON ping : reply %s", rows[i].value));
+        run_passing_steps(cluster, formatted("FAULT\vA ON ping : reply %s", rows[i].value));
         send_command(cluster, client, "PING");
         assert_string_equal(receive_text(client), rows[i].reply);
     }
@@ -371,7 +371,7 @@ static int set_up_two_nodes(void **state)
     struct mockd *cluster = mockd_new(&two_separate_nodes);
 
     execute_on_a(cluster, formatted("CLUSTER MEET 127.0.0.1 %d", mockd_node_port(cluster, NODE_B)));
-    run_steps(cluster, "check converged within 1m");
+    run_passing_steps(cluster, "check converged within 1m");
     *state = cluster;
     return 0;
 }
@@ -384,7 +384,7 @@ TEST_NO_FIXTURE(convergence_requires_nodes_to_know_each_other)
 
     execute_on_a(cluster, formatted("CLUSTER MEET 127.0.0.1 %d", mockd_node_port(cluster, NODE_B)));
     assert_not_converged(cluster, "A does not know B");
-    run_steps(cluster, "check converged within 1m");
+    run_passing_steps(cluster, "check converged within 1m");
 
     execute_on_a(cluster, formatted("CLUSTER FORGET %s", mockd_node_id(cluster, NODE_B)));
     assert_not_converged(cluster, "A does not know B");
@@ -395,11 +395,11 @@ TEST_WITH(convergence_requires_agreement_on_leaving_flag, set_up_two_nodes, TEAR
 {
     execute_on_a(cluster, "CLUSTER LEAVING yes");
     assert_not_converged(cluster, "leaving flag for A");
-    run_steps(cluster, "check converged within 1m");
+    run_passing_steps(cluster, "check converged within 1m");
 
     execute_on_a(cluster, "CLUSTER LEAVING no");
     assert_not_converged(cluster, "leaving flag for A");
-    run_steps(cluster, "check converged within 1m");
+    run_passing_steps(cluster, "check converged within 1m");
 }
 
 TEST_WITH(fault_prevents_convergence_until_it_ends, set_up_two_nodes, TEAR_DOWN, struct mockd *cluster)
@@ -416,20 +416,20 @@ TEST_WITH(fault_prevents_convergence_until_it_ends, set_up_two_nodes, TEAR_DOWN,
     };
 
     FOR_EACH_ROW (i, cases) {
-        run_steps(cluster, cases[i].fault);
+        run_passing_steps(cluster, cases[i].fault);
         assert_not_converged(cluster, cases[i].reason);
-        run_steps(cluster, LINES(cases[i].recovery, "check converged within 1m"));
+        run_passing_steps(cluster, LINES(cases[i].recovery, "check converged within 1m"));
     }
 }
 
 TEST_WITH(crash_and_restart_each_delay_convergence, set_up_two_nodes, TEAR_DOWN, struct mockd *cluster)
 {
-    run_steps(cluster, "crash B");
+    run_passing_steps(cluster, "crash B");
     assert_not_converged(cluster, "failure of B");
 
-    run_steps(cluster, "restart B");
+    run_passing_steps(cluster, "restart B");
     assert_not_converged(cluster, "A has no connection to B");
-    run_steps(cluster, "check converged within 1m");
+    run_passing_steps(cluster, "check converged within 1m");
 }
 
 /* ---- check guarantees ---- */
@@ -453,7 +453,8 @@ TEST_WITH(check_guarantees_accepts_count_in_range, set_up_two_duplicates, TEAR_D
     static const char *const limits[] = {"", "duplicates=2", "duplicates=0..2 vanished=0", "duplicates=2..9"};
 
     FOR_EACH_ROW (i, limits) {
-        const struct mockd_outcome *outcome = run_steps(cluster, formatted("check guarantees %s", limits[i]));
+        const struct mockd_outcome *outcome =
+            run_passing_steps(cluster, formatted("check guarantees %s", limits[i]));
 
         assert_string_equal(outcome->message, "1 added, 1 delivered, duplicates=2");
         assert_string_equal(outcome->actual, "");
@@ -488,12 +489,12 @@ TEST_NO_FIXTURE(check_guarantees_does_not_wait_for_busy_worker)
 {
     struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .track_jobs = true});
 
-    run_steps(cluster, "link A->B delay=20ms only=SETACK\n"
-                       "produce A queue=mail count=100 every=2ms\n"
-                       "consume A queue=mail\n"
-                       "wait 100ms\n"
-                       "check guarantees duplicates=0 within 30ms\n"
-                       "settle");
+    run_passing_steps(cluster, "link A->B delay=20ms only=SETACK\n"
+                               "produce A queue=mail count=100 every=2ms\n"
+                               "consume A queue=mail\n"
+                               "wait 100ms\n"
+                               "check guarantees duplicates=0 within 30ms\n"
+                               "settle");
     assert_int_equal(mockd_free(cluster), 0);
 }
 
@@ -505,7 +506,7 @@ static const char *find_unfinished(const char *script)
     struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});
     const char *reason;
 
-    run_steps(cluster, script);
+    run_passing_steps(cluster, script);
     const char *step = mockd_unfinished(cluster, &reason);
     const char *description = step != NULL ? formatted("%s (%s)", step, reason) : "none";
 
@@ -554,7 +555,7 @@ TEST_NO_FIXTURE(untriggered_fault_stays_unfinished_unless_optional)
 
 TEST(settle_timeout_reports_pending_work, struct mockd *cluster)
 {
-    run_steps(cluster, "produce A queue=q count=2 every=3s");
+    run_passing_steps(cluster, "produce A queue=q count=2 every=3s");
 
     const struct mockd_outcome *while_producing = run_failing_steps(cluster, "settle within 1s");
     const struct mockd_outcome *after_producing = run_failing_steps(cluster, "settle within 5s");
@@ -581,10 +582,10 @@ TEST_NO_FIXTURE(settle_accepts_load_during_abandoned_chaos)
     struct mockd_step *chaos = mockd_step_parse(cluster, "chaos for 1h crash=1/1h", &outcome);
 
     assert_int_equal(mockd_step_run(cluster, chaos, &outcome), MOCKD_AGAIN);
-    run_steps(cluster, LINES("produce A queue=q", "consume A queue=q", "drain q"));
+    run_passing_steps(cluster, LINES("produce A queue=q", "consume A queue=q", "drain q"));
     mockd_step_free(chaos);
 
-    run_steps(cluster, "settle");
+    run_passing_steps(cluster, "settle");
     assert_int_equal(mockd_free(cluster), 0);
 }
 

@@ -83,8 +83,8 @@ static void assert_client_events(struct mockd *cluster, const char *expected)
 
 TEST(producer_sends_its_options_at_each_interval, struct mockd *cluster)
 {
-    run_steps(cluster,
-              "produce p = A queue='a b' count=3 every=20ms timeout=70ms retry=9s TTL=99s replicate=1");
+    run_passing_steps(
+        cluster, "produce p = A queue='a b' count=3 every=20ms timeout=70ms retry=9s TTL=99s replicate=1");
     assert_client_events(cluster,
                          "0ms fault 1 begins produce p = A 'queue=a b' count=3 every=20ms timeout=70ms "
                          "retry=9s TTL=99s replicate=1\n"
@@ -100,8 +100,8 @@ TEST(producer_sends_its_options_at_each_interval, struct mockd *cluster)
 
 TEST(consumer_acknowledges_each_job_after_processing_it, struct mockd *cluster)
 {
-    run_steps(cluster, "produce A queue=q count=2 replicate=1");
-    run_steps(cluster, "consume A queue=q count=2 takes=30ms");
+    run_passing_steps(cluster, "produce A queue=q count=2 replicate=1");
+    run_passing_steps(cluster, "consume A queue=q count=2 takes=30ms");
 
     assert_client_events(cluster, "0ms fault 1 begins produce A queue=q count=2 replicate=1\n"
                                   "0ms A.produce connected\n"
@@ -126,7 +126,7 @@ TEST(consumer_acknowledges_each_job_after_processing_it, struct mockd *cluster)
 /* Each ADDJOB takes 2 ms to replicate. */
 TEST(producer_reconnects_100ms_after_truncated_reply, struct mockd *cluster)
 {
-    run_steps(cluster, LINES("fault A on ADDJOB : truncate 3", "produce A queue=q count=2"));
+    run_passing_steps(cluster, LINES("fault A on ADDJOB : truncate 3", "produce A queue=q count=2"));
     assert_client_events(cluster, "0ms fault 1 begins fault A on ADDJOB : truncate 3\n"
                                   "0ms fault 2 begins produce A queue=q count=2\n"
                                   "0ms A.produce connected\n"
@@ -143,8 +143,8 @@ TEST(producer_reconnects_100ms_after_truncated_reply, struct mockd *cluster)
 /* The first reply arrives in three pieces, at 0, 5 and 10 ms. */
 TEST(producer_waits_for_complete_reply, struct mockd *cluster)
 {
-    run_steps(cluster, "fault A on ADDJOB : dribble 20 every 5ms");
-    run_steps(cluster, "produce A queue=q count=2 every=3ms replicate=1");
+    run_passing_steps(cluster, "fault A on ADDJOB : dribble 20 every 5ms");
+    run_passing_steps(cluster, "produce A queue=q count=2 every=3ms replicate=1");
 
     assert_client_events(cluster, "0ms fault 1 begins fault A on ADDJOB : dribble 20 every 5ms\n"
                                   "0ms fault 2 begins produce A queue=q count=2 every=3ms replicate=1\n"
@@ -160,9 +160,9 @@ TEST(producer_waits_for_complete_reply, struct mockd *cluster)
 
 TEST(consumer_reconnects_100ms_after_truncated_reply, struct mockd *cluster)
 {
-    run_steps(cluster, "fault A on GETJOB : truncate 20");
-    run_steps(cluster, "produce A queue=q count=2 replicate=1");
-    run_steps(cluster, "consume A queue=q count=1");
+    run_passing_steps(cluster, "fault A on GETJOB : truncate 20");
+    run_passing_steps(cluster, "produce A queue=q count=2 replicate=1");
+    run_passing_steps(cluster, "consume A queue=q count=1");
 
     assert_client_events(cluster, "0ms fault 1 begins fault A on GETJOB : truncate 20\n"
                                   "0ms fault 2 begins produce A queue=q count=2 replicate=1\n"
@@ -188,7 +188,7 @@ TEST(consumer_reconnects_100ms_after_truncated_reply, struct mockd *cluster)
 
 TEST(consumer_retries_100ms_after_error, struct mockd *cluster)
 {
-    run_steps(cluster, LINES("fault A on GETJOB : error '-LEAVING x'", "consume A queue=q"));
+    run_passing_steps(cluster, LINES("fault A on GETJOB : error '-LEAVING x'", "consume A queue=q"));
     assert_client_events(cluster, "0ms fault 1 begins fault A on GETJOB : error '-LEAVING x'\n"
                                   "0ms fault 2 begins consume A queue=q\n"
                                   "0ms A.consume connected\n"
@@ -201,7 +201,7 @@ TEST(consumer_retries_100ms_after_error, struct mockd *cluster)
 
 TEST(consumer_retries_at_once_after_reply_without_job, struct mockd *cluster)
 {
-    run_steps(cluster, LINES("fault A on GETJOB : reply [1]", "consume A queue=q"));
+    run_passing_steps(cluster, LINES("fault A on GETJOB : reply [1]", "consume A queue=q"));
     assert_client_events(cluster, "0ms fault 1 begins fault A on GETJOB : reply [1]\n"
                                   "0ms fault 2 begins consume A queue=q\n"
                                   "0ms A.consume connected\n"
@@ -225,7 +225,7 @@ static void assert_step_events(struct mockd *cluster, const char *expected)
 
 TEST(end_of_timed_crash_has_no_effect_on_restarted_node, struct mockd *cluster)
 {
-    run_steps(cluster, LINES("crash A for 5s", "restart A"));
+    run_passing_steps(cluster, LINES("crash A for 5s", "restart A"));
     assert_step_events(cluster, "0ms step crash A for 5s\n"
                                 "0ms A down\n"
                                 "0ms step restart A\n"
@@ -235,9 +235,9 @@ TEST(end_of_timed_crash_has_no_effect_on_restarted_node, struct mockd *cluster)
 
 TEST(timed_faults_end_after_their_durations, struct mockd *cluster)
 {
-    run_steps(cluster, "link A->B loss=100% for 1500us");
-    run_steps(cluster, "partition A | B for 1s");
-    run_steps(cluster, "fault A optional : close for 2s");
+    run_passing_steps(cluster, "link A->B loss=100% for 1500us");
+    run_passing_steps(cluster, "partition A | B for 1s");
+    run_passing_steps(cluster, "fault A optional : close for 2s");
 
     assert_step_events(cluster, "0ms fault 1 begins link A->B loss=100% for 1500us\n"
                                 "0ms fault 2 begins partition A | B for 1s\n"
@@ -252,9 +252,9 @@ TEST(timed_faults_end_after_their_durations, struct mockd *cluster)
 
 TEST(timer_of_canceled_fault_spares_new_fault_with_same_name, struct mockd *cluster)
 {
-    run_steps(cluster, "fault f = A optional : close for 2s");
-    run_steps(cluster, "cancel f");
-    run_steps(cluster, "fault f = A optional : close");
+    run_passing_steps(cluster, "fault f = A optional : close for 2s");
+    run_passing_steps(cluster, "cancel f");
+    run_passing_steps(cluster, "fault f = A optional : close");
 
     assert_step_events(cluster, "0ms fault 1 begins fault f = A optional : close for 2s\n"
                                 "0ms step cancel f\n"
@@ -294,12 +294,12 @@ TEST(invalid_step_is_logged_only_if_it_parses, struct mockd *cluster)
 
 TEST(settle_clears_all_faults_at_once, struct mockd *cluster)
 {
-    run_steps(cluster, "skew A +1s");
-    run_steps(cluster, "refuse B");
-    run_steps(cluster, "freeze B");
-    run_steps(cluster, "link A->B loss=100%");
-    run_steps(cluster, "crash A");
-    run_steps(cluster, "settle");
+    run_passing_steps(cluster, "skew A +1s");
+    run_passing_steps(cluster, "refuse B");
+    run_passing_steps(cluster, "freeze B");
+    run_passing_steps(cluster, "link A->B loss=100%");
+    run_passing_steps(cluster, "crash A");
+    run_passing_steps(cluster, "settle");
 
     assert_step_events(cluster, "0ms step skew A +1s\n"
                                 "0ms A skew 1000000\n"
@@ -348,7 +348,7 @@ TEST_NO_FIXTURE(deferred_restart_is_excused_only_for_restarted_nodes)
         struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .allow_unfinished = true});
         struct mockd_outcome outcome;
 
-        run_steps(cluster, rows[i].steps);
+        run_passing_steps(cluster, rows[i].steps);
         assert_int_equal(mockd_step(cluster, "check finished", &outcome), rows[i].rc);
         mockd_free(cluster);
     }
@@ -371,7 +371,7 @@ static struct bytes get_chaos_log(uint64_t seed)
         mockd_new(&(struct mockd_options){.nodes = 2, .seed = seed, .on_event = ignore_event});
     struct buffer copy = {0};
 
-    run_steps(cluster, "chaos for 20s crash=1/1s duration=1s");
+    run_passing_steps(cluster, "chaos for 20s crash=1/1s duration=1s");
     struct mockd_bytes log = mockd_events(cluster);
 
     buffer_add(&copy, log.data, log.size);
@@ -487,7 +487,7 @@ TEST_NO_FIXTURE(chaos_honors_rate_and_duration)
     const int tolerance = 70;        /* about four standard deviations */
     struct mockd *cluster = new_chaos_cluster();
 
-    run_steps(cluster, "chaos for 1000s link=3/10s duration=2s");
+    run_passing_steps(cluster, "chaos for 1000s link=3/10s duration=2s");
     struct link_fault_stats stats = measure_link_faults(mockd_events(cluster));
 
     assert_int_equal(get_elapsed_us(cluster), 1000 * SECONDS);

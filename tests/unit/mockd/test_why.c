@@ -119,7 +119,7 @@ TEST_NO_FIXTURE(reports_fault_that_predates_log)
     struct mockd *cluster = start_nodes(2);
     struct mockd_conn *worker = connect_client(cluster, "A.w");
 
-    run_steps(cluster, "hold A->B only=DELJOB");
+    run_passing_steps(cluster, "hold A->B only=DELJOB");
     send_command(cluster, worker, "ADDJOB q body 5000 RETRY 2\r\nGETJOB FROM q");
     const char *id = get_job_id(cluster);
 
@@ -218,7 +218,7 @@ TEST_WITH(diagnosis_check_requires_exact_match, set_up_duplicate, TEAR_DOWN, str
     const char *diagnosis = "A.worker did not acknowledge the job within RETRY 2 s, so B requeued it";
     const char *id = get_job_id(cluster);
 
-    run_steps(cluster, formatted("check why %s duplicate \"%s\"", id, diagnosis));
+    run_passing_steps(cluster, formatted("check why %s duplicate \"%s\"", id, diagnosis));
     FOR_EACH_ROW (i, near_misses)
         assert_contains(get_failure(cluster, formatted("check why %s %s", id, near_misses[i])), diagnosis);
 }
@@ -282,7 +282,7 @@ TEST_NO_FIXTURE(redelivered_job_is_left_over_only_if_held_past_retry)
         advance(cluster, 6 * SECONDS);
 
         if (rows[i].fault != NULL)
-            run_steps(cluster, rows[i].fault);
+            run_passing_steps(cluster, rows[i].fault);
         send_text(worker, "GETJOB FROM mail\r\n");
         advance(cluster, 0);
         if (rows[i].sends_nack)
@@ -297,7 +297,7 @@ TEST_NO_FIXTURE(redelivered_job_is_left_over_only_if_held_past_retry)
 
 TEST(diagnosis_omits_connection_fault_that_missed_job, struct mockd *cluster)
 {
-    run_steps(cluster, LINES("fault A on QLEN optional : close", "fault A on ADDJOB : delay 1ms"));
+    run_passing_steps(cluster, LINES("fault A on QLEN optional : close", "fault A on ADDJOB : delay 1ms"));
     run_client(cluster, "A.shop", "ADDJOB mail tea 0 REPLICATE 1\r\n");
     run_client(cluster, "A.admin", "DEBUG FLUSHALL\r\n");
 
@@ -307,9 +307,9 @@ TEST(diagnosis_omits_connection_fault_that_missed_job, struct mockd *cluster)
 /* The job does not count as lost, because the producer never received its ID. */
 TEST(unconfirmed_job_is_not_reported_lost, struct mockd *cluster)
 {
-    run_steps(cluster, "fault A.shop on ADDJOB : execute-then close");
+    run_passing_steps(cluster, "fault A.shop on ADDJOB : execute-then close");
     run_client(cluster, "A.shop", "ADDJOB mail tea 5000 REPLICATE 1\r\n");
-    run_steps(cluster, "crash A");
+    run_passing_steps(cluster, "crash A");
 
     assert_string_equal(explain(cluster, ALL_JOBS), "");
     assert_null(mockd_unfinished(cluster, NULL)); /* the fault was triggered */
@@ -333,7 +333,7 @@ TEST_NO_FIXTURE(job_is_reported_lost_only_if_its_reply_is_cut)
     FOR_EACH_ROW (i, cases) {
         struct mockd *cluster = start_nodes(3);
 
-        run_steps(cluster, cases[i].step);
+        run_passing_steps(cluster, cases[i].step);
         run_client(cluster, "A.w", "ADDJOB mail x 0 REPLICATE 1 RETRY 0\r\nGETJOB FROM mail\r\n");
 
         assert_int_equal(bytes_has_prefix(bytes_of(explain(cluster, ALL_JOBS)), "lost "), cases[i].is_lost);
@@ -348,9 +348,10 @@ TEST_NO_FIXTURE(lost_jobs_are_reported_after_many_others_have_completed)
 
     /* The ledger has just enough room for the lost jobs, so the completed ones must not displace them. */
     cluster->ledger->closed_jobs_max = LOST_JOBS - LEDGER_LOST_JOBS_KEPT;
-    run_steps(cluster, formatted("produce A queue=expired count=%d ttl=1s", LOST_JOBS));
+    run_passing_steps(cluster, formatted("produce A queue=expired count=%d ttl=1s", LOST_JOBS));
     advance(cluster, 5 * SECONDS);
-    run_steps(cluster, LINES("produce A queue=mail count=10", "consume A queue=mail count=10", "drain mail"));
+    run_passing_steps(cluster,
+                      LINES("produce A queue=mail count=10", "consume A queue=mail count=10", "drain mail"));
     advance(cluster, 1 * SECONDS);
 
     assert_matches(explain(cluster, ALL_JOBS), repeated("lost *\n", LOST_JOBS));
@@ -373,7 +374,7 @@ static void assert_notes_after(const char *steps, const char *client, const char
     struct mockd *cluster = start_nodes(3);
     struct mockd_conn *conn = connect_client(cluster, client);
 
-    run_steps(cluster, steps);
+    run_passing_steps(cluster, steps);
     send_text(conn, requests);
     advance(cluster, 1 * SECONDS);
 
@@ -466,7 +467,7 @@ TEST(errors_of_other_connections_are_counted_separately, struct mockd *cluster)
 TEST(errors_after_restart_are_counted_separately, struct mockd *cluster)
 {
     run_client(cluster, "A", repeated("ACKJOB x\r\n", 2));
-    run_steps(cluster, LINES("crash A", "restart A"));
+    run_passing_steps(cluster, LINES("crash A", "restart A"));
     run_client(cluster, "A", "ACKJOB x\r\n");
 
     assert_string_equal(get_notes(cluster), "note A.1: ACKJOB was rejected (-BADID Invalid Job ID format.) "
@@ -495,7 +496,7 @@ TEST_NO_FIXTURE(blocked_addjob_reports_cause_and_fix)
         const char *note = formatted("note C.w: ADDJOB needs 3 replicas, but %s\n", cases[i].cause);
         struct mockd *cluster = start_nodes(3);
 
-        run_steps(cluster, cases[i].step);
+        run_passing_steps(cluster, cases[i].step);
         struct mockd_conn *producer = run_client(cluster, "C.w", "ADDJOB mail x 0\r\n");
 
         assert_string_equal(get_notes(cluster), note);
@@ -536,9 +537,9 @@ TEST_NO_FIXTURE(reports_node_that_rejects_replicas)
 /* Node A confirms its replica before crashing, so the diagnosis must blame only node B. */
 TEST(confirmed_replica_is_not_reported_missing, struct mockd *cluster)
 {
-    run_steps(cluster, "freeze B");
+    run_passing_steps(cluster, "freeze B");
     run_client(cluster, "C.w", "ADDJOB mail x 0\r\n");
-    run_steps(cluster, "crash A");
+    run_passing_steps(cluster, "crash A");
 
     assert_string_equal(get_notes(cluster),
                         "note C.w: ADDJOB needs 3 replicas, but B is frozen: lower REPLICATE to 2\n");
@@ -589,7 +590,7 @@ TEST_NO_FIXTURE(resent_addjob_reports_lost_reply)
         const char *request = "ADDJOB mail tea 5000\r\n";
         struct mockd *cluster = start_nodes(3);
 
-        run_steps(cluster, cases[i].fault);
+        run_passing_steps(cluster, cases[i].fault);
         mockd_close(run_client(cluster, "A.shop", request));
         const char *reply = receive_text(run_client(cluster, "A.shop", request));
         const char *second_id = formatted("%.*s", JOB_ID_SIZE, text_after(reply, "+"));
@@ -604,7 +605,7 @@ TEST_NO_FIXTURE(resent_addjob_reports_lost_reply)
 
 TEST(resend_of_unexecuted_addjob_is_not_noted, struct mockd *cluster)
 {
-    run_steps(cluster, "fault A.shop on ADDJOB : close");
+    run_passing_steps(cluster, "fault A.shop on ADDJOB : close");
     mockd_close(run_client(cluster, "A.shop", "ADDJOB mail tea 5000\r\n"));
     run_client(cluster, "A.shop", "ADDJOB mail tea 5000\r\n");
 
@@ -616,7 +617,7 @@ TEST(resend_detection_reports_its_limit, struct mockd *cluster)
 {
     enum { LIMIT = 100, RESENDS = 150 };
 
-    run_steps(cluster, "fault A.shop on ADDJOB always : execute-then close");
+    run_passing_steps(cluster, "fault A.shop on ADDJOB always : execute-then close");
     for (int i = 0; i < 1 + RESENDS; i++)
         send_command(cluster, connect_client(cluster, "A.shop"), "ADDJOB mail x 0");
     const char *notes = get_notes(cluster);
@@ -629,7 +630,7 @@ TEST(resend_detection_compares_entire_job_body, struct mockd *cluster)
 {
     const char *common_fields = "\"class\":\"App.Jobs.SendMail\",\"queue\":\"mail\",\"attempts\":30";
 
-    run_steps(cluster, "fault A.shop on ADDJOB : execute-then close");
+    run_passing_steps(cluster, "fault A.shop on ADDJOB : execute-then close");
     run_client(cluster, "A.shop", formatted("ADDJOB mail '{%s,\"to\":\"Ada\"}' 0\r\n", common_fields));
     run_client(cluster, "A.shop", formatted("ADDJOB mail '{%s,\"to\":\"Bob\"}' 0\r\n", common_fields));
 
@@ -639,7 +640,7 @@ TEST(resend_detection_compares_entire_job_body, struct mockd *cluster)
 
 TEST(addjob_with_extra_option_is_not_a_resend, struct mockd *cluster)
 {
-    run_steps(cluster, "fault A.shop on ADDJOB : execute-then close");
+    run_passing_steps(cluster, "fault A.shop on ADDJOB : execute-then close");
     run_client(cluster, "A.shop", "ADDJOB mail tea 0\r\n");
     run_client(cluster, "A.shop", "ADDJOB mail tea 0 RETRY 5\r\n");
     assert_string_equal(get_notes(cluster), NO_NOTES);
@@ -657,9 +658,9 @@ TEST_NO_FIXTURE(note_for_blocked_getjob_lists_its_queues)
 
 TEST(note_for_blocked_getjob_mentions_holder, struct mockd *cluster)
 {
-    run_steps(cluster, "partition A | B C");
+    run_passing_steps(cluster, "partition A | B C");
     run_client(cluster, "A.w", "GETJOB FROM tea mail\r\n");
-    run_steps(cluster, "produce B queue=mail count=1 replicate=1");
+    run_passing_steps(cluster, "produce B queue=mail count=1 replicate=1");
     advance(cluster, 1 * SECONDS);
 
     assert_string_equal(
@@ -688,7 +689,7 @@ TEST_NO_FIXTURE(note_reports_requests_behind_long_getjob)
 
         run_client(cluster, "C.w", cases[i].requests);
         if (cases[i].later_step != NULL)
-            run_steps(cluster, cases[i].later_step);
+            run_passing_steps(cluster, cases[i].later_step);
 
         assert_contains(get_notes(cluster), "note C.w: GETJOB is waiting");
         assert_int_equal(strstr(get_notes(cluster), "wait behind") != NULL, cases[i].is_reported);
@@ -724,7 +725,7 @@ TEST_NO_FIXTURE(no_events_are_logged_after_log_ends)
     mockd_end_log(cluster);
     assert_int_equal(lines, final_lines);
 
-    run_steps(cluster, "crash A");
+    run_passing_steps(cluster, "crash A");
     mockd_free(cluster);
     assert_int_equal(lines, final_lines);
 }
