@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Runs the examples that CMakeLists.txt extracts from docs/c-library.md, c-worker.md and c-tests.md. */
+#define SET_UP    open_lab
+#define TEAR_DOWN close_lab
+
 #include "disq/libevent.h"
 #include "mockd/cmocka.h"
 #include "mockd/lab.h"
@@ -78,9 +81,6 @@ static int close_lab(void **state)
     disq_free(client);
     return mockd_lab_free(lab);
 }
-
-#define SET_UP    open_lab
-#define TEAR_DOWN close_lab
 
 TEST(reminder_is_delayed_by_an_hour)
 {

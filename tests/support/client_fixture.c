@@ -33,7 +33,7 @@ static void on_event(void *ctx, const struct disq_event *event)
     append_to_log(f, "", "|");
 }
 
-int fixture_setup(void **state)
+int fixture_set_up(void **state)
 {
     struct client_fixture *f = calloc(1, sizeof(*f));
 
@@ -50,14 +50,14 @@ int fixture_setup(void **state)
     return 0;
 }
 
-int fixture_setup_connected(void **state)
+int fixture_set_up_connected(void **state)
 {
-    fixture_setup(state);
+    fixture_set_up(state);
     fixture_connected_client(*state, (struct disq_options){0});
     return 0;
 }
 
-int fixture_teardown(void **state)
+int fixture_tear_down(void **state)
 {
     struct client_fixture *f = *state;
 

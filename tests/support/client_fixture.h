@@ -7,6 +7,7 @@
 
 #include "tests/support/durations.h"
 #include "tests/support/scripted_env.h"
+#include "tests/support/test.h"
 
 struct client_fixture {
     struct scripted *net;
@@ -18,12 +19,18 @@ struct client_fixture {
 };
 
 /* cmocka setup and teardown functions. `*state` points to a struct client_fixture. */
-int fixture_setup(void **state);
-int fixture_setup_connected(void **state);
-int fixture_teardown(void **state);
+int fixture_set_up(void **state);
+int fixture_set_up_connected(void **state);
+int fixture_tear_down(void **state);
+
+#undef SET_UP
+#undef TEAR_DOWN
+#define SET_UP    fixture_set_up
+#define TEAR_DOWN fixture_tear_down
 
 /* Defines a test that starts with a client from fixture_connected_client, with default options. */
-#define TEST_CONNECTED(name, parameter) TEST_WITH(name, fixture_setup_connected, fixture_teardown, parameter)
+#define TEST_CONNECTED(name, parameter)                                                                      \
+    TEST_WITH(name, fixture_set_up_connected, fixture_tear_down, parameter)
 
 /* Creates the fixture's client, freeing any previous client. `options.nodes` defaults to "a:1". */
 struct disq *fixture_client(struct client_fixture *f, struct disq_options options);

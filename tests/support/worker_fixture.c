@@ -35,7 +35,7 @@ void free_worker_fixture(struct worker_fixture *f)
 
     free_worker_and_client(f);
     if (scripted != NULL)
-        fixture_teardown(&scripted);
+        fixture_tear_down(&scripted);
     else
         assert_int_equal(mockd_lab_free(f->lab), 0);
     free(f);
@@ -52,7 +52,7 @@ int worker_set_up_scripted(void **state)
     struct worker_fixture *f = calloc(1, sizeof(*f));
     void *scripted;
 
-    fixture_setup(&scripted);
+    fixture_set_up(&scripted);
     f->scripted = scripted;
     f->net = f->scripted->net;
     f->a = f->scripted->a;

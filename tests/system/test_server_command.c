@@ -79,9 +79,6 @@ static void assert_replays(const struct fixture *f)
 
 #define step(f, script) assert_int_equal(mockd_server_step((f)->server, script, NULL), 0)
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 /* ---- Results ---- */
 
 TEST(returns_result_at_exact_time, struct fixture *f)

@@ -84,9 +84,6 @@ static int tear_down(void **state)
     return rc;
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 typedef enum disq_outcome handler_fn(void *ctx, struct disq_worker *worker, const struct disq_job *job);
 
 static void start_worker(struct fixture *f, handler_fn *handler)

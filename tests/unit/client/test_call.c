@@ -13,9 +13,6 @@
 
 #define ID JOB_ID(7)
 
-#define SET_UP    fixture_setup
-#define TEAR_DOWN fixture_teardown
-
 TEST_CONNECTED(pipelined_calls_share_one_write, struct client_fixture *f)
 {
     const char *id = ID;

@@ -560,7 +560,7 @@ static void run_script(FILE *file, FILE *out)
     struct script_runner runner = {.out = out};
     char line[1024];
 
-    fixture_setup((void **)&runner.fixture);
+    fixture_set_up((void **)&runner.fixture);
     while (fgets(line, sizeof(line), file) != NULL) {
         position->line++;
         if (line[0] == ' ') /* expected output */
@@ -573,7 +573,7 @@ static void run_script(FILE *file, FILE *out)
         if (line[0] != '#')
             run_line(&runner, line);
     }
-    fixture_teardown((void **)&runner.fixture);
+    fixture_tear_down((void **)&runner.fixture);
 }
 
 /* Runs every script in a file, and returns the file's regenerated text. */

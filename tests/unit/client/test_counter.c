@@ -8,13 +8,13 @@ enum { SLOT_US = 100, WINDOW_US = DISQ_COUNTER_SLOTS * SLOT_US };
 #define NODE_B "bbbbbbbb"
 #define NODE_C "cccccccc"
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     *state = disq_counter_new(WINDOW_US);
     return *state == NULL;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     disq_counter_free(*state);
     return 0;
@@ -39,9 +39,6 @@ static void assert_top_origin_at(struct disq_counter *counter, int64_t now_us, c
     assert_true(disq_counter_get_top_origin(counter, now_us, &max));
     assert_origin(&max, prefix, jobs);
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 /* A job is counted for at least 31 of the window's 32 time slots, no matter when it arrives. */
 TEST(job_is_counted_until_window_expires, struct disq_counter *counter)

@@ -16,9 +16,6 @@ static void assert_client_usable(struct client_fixture *f)
     assert_string_equal(disq_error_text(f->client), "");
 }
 
-#define SET_UP    fixture_setup
-#define TEAR_DOWN fixture_teardown
-
 TEST_CONNECTED(ack_commands_validate_every_id, struct client_fixture *f)
 {
     static const char *const invalid[] = {

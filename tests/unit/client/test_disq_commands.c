@@ -9,9 +9,6 @@
 
 #define ID JOB_ID(7)
 
-#define SET_UP    fixture_setup
-#define TEAR_DOWN fixture_teardown
-
 /* ---- Scans against an in-process cluster ---- */
 
 struct lab_fixture {

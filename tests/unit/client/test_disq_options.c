@@ -4,9 +4,6 @@
 #include "tests/support/client_fixture.h"
 #include "tests/support/test.h"
 
-#define SET_UP    fixture_setup
-#define TEAR_DOWN fixture_teardown
-
 /* Asserts that an option accepts `value`, and returns options in which nothing else is set. */
 static struct disq_options parse_option(const char *name, const char *value)
 {

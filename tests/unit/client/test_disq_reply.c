@@ -7,9 +7,6 @@
 
 #define ID JOB_ID(7)
 
-#define SET_UP    fixture_setup
-#define TEAR_DOWN fixture_teardown
-
 TEST(parses_reply_arriving_byte_by_byte, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){0});

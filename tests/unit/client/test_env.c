@@ -94,9 +94,6 @@ static int resolve(const char *address)
     return env.resolve(env.ctx, address, resolved, MAX_ADDRESSES);
 }
 
-#define SET_UP    setup
-#define TEAR_DOWN teardown
-
 TEST_NO_FIXTURE(host_name_resolves_to_addresses_in_order)
 {
     assert_int_equal(resolve("many:7711"), MAX_ADDRESSES);
@@ -206,7 +203,7 @@ struct pair {
     int peer;
 };
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct pair *pair = calloc(1, sizeof(*pair));
     struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -226,7 +223,7 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct pair *pair = *state;
 

@@ -19,41 +19,38 @@ enum {
 
 static const struct disq_addjob_options one_replica = {.replicate = 1};
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     *state = mockd_lab_new(&(struct mockd_options){.nodes = 2, .seed = SEED});
     return *state == NULL;
 }
 
-static int setup_libevent(void **state)
+static int set_up_libevent(void **state)
 {
     *state = socket_lab_new(&(struct mockd_options){.nodes = 2, .seed = SEED});
     return *state == NULL;
 }
 
-static int teardown_libevent(void **state)
+static int tear_down_libevent(void **state)
 {
     mockd_lab_free(*state);
     return 0;
 }
 
 /* Closes all handles first, because the lab stays allocated until its last connection is closed. */
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct mockd_lab *lab = *state;
 
     for (int handle = 0; handle < HANDLES_MAX; handle++)
         lab->env.close(lab->env.ctx, handle);
-    return teardown_libevent(state);
+    return tear_down_libevent(state);
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 /* Defines a test that runs once over in-memory connections and once over sockets. */
 #define TEST_BOTH_TRANSPORTS(name, parameter)                                                                \
     static void name(void **state, parameter);                                                               \
-    TEST_WITH(name##_over_sockets, setup_libevent, teardown_libevent)                                        \
+    TEST_WITH(name##_over_sockets, set_up_libevent, tear_down_libevent)                                      \
     {                                                                                                        \
         name(state, *state);                                                                                 \
     }                                                                                                        \
@@ -97,7 +94,7 @@ TEST_BOTH_TRANSPORTS(reply_takes_no_virtual_time, struct mockd_lab *lab)
     assert_int_equal(lab->env.recv(lab->env.ctx, handle, reply, sizeof(reply)), DISQ_AGAIN);
 }
 
-TEST_WITH(libevent_handle_is_socket_descriptor, setup_libevent, teardown_libevent, struct mockd_lab *lab)
+TEST_WITH(libevent_handle_is_socket_descriptor, set_up_libevent, tear_down_libevent, struct mockd_lab *lab)
 {
     int handle = connect_to(lab, "A");
     int type = 0;

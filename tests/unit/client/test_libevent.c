@@ -11,9 +11,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define SET_UP    setup
-#define TEAR_DOWN teardown
-
 enum {
     CONNECTIONS_MAX = 8,
     TIMEOUT_S = 60,     /* ends a test that hangs */
@@ -145,7 +142,7 @@ static int serve_and_wait(void *ctx, struct disq_ready *ready, size_t count, int
 
 /* ---- The fixture ---- */
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = calloc(1, sizeof(*f));
     const struct disq_options options = {.nodes = "127.0.0.1:1", .env = &f->env, .backoff_initial_ms = 1};
@@ -172,7 +169,7 @@ static void free_worker_and_client(struct fixture *f)
     f->client = NULL;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 

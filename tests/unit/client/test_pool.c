@@ -6,9 +6,6 @@
 
 #include <stdio.h>
 
-#define SET_UP    fixture_setup
-#define TEAR_DOWN fixture_teardown
-
 TEST(empty_hello_address_defaults_to_connected_address, struct client_fixture *f)
 {
     struct disq *client = fixture_client(f, (struct disq_options){0});

@@ -107,13 +107,10 @@ static const struct {
 /* Recreates the fixture with a connected client, so that each call starts from a clean state. */
 static struct client_fixture *reset_fixture(void **state)
 {
-    fixture_teardown(state);
-    fixture_setup_connected(state);
+    fixture_tear_down(state);
+    fixture_set_up_connected(state);
     return *state;
 }
-
-#define SET_UP    fixture_setup
-#define TEAR_DOWN fixture_teardown
 
 TEST(dead_connection_is_detected_before_sending)
 {

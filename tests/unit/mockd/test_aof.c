@@ -110,9 +110,6 @@ static size_t get_host_file_size(const struct fixture *f)
     return (size_t)status.st_size;
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 static void assert_loaded(const struct fixture *f, size_t job_count, size_t aof_size)
 {
     assert_null(get_fatal_error(f));

@@ -59,7 +59,7 @@ static void assert_elapsed_about(const struct fixture *f, int64_t expected_us, i
     assert_true(llabs(get_elapsed_us(f->cluster) - expected_us) < tolerance_us);
 }
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = calloc(1, sizeof(*f));
     struct mockd_options options = {.nodes = 2,
@@ -83,7 +83,7 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -92,9 +92,6 @@ static int teardown(void **state)
     free(f);
     return 0;
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 /* Makes the worker send a command such as NACK for its job. */
 static void send_job_command(struct fixture *f, const char *command)

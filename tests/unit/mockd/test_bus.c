@@ -112,9 +112,6 @@ static void end_hold(struct net *net)
     bus_update_held_messages(net->bus);
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST(node_crash_drops_messages_and_channels, struct net *net)
 {
     send_letter(net, &net->channel, 'a');

@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: MIT */
+#define TEAR_DOWN tear_down_cluster
+
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/client_fault.h"
 #include "mockd/conn/session.h"
@@ -10,9 +12,6 @@ static int set_up(void **state)
     *state = mockd_new(&(struct mockd_options){.track_jobs = true});
     return 0;
 }
-
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down_cluster
 
 TEST(delay_canceled_while_command_is_blocked_has_no_effect, struct mockd *cluster)
 {

@@ -28,7 +28,7 @@ static void on_timer(struct timer *timer)
     named->fired[strlen(named->fired)] = named->name;
 }
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     static struct fixture f;
 
@@ -40,14 +40,11 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     clock_free(((struct fixture *)*state)->clock);
     return 0;
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 TEST(simultaneous_timers_fire_in_arming_order, struct fixture *f)
 {

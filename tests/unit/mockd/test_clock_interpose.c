@@ -139,9 +139,6 @@ static bool is_set(void *flag)
 
 /* ---- Virtual time ---- */
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST(client_timer_fires_before_delayed_reply, struct fixture *f)
 {
     bool is_late = false;

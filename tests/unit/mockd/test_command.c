@@ -45,9 +45,6 @@ static const char *exchange(struct fixture *f, const char *request)
     return receive_text(f->conn);
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST(info_reports_process_id, struct fixture *f)
 {
     f->cluster = cluster_new(&(struct cluster_options){.pid = 4711});

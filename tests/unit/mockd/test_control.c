@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the exact text and timing of control port replies. */
+#define SET_UP set_up_manual_clock
+
 #include "mockd/base/words.h"
 #include "mockd/conn/loop.h"
 #include "tests/support/control_fixture.h"
-
-#define SET_UP set_up_manual_clock
 
 TEST(step_fails_if_node_is_in_wrong_state, struct fixture *f)
 {

@@ -90,9 +90,6 @@ static void assert_file_contents(const char *path, const char *expected)
     disk_fini(&disk);
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 /* Replacing a file must not loosen its permissions or break a symbolic link to it. */
 TEST(disk_replace_preserves_mode_and_symlinks, struct fixture *f)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests when waiting for jobs skips the auto clock ahead, and when it takes real time. */
-#include "tests/support/control_fixture.h"
-
 #define SET_UP set_up_auto_clock
+
+#include "tests/support/control_fixture.h"
 
 #define assert_no_skip(f)           assert_true(get_skipped_us(f) <= 0)
 #define assert_skipped_about(f, us) assert_in_range(get_skipped_us(f), (us)-SECONDS, (us) + SECONDS)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how `drain` explains a timeout. */
-#include "tests/support/control_fixture.h"
-
 #define SET_UP set_up_lone_node
+
+#include "tests/support/control_fixture.h"
 
 /* The clock redelivers an abandoned job after each idle timeout, so this falls within the fourth attempt. */
 #define FOURTH_ATTEMPT_US (3 * IDLE_TIMEOUT_US + 3 * SECONDS)

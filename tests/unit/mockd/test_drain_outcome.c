@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests which jobs `drain` and `settle` wait for, and what they report, when mockd_step runs them. */
+#define SET_UP set_up_with_log
+
 #include "tests/support/job_script.h"
 #include "tests/support/wildcard.h"
 
@@ -12,9 +14,6 @@ static int set_up_with_log(void **state)
     f->options.on_event = ignore_event;
     return rc;
 }
-
-#define SET_UP    set_up_with_log
-#define TEAR_DOWN tear_down
 
 /* The next three functions run `script` on a new cluster, and then check how and when `step` ends. */
 static void assert_passes_at_once(struct fixture *f, const char *script, const char *step)

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how the `expect` step counts requests, and which request it shows when it fails. */
+#define TEAR_DOWN tear_down_cluster
+
 #include "tests/support/cluster_output.h"
 #include "tests/support/wildcard.h"
 
@@ -8,9 +10,6 @@ static int set_up(void **state)
     *state = mockd_new(&(struct mockd_options){.nodes = 3, .record = true});
     return *state != NULL ? 0 : -1;
 }
-
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down_cluster
 
 /* ---- Counting ---- */
 

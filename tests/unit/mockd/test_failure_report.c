@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests that the report for a failed test stays short without hiding what matters. */
+#define TEAR_DOWN tear_down_cluster
+
 #include "mockd/cluster/recording.h"
 #include "mockd/conn/session.h"
 #include "mockd/steps/step.h"
@@ -19,9 +21,6 @@ static int set_up(void **state)
         .nodes = 2, .record = true, .allow_unfinished = true, .on_event = ignore_event});
     return 0;
 }
-
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down_cluster
 
 static void send_and_wait(struct mockd *cluster, struct mockd_conn *conn, const char *requests)
 {

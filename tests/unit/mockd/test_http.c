@@ -48,7 +48,7 @@ static void start_streaming_response(void *ctx, struct http_response *response, 
 
 static const struct http_resource resources[] = {{"/", NULL, "text/plain", start_streaming_response}, {0}};
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = calloc(1, sizeof(*f));
     const struct http_site site = {NULL, resources, f};
@@ -63,7 +63,7 @@ static int setup(void **state)
     return f->server == NULL;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -113,9 +113,6 @@ static void send_megabytes(const struct fixture *f, const struct browser *browse
         assert_int_equal(ioctl(browser->fd, FIONREAD, &received), 0);
     }
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 /* The sizes allow for up to 7 MB per connection in the kernel's send buffer, which holds 4 MB by default. */
 TEST(largest_backlog_is_dropped_above_64_mb, struct fixture *f)

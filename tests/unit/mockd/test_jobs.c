@@ -8,9 +8,6 @@
 #include "mockd/steps/step.h"
 #include "tests/support/job_script.h"
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 struct job_status {
     const char *state;
     const char *node;

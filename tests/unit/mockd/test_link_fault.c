@@ -151,9 +151,6 @@ static void assert_events(struct net *net, const char *expected)
     buffer_fini(&net->events);
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST(hold_fault_ignores_messages_already_due, struct net *net)
 {
     send_message(net, A, B, MSG_SETACK);

@@ -133,9 +133,6 @@ static void accept_exactly(struct fixture *f, const struct accepted *accepted, i
 
 /* ---- Ports ---- */
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST(local_clients_use_first_address, struct fixture *f)
 {
     static const struct {

@@ -45,9 +45,6 @@ static int tear_down(void **state)
 
 #define JOB_ID "D-01234567890123456789012345678901234567"
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 /* Logs one event, and asserts that `expected` follows the timestamp. mockd.h documents the format. */
 #define assert_event_line(f, expected, ...)                                                                  \
     do {                                                                                                     \

@@ -33,7 +33,7 @@ static void on_timer(struct timer *timer)
     f->fired_at_us = clock_now_us(f->clock);
 }
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = malloc(sizeof(*f));
 
@@ -43,7 +43,7 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -52,9 +52,6 @@ static int teardown(void **state)
     free(f);
     return 0;
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 /* Makes the clock follow real time, such that it shows `start_us` at real time 0. */
 static void start_wall_clock(struct fixture *f, int64_t start_us)

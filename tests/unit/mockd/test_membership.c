@@ -30,9 +30,6 @@ static int tear_down(void **state)
     return 0;
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST_NO_FIXTURE(address_parse_validates_and_normalizes)
 {
     static const struct {

@@ -172,9 +172,6 @@ static void assert_transition_at(struct fixture *f, enum message_type type, stru
         fail_msg("line %d: got state %d and replies \"%s\"", line, new_state, replies);
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST(repljob_is_confirmed_in_every_state, struct fixture *f)
 {
     assert_transition(f, MSG_REPLJOB, .from = JOB_WAIT_REPL, .to = JOB_WAIT_REPL, .replies = "GOTJOB");

@@ -10,7 +10,7 @@ struct fixture {
     struct mockd_conn *conn; /* connected to node A */
 };
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = free_after_test(malloc(sizeof(*f)));
 
@@ -20,7 +20,7 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -56,9 +56,6 @@ static bool is_readable(void *conn)
 {
     return mockd_is_readable(conn);
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 TEST_NO_FIXTURE(mockd_new_rejects_invalid_options)
 {

@@ -66,9 +66,6 @@ static int tear_down(void **state)
     return 0;
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST(logs_message_outcomes_and_job_change_causes, struct fixture *f)
 {
     const int job_count = 2 * 300;

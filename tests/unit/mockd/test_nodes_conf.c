@@ -44,9 +44,6 @@ static void assert_saved(const struct nodes *nodes, const char *expected)
     assert_bytes_equal_text(disk_get_contents(&nodes->disks[0], DISK_NODES_CONF), expected);
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST(load_and_save_round_trip, struct nodes *nodes)
 {
     const char *leaving_self = ID_A " 127.0.0.1:7711 myself,leaving 0 0 connected\n";

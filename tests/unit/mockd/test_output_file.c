@@ -63,9 +63,6 @@ static const char *write_output(const char *path, const struct output_kind *kind
     return output_close(&output);
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST(file_of_another_kind_is_preserved, struct fixture *f)
 {
     const struct bytes others[] = {

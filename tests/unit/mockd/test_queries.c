@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the control port's queries. */
-#include "tests/support/control_fixture.h"
-
 #define SET_UP set_up_manual_clock
+
+#include "tests/support/control_fixture.h"
 
 /* Leaves A with two clients, two queues and the first of the producer's jobs. */
 static void start_background_clients(struct fixture *f)

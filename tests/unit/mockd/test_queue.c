@@ -63,9 +63,6 @@ static void assert_in_order(const struct queue *queue, size_t count)
     }
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST(jobs_can_be_removed_at_any_position, struct fixture *f)
 {
     push_jobs(f, MANY_CTIMES);

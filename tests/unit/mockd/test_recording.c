@@ -39,9 +39,6 @@ static int tear_down(void **state)
     return 0;
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 static void replace_cluster(struct fixture *f, struct mockd_options options)
 {
     mockd_free(f->cluster);

@@ -95,7 +95,7 @@ static int set_up_one_node(void **state)
     return set_up_nodes(state, 1);
 }
 
-static int set_up_two_nodes(void **state)
+static int set_up(void **state)
 {
     return set_up_nodes(state, 2);
 }
@@ -267,9 +267,6 @@ static void ping_node(struct fixture *f, int fd, int node)
 }
 
 /* ---- Message framing ---- */
-
-#define SET_UP    set_up_two_nodes
-#define TEAR_DOWN tear_down
 
 TEST(fragmented_message_is_reassembled, struct fixture *f)
 {

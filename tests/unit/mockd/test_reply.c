@@ -1,4 +1,6 @@
 /* SPDX-License-Identifier: MIT */
+#define TEAR_DOWN NULL
+
 #include "mockd/base/reply.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/test.h"
@@ -18,9 +20,6 @@ static int set_up(void **state)
     *state = free_after_test(xcalloc(1, sizeof(struct buffer)));
     return 0;
 }
-
-#define SET_UP    set_up
-#define TEAR_DOWN NULL
 
 TEST(encodes_statuses_and_errors_as_single_lines, struct buffer *out)
 {

@@ -60,9 +60,6 @@ static void assert_save_fails(const struct fixture *f, const char *path, const c
     assert_int_equal(mockd_save(f->cluster, "other.scn", NULL, 0), 0);
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST(save_overwrites_earlier_recording_or_empty_file, const struct fixture *f)
 {
     assert_save_succeeds(f, "twice.scn");

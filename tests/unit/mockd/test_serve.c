@@ -57,9 +57,6 @@ static int tear_down(void **state)
     return 0;
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 static void step(struct mockd_server *server, const char *script)
 {
     assert_int_equal(mockd_server_step(server, script, NULL), 0);

@@ -66,7 +66,7 @@ static void record_event(void *ctx, const char *line)
     buffer_printf(&f->log, "%s\n", text_after(line, " ")); /* without the timestamp */
 }
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
 
@@ -76,7 +76,7 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -130,9 +130,6 @@ static void assert_closed_after(struct fixture *f, const char *expected)
     session_free(&f->peer->session);
     assert_true(f->is_freed);
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 TEST(pending_replies_are_flushed_before_close, struct fixture *f)
 {
@@ -490,9 +487,9 @@ static void observe_change(void *ctx, struct session *session, enum session_chan
     observe(f, names[change]);
 }
 
-static int setup_observer(void **state)
+static int set_up_observer(void **state)
 {
-    setup(state);
+    set_up(state);
     struct fixture *f = *state;
 
     f->observer = (struct observer){observe_request, observe_bad_input, observe_output, observe_change, f};
@@ -510,7 +507,7 @@ static void assert_next_request_is_observed_alone(struct fixture *f)
     assert_string_equal(f->observed.data, LINES("> PING argc=1", "< +PONG\r\n", "sent"));
 }
 
-TEST_WITH(observer_sees_whole_replies_despite_partial_sends, setup_observer, teardown, struct fixture *f)
+TEST_WITH(observer_sees_whole_replies_despite_partial_sends, set_up_observer, tear_down, struct fixture *f)
 {
     f->peer->send_limit = strlen("+PONG");
     send_and_run(f, "PING\r\nQLEN q\r\n");
@@ -520,7 +517,7 @@ TEST_WITH(observer_sees_whole_replies_despite_partial_sends, setup_observer, tea
     assert_next_request_is_observed_alone(f);
 }
 
-TEST_WITH(observer_sees_fault_between_request_and_reply, setup_observer, teardown, struct fixture *f)
+TEST_WITH(observer_sees_fault_between_request_and_reply, set_up_observer, tear_down, struct fixture *f)
 {
     run_passing_steps(f->cluster, "fault A on PING : reply +PONG");
     run_passing_steps(f->cluster, "fault A on QLEN : link *->* delay=1ms");
@@ -531,7 +528,7 @@ TEST_WITH(observer_sees_fault_between_request_and_reply, setup_observer, teardow
     assert_next_request_is_observed_alone(f);
 }
 
-TEST_WITH(observer_sees_when_deferred_input_has_been_read, setup_observer, teardown, struct fixture *f)
+TEST_WITH(observer_sees_when_deferred_input_has_been_read, set_up_observer, tear_down, struct fixture *f)
 {
     enum { ARGUMENT_SIZE = 20000 };
     const char *echo = formatted("< $%d\r\n%s\r\n", ARGUMENT_SIZE, repeated("x", ARGUMENT_SIZE));
@@ -547,7 +544,7 @@ TEST_WITH(observer_sees_when_deferred_input_has_been_read, setup_observer, teard
     assert_next_request_is_observed_alone(f);
 }
 
-TEST_WITH(observer_sees_bad_input_and_close, setup_observer, teardown, struct fixture *f)
+TEST_WITH(observer_sees_bad_input_and_close, set_up_observer, tear_down, struct fixture *f)
 {
     const char *error = "< -ERR Protocol error: invalid multibulk length\r\n";
 

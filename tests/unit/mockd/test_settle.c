@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests `settle` on the control port. */
-#include "tests/support/control_fixture.h"
-
 #define SET_UP set_up_lone_node
+
+#include "tests/support/control_fixture.h"
 
 static void assert_settle_waits_for_first_job(struct fixture *f)
 {

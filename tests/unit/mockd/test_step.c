@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how steps are parsed, and the checks that end a test. */
+#define TEAR_DOWN tear_down_cluster
+
 #include "mockd/harness.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/wildcard.h"
@@ -10,9 +12,6 @@ static int set_up(void **state)
     *state = mockd_new(&(struct mockd_options){.nodes = 28});
     return *state != NULL ? 0 : -1;
 }
-
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down_cluster
 
 /* ---- Invalid steps ---- */
 

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the timing of steps by inspecting the event log. */
+#define TEAR_DOWN tear_down_cluster
+
 #include "mockd/harness.h"
 #include "mockd/steps/step.h"
 #include "mockd/why/log_filter.h"
@@ -14,9 +16,6 @@ static int set_up(void **state)
         &(struct mockd_options){.nodes = 2, .no_jitter = true, .track_jobs = true, .on_event = ignore_event});
     return *state != NULL ? 0 : -1;
 }
-
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down_cluster
 
 struct timed_event {
     int64_t elapsed_us;

@@ -6,13 +6,13 @@
 /* What value_parse returns instead of the size of a reply. */
 enum { INCOMPLETE = 0, MALFORMED = -1 };
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     *state = xcalloc(1, sizeof(struct arena));
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     arena_fini(*state);
     free(*state);
@@ -44,9 +44,6 @@ static void assert_printed(const struct value *value, const char *expected)
     assert_string_equal(text.data, expected);
     buffer_fini(&text);
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 TEST(parse_waits_for_complete_reply, struct arena *arena)
 {

@@ -103,9 +103,6 @@ static int get_option(int fd, int level, int name)
     return value;
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 /* ---- Connecting ---- */
 
 TEST(repeated_connect_reports_progress, struct fixture *f)

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests diagnoses for truncated logs and for blocked or failed clients. See also scenarios/why. */
+#define SET_UP    set_up_three_nodes
+#define TEAR_DOWN tear_down_cluster
+
 #include "mockd/why/why.h"
 
 #include "mockd/why/history.h"
@@ -38,9 +41,6 @@ static int set_up_three_nodes(void **state)
     *state = start_nodes(3);
     return 0;
 }
-
-#define SET_UP    set_up_three_nodes
-#define TEAR_DOWN tear_down_cluster
 
 static char *get_job_id(const struct mockd *cluster)
 {

@@ -10,7 +10,7 @@ struct fixture {
     struct words words;
 };
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
 
@@ -25,7 +25,7 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -91,9 +91,6 @@ static void assert_error(struct fixture *f, const char *line, int column, const 
     assert_contains(f->cursor.error, text);
     assert_int_equal(f->cursor.error_at - line + 1, column);
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 TEST(whitespace_separates_words, struct fixture *f)
 {

@@ -11,9 +11,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SET_UP    fixture_setup
-#define TEAR_DOWN fixture_teardown
-
 /* The text that meter_report makes valgrind print. `total` is a running total. */
 #define REPORT(line, probes, total)                                                                          \
     "**99** line " #line " probes " #probes "\nthreads: 1\nevents-1: " #total "\n"
@@ -61,7 +58,7 @@ int __wrap_disq_ackjob_start(struct disq *client, const char *const *ids, size_t
     return __real_disq_ackjob_start(client, ids, count);
 }
 
-static int fixture_setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
 
@@ -83,7 +80,7 @@ static int fixture_setup(void **state)
     return 0;
 }
 
-static int fixture_teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 

@@ -65,7 +65,7 @@ static void fake_close(void *ctx, int handle)
     f->open--;
 }
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
 
@@ -80,7 +80,7 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -107,9 +107,6 @@ static void assert_disconnected(struct fixture *f, enum conn_state state, const 
     assert_true(conn_is_readable(&f->conn));
     assert_int_equal(f->open, 0);
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 TEST(partial_writes_resume_in_order, struct fixture *f)
 {

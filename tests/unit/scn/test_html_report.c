@@ -24,7 +24,7 @@ struct fixture {
     struct run run;
 };
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
 
@@ -38,7 +38,7 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -102,9 +102,6 @@ static void assert_no_injected_tags(const char *data)
     assert_int_equal(count_occurrences(data, "</script>\n"), script_elements);
     assert_int_equal(count_occurrences(data, "<"), 2 * script_elements); /* start and end tags */
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 TEST(markup_is_escaped_in_scenario_and_explanation, struct fixture *f)
 {

@@ -18,7 +18,7 @@ static void bind(struct fixture *f, const char *name, const char *value)
     vars_bind(&f->vars, bytes_of(name), bytes_of(value));
 }
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
 
@@ -32,7 +32,7 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -84,9 +84,6 @@ static void assert_bound(struct fixture *f, const char *name, const char *expect
 #define INT(number)  ":" #number "\r\n"
 #define STATUS(text) "+" text "\r\n"
 #define ERROR(text)  "-" text "\r\n"
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 TEST(pattern_matches_only_same_reply_type, struct fixture *f)
 {

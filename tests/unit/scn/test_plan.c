@@ -5,9 +5,6 @@
 #include "mockd/base/reply.h"
 #include "tests/support/test.h"
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 static int set_up(void **state)
 {
     struct plan *plan = free_after_test(xmalloc(sizeof(*plan)));

@@ -15,7 +15,7 @@ struct fixture {
     size_t size;
 };
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
 
@@ -26,7 +26,7 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -90,9 +90,6 @@ static const char *masked_output(struct fixture *f, const char *pattern, const c
     buffer_add_text(&masked, rest);
     return free_after_test(masked.data);
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 TEST(shows_only_bound_variables_of_expected_reply, struct fixture *f)
 {

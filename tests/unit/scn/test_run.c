@@ -17,7 +17,7 @@ struct fixture {
     struct run run;
 };
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     *state = xcalloc(1, sizeof(struct fixture));
     return 0;
@@ -32,7 +32,7 @@ static void reset_fixture(struct fixture *f)
     *f = (struct fixture){0};
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     reset_fixture(*state);
     free(*state);
@@ -77,9 +77,6 @@ static int64_t elapsed_us(const struct fixture *f)
 {
     return run_now_us(&f->run) - f->run.start_us;
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 TEST(client_can_be_redefined_only_if_not_blocked, struct fixture *f)
 {

@@ -64,9 +64,6 @@ static void run_shell(struct subprocess *program, const char *script)
     run(program, (char *[]){"sh", "-c", (char *)script, NULL});
 }
 
-#define SET_UP    set_up
-#define TEAR_DOWN tear_down
-
 TEST(each_run_resets_output_and_status, struct subprocess *program)
 {
     run_shell(program, "echo one; echo error >&2; exit 3");

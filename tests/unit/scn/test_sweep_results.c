@@ -15,7 +15,7 @@ struct fixture {
     struct buffer text; /* generated report */
 };
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     static char *command[] = {"./test", "{nodes}", NULL};
     struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
@@ -31,7 +31,7 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -87,9 +87,6 @@ static void assert_output(const struct fixture *f, const char *expected)
 }
 
 /* ---- Results table ---- */
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 TEST(table_has_cell_per_fault_and_command, struct fixture *f)
 {

@@ -39,7 +39,7 @@ static void log_request(void *ctx, const char *event)
     buffer_add_char(requests, '|');
 }
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     struct fixture *f = xcalloc(1, sizeof(*f));
     struct mockd_serve_options options = {
@@ -55,7 +55,7 @@ static int setup(void **state)
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
     int rc = mockd_server_free(f->server); /* fails if a fault was never triggered */
@@ -118,9 +118,6 @@ static struct target *open_target(struct fixture *f)
     assert_requests(f, "A CLUSTER MYID|B CLUSTER MYID|");
     return target;
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 TEST(scenario_changes_are_undone_on_every_node, struct fixture *f)
 {
@@ -270,7 +267,7 @@ static struct sigaction saved_actions[ARRAY_LEN(signals)];
 static sigset_t saved_mask;
 
 /* Saves the signal state, and blocks SIGUSR1 so that a test can leave an unrelated signal pending. */
-static int setup_signals(void **state)
+static int set_up_signals(void **state)
 {
     sigset_t other;
 
@@ -279,11 +276,11 @@ static int setup_signals(void **state)
     sigemptyset(&other);
     sigaddset(&other, SIGUSR1);
     sigprocmask(SIG_BLOCK, &other, &saved_mask);
-    return setup(state);
+    return set_up(state);
 }
 
 /* Ignoring a signal discards it if it is pending. */
-static int teardown_signals(void **state)
+static int tear_down_signals(void **state)
 {
     for (size_t i = 0; i < ARRAY_LEN(signals); i++) {
         signal(signals[i], SIG_IGN);
@@ -292,7 +289,7 @@ static int teardown_signals(void **state)
     signal(SIGUSR1, SIG_IGN);
     signal(SIGUSR1, SIG_DFL);
     sigprocmask(SIG_SETMASK, &saved_mask, NULL);
-    return teardown(state);
+    return tear_down(state);
 }
 
 /* Raises a signal while a target is open, and returns true if polling the target then reports it. */
@@ -316,7 +313,7 @@ static bool signal_interrupts_target(struct fixture *f, int signal_number)
     return is_interrupted;
 }
 
-TEST_WITH(termination_signal_interrupts_run, setup_signals, teardown_signals, struct fixture *f)
+TEST_WITH(termination_signal_interrupts_run, set_up_signals, tear_down_signals, struct fixture *f)
 {
     FOR_EACH_ROW (i, signals) {
         signal(signals[i], SIG_DFL);
@@ -325,7 +322,7 @@ TEST_WITH(termination_signal_interrupts_run, setup_signals, teardown_signals, st
 }
 
 /* For example, nohup starts its command with SIGHUP ignored. */
-TEST_WITH(ignored_signal_does_not_interrupt_run, setup_signals, teardown_signals, struct fixture *f)
+TEST_WITH(ignored_signal_does_not_interrupt_run, set_up_signals, tear_down_signals, struct fixture *f)
 {
     FOR_EACH_ROW (i, signals) {
         signal(signals[i], SIG_IGN);

@@ -9,13 +9,13 @@ struct fixture {
     struct buffer text; /* output of the function under test */
 };
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     *state = free_after_test(xcalloc(1, sizeof(struct fixture)));
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -23,9 +23,6 @@ static int teardown(void **state)
     buffer_fini(&f->text);
     return 0;
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 /* ---- Job diagnoses ---- */
 

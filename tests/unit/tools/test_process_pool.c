@@ -44,13 +44,13 @@ static void on_progress(void *ctx, uint64_t started)
     tally->progress = started;
 }
 
-static int setup(void **state)
+static int set_up(void **state)
 {
     *state = shared_memory_new(sizeof(struct tally));
     return 0;
 }
 
-static int teardown(void **state)
+static int tear_down(void **state)
 {
     return munmap(*state, sizeof(struct tally));
 }
@@ -60,9 +60,6 @@ static struct process_pool make_pool(struct tally *tally, uint64_t count)
     return (struct process_pool){
         .count = count, .ctx = tally, .run_task = task, .on_failure = on_failure, .on_progress = on_progress};
 }
-
-#define SET_UP    setup
-#define TEAR_DOWN teardown
 
 /* A worker that fails is replaced, even if it is the only worker in the pool. */
 TEST(each_task_runs_once_despite_failures, struct tally *tally)
