@@ -61,7 +61,6 @@ int fixture_tear_down(void **state)
 {
     struct client_fixture *f = *state;
 
-    disq_worker_free(f->worker);
     disq_free(f->client);
     scripted_free(f->net);
     free(f);

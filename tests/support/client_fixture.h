@@ -13,7 +13,6 @@ struct client_fixture {
     struct scripted *net;
     struct scripted_server *a, *b, *c;
     struct disq *client;                         /* NULL until fixture_client is called */
-    struct disq_worker *worker;                  /* optional; teardown frees it before the client */
     char events[8192];                           /* event log, e.g. "connected a:1|moved a:1 b:1 leaving|" */
     struct disq_event last[DISQ_EVENT_DONE + 1]; /* most recent event of each kind */
 };

@@ -24,10 +24,9 @@ struct fixture {
 
 static inline int set_up(void **state)
 {
-    struct fixture *f = free_after_test(calloc(1, sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->options = (struct mockd_options){.nodes = 2, .no_jitter = true, .track_jobs = true};
-    *state = f;
     return 0;
 }
 

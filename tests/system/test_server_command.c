@@ -36,13 +36,12 @@ static void send_from_on_event(void *ctx, const char *line)
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
     const struct mockd_serve_options options = {
         .cluster = {.nodes = 3, .track_jobs = true, .on_event = send_from_on_event, .event_ctx = f},
         .base = event_base_new(),
         .set_clock = mockd_set_clock};
 
-    *state = f;
     f->base = options.base;
     f->server = mockd_serve(&options, NULL, 0);
     f->cluster = get_served_cluster(f->server);
@@ -55,7 +54,6 @@ static int tear_down(void **state)
     int rc = mockd_server_free(f->server);
 
     event_base_free(f->base);
-    free(f);
     return rc;
 }
 

@@ -54,13 +54,12 @@ static void crash_node(evutil_socket_t fd, short what, void *ctx)
 
 static int set_up(void **state)
 {
-    struct fixture *f = calloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
     const struct mockd_serve_options options = {
         .cluster = {.nodes = 1, .track_jobs = true, .on_event = on_event, .event_ctx = f},
         .base = event_base_new(),
         .set_clock = set_clock_and_count};
 
-    *state = f;
     f->base = options.base;
     f->server = mockd_serve(&options, NULL, 0);
     f->crash = evtimer_new(f->base, crash_node, f);
@@ -80,7 +79,6 @@ static int tear_down(void **state)
 
     rc = mockd_server_free(f->server);
     event_base_free(f->base);
-    free(f);
     return rc;
 }
 

@@ -24,7 +24,7 @@ enum { NUMBERED_QUEUES = 20, BINARY_QUEUE_JOBS = 2 };
 static int set_up_queues(void **state)
 {
     const struct disq_addjob_options binary_name = {.queue_size = sizeof(BINARY_QUEUE) - 1};
-    struct lab_fixture *f = free_after_test(malloc(sizeof(*f)));
+    struct lab_fixture *f = new_fixture(state, sizeof(*f));
 
     f->lab = mockd_lab_new(&(struct mockd_options){.nodes = 1, .seed = 7});
     f->client = disq_new(&(struct disq_options){.nodes = "A", .env = &f->lab->env});
@@ -32,7 +32,6 @@ static int set_up_queues(void **state)
         assert_int_equal(disq_addjob(f->client, formatted("q%d", i), "x", 1, NULL, NULL), 0);
     for (int i = 0; i < BINARY_QUEUE_JOBS; i++)
         assert_int_equal(disq_addjob(f->client, BINARY_QUEUE, "x", 1, &binary_name, NULL), 0);
-    *state = f;
     return 0;
 }
 

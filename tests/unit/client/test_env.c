@@ -205,7 +205,7 @@ struct pair {
 
 static int set_up(void **state)
 {
-    struct pair *pair = calloc(1, sizeof(*pair));
+    struct pair *pair = new_fixture(state, sizeof(*pair));
     struct sockaddr_un address = {.sun_family = AF_UNIX};
 
     temp_dir_create(pair->dir);
@@ -219,7 +219,6 @@ static int set_up(void **state)
     assert_true(pair->handle >= 0);
     pair->peer = accept(pair->listener, NULL, NULL);
     blocking_calls = 0;
-    *state = pair;
     return 0;
 }
 
@@ -235,7 +234,6 @@ static int tear_down(void **state)
     close(pair->peer);
     close(pair->listener);
     temp_dir_remove(pair->dir);
-    free(pair);
     return 0;
 }
 

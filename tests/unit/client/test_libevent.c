@@ -144,10 +144,9 @@ static int serve_and_wait(void *ctx, struct disq_ready *ready, size_t count, int
 
 static int set_up(void **state)
 {
-    struct fixture *f = calloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
     const struct disq_options options = {.nodes = "127.0.0.1:1", .env = &f->env, .backoff_initial_ms = 1};
 
-    *state = f;
     f->base = event_base_new();
     disq_env_default(&f->env);
     f->env.ctx = f;
@@ -182,7 +181,6 @@ static int tear_down(void **state)
         event_free(f->peers[i]);
     }
     event_base_free(f->base);
-    free(f);
     return 0;
 }
 

@@ -41,12 +41,11 @@ static void restart_with_aof(struct fixture *f, struct bytes aof)
 
 static int set_up_disks(void **state)
 {
-    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     temp_dir_create(f->dir);
     f->host_path = formatted("%s/aof", f->dir);
     write_file(f->host_path, "");
-    *state = f;
     return 0;
 }
 

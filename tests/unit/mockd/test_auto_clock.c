@@ -61,7 +61,7 @@ static void assert_elapsed_about(const struct fixture *f, int64_t expected_us, i
 
 static int set_up(void **state)
 {
-    struct fixture *f = calloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
     struct mockd_options options = {.nodes = 2,
                                     .clock = MOCKD_CLOCK_AUTO,
                                     .config = "appendonly yes",
@@ -79,7 +79,6 @@ static int set_up(void **state)
     serve(f, 1 * MILLISECONDS);
     assert_contains(receive_text(f->worker), "\r\nbody\r\n");
     send_text(f->idle_worker, "GETJOB FROM q\r\n");
-    *state = f;
     return 0;
 }
 
@@ -89,7 +88,6 @@ static int tear_down(void **state)
 
     mockd_free(f->cluster);
     loop_free(f->loop);
-    free(f);
     return 0;
 }
 

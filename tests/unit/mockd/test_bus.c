@@ -73,7 +73,7 @@ static const void *find_holder(void *ctx, const struct bus_message *message)
 
 static int set_up(void **state)
 {
-    struct net *net = free_after_test(xcalloc(1, sizeof(*net)));
+    struct net *net = new_fixture(state, sizeof(*net));
 
     net->clock = clock_new(0);
     net->bus = bus_new(net->clock, NODES, DELAY_US, NULL);
@@ -83,7 +83,6 @@ static int set_up(void **state)
         bus_attach(net->bus, i, on_message, net->received[i]);
     net->bus->faults = (struct bus_faults){.ctx = net, .find_holder = find_holder, .apply = apply_faults};
     bus_open(net->bus, &net->channel, A, B);
-    *state = net;
     return 0;
 }
 

@@ -22,7 +22,7 @@ static void start_node(struct fixture *f, const char *config)
 
 static int set_up(void **state)
 {
-    *state = free_after_test(xcalloc(1, sizeof(struct fixture)));
+    new_fixture(state, sizeof(struct fixture));
     return 0;
 }
 

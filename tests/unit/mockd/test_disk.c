@@ -22,12 +22,11 @@ struct fixture {
 
 static int set_up(void **state)
 {
-    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     temp_dir_create(f->directory);
     f->path = formatted("%s/jobs", f->directory);
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &f->saved_size_limit), 0);
-    *state = f;
     return 0;
 }
 

@@ -50,7 +50,7 @@ static const struct http_resource resources[] = {{"/", NULL, "text/plain", start
 
 static int set_up(void **state)
 {
-    struct fixture *f = calloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
     const struct http_site site = {NULL, resources, f};
     char error[256];
 
@@ -59,7 +59,6 @@ static int set_up(void **state)
     f->loop->clock = f->clock;
     f->server = http_server_new(f->loop, "127.0.0.1", 0, &site, error, sizeof(error));
     f->deadline_us = host_monotonic_us() + TIMEOUT_US;
-    *state = f;
     return f->server == NULL;
 }
 
@@ -72,7 +71,6 @@ static int tear_down(void **state)
         close(f->browsers[i].fd);
     loop_free(f->loop);
     clock_free(f->clock);
-    free(f);
     return 0;
 }
 

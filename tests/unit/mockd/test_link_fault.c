@@ -78,7 +78,7 @@ static const struct bus_transport transport = {
 
 static int set_up(void **state)
 {
-    struct net *net = free_after_test(xcalloc(1, sizeof(*net)));
+    struct net *net = new_fixture(state, sizeof(*net));
 
     net->clock = clock_new(0);
     net->log = (struct log){
@@ -93,7 +93,6 @@ static int set_up(void **state)
     for (int from = 0; from < NODES; from++)
         for (int to = 0; to < NODES; to++)
             bus_open(net->bus, &net->channels[from][to], from, to);
-    *state = net;
     return 0;
 }
 

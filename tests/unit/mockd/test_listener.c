@@ -52,14 +52,13 @@ static bool try_connect(const char *host, int port)
 
 static int set_up(void **state)
 {
-    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
     struct sockaddr_in6 loopback = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
     int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     f->has_v6 = fd >= 0 && bind(fd, (struct sockaddr *)&loopback, sizeof(loopback)) == 0;
     close(fd);
     f->loop = loop_new();
-    *state = f;
     return 0;
 }
 

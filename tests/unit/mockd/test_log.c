@@ -24,12 +24,11 @@ static void on_event(void *ctx, const char *line)
 
 static int set_up(void **state)
 {
-    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->clock = clock_new(1500 * MILLISECONDS);
     f->log =
         (struct log){.clock = f->clock, .on_event = on_event, .ctx = f, .half_size_max = LOG_HALF_SIZE_MAX};
-    *state = f;
     return 0;
 }
 

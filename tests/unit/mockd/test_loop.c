@@ -35,11 +35,10 @@ static void on_timer(struct timer *timer)
 
 static int set_up(void **state)
 {
-    struct fixture *f = malloc(sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     *f = (struct fixture){.clock = clock_new(START_US), .loop = loop_new(), .timer.fire = on_timer};
     f->loop->clock = f->clock;
-    *state = f;
     return 0;
 }
 
@@ -49,7 +48,6 @@ static int tear_down(void **state)
 
     loop_free(f->loop);
     clock_free(f->clock);
-    free(f);
     return 0;
 }
 

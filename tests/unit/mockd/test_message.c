@@ -78,7 +78,7 @@ static void reset_nodes(struct fixture *f, enum tiebreak tiebreak)
 
 static int set_up(void **state)
 {
-    *state = free_after_test(xcalloc(1, sizeof(struct fixture)));
+    new_fixture(state, sizeof(struct fixture));
     reset_nodes(*state, RECEIVER_WINS);
     return 0;
 }

@@ -12,11 +12,10 @@ struct fixture {
 
 static int set_up(void **state)
 {
-    struct fixture *f = free_after_test(malloc(sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->cluster = mockd_new(&(struct mockd_options){.nodes = 3, .seed = 7});
     f->conn = connect_client(f->cluster, "A");
-    *state = f;
     return 0;
 }
 

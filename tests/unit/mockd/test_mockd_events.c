@@ -50,10 +50,9 @@ static void on_event(void *ctx, const char *line)
 
 static int set_up(void **state)
 {
-    struct fixture *f = free_after_test(calloc(1, sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->cluster = mockd_new(&(struct mockd_options){.nodes = 3, .on_event = on_event, .event_ctx = f});
-    *state = f;
     return 0;
 }
 

@@ -22,11 +22,10 @@ struct fixture {
 
 static int set_up(void **state)
 {
-    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     temp_dir_create(f->dir);
     f->path = formatted("%s/out", f->dir);
-    *state = f;
     return 0;
 }
 

@@ -24,10 +24,9 @@ struct fixture {
 static int set_up(void **state)
 {
     const struct mockd_options options = {.nodes = 2, .no_jitter = true, .record = true, .track_jobs = true};
-    struct fixture *f = free_after_test(calloc(1, sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->cluster = mockd_new(&options);
-    *state = f;
     return 0;
 }
 

@@ -69,7 +69,7 @@ static void record_event(void *ctx, const char *line)
 
 static int set_up_nodes(void **state, int nodes)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
     char error[NODE_PORTS_ERROR_SIZE];
     struct cluster_options cluster_options;
 
@@ -86,7 +86,6 @@ static int set_up_nodes(void **state, int nodes)
     node_ports_configure_cluster(f->listeners, &cluster_options);
     f->cluster = cluster_new(&cluster_options);
     node_ports_open(f->listeners, f->cluster);
-    *state = f;
     return 0;
 }
 
@@ -111,7 +110,6 @@ static int tear_down(void **state)
     loop_free(f->loop);
     event_base_free(f->base);
     buffer_fini(&f->log);
-    free(f);
     return 0;
 }
 

@@ -17,7 +17,7 @@ static void assert_written(struct buffer *out, struct bytes expected)
 
 static int set_up(void **state)
 {
-    *state = free_after_test(xcalloc(1, sizeof(struct buffer)));
+    new_fixture(state, sizeof(struct buffer));
     return 0;
 }
 

@@ -17,13 +17,12 @@ struct fixture {
 
 static int set_up(void **state)
 {
-    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     assert_non_null(getcwd(f->original_dir, sizeof(f->original_dir)));
     temp_dir_create(f->dir);
     assert_int_equal(chdir(f->dir), 0);
     f->cluster = mockd_new(&(struct mockd_options){.record = true});
-    *state = f;
     return 0;
 }
 

@@ -68,11 +68,10 @@ static void record_event(void *ctx, const char *line)
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->cluster = mockd_new(&(struct mockd_options){.seed = 7, .on_event = record_event, .event_ctx = f});
     f->peer = connect_peer(f->cluster, &f->is_freed);
-    *state = f;
     return 0;
 }
 
@@ -83,7 +82,6 @@ static int tear_down(void **state)
     mockd_free(f->cluster);
     buffer_fini(&f->log);
     buffer_fini(&f->observed);
-    free(f);
     return 0;
 }
 

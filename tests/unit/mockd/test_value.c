@@ -8,14 +8,13 @@ enum { INCOMPLETE = 0, MALFORMED = -1 };
 
 static int set_up(void **state)
 {
-    *state = xcalloc(1, sizeof(struct arena));
+    new_fixture(state, sizeof(struct arena));
     return 0;
 }
 
 static int tear_down(void **state)
 {
     arena_fini(*state);
-    free(*state);
     return 0;
 }
 

@@ -37,7 +37,7 @@ struct fixture {
 
 static int set_up(void **state)
 {
-    struct fixture *f = free_after_test(calloc(1, sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
     const struct mockd_serve_options options = {
         .cluster.track_jobs = true, .base = event_base_new(), .set_clock = mockd_set_clock};
 
@@ -46,7 +46,6 @@ static int set_up(void **state)
     assert_non_null(f->server);
     f->node = make_address("127.0.0.1", mockd_server_port(f->server, 0));
     f->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-    *state = f;
     return 0;
 }
 

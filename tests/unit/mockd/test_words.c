@@ -12,7 +12,7 @@ struct fixture {
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     vars_bind(&f->names, bytes_of("job"), bytes_of("D-7"));
     vars_bind(&f->names, bytes_of("A.id"), bytes_of("0123"));
@@ -21,7 +21,6 @@ static int set_up(void **state)
     vars_bind(&f->names, bytes_of("odd"), bytes_of("a\"b${x}"));
     f->cursor.arena = &f->arena;
     f->cursor.names = &f->names;
-    *state = f;
     return 0;
 }
 
@@ -31,7 +30,6 @@ static int tear_down(void **state)
 
     arena_fini(&f->arena);
     vars_fini(&f->names);
-    free(f);
     return 0;
 }
 

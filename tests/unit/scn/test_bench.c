@@ -60,7 +60,7 @@ int __wrap_disq_ackjob_start(struct disq *client, const char *const *ids, size_t
 
 static int set_up(void **state)
 {
-    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->saved_cwd = free_after_test(getcwd(NULL, 0));
     f->saved_path = free_after_test(strdup(getenv("PATH")));
@@ -76,7 +76,6 @@ static int set_up(void **state)
     write_file("off.log", log_off);
     write_file("on.log", log_on);
     write_file("test.scn", add_and_fetch);
-    *state = f;
     return 0;
 }
 

@@ -67,7 +67,7 @@ static void fake_close(void *ctx, int handle)
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->recv_data = "";
     f->recv_result = DISQ_AGAIN;
@@ -76,7 +76,6 @@ static int set_up(void **state)
     f->handle = 5; /* arbitrary */
     f->env = (struct disq_env){
         .ctx = f, .connect = fake_connect, .send = fake_send, .recv = fake_recv, .close = fake_close};
-    *state = f;
     return 0;
 }
 
@@ -88,7 +87,6 @@ static int tear_down(void **state)
     assert_int_equal(f->open, 0);
     arena_fini(&f->arena);
     buffer_fini(&f->sent);
-    free(f);
     return 0;
 }
 

@@ -26,7 +26,7 @@ struct fixture {
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     temp_dir_create(f->dir);
     f->html_path = formatted("%s/report.html", f->dir);
@@ -34,7 +34,6 @@ static int set_up(void **state)
     f->report.html = f->html.file;
     f->report.out = open_memstream(&f->terminal_text, &f->terminal_size);
     f->report.log = fopen("/dev/null", "w"); /* the HTML report must still include the events */
-    *state = f;
     return 0;
 }
 
@@ -50,7 +49,6 @@ static int tear_down(void **state)
     fclose(f->report.out);
     free(f->terminal_text);
     temp_dir_remove(f->dir);
-    free(f);
     return 0;
 }
 

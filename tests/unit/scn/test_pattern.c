@@ -20,7 +20,7 @@ static void bind(struct fixture *f, const char *name, const char *value)
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     bind(f, "job", "D-7");
     bind(f, "dots", "a.b");
@@ -28,7 +28,6 @@ static int set_up(void **state)
     bind(f, "signs", "a+(b)?{1}|c");
     f->cursor.arena = &f->arena;
     f->cursor.names = &f->names;
-    *state = f;
     return 0;
 }
 
@@ -39,7 +38,6 @@ static int tear_down(void **state)
     arena_fini(&f->arena);
     vars_fini(&f->names);
     vars_fini(&f->vars);
-    free(f);
     return 0;
 }
 

@@ -7,10 +7,9 @@
 
 static int set_up(void **state)
 {
-    struct plan *plan = free_after_test(xmalloc(sizeof(*plan)));
+    struct plan *plan = new_fixture(state, sizeof(*plan));
 
     *plan = (struct plan){.nodes = "A B C", .only = ""};
-    *state = plan;
     return 0;
 }
 

@@ -17,12 +17,11 @@ struct fixture {
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->report.out = open_memstream(&f->text, &f->size);
     f->report.seed = SEED;
     f->report.real_start_us = real_now_us();
-    *state = f;
     return 0;
 }
 
@@ -33,7 +32,6 @@ static int tear_down(void **state)
     fclose(f->report.out);
     buffer_fini(&f->report.hint);
     free(f->text);
-    free(f);
     return 0;
 }
 

@@ -19,7 +19,7 @@ struct fixture {
 
 static int set_up(void **state)
 {
-    *state = xcalloc(1, sizeof(struct fixture));
+    new_fixture(state, sizeof(struct fixture));
     return 0;
 }
 
@@ -35,7 +35,6 @@ static void reset_fixture(struct fixture *f)
 static int tear_down(void **state)
 {
     reset_fixture(*state);
-    free(*state);
     return 0;
 }
 

@@ -35,7 +35,7 @@ static int set_up(void **state)
     setenv("TEST_PID", formatted("%d", (int)getpid()), true);
     alarm(TIMEOUT_S);
     supervisor_timeout_factor = 1;
-    *state = free_after_test(xcalloc(1, sizeof(struct subprocess)));
+    new_fixture(state, sizeof(struct subprocess));
     return 0;
 }
 

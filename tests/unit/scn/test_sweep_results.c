@@ -18,7 +18,7 @@ struct fixture {
 static int set_up(void **state)
 {
     static char *command[] = {"./test", "{nodes}", NULL};
-    struct fixture *f = free_after_test(xcalloc(1, sizeof(*f)));
+    struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->sweep.argv = command;
     f->sweep.start_us = real_now_us() - 2 * HOURS;
@@ -27,7 +27,6 @@ static int set_up(void **state)
     f->sweep.plan.only = "";
     f->sweep.plan.trials = arena_grow(&f->sweep.plan.arena, NULL, 0, sizeof(struct trial));
     f->sweep.plan.requests = arena_grow(&f->sweep.plan.arena, NULL, 0, sizeof(struct request));
-    *state = f;
     return 0;
 }
 

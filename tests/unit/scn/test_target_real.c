@@ -41,7 +41,7 @@ static void log_request(void *ctx, const char *event)
 
 static int set_up(void **state)
 {
-    struct fixture *f = xcalloc(1, sizeof(*f));
+    struct fixture *f = new_fixture(state, sizeof(*f));
     struct mockd_serve_options options = {
         .cluster = {.nodes = 2, .on_event = log_request, .event_ctx = &f->requests}};
     char error[200] = "";
@@ -51,7 +51,6 @@ static int set_up(void **state)
         fail_msg("%s", error);
     f->addr_b = formatted("127.0.0.1:%d", mockd_server_port(f->server, NODE_B));
     f->addresses = formatted("127.0.0.1:%d,%s", mockd_server_port(f->server, NODE_A), f->addr_b);
-    *state = f;
     return 0;
 }
 
@@ -61,7 +60,6 @@ static int tear_down(void **state)
     int rc = mockd_server_free(f->server); /* fails if a fault was never triggered */
 
     buffer_fini(&f->requests);
-    free(f);
     return rc;
 }
 

@@ -11,7 +11,7 @@ struct fixture {
 
 static int set_up(void **state)
 {
-    *state = free_after_test(xcalloc(1, sizeof(struct fixture)));
+    new_fixture(state, sizeof(struct fixture));
     return 0;
 }
 
