@@ -5,12 +5,7 @@
 
 #include <ftw.h>
 #include <stdio.h>
-
-void temp_dir_create(char dir[TEMP_DIR_SIZE])
-{
-    snprintf(dir, TEMP_DIR_SIZE, "/tmp/mockd-test-XXXXXX");
-    assert_non_null(mkdtemp(dir));
-}
+#include <unistd.h>
 
 static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *ftw)
 {
@@ -20,6 +15,40 @@ static int remove_entry(const char *path, const struct stat *status, int kind, s
 void temp_dir_remove(const char *dir)
 {
     assert_int_equal(nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
+}
+
+static void remove_if_present(void *dir)
+{
+    if (access(dir, F_OK) == 0)
+        temp_dir_remove(dir);
+}
+
+const char *temp_dir_create(void)
+{
+    char *dir = free_after_test(strdup("/tmp/mockd-test-XXXXXX"));
+
+    assert_non_null(mkdtemp(dir));
+    call_after_test(remove_if_present, dir);
+    return dir;
+}
+
+const char *temp_file_create(void)
+{
+    const char *path = formatted("%s/file", temp_dir_create());
+
+    write_file(path, "");
+    return path;
+}
+
+static void return_to_dir(void *dir)
+{
+    assert_int_equal(chdir(dir), 0);
+}
+
+void enter_dir(const char *dir)
+{
+    call_after_test(return_to_dir, free_after_test(getcwd(NULL, 0)));
+    assert_int_equal(chdir(dir), 0);
 }
 
 bool read_file(const char *path, char *buf, size_t buf_size)

@@ -7,10 +7,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { TEMP_DIR_SIZE = 32 };
+/* These functions return the absolute path of an empty directory or file, which is removed after the test. */
+const char *temp_dir_create(void);
+const char *temp_file_create(void);
 
-/* Creates an empty temporary directory and stores its absolute path in `dir`. */
-void temp_dir_create(char dir[TEMP_DIR_SIZE]);
+/* Changes the working directory until the test ends. */
+void enter_dir(const char *dir);
 
 /* Removes a temporary directory and everything in it, without following symbolic links. */
 void temp_dir_remove(const char *dir);

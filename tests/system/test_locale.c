@@ -16,17 +16,14 @@ enum { EXIT_SKIPPED = 77 };
 /* Uses the single-byte encoding, which compiles faster than UTF-8 and gives isalpha non-ASCII letters. */
 static void set_turkish_locale(void)
 {
-    char dir[TEMP_DIR_SIZE];
-    char command[200];
+    const char *dir = temp_dir_create();
+    const char *command = formatted("localedef -i " LOCALE_SOURCE " -f ISO-8859-9 %s/tr_TR", dir);
 
-    temp_dir_create(dir);
-    snprintf(command, sizeof(command), "localedef -i " LOCALE_SOURCE " -f ISO-8859-9 %s/tr_TR", dir);
     assert_int_equal(system(command), 0);
 
     setenv("LOCPATH", dir, true /* overwrite */);
     assert_non_null(setlocale(LC_ALL, "tr_TR"));
     assert_int_not_equal(tolower('I'), 'i');
-    temp_dir_remove(dir);
 }
 
 TEST_NO_FIXTURE(case_is_folded_as_ascii)

@@ -197,7 +197,6 @@ TEST_NO_FIXTURE(client_can_be_freed_during_name_lookup)
 /* A Unix socket connection opened through the environment, along with its server end. */
 struct pair {
     struct disq_env env;
-    char dir[TEMP_DIR_SIZE];
     int listener;
     int handle;
     int peer;
@@ -208,8 +207,7 @@ static int set_up(void **state)
     struct pair *pair = new_fixture(state, sizeof(*pair));
     struct sockaddr_un address = {.sun_family = AF_UNIX};
 
-    temp_dir_create(pair->dir);
-    snprintf(address.sun_path, sizeof(address.sun_path), "%s/socket", pair->dir);
+    snprintf(address.sun_path, sizeof(address.sun_path), "%s/socket", temp_dir_create());
     pair->listener = socket(AF_UNIX, SOCK_STREAM, 0);
     assert_int_equal(bind(pair->listener, (struct sockaddr *)&address, sizeof(address)), 0);
     assert_int_equal(listen(pair->listener, 1), 0);
@@ -233,7 +231,6 @@ static int tear_down(void **state)
     pair->env.close(pair->env.ctx, pair->handle);
     close(pair->peer);
     close(pair->listener);
-    temp_dir_remove(pair->dir);
     return 0;
 }
 

@@ -15,7 +15,6 @@
 struct fixture {
     struct disk disks[2]; /* indexed by node; most tests have only node A */
     struct mockd *cluster;
-    char dir[TEMP_DIR_SIZE];
     const char *host_path; /* an empty file in `dir` */
 };
 
@@ -43,9 +42,7 @@ static int set_up_disks(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
-    temp_dir_create(f->dir);
-    f->host_path = formatted("%s/aof", f->dir);
-    write_file(f->host_path, "");
+    f->host_path = temp_file_create();
     return 0;
 }
 
@@ -63,7 +60,6 @@ static int tear_down(void **state)
     mockd_free(f->cluster);
     disk_fini(&f->disks[NODE_A]);
     disk_fini(&f->disks[NODE_B]);
-    temp_dir_remove(f->dir);
     return 0;
 }
 

@@ -107,13 +107,12 @@ TEST(info_memory_uses_largest_unit, struct fixture *f)
 
 TEST(cluster_saveconfig_reports_write_error, struct fixture *f)
 {
-    char dir[TEMP_DIR_SIZE];
+    const char *dir = temp_dir_create();
 
     start_node(f, "hz 10\n");
     assert_string_equal(exchange(f, "CLUSTER SAVECONFIG"), "+OK\r\n");
 
     /* Loading nodes.conf creates the file, so its directory must exist until then. */
-    temp_dir_create(dir);
     assert_int_equal(host_file_load(&f->disk, DISK_NODES_CONF, formatted("%s/nodes.conf", dir)), 0);
     temp_dir_remove(dir);
 

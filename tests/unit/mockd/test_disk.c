@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 struct fixture {
-    char directory[TEMP_DIR_SIZE];
+    const char *directory;
     const char *path; /* a file in `directory` that does not exist yet */
     struct disk disk;
     struct disk rival; /* the disk of another server that uses the same path */
@@ -24,7 +24,7 @@ static int set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
-    temp_dir_create(f->directory);
+    f->directory = temp_dir_create();
     f->path = formatted("%s/jobs", f->directory);
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &f->saved_size_limit), 0);
     return 0;
@@ -50,7 +50,6 @@ static int tear_down(void **state)
     unlimit_file_size(f);
     disk_fini(&f->disk);
     disk_fini(&f->rival);
-    temp_dir_remove(f->directory);
     return 0;
 }
 
@@ -288,7 +287,6 @@ TEST(lock_succeeds_if_directory_is_missing, struct fixture *f)
     temp_dir_remove(f->directory);
 
     assert_true(disk_lock(&f->disk, DISK_JOBS));
-    temp_dir_create(f->directory); /* tear_down expects a directory */
 }
 
 TEST(nodes_conf_cannot_be_loaded_from_missing_directory, struct fixture *f)

@@ -511,12 +511,10 @@ static void assert_import_precedes_next_request(const char *config, const char *
  * writes an append-only file. */
 TEST_NO_FIXTURE(cluster_messages_are_handled_before_next_request)
 {
-    char dir[TEMP_DIR_SIZE];
+    const char *dir = temp_dir_create();
 
-    temp_dir_create(dir);
     assert_import_precedes_next_request("appendonly no\n", formatted("%s/unused.aof", dir));
     assert_import_precedes_next_request("appendonly yes\n", formatted("%s/used.aof", dir));
-    temp_dir_remove(dir);
 }
 
 /* Timers fire before requests at the same instant, which matches the order used in a replay. */

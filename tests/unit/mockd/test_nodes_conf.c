@@ -87,9 +87,7 @@ TEST(resolves_addresses_of_nodes_started_later, struct nodes *nodes)
 
 TEST(failed_save_is_retried, struct nodes *nodes)
 {
-    char directory[TEMP_DIR_SIZE];
-
-    temp_dir_create(directory);
+    const char *directory = temp_dir_create();
     const char *path = formatted("%s/nodes", directory);
 
     assert_int_equal(host_file_load(&nodes->disks[0], DISK_NODES_CONF, path), 0);
@@ -103,7 +101,6 @@ TEST(failed_save_is_retried, struct nodes *nodes)
     assert_int_equal(mkdir(directory, 0755), 0);
     nodes_advance(nodes, 2 * NODES_TICK_MS);
     assert_int_equal(access(path, F_OK), 0);
-    temp_dir_remove(directory);
 }
 
 TEST(rejects_invalid_lines, struct nodes *nodes)

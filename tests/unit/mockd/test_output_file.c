@@ -16,7 +16,7 @@
 static const struct output_kind report = {"^# My report\n", "file exists and is not a report"};
 
 struct fixture {
-    char dir[TEMP_DIR_SIZE];
+    const char *dir;
     const char *path;
 };
 
@@ -24,7 +24,7 @@ static int set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
-    temp_dir_create(f->dir);
+    f->dir = temp_dir_create();
     f->path = formatted("%s/out", f->dir);
     return 0;
 }

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests which files a recording may overwrite. Replaying saved recordings is tested in test_save.c. */
+#define TEAR_DOWN tear_down_cluster
+
 #include "mockd/serve.h"
 #include "mockd/server/save_file.h"
+#include "tests/support/cluster_output.h"
 #include "tests/support/files.h"
 #include "tests/support/test.h"
 
@@ -9,81 +12,61 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-struct fixture {
-    struct mockd *cluster;
-    char dir[TEMP_DIR_SIZE]; /* temporary working directory */
-    char original_dir[PATH_MAX];
-};
-
 static int set_up(void **state)
 {
-    struct fixture *f = new_fixture(state, sizeof(*f));
-
-    assert_non_null(getcwd(f->original_dir, sizeof(f->original_dir)));
-    temp_dir_create(f->dir);
-    assert_int_equal(chdir(f->dir), 0);
-    f->cluster = mockd_new(&(struct mockd_options){.record = true});
+    enter_dir(temp_dir_create());
+    *state = mockd_new(&(struct mockd_options){.record = true});
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    struct fixture *f = *state;
-
-    mockd_free(f->cluster);
-    assert_int_equal(chdir(f->original_dir), 0);
-    temp_dir_remove(f->dir);
-    return 0;
-}
-
-static void assert_save_succeeds(const struct fixture *f, const char *path)
+static void assert_save_succeeds(struct mockd *cluster, const char *path)
 {
     char message[SAVE_FILE_ERROR_SIZE];
 
     assert_null(save_file_check(path));
-    assert_int_equal(mockd_save(f->cluster, path, message, sizeof(message)), 0);
+    assert_int_equal(mockd_save(cluster, path, message, sizeof(message)), 0);
 }
 
-static void assert_save_fails(const struct fixture *f, const char *path, const char *reason)
+static void assert_save_fails(struct mockd *cluster, const char *path, const char *reason)
 {
     const char *check_error = save_file_check(path);
     char message[SAVE_FILE_ERROR_SIZE];
 
     assert_non_null(check_error);
     assert_contains(check_error, reason);
-    assert_int_equal(mockd_save(f->cluster, path, message, sizeof(message)), MOCKD_FAILED);
+    assert_int_equal(mockd_save(cluster, path, message, sizeof(message)), MOCKD_FAILED);
     assert_contains(message, path);
     assert_contains(message, reason);
 
     /* The user must be able to try again with another path. */
-    assert_int_equal(mockd_save(f->cluster, "other.scn", NULL, 0), 0);
+    assert_int_equal(mockd_save(cluster, "other.scn", NULL, 0), 0);
 }
 
-TEST(save_overwrites_earlier_recording_or_empty_file, const struct fixture *f)
+TEST(save_overwrites_earlier_recording_or_empty_file, struct mockd *cluster)
 {
-    assert_save_succeeds(f, "twice.scn");
-    assert_save_succeeds(f, "twice.scn");
+    assert_save_succeeds(cluster, "twice.scn");
+    assert_save_succeeds(cluster, "twice.scn");
 
     write_file("empty.scn", "");
-    assert_save_succeeds(f, "empty.scn");
+    assert_save_succeeds(cluster, "empty.scn");
 }
 
-TEST(save_does_not_overwrite_unrelated_file, const struct fixture *f)
+TEST(save_does_not_overwrite_unrelated_file, struct mockd *cluster)
 {
     char text[16];
 
     write_file("mine.scn", "mine\n");
-    assert_save_fails(f, "mine.scn", "not a recording");
+    assert_save_fails(cluster, "mine.scn", "not a recording");
 
     assert_true(read_file("mine.scn", text, sizeof(text)));
     assert_string_equal(text, "mine\n");
 }
 
-TEST(save_reports_unusable_path, const struct fixture *f)
+TEST(save_reports_unusable_path, struct mockd *cluster)
 {
     assert_int_equal(mkdir("dir.scn", 0755), 0);
-    assert_save_fails(f, "dir.scn", "Is a directory");
-    assert_save_fails(f, "none/x.scn", "No such file or directory");
+    assert_save_fails(cluster, "dir.scn", "Is a directory");
+    assert_save_fails(cluster, "none/x.scn", "No such file or directory");
 }
 
 TEST(save_requires_recording_enabled)

@@ -33,8 +33,7 @@ static const char log_on[] =
     REPORT(0, 1, 10) REPORT(2, 1, 240) REPORT(4, 8, 620) REPORT(7, 7, 1120) REPORT(4, 2, 1240);
 
 struct fixture {
-    char dir[TEMP_DIR_SIZE];
-    char *saved_cwd;
+    const char *dir;
     char *saved_path;
     struct buffer output; /* stdout and stderr of the last run, with each run of spaces reduced to one */
 };
@@ -62,10 +61,9 @@ static int set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
-    f->saved_cwd = free_after_test(getcwd(NULL, 0));
     f->saved_path = free_after_test(strdup(getenv("PATH")));
-    temp_dir_create(f->dir);
-    assert_int_equal(chdir(f->dir), 0);
+    f->dir = temp_dir_create();
+    enter_dir(f->dir);
     setenv("PATH", f->dir, 1);
 
     /* The last argument is the option of --compare, which is empty in the first run. */
@@ -84,8 +82,6 @@ static int tear_down(void **state)
     struct fixture *f = *state;
 
     setenv("PATH", f->saved_path, 1);
-    assert_int_equal(chdir(f->saved_cwd), 0);
-    temp_dir_remove(f->dir);
     buffer_fini(&f->output);
     return 0;
 }

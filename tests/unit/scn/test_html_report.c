@@ -12,7 +12,7 @@
 #include <errno.h>
 
 struct fixture {
-    char dir[TEMP_DIR_SIZE];
+    const char *dir;
     const char *html_path;
     struct output html;
     struct report report;
@@ -28,7 +28,7 @@ static int set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
-    temp_dir_create(f->dir);
+    f->dir = temp_dir_create();
     f->html_path = formatted("%s/report.html", f->dir);
     assert_null(html_report_open(&f->html, f->html_path, page_html, page_size));
     f->report.html = f->html.file;
@@ -48,7 +48,6 @@ static int tear_down(void **state)
     fclose(f->report.log);
     fclose(f->report.out);
     free(f->terminal_text);
-    temp_dir_remove(f->dir);
     return 0;
 }
 

@@ -212,35 +212,19 @@ TEST_NO_FIXTURE(help_lists_options_and_steps)
     free(help);
 }
 
-struct workdir {
-    char path[TEMP_DIR_SIZE];
-    int previous_fd;
-};
-
-static int enter_temp_dir(void **state)
+static int set_up(void **state)
 {
-    struct workdir *dir = xcalloc(1, sizeof(*dir));
-
-    dir->previous_fd = open(".", O_PATH | O_CLOEXEC);
-    temp_dir_create(dir->path);
-    *state = dir;
-    return chdir(dir->path);
-}
-
-/* Also restores the effective user, which a test may change if it runs as root. */
-static int leave_temp_dir(void **state)
-{
-    struct workdir *dir = *state;
-
-    assert_int_equal(seteuid(getuid()), 0);
-    assert_int_equal(fchdir(dir->previous_fd), 0);
-    close(dir->previous_fd);
-    temp_dir_remove(dir->path);
-    free(dir);
+    enter_dir(temp_dir_create());
     return 0;
 }
 
-TEST_WITH(directory_expands_to_scenario_files, enter_temp_dir, leave_temp_dir)
+/* Restores the effective user, which a test may change if it runs as root. */
+static int tear_down(void **state)
+{
+    return seteuid(getuid());
+}
+
+TEST(directory_expands_to_scenario_files)
 {
     struct files files = {0};
 
@@ -269,7 +253,7 @@ TEST_WITH(directory_expands_to_scenario_files, enter_temp_dir, leave_temp_dir)
     files_fini(&files);
 }
 
-TEST_WITH(unreadable_directory_is_error_even_if_readable_one_follows, enter_temp_dir, leave_temp_dir)
+TEST(unreadable_directory_is_error_even_if_readable_one_follows)
 {
     const uid_t nobody = 65534;
     struct files files = {0};

@@ -342,15 +342,13 @@ static const char flawed_client_entries[] = "failed closed at ADDJOB\n"
 /* Runs a sweep with --update on an allow file containing `before`, and expects the file to become `after`. */
 static void assert_update(struct sweep_fixture *f, const char *options, const char *before, const char *after)
 {
-    char path[] = "/tmp/test-sweep-XXXXXX";
+    const char *path = temp_file_create();
     char updated[FILE_SIZE_MAX];
 
-    close(mkstemp(path));
     write_file(path, before);
 
     run_sweep(f, formatted("--update --allow-file %s %s", path, options), EXIT_PASSED);
     assert_true(read_file(path, updated, sizeof(updated)));
-    unlink(path);
     assert_string_equal(updated, after);
 }
 
@@ -430,13 +428,11 @@ TEST(invalid_entry_or_file_error_overrides_verdict, struct sweep_fixture *f)
 /* Runs a sweep with JUnit output, and checks that its Markdown summary consists of `title` and the report. */
 static void run_failing_junit_sweep(struct sweep_fixture *f, const char *arguments, const char *title)
 {
-    char path[] = "/tmp/test-sweep-XXXXXX";
+    const char *path = temp_file_create();
     char summary[FILE_SIZE_MAX];
 
-    close(mkstemp(path));
     run_sweep(f, formatted("--format junit --summary %s %s", path, arguments), EXIT_FAILED);
     assert_true(read_file(path, summary, sizeof(summary)));
-    unlink(path);
 
     const char *report = text_after(f->errors.data, "\n\n"); /* skip the failures printed during the sweep */
     assert_string_equal(summary, formatted("### scn sweep: %s\n\n```\n%s```\n", title, report));

@@ -6,6 +6,7 @@
 #include "scenarios/scn/sweep/results.h"
 #include "scenarios/scn/sweep/sweep_page.h"
 #include "tests/support/durations.h"
+#include "tests/support/files.h"
 #include "tests/support/test.h"
 
 #include <unistd.h>
@@ -338,9 +339,8 @@ TEST(junit_classname_identifies_command, struct fixture *f)
 /* Writes the HTML report and returns the data that follows the HTML template. */
 static const char *write_html_report(struct fixture *f)
 {
-    char path[] = "/tmp/test-sweep-XXXXXX";
+    const char *path = temp_file_create();
 
-    close(mkstemp(path));
     f->sweep.options.html = path;
     results_find_groups(&f->sweep.plan);
     sweep_page_write(&f->sweep);
@@ -348,7 +348,6 @@ static const char *write_html_report(struct fixture *f)
     f->sweep.options.html = NULL;
     buffer_fini(&f->text);
     assert_int_equal(cli_read_file(path, &f->text), 0);
-    unlink(path);
     buffer_consume(&f->text, sweep_page_size);
     return f->text.data;
 }
