@@ -5,6 +5,7 @@
 /* Captures what the test process writes to stderr or stdout. Avoid assertions while a capture is active,
  * because their messages would be captured too. */
 
+#include "tests/support/files.h"
 #include "tests/support/test.h"
 
 #include <stdio.h>
@@ -13,7 +14,9 @@
 struct capture {
     FILE *file;
     FILE *stream;
-    int saved_fd; /* the stream's original destination */
+    int saved_fd;     /* the stream's original destination */
+    const char *text; /* valid until the test ends */
+    int lines;
 };
 
 static inline struct capture capture_start_on(FILE *stream)
@@ -31,21 +34,17 @@ static inline struct capture capture_start(void)
     return capture_start_on(stderr);
 }
 
-/* Restores the stream and stores the captured text, which must fit. Returns the number of lines in `text`. */
-static inline int capture_stop(struct capture *capture, char *text, size_t text_size)
+/* Restores the stream, and sets `text` and `lines`. */
+static inline void capture_stop(struct capture *capture)
 {
-    size_t size;
-
     fflush(capture->stream);
     dup2(capture->saved_fd, fileno(capture->stream));
     close(capture->saved_fd);
 
     rewind(capture->file);
-    size = fread(text, 1, text_size, capture->file);
+    capture->text = read_text_stream(capture->file);
+    capture->lines = count_occurrences(capture->text, "\n");
     fclose(capture->file);
-    assert_in_range(size, 0, text_size - 1);
-    text[size] = '\0';
-    return count_occurrences(text, "\n");
 }
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "tests/support/test.h"
 
+#include <errno.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -51,20 +52,28 @@ void enter_dir(const char *dir)
     assert_int_equal(chdir(dir), 0);
 }
 
-bool read_file(const char *path, char *buf, size_t buf_size)
+const char *read_text_file(const char *path)
 {
     FILE *file = fopen(path, "r");
 
-    buf[0] = '\0';
     if (file == NULL)
-        return false;
+        fail_msg("cannot read %s: %s", path, strerror(errno));
 
-    size_t size = fread(buf, 1, buf_size, file);
+    const char *text = read_text_stream(file);
 
     fclose(file);
-    assert_in_range(size, 0, buf_size - 1);
-    buf[size] = '\0';
-    return true;
+    return text;
+}
+
+char *read_text_stream(FILE *stream)
+{
+    size_t capacity = 1;
+    char *text = calloc(capacity, 1);
+
+    if (getdelim(&text, &capacity, '\0', stream) < 0)
+        text[0] = '\0';
+    assert_true(feof(stream)); /* otherwise, a NUL or an error has hidden the rest */
+    return free_after_test(text);
 }
 
 void write_file(const char *path, const char *text)

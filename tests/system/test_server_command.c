@@ -20,11 +20,10 @@ static void assert_misuse(struct fixture *f, const char *node, const char *comma
 {
     struct capture capture = capture_start();
     const char *result = mockd_server_command(f->server, node, command);
-    char message[1000];
 
-    capture_stop(&capture, message, sizeof(message));
+    capture_stop(&capture);
     assert_string_equal(result, "invalid");
-    assert_contains(message, reason);
+    assert_contains(capture.text, reason);
     f->misuses++;
 }
 

@@ -1,20 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/server/cli.h"
 #include "scenarios/scn/sweep/fault.h"
+#include "tests/support/files.h"
 #include "tests/support/test.h"
 
 /* The documentation must match the fault descriptions in fault.c, which reports and --help also use. */
 TEST_NO_FIXTURE(docs_match_fault_descriptions)
 {
-    struct buffer text = {0};
+    const char *text = read_text_file("docs/sweep.md");
 
-    assert_int_equal(cli_read_file("docs/sweep.md", &text), 0);
     for (size_t i = 0; fault_kind_at(i) != NULL; i++) {
         const struct fault_kind *kind = fault_kind_at(i);
 
-        assert_contains(text.data, formatted("\n| `%s` | %s", kind->name, kind->description));
+        assert_contains(text, formatted("\n| `%s` | %s", kind->name, kind->description));
     }
-    buffer_fini(&text);
 }
 
 RUN_TESTS

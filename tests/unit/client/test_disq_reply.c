@@ -188,9 +188,8 @@ TEST(rejects_replies_that_are_not_resp2, struct client_fixture *f)
 /* The peak size of the address space reveals even an allocation that was never used and is already freed. */
 static int64_t get_peak_virtual_bytes(void)
 {
-    char status[16384];
+    const char *status = read_text_file("/proc/self/status");
 
-    assert_true(read_file("/proc/self/status", status, sizeof(status)));
     return atoll(text_after(status, "VmPeak:")) * 1024; /* reported in KiB */
 }
 

@@ -301,7 +301,6 @@ TEST_NO_FIXTURE(blocked_client_times_out_with_diagnosis)
         .nodes = 2, .seed = SEED, .on_event = count_diagnoses, .event_ctx = &diagnoses});
     struct disq *client = new_client(lab);
     struct disq_job *job;
-    char output[1000];
 
     lose_job(lab, client);
     lab->wait_budget_us = 100 * SECONDS;
@@ -315,7 +314,7 @@ TEST_NO_FIXTURE(blocked_client_times_out_with_diagnosis)
     int64_t blocked_until_us = mockd_now_us(lab->cluster);
     int later_rc = disq_getjob(client, "q", &short_timeout, &job);
 
-    capture_stop(&capture, output, sizeof(output));
+    capture_stop(&capture);
     assert_int_equal(blocking_rc, DISQ_TIMEOUT);
     assert_int_equal(blocked_until_us, MOCKD_EPOCH_US + lab->wait_budget_us);
     assert_int_equal(later_rc, DISQ_TIMEOUT);
@@ -325,7 +324,7 @@ TEST_NO_FIXTURE(blocked_client_times_out_with_diagnosis)
 
     /* Although two calls timed out, the diagnosis is logged once, and printed once as the last line. */
     assert_int_equal(diagnoses, 1);
-    assert_matches(output, "*100 s*wait_budget_us*\nmockd-lab: why lost D-*\n");
+    assert_matches(capture.text, "*100 s*wait_budget_us*\nmockd-lab: why lost D-*\n");
 }
 
 /* Polls until a job arrives or a call fails. It makes no assertions, so that a child process can use it. */
@@ -466,7 +465,6 @@ TEST_WITH_CLIENT(peeking_at_many_jobs_repeatedly_is_polling, struct mockd_lab *l
 
 TEST(endless_polling_aborts_with_message, struct mockd_lab *lab)
 {
-    char text[1000];
     int status = 0;
     struct capture capture = capture_start();
     pid_t child = fork();
@@ -476,16 +474,15 @@ TEST(endless_polling_aborts_with_message, struct mockd_lab *lab)
         _exit(EXIT_FAILURE); /* the lab should have aborted the process */
     }
     waitpid(child, &status, 0);
-    capture_stop(&capture, text, sizeof(text));
+    capture_stop(&capture);
 
     assert_int_equal(WTERMSIG(status), SIGABRT);
-    assert_contains(text, "wait_budget_us");
+    assert_contains(capture.text, "wait_budget_us");
 }
 
 TEST_NO_FIXTURE(unused_fault_is_reported)
 {
     struct mockd_lab *lab = mockd_lab_new(NULL);
-    char text[1000];
 
     assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB queue=mial : close", NULL), 0);
     assert_int_equal(mockd_step(lab->cluster, "fault any on ADDJOB optional : close", NULL), 0);
@@ -493,26 +490,25 @@ TEST_NO_FIXTURE(unused_fault_is_reported)
     struct capture capture = capture_start();
     int rc = mockd_lab_free(lab);
 
-    capture_stop(&capture, text, sizeof(text));
+    capture_stop(&capture);
     assert_int_equal(rc, MOCKD_FAILED);
-    assert_contains(text, "queue=mial");
+    assert_contains(capture.text, "queue=mial");
 }
 
 TEST(misspelled_step_prints_suggestion, struct mockd_lab *lab)
 {
-    char text[1000];
     struct mockd_server *server = mockd_serve(NULL, NULL, 0);
     struct capture capture = capture_start();
     int lab_rc = mockd_step(lab->cluster, "crsh A", NULL);
     int server_rc = mockd_server_step(server, "thwa A", NULL);
 
-    capture_stop(&capture, text, sizeof(text));
+    capture_stop(&capture);
     mockd_server_free(server);
 
     assert_int_equal(lab_rc, MOCKD_INVALID);
     assert_int_equal(server_rc, MOCKD_INVALID);
-    assert_contains(text, "mean crash?");
-    assert_contains(text, "mean thaw?");
+    assert_contains(capture.text, "mean crash?");
+    assert_contains(capture.text, "mean thaw?");
 }
 
 RUN_TESTS

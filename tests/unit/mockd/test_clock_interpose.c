@@ -474,15 +474,15 @@ TEST(blocking_poll_times_out_with_warning, struct fixture *f)
 {
     int fd = connect_to_served_node(f->server, NODE_A);
     struct pollfd polled = {.fd = fd, .events = POLLIN};
-    char text[300] = "";
 
     write_text(fd, "PING\r\n");
 
     struct capture capture = capture_start();
     int ready = poll(&polled, 1, 5000);
 
-    assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
-    assert_contains(text, "same thread");
+    capture_stop(&capture);
+    assert_int_equal(capture.lines, 1);
+    assert_contains(capture.text, "same thread");
     assert_int_equal(ready, 0);
     assert_int_equal(elapsed_us(), 5 * SECONDS);
 
@@ -657,11 +657,10 @@ TEST(clock_skips_to_timer_with_seconds_in_tv_usec, struct fixture *f)
 
 /* ---- The notice about a busy event loop ---- */
 
-enum { STALL_ITERATIONS = 100000, STDERR_SIZE = 4096 };
+enum { STALL_ITERATIONS = 100000 };
 
-/* Runs the event loop with an event of the program active in every iteration. Stores what was printed to
- * stderr in `text`, and returns its number of lines. */
-static int keep_loop_busy(struct fixture *f, int iterations, char text[STDERR_SIZE])
+/* Runs the event loop with an event of the program active in every iteration. Captures stderr. */
+static struct capture keep_loop_busy(struct fixture *f, int iterations)
 {
     int64_t unused_us;
     struct event *event = evtimer_new(f->base, record_elapsed, &unused_us);
@@ -672,52 +671,49 @@ static int keep_loop_busy(struct fixture *f, int iterations, char text[STDERR_SI
         event_base_loop(f->base, EVLOOP_ONCE);
     }
     event_free(event);
-    return capture_stop(&capture, text, STDERR_SIZE);
+    capture_stop(&capture);
+    return capture;
 }
 
 TEST(busy_loop_is_reported_once, struct fixture *f)
 {
-    char text[STDERR_SIZE];
+    struct capture notice = keep_loop_busy(f, STALL_ITERATIONS);
 
-    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS, text), 1);
-    assert_contains(text, "tight loop");
+    assert_int_equal(notice.lines, 1);
+    assert_contains(notice.text, "tight loop");
 
     step(f, "wait 1s");
-    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS, text), 0);
+    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS).lines, 0);
 }
 
 TEST(loop_that_rests_is_not_reported, struct fixture *f)
 {
-    char text[STDERR_SIZE];
-
-    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10, text), 0);
+    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10).lines, 0);
     step(f, "wait 1s");
-    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10, text), 0);
+    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10).lines, 0);
 }
 
 /* A retry that waits for replication lets the clock skip, but by less than the 100 us that make a rest. */
 TEST(loop_with_short_pause_is_reported, struct fixture *f)
 {
-    char text[STDERR_SIZE];
-
-    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10, text), 0);
+    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10).lines, 0);
     step(f, "wait 99us");
-    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10, text), 1);
+    assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10).lines, 1);
 }
 
 /* Each of the six commands is rejected, and gets a note of its own. */
 TEST(busy_loop_notice_lists_four_failed_requests, struct fixture *f)
 {
     static const char *const commands[] = {"ADDJOB", "GETJOB", "ACKJOB", "FASTACK", "NACK", "WORKING"};
-    char text[STDERR_SIZE];
 
     FOR_EACH_ROW (i, commands)
         redisAsyncCommand(f->client, NULL, NULL, "%s invalid", commands[i]);
     step(f, "wait 1s");
 
-    keep_loop_busy(f, STALL_ITERATIONS, text);
-    assert_contains(text, "ADDJOB was rejected");
-    assert_contains(text, "2 more notes omitted");
+    struct capture notice = keep_loop_busy(f, STALL_ITERATIONS);
+
+    assert_contains(notice.text, "ADDJOB was rejected");
+    assert_contains(notice.text, "2 more notes omitted");
 }
 
 /* ---- Failure reports ---- */

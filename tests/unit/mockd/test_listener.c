@@ -354,7 +354,6 @@ TEST(listener_pauses_until_descriptor_is_free, struct fixture *f)
     struct listener *listener = listen_on(f, "127.0.0.1", ANY_PORT);
     struct accepted accepted = {0};
     struct rlimit saved;
-    char text[1000];
     int pauses = 0;
 
     listener_open(listener, &accepted);
@@ -372,8 +371,9 @@ TEST(listener_pauses_until_descriptor_is_free, struct fixture *f)
     }
     setrlimit(RLIMIT_NOFILE, &saved);
 
-    assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
-    assert_contains(text, formatted(" %d open files", STANDARD_STREAMS));
+    capture_stop(&capture);
+    assert_int_equal(capture.lines, 1);
+    assert_contains(capture.text, formatted(" %d open files", STANDARD_STREAMS));
     assert_int_equal(pauses, FAILED_ACCEPTS);
     accept_exactly(f, &accepted, 1);
 }

@@ -53,13 +53,10 @@ TEST(save_overwrites_earlier_recording_or_empty_file, struct mockd *cluster)
 
 TEST(save_does_not_overwrite_unrelated_file, struct mockd *cluster)
 {
-    char text[16];
-
     write_file("mine.scn", "mine\n");
     assert_save_fails(cluster, "mine.scn", "not a recording");
 
-    assert_true(read_file("mine.scn", text, sizeof(text)));
-    assert_string_equal(text, "mine\n");
+    assert_string_equal(read_text_file("mine.scn"), "mine\n");
 }
 
 TEST(save_reports_unusable_path, struct mockd *cluster)

@@ -613,11 +613,10 @@ TEST(failure_without_event_log_names_missing_options, struct mockd_server *serve
 {
     struct capture capture = capture_start();
     int rc = mockd_server_print_failure(server, "test");
-    char output[TEXT_SIZE];
 
-    capture_stop(&capture, output, sizeof(output));
+    capture_stop(&capture);
     assert_int_equal(rc, 0);
-    assert_contains(output, "cluster.on_event");
+    assert_contains(capture.text, "cluster.on_event");
 }
 
 /* ---- Overdue timers. At HIGH_SPEED, a 500 ms fault should have ended after a real millisecond. ---- */

@@ -190,7 +190,6 @@ TEST_NO_FIXTURE(rejects_invalid_options)
         {{"--control", "0", "--frob"}, "unknown option: --frob"},
         {{"--exit-with-parent", "yes"}, "unknown option: yes"},
     };
-    char text[512];
 
     FOR_EACH_ROW (i, rows) {
         struct capture capture = capture_start();
@@ -199,11 +198,11 @@ TEST_NO_FIXTURE(rejects_invalid_options)
 
         settings_init(&settings);
         parsed = settings_parse_args(&settings, row_argv(&rows[i]));
-        capture_stop(&capture, text, sizeof(text));
+        capture_stop(&capture);
 
         assert_false(parsed);
-        assert_starts_with(text, "mockd: ");
-        assert_contains(text, rows[i].expected);
+        assert_starts_with(capture.text, "mockd: ");
+        assert_contains(capture.text, rows[i].expected);
     }
 }
 
@@ -268,15 +267,14 @@ TEST_NO_FIXTURE(disque_server_does_not_use_option_as_value)
     struct capture capture = capture_start();
     struct disque_server server;
     struct settings settings;
-    char text[512];
     int status;
 
     settings_init(&settings);
     status = disque_server_parse_args(&server, &settings, row_argv(&row));
-    capture_stop(&capture, text, sizeof(text));
+    capture_stop(&capture);
     disque_server_fini(&server);
     assert_true(status > 0);
-    assert_contains(text, row.expected);
+    assert_contains(capture.text, row.expected);
 }
 
 TEST_NO_FIXTURE(program_name_selects_disque_server_mode)

@@ -208,7 +208,6 @@ TEST(descriptor_limit_is_reported_once, struct fixture *f)
 {
     struct capture capture = capture_start();
     struct rlimit saved;
-    char text[TEXT_SIZE];
     int errors[2];
 
     /* The three standard streams use up the limit, which leaves no descriptor free. */
@@ -218,8 +217,9 @@ TEST(descriptor_limit_is_reported_once, struct fixture *f)
         errors[i] = connect_to_node(f, f->fd) == 0 ? 0 : errno;
     setrlimit(RLIMIT_NOFILE, &saved);
 
-    assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
-    assert_contains(text, " 3 open files");
+    capture_stop(&capture);
+    assert_int_equal(capture.lines, 1);
+    assert_contains(capture.text, " 3 open files");
     assert_int_equal(errors[0], EMFILE);
     assert_int_equal(errors[1], EMFILE);
     open_connection(f);
@@ -466,7 +466,6 @@ TEST(large_blocking_write_after_crash_is_discarded, struct fixture *f)
 TEST(blocking_write_fails_with_one_warning, struct fixture *f)
 {
     struct iovec part = {.iov_base = oversized, .iov_len = sizeof(oversized)};
-    char text[TEXT_SIZE];
 
     open_connection(f);
     make_blocking(f->fd);
@@ -476,8 +475,9 @@ TEST(blocking_write_fails_with_one_warning, struct fixture *f)
     ssize_t sent = write(f->fd, oversized, sizeof(oversized));
     ssize_t sent_again = write(f->fd, oversized, sizeof(oversized));
 
-    assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
-    assert_contains(text, "blocking write");
+    capture_stop(&capture);
+    assert_int_equal(capture.lines, 1);
+    assert_contains(capture.text, "blocking write");
     assert_in_range(sent, 400 * 1024, 600 * 1024); /* the buffer, and what a frozen node accepts */
     assert_int_equal(sent_again, -1);
     assert_fails(send(f->fd, oversized, sizeof(oversized), 0), EDEADLK);
@@ -506,7 +506,6 @@ TEST(write_that_cannot_hang_fails_with_eagain, struct fixture *f)
 TEST(poll_without_timeout_fails_with_warning, struct fixture *f)
 {
     struct pollfd entry = {.fd = f->fd, .events = POLLOUT};
-    char text[TEXT_SIZE];
 
     open_connection(f);
     assert_true(write(f->fd, oversized, sizeof(oversized)) > 0);
@@ -514,8 +513,9 @@ TEST(poll_without_timeout_fails_with_warning, struct fixture *f)
     struct capture capture = capture_start();
     int error = poll(&entry, 1, -1) < 0 ? errno : 0;
 
-    assert_int_equal(capture_stop(&capture, text, sizeof(text)), 1);
-    assert_contains(text, "same thread");
+    capture_stop(&capture);
+    assert_int_equal(capture.lines, 1);
+    assert_contains(capture.text, "same thread");
     assert_int_equal(error, EDEADLK);
 }
 

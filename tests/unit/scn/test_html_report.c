@@ -71,18 +71,16 @@ static void run(struct fixture *f, const char *path, const char *text)
 /* Ends the report and returns the data that follows the page template in the HTML file. */
 static const char *finish_report(struct fixture *f)
 {
-    struct buffer content = {0};
-
     report_end(&f->report, 0 /* real_us */);
     fflush(f->report.out);
     html_report_end(f->html.file);
     assert_null(output_close(&f->html));
 
-    assert_int_equal(cli_read_file(f->html_path, &content), 0);
-    assert_true(content.size > page_size);
-    assert_memory_equal(content.data, page_html, page_size);
-    buffer_consume(&content, page_size);
-    return free_after_test(content.data);
+    const char *content = read_text_file(f->html_path);
+
+    assert_true(strlen(content) > page_size);
+    assert_memory_equal(content, page_html, page_size);
+    return content + page_size;
 }
 
 static const char *run_and_report(struct fixture *f, const char *text)

@@ -8,8 +8,6 @@
 #include <signal.h>
 #include <unistd.h>
 
-enum { FILE_SIZE_MAX = 8192 };
-
 /* ---- Baseline runs ---- */
 
 /* Asserts that the sweep prints no report, and an error that names the test command and contains `reason`. */
@@ -343,13 +341,11 @@ static const char flawed_client_entries[] = "failed closed at ADDJOB\n"
 static void assert_update(struct sweep_fixture *f, const char *options, const char *before, const char *after)
 {
     const char *path = temp_file_create();
-    char updated[FILE_SIZE_MAX];
 
     write_file(path, before);
 
     run_sweep(f, formatted("--update --allow-file %s %s", path, options), EXIT_PASSED);
-    assert_true(read_file(path, updated, sizeof(updated)));
-    assert_string_equal(updated, after);
+    assert_string_equal(read_text_file(path), after);
 }
 
 TEST(update_adds_failures_unless_allowed_by_option, struct sweep_fixture *f)
@@ -429,13 +425,11 @@ TEST(invalid_entry_or_file_error_overrides_verdict, struct sweep_fixture *f)
 static void run_failing_junit_sweep(struct sweep_fixture *f, const char *arguments, const char *title)
 {
     const char *path = temp_file_create();
-    char summary[FILE_SIZE_MAX];
 
     run_sweep(f, formatted("--format junit --summary %s %s", path, arguments), EXIT_FAILED);
-    assert_true(read_file(path, summary, sizeof(summary)));
 
     const char *report = text_after(f->errors.data, "\n\n"); /* skip the failures printed during the sweep */
-    assert_string_equal(summary, formatted("### scn sweep: %s\n\n```\n%s```\n", title, report));
+    assert_string_equal(read_text_file(path), formatted("### scn sweep: %s\n\n```\n%s```\n", title, report));
 }
 
 TEST(junit_format_moves_report_to_stderr, struct sweep_fixture *f)

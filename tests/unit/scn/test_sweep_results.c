@@ -347,8 +347,7 @@ static const char *write_html_report(struct fixture *f)
     assert_int_equal(f->sweep.error.size, 0);
     f->sweep.options.html = NULL;
     buffer_fini(&f->text);
-    assert_int_equal(cli_read_file(path, &f->text), 0);
-    buffer_consume(&f->text, sweep_page_size);
+    buffer_add_text(&f->text, read_text_file(path) + sweep_page_size); /* for assert_output */
     return f->text.data;
 }
 

@@ -113,23 +113,21 @@ static bool noisy_task(void *ctx, uint64_t number)
 TEST(stderr_of_workers_is_discarded, struct tally *tally)
 {
     struct process_pool pool = make_pool(tally, 2);
-    char output[BUFSIZ];
 
     pool.run_task = noisy_task;
 
     struct capture capture = capture_start();
     int64_t started = process_pool_run(&pool, 1, 3);
 
-    capture_stop(&capture, output, sizeof(output));
+    capture_stop(&capture);
     assert_int_equal(started, 3);
-    assert_string_equal(output, "");
+    assert_string_equal(capture.text, "");
 }
 
 /* A forked worker inherits the parent's buffers, and would write their contents again when it exits. */
 TEST(workers_do_not_repeat_buffered_output, struct tally *tally)
 {
     struct process_pool pool = make_pool(tally, 2);
-    char output[BUFSIZ];
 
     pool.run_task = noisy_task; /* its stderr must not reach stdout either */
 
@@ -137,10 +135,10 @@ TEST(workers_do_not_repeat_buffered_output, struct tally *tally)
 
     printf("once");
     process_pool_run(&pool, 1, 3);
-    capture_stop(&capture, output, sizeof(output));
+    capture_stop(&capture);
 
     assert_int_equal(tally->progress, 3);
-    assert_string_equal(output, "once");
+    assert_string_equal(capture.text, "once");
 }
 
 RUN_TESTS
