@@ -5,35 +5,38 @@
 /* Helpers for tests that use sockets to reach a server in their own process. Errors fail the test. */
 
 #include "mockd/serve.h"
+#include "tests/support/sockets.h"
 #include "tests/support/test.h"
 
-#include <arpa/inet.h>
 #include <unistd.h>
-
-static inline struct sockaddr_in make_address(const char *host, int port)
-{
-    return (struct sockaddr_in){
-        .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = inet_addr(host)};
-}
 
 /* Returns a blocking TCP socket. */
 static inline int connect_to_served_node(const struct mockd_server *server, int node)
 {
-    const struct sockaddr_in address = make_address("127.0.0.1", mockd_server_port(server, node));
+    const struct sockaddr_in address = loopback_address(mockd_server_port(server, node));
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     assert_int_equal(connect(fd, (const struct sockaddr *)&address, sizeof(address)), 0);
     return fd;
 }
 
-static inline void set_option(int fd, int level, int name, int value)
-{
-    assert_int_equal(setsockopt(fd, level, name, &value, sizeof(value)), 0);
-}
-
 static inline void write_text(int fd, const char *text)
 {
     assert_int_equal(write(fd, text, strlen(text)), strlen(text));
+}
+
+static inline void run_server_steps(struct mockd_server *server, const char *script)
+{
+    assert_int_equal(mockd_server_step(server, script, NULL), 0);
+}
+
+/* Asserts that mockd_serve fails, and returns its error message. */
+static inline const char *get_serve_error(struct mockd_serve_options options)
+{
+    char error[1000] = "";
+
+    assert_null(mockd_serve(&options, error, sizeof(error)));
+    return formatted("%s", error);
 }
 
 /* A libevent callback that records that its event has fired. */

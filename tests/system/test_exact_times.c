@@ -90,7 +90,7 @@ static bool poll_for_restart(void *ctx)
     struct fixture *f = ctx;
 
     assert_ptr_equal(get_served_cluster(f->server), f->cluster);
-    assert_int_equal(mockd_server_step(f->server, "heal", NULL), 0);
+    run_server_steps(f->server, "heal");
     return mockd_node_is_up(f->cluster, NODE_C);
 }
 
@@ -119,7 +119,7 @@ static int64_t run_timed_step(struct fixture *f, const char *prefix)
     int64_t duration_us = draw_duration_us(f);
     const char *step = formatted("%s %" PRId64 "us", prefix, duration_us);
 
-    assert_int_equal(mockd_server_step(f->server, step, NULL), 0);
+    run_server_steps(f->server, step);
     return duration_us;
 }
 

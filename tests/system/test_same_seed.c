@@ -229,7 +229,7 @@ static void log_bufferevent_input(struct bufferevent *bufferevent, void *client)
 
 static void connect_bufferevent(struct client *client)
 {
-    const struct sockaddr_in address = make_address("127.0.0.1", client->run->port);
+    const struct sockaddr_in address = loopback_address(client->run->port);
 
     client->bufferevent = bufferevent_socket_new(client->run->base, -1, BEV_OPT_CLOSE_ON_FREE);
     bufferevent_setcb(client->bufferevent, log_bufferevent_input, NULL, NULL, client);
@@ -342,11 +342,11 @@ static const char *run_program(const struct program *program, bool may_pause)
     run.port = mockd_server_port(server, 0);
     memset(run.body, 'x', program->body_bytes);
     if (program->before != NULL)
-        assert_int_equal(mockd_server_step(server, program->before, NULL), 0);
+        run_server_steps(server, program->before);
     int client_count = start_clients(&run, clients);
 
     schedule_pause(&run, &may_pause);
-    assert_int_equal(mockd_server_step(server, program->script, NULL), 0);
+    run_server_steps(server, program->script);
     const char *log = formatted("%s", run.log.data); /* excludes the events of the cleanup */
 
     for (int i = 0; i < client_count; i++)

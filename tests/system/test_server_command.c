@@ -74,8 +74,6 @@ static void assert_replays(const struct fixture *f)
     scenario_free(scenario);
 }
 
-#define step(f, script) assert_int_equal(mockd_server_step((f)->server, script, NULL), 0)
-
 /* ---- Results ---- */
 
 TEST(returns_result_at_exact_time, struct fixture *f)
@@ -112,7 +110,7 @@ TEST(returns_result_at_exact_time, struct fixture *f)
     };
 
     FOR_EACH_ROW (i, rows) {
-        step(f, rows[i].script);
+        run_server_steps(f->server, rows[i].script);
         int64_t start_us = mockd_now_us(f->cluster);
 
         assert_string_equal(mockd_server_command(f->server, rows[i].node, rows[i].command), rows[i].result);
@@ -139,7 +137,7 @@ TEST(abandoned_getjob_ends_before_return, struct fixture *f)
     assert_string_equal(mockd_server_command(f->server, "A", "GETJOB FROM q"), "nothing");
     assert_not_contains(free_after_test(mockd_server_report(f->server)), "note A.");
 
-    step(f, "fault A on GETJOB : close");
+    run_server_steps(f->server, "fault A on GETJOB : close");
     assert_string_equal(mockd_server_command(f->server, "A", "GETJOB FROM q"), "closed");
     assert_replays(f);
 }
@@ -161,7 +159,7 @@ TEST(counts_outstanding_jobs_by_queue_and_body, struct fixture *f)
     assert_int_equal(mockd_server_count_outstanding(f->server, "dead", NULL), 2);
 
     /* Order 8 is lost, and no node queues order 7 until its RETRY time. */
-    step(f, "crash A");
+    run_server_steps(f->server, "crash A");
     assert_int_equal(mockd_server_count_outstanding(f->server, "dead", NULL), 1);
     assert_int_equal(mockd_server_count_outstanding(f->server, "dead", "order 6"), 0);
     assert_int_equal(mockd_server_count_outstanding(f->server, "dead", "order 7"), 1);
@@ -177,7 +175,7 @@ static bool has_two_dead_letters(void *server)
 
 TEST(count_ends_run_at_exact_time, struct fixture *f)
 {
-    step(f, "produce A queue=dead count=2 every=10s replicate=1");
+    run_server_steps(f->server, "produce A queue=dead count=2 every=10s replicate=1");
     assert_int_equal(mockd_server_run(f->server, 60 * SECONDS, has_two_dead_letters, f->server), 0);
     assert_int_equal(mockd_now_us(f->cluster) - MOCKD_EPOCH_US, 10 * SECONDS);
 }
@@ -187,7 +185,7 @@ TEST_NO_FIXTURE(counts_jobs_on_server_thread)
     struct mockd_server *server = mockd_serve(
         &(struct mockd_serve_options){.cluster = {.track_jobs = true, .clock = MOCKD_CLOCK_MANUAL}}, NULL, 0);
 
-    assert_int_equal(mockd_server_step(server, LINES("produce A queue=dead count=2", "wait 1s"), NULL), 0);
+    run_server_steps(server, LINES("produce A queue=dead count=2", "wait 1s"));
     assert_int_equal(mockd_server_count_outstanding(server, "dead", "2"), 1);
     assert_int_equal(mockd_server_free(server), 0);
 }

@@ -186,8 +186,7 @@ TEST(drain_does_not_blame_worker_for_waiting_heartbeat, struct fixture *f)
     struct mockd_outcome outcome;
 
     start_worker(f, never_finish);
-    assert_int_equal(mockd_server_step(f->server, "produce A queue=q count=10 every=130ms retry=2s", NULL),
-                     0);
+    run_server_steps(f->server, "produce A queue=q count=10 every=130ms retry=2s");
 
     for (int i = 0; i < 100; i++) {
         assert_int_equal(mockd_server_step(f->server, "drain q within 2530ms", &outcome), MOCKD_FAILED);

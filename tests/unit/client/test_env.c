@@ -3,6 +3,7 @@
 #include "disq/disq.h"
 #include "tests/support/durations.h"
 #include "tests/support/files.h"
+#include "tests/support/sockets.h"
 #include "tests/support/test.h"
 
 #include <arpa/inet.h>
@@ -237,23 +238,12 @@ static int tear_down(void **state)
 /* Binds a TCP socket to an ephemeral port and writes "many:PORT" to `host_port`. Returns the socket. */
 static int bind_ephemeral_port(char *host_port)
 {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
+    struct sockaddr_in address = loopback_address(0);
     int listener = socket(AF_INET, SOCK_STREAM, 0);
 
-    assert_int_equal(bind(listener, (struct sockaddr *)&address, size), 0);
-    assert_int_equal(getsockname(listener, (struct sockaddr *)&address, &size), 0);
-    snprintf(host_port, DISQ_ADDRESS_SIZE, "many:%d", ntohs(address.sin_port));
+    assert_int_equal(bind(listener, (struct sockaddr *)&address, sizeof(address)), 0);
+    snprintf(host_port, DISQ_ADDRESS_SIZE, "many:%d", get_local_port(listener));
     return listener;
-}
-
-static int sockopt(int handle, int level, int name)
-{
-    socklen_t size = sizeof(int);
-    int value = 0;
-
-    assert_int_equal(getsockopt(handle, level, name, &value, &size), 0);
-    return value;
 }
 
 TEST_NO_FIXTURE(connect_enables_keepalive_and_nodelay)
@@ -269,13 +259,14 @@ TEST_NO_FIXTURE(connect_enables_keepalive_and_nodelay)
 
     assert_true(handle >= 0);
     assert_true(fcntl(handle, F_GETFD) & FD_CLOEXEC);
-    assert_int_equal(sockopt(handle, SOL_SOCKET, SO_KEEPALIVE), 1);
-    assert_int_equal(sockopt(handle, IPPROTO_TCP, TCP_NODELAY), 1);
+    assert_int_equal(get_option(handle, SOL_SOCKET, SO_KEEPALIVE), 1);
+    assert_int_equal(get_option(handle, IPPROTO_TCP, TCP_NODELAY), 1);
 
     /* Keepalive must detect a dead peer in two minutes. */
-    int probing_s = sockopt(handle, IPPROTO_TCP, TCP_KEEPCNT) * sockopt(handle, IPPROTO_TCP, TCP_KEEPINTVL);
+    int probing_s =
+        get_option(handle, IPPROTO_TCP, TCP_KEEPCNT) * get_option(handle, IPPROTO_TCP, TCP_KEEPINTVL);
 
-    assert_int_equal(sockopt(handle, IPPROTO_TCP, TCP_KEEPIDLE) + probing_s, 120);
+    assert_int_equal(get_option(handle, IPPROTO_TCP, TCP_KEEPIDLE) + probing_s, 120);
     env.close(env.ctx, handle);
     close(listener);
 }

@@ -109,14 +109,6 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void step(struct fixture *f, const char *line)
-{
-    struct mockd_outcome outcome;
-
-    if (mockd_server_step(f->server, line, &outcome) != 0)
-        fail_msg("%s: %s %s", line, outcome.message, outcome.actual);
-}
-
 static void on_reply(redisAsyncContext *client, void *reply, void *ctx)
 {
     struct fixture *f = ctx;
@@ -144,7 +136,7 @@ TEST(client_timer_fires_before_delayed_reply, struct fixture *f)
     bool is_late = false;
     struct event *timeout = evtimer_new(f->base, set_flag, &is_late);
 
-    step(f, "fault any on PING : delay 3s");
+    run_server_steps(f->server, "fault any on PING : delay 3s");
     redisAsyncCommand(f->client, on_reply, f, "PING");
     event_add(timeout, &(struct timeval){.tv_sec = 1});
 
@@ -232,16 +224,16 @@ TEST(busy_client_does_not_stall_clock, struct fixture *f)
 
 TEST(clock_does_not_advance_without_timers, struct fixture *f)
 {
-    step(f, "freeze A B C");
-    step(f, "wait 1s");
+    run_server_steps(f->server, "freeze A B C");
+    run_server_steps(f->server, "wait 1s");
     int64_t at_us = elapsed_us();
 
     for (int i = 0; i < 20; i++)
         event_base_loop(f->base, EVLOOP_ONCE);
     assert_int_equal(elapsed_us(), at_us);
 
-    step(f, "thaw A B C");
-    step(f, "wait 1s");
+    run_server_steps(f->server, "thaw A B C");
+    run_server_steps(f->server, "wait 1s");
     assert_int_equal(elapsed_us(), at_us + 1 * SECONDS);
 }
 
@@ -274,7 +266,7 @@ TEST(timers_are_exact_at_priorities_added_later, struct fixture *f)
 {
     enum { PRIORITIES = 4, DELAY_US = 250 * MILLISECONDS };
 
-    step(f, "crash C");
+    run_server_steps(f->server, "crash C");
     assert_int_equal(event_base_priority_init(f->base, PRIORITIES), 0);
 
     for (int priority = 0; priority < PRIORITIES; priority++) {
@@ -301,7 +293,7 @@ TEST(priorities_can_be_set_after_loop_has_run, struct fixture *f)
         while (!has_fired)
             event_base_loop(f->base, EVLOOP_ONCE);
 
-        step(f, "heal");
+        run_server_steps(f->server, "heal");
         assert_int_equal(event_base_priority_init(f->base, 1), 0);
     }
 }
@@ -331,12 +323,12 @@ TEST(distant_timer_does_not_stop_clock, struct fixture *f)
 
 TEST(blocking_steps_advance_clock, struct fixture *f)
 {
-    step(f, "wait 10s");
+    run_server_steps(f->server, "wait 10s");
     assert_int_equal(elapsed_us(), 10 * SECONDS);
-    step(f, "crash C");
-    step(f, "restart C");
-    step(f, "settle");
-    step(f, "check converged");
+    run_server_steps(f->server, "crash C");
+    run_server_steps(f->server, "restart C");
+    run_server_steps(f->server, "settle");
+    run_server_steps(f->server, "check converged");
 }
 
 static void wait_in_callback(evutil_socket_t fd, short what, void *ctx)
@@ -347,7 +339,7 @@ static void wait_in_callback(evutil_socket_t fd, short what, void *ctx)
     assert_int_equal(mockd_server_step(f->server, "wait 10s", &outcome), MOCKD_INVALID);
     assert_contains(outcome.message, "blocking step");
     assert_int_equal(mockd_server_run(f->server, 1 * SECONDS, NULL, NULL), MOCKD_INVALID);
-    step(f, "crash B");
+    run_server_steps(f->server, "crash B");
     f->replies++;
 }
 
@@ -371,9 +363,9 @@ static void run_with_faults(struct fixture *f, uint64_t seed)
     redisAsyncCommand(f->client, on_reply, f, "HELLO");
     redisAsyncCommand(f->client, on_reply, f, "ADDJOB mail %llu 0 RETRY 5", (unsigned long long)f->random);
     redisAsyncCommand(f->client, on_reply, f, "GETJOB FROM mail");
-    step(f, "after 2s crash A for 10s");
-    step(f, "consume B queue=mail");
-    step(f, "wait 1m");
+    run_server_steps(f->server, "after 2s crash A for 10s");
+    run_server_steps(f->server, "consume B queue=mail");
+    run_server_steps(f->server, "wait 1m");
     fixture_stop(f);
 }
 
@@ -410,9 +402,9 @@ static struct draws draw_bytes(uint64_t seed)
 
     fixture_start(&f, seed);
     assert_int_equal(getentropy(draws.first, ENTROPY_BYTES_MAX), 0);
-    step(&f, "wait 1s");
+    run_server_steps(f.server, "wait 1s");
     assert_int_equal(getrandom(draws.second, ENTROPY_BYTES_MAX, 0), ENTROPY_BYTES_MAX);
-    step(&f, "wait 1s");
+    run_server_steps(f.server, "wait 1s");
     assert_int_equal(getentropy(draws.third, ENTROPY_BYTES_MAX), 0);
     fixture_stop(&f);
     return draws;
@@ -565,10 +557,7 @@ static void noop_set_clock(int64_t at_us, uint64_t seed)
 
 static void expect_error(struct mockd_serve_options options, const char *expected)
 {
-    char error[300] = "";
-
-    assert_null(mockd_serve(&options, error, sizeof(error)));
-    assert_contains(error, expected);
+    assert_contains(get_serve_error(options), expected);
 }
 
 TEST(rejects_options_that_conflict_with_shared_clock, struct fixture *f)
@@ -638,7 +627,7 @@ TEST(clock_skips_to_common_timeout, struct fixture *f)
     struct event *timer = evtimer_new(f->base, record_elapsed, &fired_us);
 
     event_add(timer, event_base_init_common_timeout(f->base, &duration));
-    step(f, "wait 10s");
+    run_server_steps(f->server, "wait 10s");
     assert_int_equal(fired_us, duration.tv_sec * SECONDS + duration.tv_usec);
     event_free(timer);
 }
@@ -649,9 +638,9 @@ TEST(clock_skips_to_timer_with_seconds_in_tv_usec, struct fixture *f)
     const struct timeval delay = {.tv_usec = 2500 * MILLISECONDS};
     int64_t fired_us = 0;
 
-    step(f, "crash A B C");
+    run_server_steps(f->server, "crash A B C");
     event_base_once(f->base, -1, EV_TIMEOUT, record_elapsed, &fired_us, &delay);
-    step(f, "wait 10s");
+    run_server_steps(f->server, "wait 10s");
     assert_int_equal(fired_us, delay.tv_usec);
 }
 
@@ -682,14 +671,14 @@ TEST(busy_loop_is_reported_once, struct fixture *f)
     assert_int_equal(notice.lines, 1);
     assert_contains(notice.text, "tight loop");
 
-    step(f, "wait 1s");
+    run_server_steps(f->server, "wait 1s");
     assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS).lines, 0);
 }
 
 TEST(loop_that_rests_is_not_reported, struct fixture *f)
 {
     assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10).lines, 0);
-    step(f, "wait 1s");
+    run_server_steps(f->server, "wait 1s");
     assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10).lines, 0);
 }
 
@@ -697,7 +686,7 @@ TEST(loop_that_rests_is_not_reported, struct fixture *f)
 TEST(loop_with_short_pause_is_reported, struct fixture *f)
 {
     assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10).lines, 0);
-    step(f, "wait 99us");
+    run_server_steps(f->server, "wait 99us");
     assert_int_equal(keep_loop_busy(f, STALL_ITERATIONS * 9 / 10).lines, 1);
 }
 
@@ -708,7 +697,7 @@ TEST(busy_loop_notice_lists_four_failed_requests, struct fixture *f)
 
     FOR_EACH_ROW (i, commands)
         redisAsyncCommand(f->client, NULL, NULL, "%s invalid", commands[i]);
-    step(f, "wait 1s");
+    run_server_steps(f->server, "wait 1s");
 
     struct capture notice = keep_loop_busy(f, STALL_ITERATIONS);
 
@@ -722,10 +711,10 @@ TEST(report_diagnoses_redelivery, struct fixture *f)
 {
     redisAsyncCommand(f->client, on_reply, f, "ADDJOB mail hello 0 RETRY 5");
     redisAsyncCommand(f->client, on_reply, f, "GETJOB FROM mail");
-    step(f, "wait 1s");
-    step(f, "crash A");
-    step(f, "consume B queue=mail");
-    step(f, "wait 10s");
+    run_server_steps(f->server, "wait 1s");
+    run_server_steps(f->server, "crash A");
+    run_server_steps(f->server, "consume B queue=mail");
+    run_server_steps(f->server, "wait 10s");
     const char *report = free_after_test(mockd_server_report(f->server));
 
     assert_contains(report, "A crashed before A.1");
@@ -741,8 +730,8 @@ TEST_NO_FIXTURE(report_works_with_default_options)
     struct mockd_server *server = mockd_serve(&options, NULL, 0);
 
     assert_non_null(server);
-    assert_int_equal(mockd_server_step(server, "crash A", NULL), 0);
-    assert_int_equal(mockd_server_step(server, "wait 2s", NULL), 0);
+    run_server_steps(server, "crash A");
+    run_server_steps(server, "wait 2s");
     const char *report = free_after_test(mockd_server_report(server));
 
     assert_contains(report, "\ncrash A\n");

@@ -84,7 +84,7 @@ static void poll_server(const struct fixture *f)
 /* Connects a browser and waits until the server has started its response. */
 static struct browser *connect_browser(struct fixture *f)
 {
-    struct sockaddr_in address = make_address("127.0.0.1", http_server_port(f->server));
+    struct sockaddr_in address = loopback_address(http_server_port(f->server));
     struct browser *browser = &f->browsers[f->count];
 
     browser->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);

@@ -7,6 +7,7 @@
 #include "mockd/conn/loop.h"
 #include "mockd/server/host.h"
 #include "tests/support/capture.h"
+#include "tests/support/sockets.h"
 #include "tests/support/test.h"
 
 #include <errno.h>
@@ -23,7 +24,6 @@ enum { ANY_PORT = 0, ERROR_SIZE = 256, LISTENERS_MAX = 2 };
 
 struct fixture {
     struct loop *loop;
-    bool has_v6;
     struct listener *listeners[LISTENERS_MAX]; /* freed after the test */
     int listener_count;
 };
@@ -53,11 +53,7 @@ static bool try_connect(const char *host, int port)
 static int set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
-    struct sockaddr_in6 loopback = {.sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT};
-    int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-    f->has_v6 = fd >= 0 && bind(fd, (struct sockaddr *)&loopback, sizeof(loopback)) == 0;
-    close(fd);
     f->loop = loop_new();
     return 0;
 }
@@ -80,11 +76,7 @@ static int tear_down(void **state)
 /* Asserts that TCP_NODELAY is set, so that Nagle's algorithm does not delay small messages. */
 static void assert_nodelay(int fd)
 {
-    int is_set = 0;
-    socklen_t size = sizeof(is_set);
-
-    assert_int_equal(getsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &is_set, &size), 0);
-    assert_int_not_equal(is_set, 0);
+    assert_int_not_equal(get_option(fd, IPPROTO_TCP, TCP_NODELAY), 0);
 }
 
 static void on_accept(struct loop *loop, void *ctx, int fd)
@@ -151,7 +143,7 @@ TEST(local_clients_use_first_address, struct fixture *f)
     };
 
     FOR_EACH_ROW (i, rows) {
-        if (rows[i].needs_v6 && !f->has_v6)
+        if (rows[i].needs_v6 && !has_ipv6())
             continue;
 
         struct listener *listener = listen_on(f, rows[i].hosts, ANY_PORT);
@@ -299,7 +291,7 @@ static const struct {
 TEST(connect_uses_first_address_of_same_family, struct fixture *f)
 {
     FOR_EACH_ROW (i, routes) {
-        if (routes[i].needs_v6 && !f->has_v6)
+        if (routes[i].needs_v6 && !has_ipv6())
             continue;
 
         struct listener *listener = listen_on(f, routes[i].hosts, ANY_PORT);
@@ -321,7 +313,7 @@ TEST(connect_uses_first_address_of_same_family, struct fixture *f)
 TEST(connect_rejects_oversized_port_and_host_name, struct fixture *f)
 {
     FOR_EACH_ROW (i, routes) {
-        if (routes[i].needs_v6 && !f->has_v6)
+        if (routes[i].needs_v6 && !has_ipv6())
             continue;
 
         struct listener *listener = listen_on(f, routes[i].hosts, ANY_PORT);

@@ -373,7 +373,7 @@ struct remote_peer {
 /* Listens on `port`, or on any free port if it is 0, and returns the socket. */
 static int listen_on(int port)
 {
-    struct sockaddr_in address = make_address("127.0.0.1", port);
+    struct sockaddr_in address = loopback_address(port);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     /* For port 0, SO_REUSEADDR must follow the bind, or Linux would favor ports that are too low to use. */
@@ -389,11 +389,8 @@ static struct remote_peer peer_listen(void)
 {
     for (;;) {
         struct remote_peer peer = {.listener = listen_on(0)};
-        struct sockaddr_in address;
-        socklen_t size = sizeof(address);
 
-        assert_int_equal(getsockname(peer.listener, (struct sockaddr *)&address, &size), 0);
-        peer.port = ntohs(address.sin_port) - BUS_PORT_OFFSET;
+        peer.port = get_local_port(peer.listener) - BUS_PORT_OFFSET;
         if (peer.port > 0)
             return peer;
         close(peer.listener);
@@ -469,9 +466,7 @@ TEST_WITH(node_reconnects_on_next_tick, set_up_one_node, tear_down, struct fixtu
  * refused only after a SYN retransmission, which takes real time. */
 static void reset_connection(int fd)
 {
-    struct linger linger = {.l_onoff = 1, .l_linger = 0};
-
-    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_LINGER, &linger, sizeof(linger)), 0);
+    enable_reset_on_close(fd);
     close(fd);
 }
 

@@ -57,11 +57,6 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void step(struct mockd_server *server, const char *script)
-{
-    assert_int_equal(mockd_server_step(server, script, NULL), 0);
-}
-
 static struct disq *new_client(const struct mockd_server *server, int node)
 {
     const char *address = formatted("127.0.0.1:%d", mockd_server_port(server, node));
@@ -127,10 +122,10 @@ TEST(steps_run_while_clients_are_connected, struct mockd_server *server)
     struct disq *client = new_client(server, NODE_A);
 
     assert_int_equal(disq_ping(client), 0);
-    step(server, "expect A PING");
+    run_server_steps(server, "expect A PING");
 
-    step(server, "crash A");
-    step(server, "restart A");
+    run_server_steps(server, "crash A");
+    run_server_steps(server, "restart A");
     assert_int_equal(disq_ping(client), 0);
     disq_free(client);
 }
@@ -139,20 +134,20 @@ TEST(failed_step_is_distinguished_from_invalid_step, struct mockd_server *server
 {
     struct mockd_outcome outcome;
 
-    step(server, "crash A");
+    run_server_steps(server, "crash A");
 
     assert_int_equal(mockd_server_step(server, "crash A", &outcome), MOCKD_FAILED);
     assert_string_equal(outcome.message, "A is down");
     assert_int_equal(mockd_server_step(server, "crush A", &outcome), MOCKD_INVALID);
-    step(server, "restart A"); /* neither error affects later steps */
+    run_server_steps(server, "restart A"); /* neither error affects later steps */
 }
 
 TEST_WITH(step_waits_for_condition, set_up_auto_clock, tear_down, struct mockd_server *server)
 {
     struct mockd_outcome outcome;
 
-    step(server, "produce A queue=q count=3 every=10s");
-    step(server, "consume B queue=q");
+    run_server_steps(server, "produce A queue=q count=3 every=10s");
+    run_server_steps(server, "consume B queue=q");
     assert_int_equal(mockd_server_step(server, "expect A ADDJOB x3 within 1m", &outcome), 0);
 }
 
@@ -216,8 +211,8 @@ TEST_WITH(server_survives_shutdown_of_all_nodes, set_up_auto_clock, tear_down, s
         disq_free(client);
     }
 
-    step(server, "restart A B C");
-    step(server, "check converged within 1m");
+    run_server_steps(server, "restart A B C");
+    run_server_steps(server, "check converged within 1m");
     assert_job_reaches_consumer_on_other_node(server);
 }
 
@@ -251,7 +246,7 @@ TEST_WITH(steps_run_under_client_load, set_up_auto_clock, tear_down, struct mock
     for (int i = 0; i < CLIENTS; i++)
         assert_int_equal(pthread_create(&threads[i], NULL, ping_loop, &client_load), 0);
     for (int i = 0; i < STEPS; i++)
-        step(server, "heal");
+        run_server_steps(server, "heal");
 
     atomic_store(&client_load.done, true);
     for (int i = 0; i < CLIENTS; i++)
@@ -390,7 +385,7 @@ static void poll_with_step(evutil_socket_t fd, short what, void *server)
 
     calls++;
     assert_true(calls < CALLS_MAX);
-    step(server, "heal");
+    run_server_steps(server, "heal");
 }
 
 TEST_NO_FIXTURE(steps_in_every_iteration_do_not_starve_cluster)
@@ -403,7 +398,7 @@ TEST_NO_FIXTURE(steps_in_every_iteration_do_not_starve_cluster)
     struct event *writable = event_new(base, fd, EV_WRITE | EV_PERSIST, poll_with_step, server);
 
     event_add(writable, NULL);
-    step(server, "wait 1ms");
+    run_server_steps(server, "wait 1ms");
 
     event_free(writable);
     close(fd);
@@ -455,16 +450,16 @@ TEST(outcome_reflects_only_latest_step, struct mockd_server *server)
 
 TEST(connect_fd_fails_only_while_node_is_unavailable, struct mockd_server *server)
 {
-    step(server, "refuse A");
+    run_server_steps(server, "refuse A");
     assert_int_equal(connect_fd(server, "A"), -1);
 
-    step(server, "accept A");
+    run_server_steps(server, "accept A");
     int fd = connect_fd(server, "A");
 
     assert_true(fd >= 0);
     close(fd);
 
-    step(server, "crash A");
+    run_server_steps(server, "crash A");
     assert_int_equal(connect_fd(server, "A"), -1);
 }
 
@@ -556,19 +551,10 @@ TEST_NO_FIXTURE(callbacks_cannot_reenter_server_in_external_loop)
         event_base_loop(base, EVLOOP_ONCE);
     assert_int_equal(mockd_server_call(server, assert_step_rejected, server), 0);
 
-    step(server, "crash A"); /* fails if a rejected step has crashed the node after all */
+    run_server_steps(server, "crash A"); /* fails if a rejected step has crashed the node after all */
     close(fd);
     mockd_server_free(server);
     event_base_free(base);
-}
-
-/* Asserts that mockd_serve fails, and returns its error message. */
-static const char *get_serve_error(struct mockd_serve_options options)
-{
-    char error[TEXT_SIZE] = "";
-
-    assert_null(mockd_serve(&options, error, sizeof(error)));
-    return formatted("%s", error);
 }
 
 TEST_NO_FIXTURE(rejects_negative_node_count)
@@ -651,9 +637,9 @@ TEST_NO_FIXTURE(request_starts_at_present_while_loop_is_not_running)
     struct event_base *base = event_base_new();
     struct mockd_server *server = serve(&(struct mockd_serve_options){.base = base, .speed = HIGH_SPEED});
 
-    step(server, "crash A for 500ms");
+    run_server_steps(server, "crash A for 500ms");
     assert_request_starts_at_present(server);
-    step(server, "crash A"); /* fails if A is still down */
+    run_server_steps(server, "crash A"); /* fails if A is still down */
 
     mockd_server_free(server);
     event_base_free(base);
@@ -674,7 +660,7 @@ TEST_NO_FIXTURE(request_starts_at_present_on_stalled_thread)
         .cluster = {.on_event = stall_on_crash, .event_ctx = &has_stalled}, .speed = HIGH_SPEED});
     int64_t deadline_us = host_monotonic_us() + 60 * SECONDS;
 
-    step(server, "after 10s crash A for 500ms");
+    run_server_steps(server, "after 10s crash A for 500ms");
     while (!atomic_load(&has_stalled))
         assert_true(host_monotonic_us() < deadline_us);
 
@@ -700,12 +686,12 @@ TEST(forked_child_does_not_keep_connections_open, struct mockd_server *server)
     struct idle_child child = idle_child_start();
     char byte;
 
-    step(server, "fault any on PING : reset");
+    run_server_steps(server, "fault any on PING : reset");
     write_text(reset_fd, PING);
     assert_int_equal(read(reset_fd, &byte, 1), -1);
     assert_int_equal(errno, ECONNRESET);
 
-    step(server, "crash A");
+    run_server_steps(server, "crash A");
     assert_int_equal(read(closed_fd, &byte, 1), 0);
 
     idle_child_stop(&child);

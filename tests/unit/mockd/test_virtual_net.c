@@ -44,7 +44,7 @@ static int set_up(void **state)
     f->base = options.base;
     f->server = mockd_serve(&options, NULL, 0);
     assert_non_null(f->server);
-    f->node = make_address("127.0.0.1", mockd_server_port(f->server, 0));
+    f->node = loopback_address(mockd_server_port(f->server, 0));
     f->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
     return 0;
 }
@@ -59,11 +59,6 @@ static int tear_down(void **state)
     return rc;
 }
 
-static void step(struct fixture *f, const char *script)
-{
-    assert_int_equal(mockd_server_step(f->server, script, NULL), 0);
-}
-
 static int connect_to_node(const struct fixture *f, int fd)
 {
     return connect(fd, (const struct sockaddr *)&f->node, sizeof(f->node));
@@ -72,7 +67,7 @@ static int connect_to_node(const struct fixture *f, int fd)
 static void open_connection(struct fixture *f)
 {
     assert_fails(connect_to_node(f, f->fd), EINPROGRESS);
-    step(f, "wait 1ms");
+    run_server_steps(f->server, "wait 1ms");
 }
 
 static ssize_t send_text(const struct fixture *f, const char *text)
@@ -83,7 +78,7 @@ static ssize_t send_text(const struct fixture *f, const char *text)
 /* Lets the node run, and then reads its reply into f->reply. Returns like recv. */
 static ssize_t receive_reply(struct fixture *f)
 {
-    step(f, "wait 1ms");
+    run_server_steps(f->server, "wait 1ms");
     memset(f->reply, 0, sizeof(f->reply));
     return recv(f->fd, f->reply, sizeof(f->reply) - 1, MSG_DONTWAIT);
 }
@@ -91,15 +86,6 @@ static ssize_t receive_reply(struct fixture *f)
 static void make_blocking(int fd)
 {
     assert_int_equal(fcntl(fd, F_SETFL, 0), 0);
-}
-
-static int get_option(int fd, int level, int name)
-{
-    int value = -1;
-    socklen_t size = sizeof(value);
-
-    assert_int_equal(getsockopt(fd, level, name, &value, &size), 0);
-    return value;
 }
 
 /* ---- Connecting ---- */
@@ -139,7 +125,7 @@ TEST(event_added_before_connect_fires, struct fixture *f)
 
 TEST(crashed_node_refuses_connection, struct fixture *f)
 {
-    step(f, "crash A");
+    run_server_steps(f->server, "crash A");
     assert_fails(connect_to_node(f, f->fd), EINPROGRESS);
     assert_int_equal(get_option(f->fd, SOL_SOCKET, SO_ERROR), ECONNREFUSED);
 }
@@ -162,9 +148,9 @@ TEST(reconnect_from_same_port_is_refused_at_once, struct fixture *f)
     assert_int_equal(bind(reservation, (struct sockaddr *)&local, size), 0);
 
     open_connection(f);
-    step(f, LINES("crash A", "wait 1ms"));
+    run_server_steps(f->server, LINES("crash A", "wait 1ms"));
     close(f->fd);
-    step(f, "wait 1ms");
+    run_server_steps(f->server, "wait 1ms");
 
     f->fd = reservation;
     assert_fails(connect_to_node(f, f->fd), EINPROGRESS);
@@ -173,9 +159,9 @@ TEST(reconnect_from_same_port_is_refused_at_once, struct fixture *f)
 
 TEST(ignored_attempt_stays_in_progress, struct fixture *f)
 {
-    step(f, "ignore A");
+    run_server_steps(f->server, "ignore A");
     open_connection(f);
-    step(f, LINES("accept A", "wait 1m"));
+    run_server_steps(f->server, LINES("accept A", "wait 1m"));
     assert_fails(connect_to_node(f, f->fd), EALREADY);
 }
 
@@ -331,7 +317,7 @@ TEST(job_reaches_half_closed_client, struct fixture *f)
     shutdown(f->fd, SHUT_WR);
 
     assert_true(receive_reply(f) > 0);
-    step(f, "drain mail within 1s");
+    run_server_steps(f->server, "drain mail within 1s");
 }
 
 TEST(job_does_not_reach_closed_client, struct fixture *f)
@@ -340,13 +326,13 @@ TEST(job_does_not_reach_closed_client, struct fixture *f)
     close(f->fd);
     f->fd = -1;
 
-    step(f, "drain mail lost=1 within 1s");
+    run_server_steps(f->server, "drain mail lost=1 within 1s");
 }
 
 TEST(reset_fails_next_read_and_write, struct fixture *f)
 {
     open_connection(f);
-    step(f, "fault any : reset");
+    run_server_steps(f->server, "fault any : reset");
     send_text(f, "PING\r\n");
     assert_fails(receive_reply(f), ECONNRESET);
     assert_fails(send_text(f, "PING\r\n"), EPIPE);
@@ -356,9 +342,9 @@ TEST(reset_fails_next_read_and_write, struct fixture *f)
 TEST(reset_fails_first_write_without_signal, struct fixture *f)
 {
     open_connection(f);
-    step(f, "fault any : reset");
+    run_server_steps(f->server, "fault any : reset");
     send_text(f, "PING\r\n");
-    step(f, "wait 1ms");
+    run_server_steps(f->server, "wait 1ms");
     assert_fails(write(f->fd, "PING\r\n", strlen("PING\r\n")), ECONNRESET);
     assert_int_equal(receive_reply(f), 0);
     assert_fails(send_text(f, "PING\r\n"), EPIPE);
@@ -367,7 +353,7 @@ TEST(reset_fails_first_write_without_signal, struct fixture *f)
 TEST(truncated_reply_is_followed_by_eof, struct fixture *f)
 {
     open_connection(f);
-    step(f, "fault any : truncate 3");
+    run_server_steps(f->server, "fault any : truncate 3");
     send_text(f, "PING\r\n");
     receive_reply(f);
     assert_string_equal(f->reply, "+PO");
@@ -377,7 +363,7 @@ TEST(truncated_reply_is_followed_by_eof, struct fixture *f)
 TEST(only_first_write_after_crash_succeeds, struct fixture *f)
 {
     open_connection(f);
-    step(f, LINES("crash A", "wait 1ms"));
+    run_server_steps(f->server, LINES("crash A", "wait 1ms"));
     assert_int_equal(send_text(f, "PING\r\n"), strlen("PING\r\n"));
     assert_int_equal(receive_reply(f), 0);
     assert_fails(send_text(f, "PING\r\n"), EPIPE);
@@ -386,7 +372,7 @@ TEST(only_first_write_after_crash_succeeds, struct fixture *f)
 TEST(second_write_after_crash_fails_before_loop_runs, struct fixture *f)
 {
     open_connection(f);
-    step(f, "crash A");
+    run_server_steps(f->server, "crash A");
     assert_int_equal(send_text(f, "PING\r\n"), strlen("PING\r\n"));
     assert_fails(send_text(f, "PING\r\n"), EPIPE);
 }
@@ -397,7 +383,7 @@ TEST(forked_child_does_not_hide_crash, struct fixture *f)
 
     struct idle_child child = idle_child_start();
 
-    step(f, "crash A");
+    run_server_steps(f->server, "crash A");
     assert_int_equal(receive_reply(f), 0);
     idle_child_stop(&child);
 }
@@ -409,7 +395,7 @@ TEST(forked_child_turns_reset_into_eof, struct fixture *f)
 
     struct idle_child child = idle_child_start();
 
-    step(f, "fault any : reset");
+    run_server_steps(f->server, "fault any : reset");
     send_text(f, "PING\r\n");
     assert_int_equal(receive_reply(f), 0);
     idle_child_stop(&child);
@@ -443,7 +429,7 @@ TEST(many_small_blocking_writes_succeed, struct fixture *f)
     make_blocking(f->fd);
     for (int i = 0; i < 1000; i++)
         assert_int_equal(send_text(f, request), strlen(request));
-    step(f, "wait 1ms");
+    run_server_steps(f->server, "wait 1ms");
 
     close(f->fd);
     f->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
@@ -458,7 +444,7 @@ TEST(large_blocking_write_after_crash_is_discarded, struct fixture *f)
 {
     open_connection(f);
     make_blocking(f->fd);
-    step(f, LINES("crash A", "wait 1ms"));
+    run_server_steps(f->server, LINES("crash A", "wait 1ms"));
     assert_int_equal(write(f->fd, oversized, sizeof(oversized)), sizeof(oversized));
 }
 
@@ -469,7 +455,7 @@ TEST(blocking_write_fails_with_one_warning, struct fixture *f)
 
     open_connection(f);
     make_blocking(f->fd);
-    step(f, "freeze A");
+    run_server_steps(f->server, "freeze A");
 
     struct capture capture = capture_start();
     ssize_t sent = write(f->fd, oversized, sizeof(oversized));
@@ -497,7 +483,7 @@ TEST(write_that_cannot_hang_fails_with_eagain, struct fixture *f)
     make_blocking(f->fd);
     assert_fails(send(f->fd, oversized, sizeof(oversized), MSG_DONTWAIT), EAGAIN);
 
-    step(f, "freeze A");
+    run_server_steps(f->server, "freeze A");
     assert_int_equal(setsockopt(f->fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout)), 0);
     assert_true(write(f->fd, oversized, sizeof(oversized)) > 0);
     assert_fails(write(f->fd, oversized, sizeof(oversized)), EAGAIN);
