@@ -15,6 +15,12 @@ static inline int tear_down_cluster(void **state)
     return 0;
 }
 
+/* An `on_event` callback that appends each line to a struct buffer. */
+static inline void collect_event(void *buffer, const char *line)
+{
+    buffer_printf(buffer, "%s\n", line);
+}
+
 /* Takes ownership of the buffer's contents, and returns them as a string. */
 static inline const char *take_text(struct buffer *buffer)
 {

@@ -7,6 +7,7 @@
 #include "disq/libevent.h"
 #include "mockd/base/bytes.h"
 #include "mockd/clock.h"
+#include "tests/support/cluster_output.h"
 #include "tests/support/durations.h"
 #include "tests/support/served.h"
 #include "tests/support/test.h"
@@ -142,13 +143,6 @@ struct client {
 };
 
 /* ---- The log ---- */
-
-static void log_cluster_event(void *ctx, const char *line)
-{
-    struct run *run = ctx;
-
-    buffer_printf(&run->log, "%s\n", line);
-}
 
 /* Starts a line about `client` with the current time, and returns the log. */
 static struct buffer *start_line(const struct client *client)
@@ -332,7 +326,7 @@ static const char *run_program(const struct program *program, bool may_pause)
                       .base = event_base_new(),
                       .body = free_after_test(xcalloc(program->body_bytes + 1, 1))};
     const struct mockd_serve_options options = {
-        .cluster = {.seed = 1, .on_event = log_cluster_event, .event_ctx = &run},
+        .cluster = {.seed = 1, .on_event = collect_event, .event_ctx = &run.log},
         .base = run.base,
         .set_clock = mockd_set_clock};
     struct mockd_server *server = mockd_serve(&options, NULL, 0);

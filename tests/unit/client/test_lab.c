@@ -3,6 +3,7 @@
 #include "mockd/lab.h"
 #include "scenarios/scn/runner/socket_lab.h"
 #include "tests/support/capture.h"
+#include "tests/support/cluster.h"
 #include "tests/support/durations.h"
 #include "tests/support/wildcard.h"
 
@@ -239,7 +240,7 @@ TEST(consecutive_waits_share_time_budget, struct mockd_lab *lab)
 
     assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 3 * SECONDS), 0);
     assert_int_equal(wait_for(lab, handle, DISQ_READABLE, 3 * SECONDS), DISQ_TIMEOUT);
-    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + 5 * SECONDS);
+    assert_int_equal(get_elapsed_us(lab->cluster), 5 * SECONDS);
 }
 
 TEST(immediate_reply_arrives_after_budget_is_spent, struct mockd_lab *lab)
@@ -359,7 +360,7 @@ TEST_WITH_CLIENT(clock_advances_while_client_polls, struct mockd_lab *lab, struc
 {
     assert_int_equal(disq_addjob(client, "q", "x", 1, &(struct disq_addjob_options){.delay_s = 10}, NULL), 0);
     assert_int_equal(poll_for_job(lab), 0);
-    assert_in_range(mockd_now_us(lab->cluster) - MOCKD_EPOCH_US, 10 * SECONDS, 10 * SECONDS + POLL_SLACK_US);
+    assert_in_range(get_elapsed_us(lab->cluster), 10 * SECONDS, 10 * SECONDS + POLL_SLACK_US);
 }
 
 TEST_WITH_CLIENT(clock_advances_while_client_spins_on_pending_call, struct mockd_lab *lab,
@@ -369,7 +370,7 @@ TEST_WITH_CLIENT(clock_advances_while_client_spins_on_pending_call, struct mockd
     while (disq_process(client) == DISQ_AGAIN)
         continue;
     assert_int_equal(disq_finish(client), 0);
-    assert_in_range(mockd_now_us(lab->cluster) - MOCKD_EPOCH_US, 10 * SECONDS, 10 * SECONDS + POLL_SLACK_US);
+    assert_in_range(get_elapsed_us(lab->cluster), 10 * SECONDS, 10 * SECONDS + POLL_SLACK_US);
 }
 
 TEST(clock_advances_while_client_watches_it, struct mockd_lab *lab)
@@ -378,7 +379,7 @@ TEST(clock_advances_while_client_watches_it, struct mockd_lab *lab)
 
     for (int i = 0; i < FREE_CLOCK_READS + EXTRA_READS; i++)
         lab->env.now_us(lab->env.ctx);
-    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US + EXTRA_READS);
+    assert_int_equal(get_elapsed_us(lab->cluster), EXTRA_READS);
 }
 
 TEST_WITH_CLIENT(requeuing_one_job_repeatedly_is_polling, struct mockd_lab *lab, struct disq *client)
@@ -401,7 +402,7 @@ TEST_WITH_CLIENT(starting_many_calls_takes_no_time, struct mockd_lab *lab, struc
 {
     for (int i = 0; i < 20 * FREE_POLLS; i++)
         assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
-    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US);
+    assert_int_equal(get_elapsed_us(lab->cluster), 0);
 }
 
 TEST_WITH_CLIENT(sending_many_calls_takes_no_time, struct mockd_lab *lab, struct disq *client)
@@ -411,7 +412,7 @@ TEST_WITH_CLIENT(sending_many_calls_takes_no_time, struct mockd_lab *lab, struct
         assert_int_equal(disq_addjob_start(client, "q", "x", 1, NULL), 0);
         assert_int_equal(disq_process(client), DISQ_AGAIN);
     }
-    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US);
+    assert_int_equal(get_elapsed_us(lab->cluster), 0);
 }
 
 /* Jobs with one replica involve no messages between nodes, so no call has to wait. */
@@ -429,7 +430,7 @@ TEST_BOTH_TRANSPORTS(adding_and_consuming_many_jobs_takes_no_time, struct mockd_
         assert_int_equal(disq_ackjob(client, &job->id, 1, NULL), 0);
         disq_job_free(client, job);
     }
-    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US);
+    assert_int_equal(get_elapsed_us(lab->cluster), 0);
     disq_free(client);
 }
 
@@ -437,7 +438,7 @@ TEST_WITH_CLIENT(querying_many_queues_takes_no_time, struct mockd_lab *lab, stru
 {
     for (int i = 0; i < FREE_POLLS + 500; i++)
         assert_int_equal(disq_qlen(client, formatted("tenant-%d", i), 0, NULL), 0);
-    assert_int_equal(mockd_now_us(lab->cluster), MOCKD_EPOCH_US);
+    assert_int_equal(get_elapsed_us(lab->cluster), 0);
 }
 
 TEST_WITH_CLIENT(starting_calls_after_polling_takes_no_time, struct mockd_lab *lab, struct disq *client)

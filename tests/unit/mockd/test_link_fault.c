@@ -4,6 +4,7 @@
 #include "mockd/base/bytes.h"
 #include "mockd/node/message.h"
 #include "mockd/sim/log.h"
+#include "tests/support/cluster_output.h"
 #include "tests/support/nodes.h"
 #include "tests/support/test.h"
 
@@ -25,13 +26,6 @@ struct net {
 static void free_message(struct bus_message *message)
 {
     free(message);
-}
-
-static void on_event(void *ctx, const char *line)
-{
-    struct net *net = ctx;
-
-    buffer_printf(&net->events, "%s\n", line);
 }
 
 static void on_message(void *receiver, struct bus_message *message)
@@ -81,8 +75,10 @@ static int set_up(void **state)
     struct net *net = new_fixture(state, sizeof(*net));
 
     net->clock = clock_new(0);
-    net->log = (struct log){
-        .clock = net->clock, .on_event = on_event, .ctx = net, .half_size_max = LOG_HALF_SIZE_MAX};
+    net->log = (struct log){.clock = net->clock,
+                            .on_event = collect_event,
+                            .ctx = &net->events,
+                            .half_size_max = LOG_HALF_SIZE_MAX};
     net->active.log = &net->log;
     list_init(&net->active.entries);
     net->bus = bus_new(net->clock, NODES, DELAY_US, &transport);

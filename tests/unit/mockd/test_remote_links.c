@@ -8,6 +8,7 @@
 #include "mockd/server/host_time.h"
 #include "mockd/server/node_ports.h"
 #include "tests/support/cluster.h"
+#include "tests/support/cluster_output.h"
 #include "tests/support/served.h"
 #include "tests/support/test.h"
 
@@ -62,11 +63,6 @@ struct fixture {
     int socket_count;
 };
 
-static void record_event(void *ctx, const char *line)
-{
-    buffer_printf(ctx, "%s\n", line);
-}
-
 static int set_up_nodes(void **state, int nodes)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
@@ -76,7 +72,7 @@ static int set_up_nodes(void **state, int nodes)
     f->base = event_base_new();
     f->loop = loop_new();
     f->listening = (struct listen_options){.hosts = "127.0.0.1 127.0.0.2", .has_bus = true};
-    f->options = (struct mockd_options){.nodes = nodes, .on_event = record_event, .event_ctx = &f->log};
+    f->options = (struct mockd_options){.nodes = nodes, .on_event = collect_event, .event_ctx = &f->log};
     assert_null(host_attach(f->loop, f->base, mockd_set_clock, 1));
     f->listeners = node_ports_new(&f->listening, &f->options, f->loop);
     assert_true(node_ports_reserve(f->listeners, f->options.nodes, error));
