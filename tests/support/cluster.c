@@ -6,6 +6,20 @@
 
 #include <stdio.h>
 
+static void free_cluster(void *cluster)
+{
+    mockd_free(cluster);
+}
+
+struct mockd *create_cluster(const struct mockd_options *options)
+{
+    struct mockd *cluster = mockd_new(options);
+
+    assert_non_null(cluster);
+    call_after_test(free_cluster, cluster);
+    return cluster;
+}
+
 static const struct mockd_outcome *run_expecting(struct mockd *cluster, const char *script, int expected_rc)
 {
     struct mockd_outcome *outcome = free_after_test(malloc(sizeof(*outcome)));

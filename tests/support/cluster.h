@@ -11,6 +11,9 @@
 /* Enough time for a command to complete, even if it needs an answer from another node. */
 #define COMMAND_TIME_US (10 * MILLISECONDS)
 
+/* Returns a cluster that is freed after the test, even if it has unfinished steps. */
+struct mockd *create_cluster(const struct mockd_options *options);
+
 /* These functions run a script of steps. They assert that it passes, fails or is rejected, respectively. */
 const struct mockd_outcome *run_passing_steps(struct mockd *cluster, const char *script);
 const struct mockd_outcome *run_failing_steps(struct mockd *cluster, const char *script);

@@ -8,13 +8,6 @@
 #include "mockd/node/job_id.h"
 #include "tests/support/cluster.h"
 
-/* The teardown for a test whose state is a cluster. It allows unfinished steps. */
-static inline int tear_down_cluster(void **state)
-{
-    mockd_free(*state);
-    return 0;
-}
-
 /* An `on_event` callback that appends each line to a struct buffer. */
 static inline void collect_event(void *buffer, const char *line)
 {

@@ -1,15 +1,16 @@
 /* SPDX-License-Identifier: MIT */
-#define TEAR_DOWN tear_down_cluster
+#define TEAR_DOWN NULL
 
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/client_fault.h"
 #include "mockd/conn/session.h"
 #include "mockd/sim/rng.h"
+#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 
 static int set_up(void **state)
 {
-    *state = mockd_new(&(struct mockd_options){.track_jobs = true});
+    *state = create_cluster(&(struct mockd_options){.track_jobs = true});
     return 0;
 }
 

@@ -7,13 +7,12 @@
 
 TEST_NO_FIXTURE(finds_nodes_by_name_and_address)
 {
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 3, .no_jitter = true});
+    struct mockd *cluster = create_cluster(&(struct mockd_options){.nodes = 3, .no_jitter = true});
 
     assert_int_equal(mockd_node_index(cluster, "B"), NODE_B);
     assert_int_equal(mockd_node_index(cluster, "C.worker"), NODE_C);
     assert_int_equal(mockd_node_index(cluster, "127.0.0.1:7712"), NODE_B);
     assert_int_equal(mockd_node_index(cluster, "D"), -1);
-    mockd_free(cluster);
 }
 
 /* `check guarantees` is more lenient after a fault, so the cluster must track when faults start and end. */
@@ -35,7 +34,7 @@ TEST_NO_FIXTURE(cluster_tracks_when_last_fault_ended)
     };
 
     FOR_EACH_ROW (i, cases) {
-        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .track_jobs = true});
+        struct mockd *cluster = create_cluster(&(struct mockd_options){.nodes = 2, .track_jobs = true});
 
         advance(cluster, 1 * SECONDS);
         assert_true(cluster_is_fault_free_since(cluster, MOCKD_EPOCH_US + 1));
@@ -51,7 +50,6 @@ TEST_NO_FIXTURE(cluster_tracks_when_last_fault_ended)
         advance(cluster, 1 * SECONDS);
         assert_int_equal(cluster_is_fault_free_since(cluster, ended_at_us), cases[i].is_harmless);
         assert_true(cluster_is_fault_free_since(cluster, ended_at_us + 1));
-        mockd_free(cluster);
     }
 }
 

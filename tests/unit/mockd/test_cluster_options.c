@@ -30,14 +30,13 @@ TEST_NO_FIXTURE(creates_cluster_from_option_string)
     struct mockd *cluster = cluster_from_line(
         "2 seed=7 jitter=no joined=no link_delay=5ms track_jobs=yes config.maxmemory=1mb config.hz=20",
         &outcome);
-    struct mockd *same = mockd_new(&(struct mockd_options){.nodes = 2, .seed = 7});
+    struct mockd *same = create_cluster(&(struct mockd_options){.nodes = 2, .seed = 7});
 
     assert_non_null(cluster);
     assert_int_equal(mockd_node_count(cluster), 2);
     assert_string_equal(mockd_node_id(cluster, 0), mockd_node_id(same, 0));
     assert_int_equal(membership_size(cluster->processes[0].node), 1);
     assert_non_null(cluster->ledger);
-    mockd_free(same);
     mockd_free(cluster);
 }
 
@@ -78,14 +77,13 @@ TEST_NO_FIXTURE(error_reports_index_of_invalid_argument)
 /* Asserts that a cluster created with `given` has the numeric options in `expected`. */
 static void assert_effective_options(const struct mockd_options *given, const struct mockd_options *expected)
 {
-    struct mockd *cluster = mockd_new(given);
+    struct mockd *cluster = create_cluster(given);
 
     assert_int_equal(cluster->options.nodes, expected->nodes);
     assert_int_equal(cluster->options.seed, expected->seed);
     assert_int_equal(cluster->options.link_delay_us, expected->link_delay_us);
     assert_int_equal(cluster->options.idle_timeout_us, expected->idle_timeout_us);
     assert_int_equal(cluster->options.base_port, expected->base_port);
-    mockd_free(cluster);
 }
 
 TEST_NO_FIXTURE(only_zero_selects_default_for_each_option)
@@ -191,7 +189,7 @@ TEST_NO_FIXTURE(socket_client_is_served_until_node_crashes)
 {
     const char *pings = "PING\r\nPING\r\n";
     const char *expected = "+HERE\r\n+PONG\r\n";
-    struct mockd *cluster = mockd_new(NULL);
+    struct mockd *cluster = create_cluster(NULL);
     int fd = mockd_connect_fd(cluster, "A.worker");
     char reply[100] = "";
 
@@ -207,7 +205,6 @@ TEST_NO_FIXTURE(socket_client_is_served_until_node_crashes)
     assert_int_equal(mockd_connect_fd(cluster, "A"), -1);
     assert_int_equal(mockd_connect_fd(cluster, "B"), -1); /* there is no such node */
     close(fd);
-    mockd_free(cluster);
 }
 
 RUN_TESTS

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how the `expect` step counts requests, and which request it shows when it fails. */
-#define TEAR_DOWN tear_down_cluster
+#define TEAR_DOWN NULL
 
+#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/wildcard.h"
 
 static int set_up(void **state)
 {
-    *state = mockd_new(&(struct mockd_options){.nodes = 3, .record = true});
-    return *state != NULL ? 0 : -1;
+    *state = create_cluster(&(struct mockd_options){.nodes = 3, .record = true});
+    return 0;
 }
 
 /* ---- Counting ---- */
@@ -34,7 +35,7 @@ TEST_NO_FIXTURE(commands_are_counted_with_or_without_recording)
     static const struct mockd_options options[] = {{.nodes = 2}, {.nodes = 2, .record = true}};
 
     FOR_EACH_ROW (i, options) {
-        struct mockd *cluster = mockd_new(&options[i]);
+        struct mockd *cluster = create_cluster(&options[i]);
 
         send_pings_and_qlens(cluster);
         assert_wrong_count(cluster, "expect A PING within 5s", "ping x1 on A", "x2");
@@ -49,7 +50,6 @@ TEST_NO_FIXTURE(commands_are_counted_with_or_without_recording)
         run_passing_steps(cluster, "expect any PING x0");
 
         assert_int_equal(get_elapsed_us(cluster), COMMAND_TIME_US); /* none of the steps waited */
-        mockd_free(cluster);
     }
 }
 
@@ -76,11 +76,10 @@ TEST(only_requests_with_matching_arguments_are_counted, struct mockd *cluster)
 
 TEST(matching_arguments_requires_recording, struct mockd *recorded)
 {
-    struct mockd *unrecorded = mockd_new(NULL);
+    struct mockd *unrecorded = create_cluster(NULL);
 
     run_failing_steps(recorded, "expect A GETJOB q");
     run_invalid_steps(unrecorded, "expect A GETJOB q");
-    mockd_free(unrecorded);
 }
 
 /* ---- The closest request ---- */

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests that the report for a failed test stays short without hiding what matters. */
-#define TEAR_DOWN tear_down_cluster
+#define TEAR_DOWN NULL
 
 #include "mockd/cluster/recording.h"
 #include "mockd/conn/session.h"
 #include "mockd/steps/step.h"
+#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/wildcard.h"
 
@@ -17,7 +18,7 @@ enum {
 
 static int set_up(void **state)
 {
-    *state = mockd_new(&(struct mockd_options){
+    *state = create_cluster(&(struct mockd_options){
         .nodes = 2, .record = true, .allow_unfinished = true, .on_event = ignore_event});
     return 0;
 }

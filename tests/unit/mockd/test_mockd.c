@@ -90,14 +90,13 @@ TEST_NO_FIXTURE(accepts_options_at_range_limits)
 
 TEST_NO_FIXTURE(null_options_create_single_node)
 {
-    struct mockd *cluster = mockd_new(NULL);
+    struct mockd *cluster = create_cluster(NULL);
 
     assert_int_equal(mockd_node_count(cluster), 1);
     assert_string_equal(mockd_node_name(cluster, NODE_A), "A");
     assert_string_equal(mockd_node_host(cluster, NODE_A), "127.0.0.1");
     assert_int_equal(mockd_node_port(cluster, NODE_A), 7711);
     assert_int_equal(mockd_now_us(cluster), MOCKD_EPOCH_US);
-    mockd_free(cluster);
 }
 
 TEST(lookup_of_unknown_node_fails, struct fixture *f)
@@ -112,15 +111,13 @@ TEST(lookup_of_unknown_node_fails, struct fixture *f)
 
 TEST(node_ids_derive_from_seed, struct fixture *f)
 {
-    struct mockd *same = mockd_new(&(struct mockd_options){.nodes = 2, .seed = 7});
-    struct mockd *other = mockd_new(&(struct mockd_options){.nodes = 2, .seed = 8});
+    struct mockd *same = create_cluster(&(struct mockd_options){.nodes = 2, .seed = 7});
+    struct mockd *other = create_cluster(&(struct mockd_options){.nodes = 2, .seed = 8});
 
     assert_string_equal(mockd_node_id(same, NODE_A), mockd_node_id(f->cluster, NODE_A));
     assert_string_not_equal(mockd_node_id(other, NODE_A), mockd_node_id(f->cluster, NODE_A));
     assert_string_not_equal(mockd_node_id(same, NODE_A), mockd_node_id(same, NODE_B));
     assert_int_equal(strspn(mockd_node_id(same, NODE_A), "0123456789abcdef"), 40);
-    mockd_free(same);
-    mockd_free(other);
 }
 
 TEST(connect_accepts_node_address, struct fixture *f)
@@ -219,7 +216,7 @@ TEST(first_send_after_reset_fails, struct fixture *f)
 
 TEST_NO_FIXTURE(cluster_can_be_freed_with_blocked_clients)
 {
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});
+    struct mockd *cluster = create_cluster(&(struct mockd_options){.nodes = 2});
     struct mockd_conn *worker = mockd_connect(cluster, "A");
     struct mockd_conn *producer = mockd_connect(cluster, "B");
 
@@ -227,8 +224,6 @@ TEST_NO_FIXTURE(cluster_can_be_freed_with_blocked_clients)
     send_text(producer, "PAUSE q in\r\nADDJOB other body 0\r\n");
     advance(cluster, 1 * MILLISECONDS);
     send_text(producer, "ADDJOB third body 0\r\n*2\r\n$4\r\nhal");
-
-    mockd_free(cluster);
 }
 
 RUN_TESTS

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests which files a recording may overwrite. Replaying saved recordings is tested in test_save.c. */
-#define TEAR_DOWN tear_down_cluster
+#define TEAR_DOWN NULL
 
 #include "mockd/serve.h"
 #include "mockd/server/save_file.h"
+#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/files.h"
 #include "tests/support/test.h"
@@ -15,7 +16,7 @@
 static int set_up(void **state)
 {
     enter_dir(temp_dir_create());
-    *state = mockd_new(&(struct mockd_options){.record = true});
+    *state = create_cluster(&(struct mockd_options){.record = true});
     return 0;
 }
 
@@ -68,13 +69,12 @@ TEST(save_reports_unusable_path, struct mockd *cluster)
 
 TEST(save_requires_recording_enabled)
 {
-    struct mockd *cluster = mockd_new(NULL);
+    struct mockd *cluster = create_cluster(NULL);
     char message[SAVE_FILE_ERROR_SIZE];
 
     assert_int_equal(mockd_save(cluster, "new.scn", message, sizeof(message)), MOCKD_FAILED);
     assert_contains(message, "not enabled");
     assert_int_equal(access("new.scn", F_OK), -1);
-    mockd_free(cluster);
 }
 
 RUN_TESTS

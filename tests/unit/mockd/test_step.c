@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests how steps are parsed, and the checks that end a test. */
-#define TEAR_DOWN tear_down_cluster
+#define TEAR_DOWN NULL
 
 #include "mockd/harness.h"
+#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/wildcard.h"
 
 /* The nodes are named A to Z, AA and AB. */
 static int set_up(void **state)
 {
-    *state = mockd_new(&(struct mockd_options){.nodes = 28});
-    return *state != NULL ? 0 : -1;
+    *state = create_cluster(&(struct mockd_options){.nodes = 28});
+    return 0;
 }
 
 /* ---- Invalid steps ---- */
@@ -264,11 +265,10 @@ TEST(rejects_step_that_needs_disabled_option, struct mockd *cluster)
 
 TEST_NO_FIXTURE(chaos_rejects_network_faults_on_single_node)
 {
-    struct mockd *cluster = mockd_new(NULL);
+    struct mockd *cluster = create_cluster(NULL);
 
     run_invalid_steps(cluster, "chaos for 1s crash=1/1s link=1/1s");
     run_invalid_steps(cluster, "chaos for 1s partition=1/1s");
-    mockd_free(cluster);
 }
 
 TEST(value_error_reports_offset, struct mockd *cluster)
@@ -367,7 +367,7 @@ static const struct mockd_options two_separate_nodes = {.nodes = 2, .no_join = t
 
 static int set_up_two_nodes(void **state)
 {
-    struct mockd *cluster = mockd_new(&two_separate_nodes);
+    struct mockd *cluster = create_cluster(&two_separate_nodes);
 
     execute_on_a(cluster, formatted("CLUSTER MEET 127.0.0.1 %d", mockd_node_port(cluster, NODE_B)));
     run_passing_steps(cluster, "check converged within 1m");
@@ -377,7 +377,7 @@ static int set_up_two_nodes(void **state)
 
 TEST_NO_FIXTURE(convergence_requires_nodes_to_know_each_other)
 {
-    struct mockd *cluster = mockd_new(&two_separate_nodes);
+    struct mockd *cluster = create_cluster(&two_separate_nodes);
 
     assert_not_converged(cluster, "A does not know B");
 
@@ -387,7 +387,6 @@ TEST_NO_FIXTURE(convergence_requires_nodes_to_know_each_other)
 
     execute_on_a(cluster, formatted("CLUSTER FORGET %s", mockd_node_id(cluster, NODE_B)));
     assert_not_converged(cluster, "A does not know B");
-    mockd_free(cluster);
 }
 
 TEST_WITH(convergence_requires_agreement_on_leaving_flag, set_up_two_nodes, TEAR_DOWN, struct mockd *cluster)
@@ -436,7 +435,7 @@ TEST_WITH(crash_and_restart_each_delay_convergence, set_up_two_nodes, TEAR_DOWN,
 /* Delivers one job to three clients, which counts as two duplicates. */
 static int set_up_two_duplicates(void **state)
 {
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.track_jobs = true});
+    struct mockd *cluster = create_cluster(&(struct mockd_options){.track_jobs = true});
 
     execute_on_a(cluster, "ADDJOB q body 0 RETRY 1\r\nGETJOB FROM q");
     for (int i = 0; i < 2; i++) {
@@ -502,14 +501,13 @@ TEST_NO_FIXTURE(check_guarantees_does_not_wait_for_busy_worker)
 /* Runs `script` on a new cluster. Returns "STEP (REASON)" for the first unfinished step, or "none". */
 static const char *find_unfinished(const char *script)
 {
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});
+    struct mockd *cluster = create_cluster(&(struct mockd_options){.nodes = 2});
     const char *reason;
 
     run_passing_steps(cluster, script);
     const char *step = mockd_unfinished(cluster, &reason);
     const char *description = step != NULL ? formatted("%s (%s)", step, reason) : "none";
 
-    mockd_free(cluster);
     return description;
 }
 

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the timing of steps by inspecting the event log. */
-#define TEAR_DOWN tear_down_cluster
+#define TEAR_DOWN NULL
 
 #include "mockd/harness.h"
 #include "mockd/steps/step.h"
 #include "mockd/why/log_filter.h"
+#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 
 #include <inttypes.h>
@@ -12,9 +13,9 @@
 
 static int set_up(void **state)
 {
-    *state = mockd_new(
+    *state = create_cluster(
         &(struct mockd_options){.nodes = 2, .no_jitter = true, .track_jobs = true, .on_event = ignore_event});
-    return *state != NULL ? 0 : -1;
+    return 0;
 }
 
 struct timed_event {
@@ -344,12 +345,11 @@ TEST_NO_FIXTURE(deferred_restart_is_excused_only_for_restarted_nodes)
     };
 
     FOR_EACH_ROW (i, rows) {
-        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2, .allow_unfinished = true});
+        struct mockd *cluster = create_cluster(&(struct mockd_options){.nodes = 2, .allow_unfinished = true});
         struct mockd_outcome outcome;
 
         run_passing_steps(cluster, rows[i].steps);
         assert_int_equal(mockd_step(cluster, "check finished", &outcome), rows[i].rc);
-        mockd_free(cluster);
     }
 }
 
@@ -359,7 +359,7 @@ enum { CHAOS_NODES = 3 };
 
 static struct mockd *new_chaos_cluster(void)
 {
-    return mockd_new(
+    return create_cluster(
         &(struct mockd_options){.nodes = CHAOS_NODES, .on_event = ignore_event, .allow_unfinished = true});
 }
 
@@ -367,7 +367,7 @@ static struct mockd *new_chaos_cluster(void)
 static struct bytes get_chaos_log(uint64_t seed)
 {
     struct mockd *cluster =
-        mockd_new(&(struct mockd_options){.nodes = 2, .seed = seed, .on_event = ignore_event});
+        create_cluster(&(struct mockd_options){.nodes = 2, .seed = seed, .on_event = ignore_event});
     struct buffer copy = {0};
 
     run_passing_steps(cluster, "chaos for 20s crash=1/1s duration=1s");
@@ -375,7 +375,6 @@ static struct bytes get_chaos_log(uint64_t seed)
 
     buffer_add(&copy, log.data, log.size);
     free_after_test(copy.data);
-    mockd_free(cluster);
     return buffer_bytes(&copy);
 }
 
@@ -425,10 +424,6 @@ TEST_NO_FIXTURE(chaos_faults_do_not_depend_on_timing)
     advance(starts_late, arbitrary_start_us);
     assert_string_equal(run_chaos(starts_late, 0), expected);
     assert_string_equal(run_chaos(wakes_late, 700 * MILLISECONDS), expected);
-
-    mockd_free(wakes_late);
-    mockd_free(starts_late);
-    mockd_free(punctual);
 }
 
 TEST_NO_FIXTURE(second_chaos_injects_other_faults)
@@ -438,7 +433,6 @@ TEST_NO_FIXTURE(second_chaos_injects_other_faults)
     const char *second = run_chaos(cluster, 0);
 
     assert_string_not_equal(first, second);
-    mockd_free(cluster);
 }
 
 enum { LINK_FAULTS_MAX = 500 };
@@ -502,7 +496,6 @@ TEST_NO_FIXTURE(chaos_honors_rate_and_duration)
         for (int to = 0; to < CHAOS_NODES; to++)
             assert_int_equal(stats.was_affected[from][to], from != to);
     }
-    mockd_free(cluster);
 }
 
 RUN_TESTS

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests diagnoses for truncated logs and for blocked or failed clients. See also scenarios/why. */
-#define SET_UP    set_up_three_nodes
-#define TEAR_DOWN tear_down_cluster
+#define TEAR_DOWN NULL
 
 #include "mockd/why/why.h"
 
@@ -18,7 +17,7 @@
 
 static struct mockd *start_nodes(int nodes)
 {
-    return mockd_new(&(struct mockd_options){.nodes = nodes, .on_event = ignore_event});
+    return create_cluster(&(struct mockd_options){.nodes = nodes, .on_event = ignore_event});
 }
 
 /* Creates a job that is delivered twice because the first worker does not acknowledge it within RETRY. */
@@ -36,7 +35,7 @@ static int set_up_duplicate(void **state)
     return 0;
 }
 
-static int set_up_three_nodes(void **state)
+static int set_up(void **state)
 {
     *state = start_nodes(3);
     return 0;
@@ -132,7 +131,6 @@ TEST_NO_FIXTURE(reports_fault_that_predates_log)
                                   "but DELJOB from A to B was blocked (a fault that predates the log), "
                                   "so B requeued it\n",
                                   id));
-    mockd_free(cluster);
 }
 
 /* A dropped event may be a GETJOB for the job's queue, or a PAUSE. */
@@ -160,7 +158,6 @@ TEST_NO_FIXTURE(truncated_log_claims_nothing_about_dropped_requests)
         const struct log_event *addjob = find_event(cluster, FILTER(EVENT_REQUEST, "ADDJOB"));
 
         assert_contains(explain_from(cluster, addjob, ALL_JOBS), rows[i].expected);
-        mockd_free(cluster);
     }
 }
 
@@ -178,7 +175,6 @@ TEST_NO_FIXTURE(promptly_acked_job_has_no_diagnosis)
     /* Once the ADDJOB is dropped from the log, an earlier delivery cannot be ruled out. */
     assert_string_equal(explain_from(cluster, find_event(cluster, FILTER(EVENT_REQUEST, "GETJOB")), id),
                         formatted("unknown %s: the job may predate the log\n", id));
-    mockd_free(cluster);
 }
 
 /* ---- Job diagnoses ---- */
@@ -228,10 +224,9 @@ TEST_NO_FIXTURE(diagnosis_check_fails_without_diagnosis)
     static const struct mockd_options options[] = {{.on_event = ignore_event}, {.on_event = NULL}};
 
     FOR_EACH_ROW (i, options) {
-        struct mockd *cluster = mockd_new(&options[i]);
+        struct mockd *cluster = create_cluster(&options[i]);
 
         run_failing_steps(cluster, "check why D-unknown lost expired");
-        mockd_free(cluster);
     }
 }
 
@@ -257,7 +252,6 @@ TEST_NO_FIXTURE(lists_longest_held_job_of_each_queue)
     assert_contains(diagnoses, "A.mail received");
     assert_contains(diagnoses, "A.sms received");
     assert_not_contains(diagnoses, "A.busy");
-    mockd_free(cluster);
 }
 
 TEST_NO_FIXTURE(redelivered_job_is_left_over_only_if_held_past_retry)
@@ -275,7 +269,7 @@ TEST_NO_FIXTURE(redelivered_job_is_left_over_only_if_held_past_retry)
     };
 
     FOR_EACH_ROW (i, rows) {
-        struct mockd *cluster = start_nodes(1);
+        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 1, .on_event = ignore_event});
         struct mockd_conn *worker = connect_client(cluster, "A.w");
 
         send_text(worker, "ADDJOB mail x 0 RETRY 5\r\nGETJOB FROM mail\r\n");
@@ -331,7 +325,7 @@ TEST_NO_FIXTURE(job_is_reported_lost_only_if_its_reply_is_cut)
     };
 
     FOR_EACH_ROW (i, cases) {
-        struct mockd *cluster = start_nodes(3);
+        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 3, .on_event = ignore_event});
 
         run_passing_steps(cluster, cases[i].step);
         run_client(cluster, "A.w", "ADDJOB mail x 0 REPLICATE 1 RETRY 0\r\nGETJOB FROM mail\r\n");
@@ -344,7 +338,8 @@ TEST_NO_FIXTURE(job_is_reported_lost_only_if_its_reply_is_cut)
 TEST_NO_FIXTURE(lost_jobs_are_reported_after_many_others_have_completed)
 {
     enum { LOST_JOBS = 7 };
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.track_jobs = true, .on_event = ignore_event});
+    struct mockd *cluster =
+        create_cluster(&(struct mockd_options){.track_jobs = true, .on_event = ignore_event});
 
     /* The ledger has just enough room for the lost jobs, so the completed ones must not displace them. */
     cluster->ledger->closed_jobs_max = LOST_JOBS - LEDGER_LOST_JOBS_KEPT;
@@ -355,7 +350,6 @@ TEST_NO_FIXTURE(lost_jobs_are_reported_after_many_others_have_completed)
     advance(cluster, 1 * SECONDS);
 
     assert_matches(explain(cluster, ALL_JOBS), repeated("lost *\n", LOST_JOBS));
-    mockd_free(cluster);
 }
 
 /* ---- Notes about clients ---- */
@@ -371,7 +365,7 @@ static const char *get_notes(const struct mockd *cluster)
 /* Connects `client` to a new three-node cluster, runs `steps`, sends `requests` and checks the notes. */
 static void assert_notes_after(const char *steps, const char *client, const char *requests, const char *notes)
 {
-    struct mockd *cluster = start_nodes(3);
+    struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 3, .on_event = ignore_event});
     struct mockd_conn *conn = connect_client(cluster, client);
 
     run_passing_steps(cluster, steps);
@@ -506,7 +500,6 @@ TEST_NO_FIXTURE(blocked_addjob_reports_cause_and_fix)
         mockd_close(producer);
         advance(cluster, 1 * SECONDS);
         assert_string_equal(get_notes(cluster), note);
-        mockd_free(cluster);
     }
 }
 
@@ -530,7 +523,6 @@ TEST_NO_FIXTURE(reports_node_that_rejects_replicas)
         run_client(cluster, "A.admin", cases[i].request);
         run_client(cluster, "C.w", "ADDJOB mail x 0\r\n");
         assert_string_equal(get_notes(cluster), cases[i].expected);
-        mockd_free(cluster);
     }
 }
 
@@ -588,7 +580,7 @@ TEST_NO_FIXTURE(resent_addjob_reports_lost_reply)
 
     FOR_EACH_ROW (i, cases) {
         const char *request = "ADDJOB mail tea 5000\r\n";
-        struct mockd *cluster = start_nodes(3);
+        struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 3, .on_event = ignore_event});
 
         run_passing_steps(cluster, cases[i].fault);
         mockd_close(run_client(cluster, "A.shop", request));
@@ -693,7 +685,6 @@ TEST_NO_FIXTURE(note_reports_requests_behind_long_getjob)
 
         assert_contains(get_notes(cluster), "note C.w: GETJOB is waiting");
         assert_int_equal(strstr(get_notes(cluster), "wait behind") != NULL, cases[i].is_reported);
-        mockd_free(cluster);
     }
 }
 
