@@ -20,7 +20,8 @@ struct bus_header {
     char sender_id[40];
     char unused[80];
     uint16_t sender_port;
-    char flags_and_state[6];
+    uint16_t sender_flags;
+    char state_and_padding[4];
 };
 
 /* The body of a heartbeat is an array of these entries, each of which describes another node. */

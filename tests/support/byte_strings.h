@@ -8,6 +8,12 @@
 /* Converts a string literal, which may contain NULs, to a struct bytes. */
 #define LITERAL_BYTES(literal) ((struct bytes){"" literal, sizeof(literal) - 1})
 
+/* Takes ownership of the buffer's contents, and returns them as a string. */
+static inline const char *take_text(struct buffer *buffer)
+{
+    return buffer->data != NULL ? free_after_test(buffer->data) : "";
+}
+
 #define assert_bytes_equal_text(bytes, text) assert_bytes_equal_text_at(bytes, text, __FILE__, __LINE__)
 
 static inline void assert_bytes_equal_text_at(struct bytes bytes, const char *text, const char *file,

@@ -4,20 +4,14 @@
 
 /* Helpers for tests of a cluster's reports and logs. Returned strings are valid until the test ends. */
 
-#include "mockd/base/bytes.h"
 #include "mockd/node/job_id.h"
+#include "tests/support/byte_strings.h"
 #include "tests/support/cluster.h"
 
 /* An `on_event` callback that appends each line to a struct buffer. */
 static inline void collect_event(void *buffer, const char *line)
 {
     buffer_printf(buffer, "%s\n", line);
-}
-
-/* Takes ownership of the buffer's contents, and returns them as a string. */
-static inline const char *take_text(struct buffer *buffer)
-{
-    return buffer->data != NULL ? free_after_test(buffer->data) : "";
 }
 
 /* Replaces each complete job ID in a line with "<id>". */

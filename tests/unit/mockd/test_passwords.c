@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/passwords.h"
+#include "tests/support/byte_strings.h"
 #include "tests/support/test.h"
 
 /* In these commands, an argument is a password if and only if it starts with "secret". */
@@ -44,8 +45,7 @@ TEST_NO_FIXTURE(equal_passwords_share_placeholder)
         buffer_add_char(&out, ' ');
     }
 
-    assert_string_equal(out.data, "password1 password2 password1 password3 password2 password4 ");
-    buffer_fini(&out);
+    assert_string_equal(take_text(&out), "password1 password2 password1 password3 password2 password4 ");
     vars_fini(&names);
 }
 

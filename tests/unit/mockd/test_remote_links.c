@@ -7,6 +7,7 @@
 #include "mockd/server/host.h"
 #include "mockd/server/host_time.h"
 #include "mockd/server/node_ports.h"
+#include "tests/support/bus_message.h"
 #include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/served.h"
@@ -32,22 +33,7 @@ enum {
 #define SIGNATURE  "DbuZ"
 #define PEER_ID    "0123456789012345678901234567890123456789"
 
-/* The header of a bus message. Integers are in network byte order. */
-struct header {
-    char signature[4];
-    uint32_t message_size;
-    uint16_t version;
-    char unused1[2];
-    uint16_t type;
-    uint16_t gossip_count;
-    char sender_id[40];
-    char unused2[80];
-    uint16_t sender_port;
-    uint16_t sender_flags;
-    char unused3[4];
-};
-
-enum { PREFIX_SIZE = offsetof(struct header, version) }; /* a node validates these bytes first */
+enum { PREFIX_SIZE = offsetof(struct bus_header, version) }; /* a node validates these bytes first */
 enum { PING = 0, PONG = 1, MEET = 2, REPLJOB = 4 };
 enum { FLAG_MYSELF = 4 };
 
@@ -211,23 +197,18 @@ static void assert_closed_immediately(struct fixture *f, int fd)
 }
 
 /* Builds a header-only message from a remote peer whose client port is `port`. */
-static struct header make_header(uint16_t type, int port)
+static struct bus_header make_header(uint16_t type, int port)
 {
-    struct header header = {
-        .message_size = htonl(sizeof(header)),
-        .version = htons(1),
-        .type = htons(type),
-        .sender_port = htons((uint16_t)port),
-    };
+    struct bus_header header = make_heartbeat(type);
 
-    memcpy(header.signature, SIGNATURE, sizeof(header.signature));
+    header.sender_port = htons((uint16_t)port);
     memcpy(header.sender_id, PEER_ID, sizeof(header.sender_id));
     return header;
 }
 
 static void send_header(struct fixture *f, int fd, uint16_t type, int port)
 {
-    const struct header header = make_header(type, port);
+    const struct bus_header header = make_header(type, port);
 
     send_all(f, fd, &header, sizeof(header));
 }
@@ -235,17 +216,17 @@ static void send_header(struct fixture *f, int fd, uint16_t type, int port)
 /* Sends only the signature and size of a message. */
 static void send_prefix(struct fixture *f, int fd, uint32_t message_size)
 {
-    struct header header = make_header(PING, STRANGER_PORT);
+    struct bus_header header = make_header(PING, STRANGER_PORT);
 
-    header.message_size = htonl(message_size);
+    header.size = htonl(message_size);
     send_all(f, fd, &header, PREFIX_SIZE);
 }
 
 /* Asserts that the next message on `fd` is a header-only message of the given type from `node`. */
 static void assert_receives(struct fixture *f, int fd, uint16_t type, int node)
 {
-    struct header expected = make_header(type, mockd_node_port(f->cluster, node));
-    struct header actual;
+    struct bus_header expected = make_header(type, mockd_node_port(f->cluster, node));
+    struct bus_header actual;
 
     memcpy(expected.sender_id, mockd_node_id(f->cluster, node), sizeof(expected.sender_id));
     expected.sender_flags = htons(FLAG_MYSELF);
@@ -264,8 +245,8 @@ static void ping_node(struct fixture *f, int fd, int node)
 
 TEST(fragmented_message_is_reassembled, struct fixture *f)
 {
-    const struct header ping = make_header(PING, STRANGER_PORT);
-    const struct header two_pings[] = {ping, ping};
+    const struct bus_header ping = make_header(PING, STRANGER_PORT);
+    const struct bus_header two_pings[] = {ping, ping};
     int peer = connect_bus(f, NODE_A);
 
     for (size_t i = 0; i < sizeof(ping); i++) {
@@ -286,8 +267,8 @@ TEST(fragmented_message_is_reassembled, struct fixture *f)
 TEST(older_connection_is_drained_first, struct fixture *f)
 {
     enum { COUNT = 60 };
-    struct header pings[COUNT];
-    struct header pongs[COUNT];
+    struct bus_header pings[COUNT];
+    struct bus_header pongs[COUNT];
     int older = connect_bus(f, NODE_A);
     int newer = connect_bus(f, NODE_A);
 
@@ -303,7 +284,7 @@ TEST(older_connection_is_drained_first, struct fixture *f)
 TEST(invalid_message_size_closes_connection, struct fixture *f)
 {
     enum { LARGEST_VALID_SIZE = 513 * MB };
-    static const uint32_t sizes[] = {0, sizeof(struct header) - 1, LARGEST_VALID_SIZE + 1, UINT32_MAX};
+    static const uint32_t sizes[] = {0, sizeof(struct bus_header) - 1, LARGEST_VALID_SIZE + 1, UINT32_MAX};
 
     FOR_EACH_ROW (i, sizes) {
         int peer = connect_bus(f, NODE_A);
@@ -320,8 +301,8 @@ TEST(invalid_message_size_closes_connection, struct fixture *f)
 TEST(remote_nodes_are_limited_to_10000, struct fixture *f)
 {
     enum { MAX_NODES = 10000, BATCH_SIZE = 100 };
-    struct header pings[BATCH_SIZE];
-    struct header pongs[BATCH_SIZE];
+    struct bus_header pings[BATCH_SIZE];
+    struct bus_header pongs[BATCH_SIZE];
     int peer = connect_bus(f, NODE_A);
 
     for (int port = 1; port <= MAX_NODES; port += BATCH_SIZE) {
@@ -545,14 +526,14 @@ static const char *large_body(void)
 static bool receive_next_replica(struct fixture *f, int fd)
 {
     static char payload[2 * LARGE_BODY_SIZE];
-    struct header header;
+    struct bus_header header;
 
     while (wait_for_data(f, fd)) {
         recv_all(f, fd, &header, sizeof(header));
         assert_memory_equal(header.signature, SIGNATURE, sizeof(header.signature));
-        assert_in_range(ntohl(header.message_size), sizeof(header), sizeof(payload));
+        assert_in_range(ntohl(header.size), sizeof(header), sizeof(payload));
 
-        recv_all(f, fd, payload, ntohl(header.message_size) - sizeof(header));
+        recv_all(f, fd, payload, ntohl(header.size) - sizeof(header));
         if (ntohs(header.type) == REPLJOB)
             return true;
     }
@@ -567,7 +548,7 @@ TEST_WITH(sent_data_is_delivered_after_crash, set_up_one_node, tear_down, struct
     assert_starts_with(read_reply(f, client), "+D-");
 
     /* An incomplete incoming message must not make the link close before it has flushed its output. */
-    send_prefix(f, peer.from_node, sizeof(struct header));
+    send_prefix(f, peer.from_node, sizeof(struct bus_header));
     run_passing_steps(f->cluster, "crash A");
     run_for(f, 1 * MINUTES);
 

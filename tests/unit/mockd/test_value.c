@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/value.h"
+#include "tests/support/byte_strings.h"
 #include "tests/support/replies.h"
 #include "tests/support/test.h"
 
@@ -40,8 +41,7 @@ static void assert_printed(const struct value *value, const char *expected)
     struct buffer text = {0};
 
     value_print(value, &text);
-    assert_string_equal(text.data, expected);
-    buffer_fini(&text);
+    assert_string_equal(take_text(&text), expected);
 }
 
 TEST(parse_waits_for_complete_reply, struct arena *arena)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/sweep/cause.h"
 #include "scenarios/scn/sweep/verdict.h"
+#include "tests/support/byte_strings.h"
 #include "tests/support/test.h"
 
 /* ---- Extracting the error message from test output ---- */
@@ -189,8 +190,7 @@ TEST_NO_FIXTURE(verdict_omits_lines_seen_in_any_baseline_run)
     baseline_output_add(&baseline, bytes_of("always\nfirst run\n"));
     baseline_output_add(&baseline, bytes_of("always\nsecond run\n"));
     verdict_add_output_diff(&shown, bytes_of("always\nfirst run\nsecond run\nthird run\n"), &baseline);
-    assert_string_equal(shown.data, "third run\n");
-    buffer_fini(&shown);
+    assert_string_equal(take_text(&shown), "third run\n");
     baseline_output_fini(&baseline);
 }
 
@@ -211,8 +211,7 @@ TEST_NO_FIXTURE(omits_stack_traces_and_object_dumps)
     struct buffer shown = {0};
 
     verdict_add_output_diff(&shown, bytes_of(output), &baseline);
-    assert_string_equal(shown.data, formatted("Error: NOREPL\n}\n%s\\x1b[31mtea is lost\n", diff));
-    buffer_fini(&shown);
+    assert_string_equal(take_text(&shown), formatted("Error: NOREPL\n}\n%s\\x1b[31mtea is lost\n", diff));
 }
 
 /* Asserts that none of the lines is taken for the error message when it follows the real one. */

@@ -5,6 +5,7 @@
 #include "scenarios/scn/sweep/allow_list.h"
 #include "scenarios/scn/sweep/results.h"
 #include "scenarios/scn/sweep/sweep_page.h"
+#include "tests/support/byte_strings.h"
 #include "tests/support/durations.h"
 #include "tests/support/files.h"
 #include "tests/support/test.h"
@@ -521,8 +522,7 @@ TEST(rejects_malformed_entry, struct fixture *f)
         struct buffer error = {0};
 
         assert_false(allow_list_apply(&f->sweep.plan, file, '\n', "known.txt", &error));
-        assert_starts_with(error.data, "known.txt:3: ");
-        buffer_fini(&error);
+        assert_starts_with(take_text(&error), "known.txt:3: ");
     }
 }
 
@@ -554,8 +554,7 @@ TEST(update_keeps_comments_and_matching_entries, struct fixture *f)
     allow_file.size = 0;
     buffer_add_text(&allow_file, before);
     allow_list_update(&f->sweep.plan, &allow_file, true);
-    assert_string_equal(allow_file.data, before);
-    buffer_fini(&allow_file);
+    assert_string_equal(take_text(&allow_file), before);
 }
 
 RUN_TESTS

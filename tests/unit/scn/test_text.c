@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/text.h"
+#include "tests/support/byte_strings.h"
 #include "tests/support/durations.h"
 #include "tests/support/test.h"
 
@@ -84,8 +85,7 @@ TEST_NO_FIXTURE(duration_is_appended_to_existing_text)
     buffer_add_text(&text, "after ");
     text_add_duration(&text, 1 * HOURS);
 
-    assert_string_equal(text.data, "after 1 h 0 min 0.000 s");
-    buffer_fini(&text);
+    assert_string_equal(take_text(&text), "after 1 h 0 min 0.000 s");
 }
 
 RUN_TESTS
