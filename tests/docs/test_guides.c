@@ -67,19 +67,18 @@ static void sleep_in_lab(int64_t duration_us)
     advance(lab->cluster, duration_us);
 }
 
-static int open_lab(void **state)
+static void open_lab(void **state)
 {
     lab = mockd_lab_new(&(struct mockd_options){.nodes = 3, .track_jobs = true, .record = true});
     client = disq_new(&(struct disq_options){.nodes = "A", .env = &lab->env, .count_origins = true});
     sleeps = 0;
     processed = 0;
-    return 0;
 }
 
-static int close_lab(void **state)
+static void close_lab(void **state)
 {
     disq_free(client);
-    return mockd_lab_free(lab);
+    assert_int_equal(mockd_lab_free(lab), 0);
 }
 
 TEST(reminder_is_delayed_by_an_hour)
@@ -419,17 +418,16 @@ static char address[DISQ_ADDRESS_SIZE];
 static char *arguments[] = {"example", address, NULL};
 enum { ARGUMENT_COUNT = ARRAY_LEN(arguments) - 1 };
 
-static int start_server(void **state)
+static void start_server(void **state)
 {
     server = mockd_serve(&(struct mockd_serve_options){.cluster = {.nodes = 3, .track_jobs = true}}, NULL, 0);
     assert_non_null(server);
     snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(server, 0));
-    return 0;
 }
 
-static int stop_server(void **state)
+static void stop_server(void **state)
 {
-    return mockd_server_free(server);
+    assert_int_equal(mockd_server_free(server), 0);
 }
 
 TEST_WITH(add_async_adds_job_while_node_is_down, start_server, stop_server)

@@ -33,7 +33,7 @@ static void on_event(void *ctx, const struct disq_event *event)
     append_to_log(f, "", "|");
 }
 
-int fixture_set_up(void **state)
+void fixture_set_up(void **state)
 {
     struct client_fixture *f = calloc(1, sizeof(*f));
 
@@ -47,24 +47,21 @@ int fixture_set_up(void **state)
     scripted_set_node_list(f->b, "b b 1 1,a a 1 1,c c 1 1");
     scripted_set_node_list(f->c, "c c 1 1,a a 1 1,b b 1 1");
     *state = f;
-    return 0;
 }
 
-int fixture_set_up_connected(void **state)
+void fixture_set_up_connected(void **state)
 {
     fixture_set_up(state);
     fixture_connected_client(*state, (struct disq_options){0});
-    return 0;
 }
 
-int fixture_tear_down(void **state)
+void fixture_tear_down(void **state)
 {
     struct client_fixture *f = *state;
 
     disq_free(f->client);
     scripted_free(f->net);
     free(f);
-    return 0;
 }
 
 struct disq *fixture_client(struct client_fixture *f, struct disq_options options)

@@ -17,10 +17,10 @@ struct client_fixture {
     struct disq_event last[DISQ_EVENT_DONE + 1]; /* most recent event of each kind */
 };
 
-/* cmocka setup and teardown functions. `*state` points to a struct client_fixture. */
-int fixture_set_up(void **state);
-int fixture_set_up_connected(void **state);
-int fixture_tear_down(void **state);
+/* Setup and teardown functions. `*state` points to a struct client_fixture. */
+void fixture_set_up(void **state);
+void fixture_set_up_connected(void **state);
+void fixture_tear_down(void **state);
 
 #undef SET_UP
 #undef TEAR_DOWN

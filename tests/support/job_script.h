@@ -22,20 +22,18 @@ struct fixture {
     const char *last_job_id;
 };
 
-static inline int set_up(void **state)
+static inline void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->options = (struct mockd_options){.nodes = 2, .no_jitter = true, .track_jobs = true};
-    return 0;
 }
 
-static inline int tear_down(void **state)
+static inline void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     mockd_free(f->cluster);
-    return 0;
 }
 
 /* Sends "NODE> COMMAND" on a new connection, and closes it after 100 ms even if there is no reply. */

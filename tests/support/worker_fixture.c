@@ -41,13 +41,12 @@ void free_worker_fixture(struct worker_fixture *f)
     free(f);
 }
 
-int worker_set_up_cluster(void **state)
+void worker_set_up_cluster(void **state)
 {
     *state = new_cluster_fixture();
-    return 0;
 }
 
-int worker_set_up_scripted(void **state)
+void worker_set_up_scripted(void **state)
 {
     struct worker_fixture *f = calloc(1, sizeof(*f));
     void *scripted;
@@ -61,13 +60,11 @@ int worker_set_up_scripted(void **state)
     f->events = f->scripted->events;
     f->env = scripted_env(f->net);
     *state = f;
-    return 0;
 }
 
-int worker_tear_down(void **state)
+void worker_tear_down(void **state)
 {
     free_worker_fixture(*state);
-    return 0;
 }
 
 void worker_create_client(struct worker_fixture *f, struct disq_options options)

@@ -69,9 +69,9 @@ struct worker_fixture {
 /* Defines a test that starts with the scripted servers a, b and c, and no client. */
 #define SCRIPTED_TEST(name, fixture) TEST_WITH(name, worker_set_up_scripted, worker_tear_down, fixture)
 
-int worker_set_up_cluster(void **state);
-int worker_set_up_scripted(void **state);
-int worker_tear_down(void **state);
+void worker_set_up_cluster(void **state);
+void worker_set_up_scripted(void **state);
+void worker_tear_down(void **state);
 
 /* For tests that need a new cluster for each case. Freeing asserts that every fault was triggered. */
 struct worker_fixture *new_cluster_fixture(void);

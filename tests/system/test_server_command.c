@@ -33,7 +33,7 @@ static void send_from_on_event(void *ctx, const char *line)
         assert_misuse(ctx, "A", "PING", "callback");
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
     const struct mockd_serve_options options = {
@@ -44,16 +44,15 @@ static int set_up(void **state)
     f->base = options.base;
     f->server = mockd_serve(&options, NULL, 0);
     f->cluster = get_served_cluster(f->server);
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
     int rc = mockd_server_free(f->server);
 
     event_base_free(f->base);
-    return rc;
+    assert_int_equal(rc, 0);
 }
 
 static void assert_replays(const struct fixture *f)

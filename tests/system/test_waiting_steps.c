@@ -52,7 +52,7 @@ static void crash_node(evutil_socket_t fd, short what, void *ctx)
     assert_int_equal(mockd_step(f->cluster, "crash A", NULL), 0);
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
     const struct mockd_serve_options options = {
@@ -64,10 +64,9 @@ static int set_up(void **state)
     f->server = mockd_serve(&options, NULL, 0);
     f->crash = evtimer_new(f->base, crash_node, f);
     f->cluster = get_served_cluster(f->server);
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
     int rc;
@@ -79,7 +78,7 @@ static int tear_down(void **state)
 
     rc = mockd_server_free(f->server);
     event_base_free(f->base);
-    return rc;
+    assert_int_equal(rc, 0);
 }
 
 typedef enum disq_outcome handler_fn(void *ctx, struct disq_worker *worker, const struct disq_job *job);

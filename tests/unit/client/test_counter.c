@@ -8,16 +8,15 @@ enum { SLOT_US = 100, WINDOW_US = DISQ_COUNTER_SLOTS * SLOT_US };
 #define NODE_B "bbbbbbbb"
 #define NODE_C "cccccccc"
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     *state = disq_counter_new(WINDOW_US);
-    return *state == NULL;
+    assert_non_null(*state);
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     disq_counter_free(*state);
-    return 0;
 }
 
 static void add_job_at(struct disq_counter *counter, const char *prefix, int64_t now_us)

@@ -21,7 +21,7 @@ enum { NUMBERED_QUEUES = 20, BINARY_QUEUE_JOBS = 2 };
 #define BINARY_QUEUE "t\0o"
 
 /* Creates a node with one job in each of the queues q0, q1 and so on, and more in BINARY_QUEUE. */
-static int set_up_queues(void **state)
+static void set_up_queues(void **state)
 {
     const struct disq_addjob_options binary_name = {.queue_size = sizeof(BINARY_QUEUE) - 1};
     struct lab_fixture *f = new_fixture(state, sizeof(*f));
@@ -32,15 +32,14 @@ static int set_up_queues(void **state)
         assert_int_equal(disq_addjob(f->client, formatted("q%d", i), "x", 1, NULL, NULL), 0);
     for (int i = 0; i < BINARY_QUEUE_JOBS; i++)
         assert_int_equal(disq_addjob(f->client, BINARY_QUEUE, "x", 1, &binary_name, NULL), 0);
-    return 0;
 }
 
-static int tear_down_lab(void **state)
+static void tear_down_lab(void **state)
 {
     struct lab_fixture *f = *state;
 
     disq_free(f->client);
-    return mockd_lab_free(f->lab);
+    assert_int_equal(mockd_lab_free(f->lab), 0);
 }
 
 /* Returns the next item, or NULL at the end of the scan. */

@@ -203,7 +203,7 @@ struct pair {
     int peer;
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct pair *pair = new_fixture(state, sizeof(*pair));
     struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -218,10 +218,9 @@ static int set_up(void **state)
     assert_true(pair->handle >= 0);
     pair->peer = accept(pair->listener, NULL, NULL);
     blocking_calls = 0;
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct pair *pair = *state;
 
@@ -232,7 +231,6 @@ static int tear_down(void **state)
     pair->env.close(pair->env.ctx, pair->handle);
     close(pair->peer);
     close(pair->listener);
-    return 0;
 }
 
 /* Binds a TCP socket to an ephemeral port and writes "many:PORT" to `host_port`. Returns the socket. */

@@ -20,32 +20,31 @@ enum {
 
 static const struct disq_addjob_options one_replica = {.replicate = 1};
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     *state = mockd_lab_new(&(struct mockd_options){.nodes = 2, .seed = SEED});
-    return *state == NULL;
+    assert_non_null(*state);
 }
 
-static int set_up_libevent(void **state)
+static void set_up_libevent(void **state)
 {
     *state = socket_lab_new(&(struct mockd_options){.nodes = 2, .seed = SEED});
-    return *state == NULL;
+    assert_non_null(*state);
 }
 
-static int tear_down_libevent(void **state)
+static void tear_down_libevent(void **state)
 {
     mockd_lab_free(*state);
-    return 0;
 }
 
 /* Closes all handles first, because the lab stays allocated until its last connection is closed. */
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct mockd_lab *lab = *state;
 
     for (int handle = 0; handle < HANDLES_MAX; handle++)
         lab->env.close(lab->env.ctx, handle);
-    return tear_down_libevent(state);
+    tear_down_libevent(state);
 }
 
 /* Defines a test that runs once over in-memory connections and once over sockets. */

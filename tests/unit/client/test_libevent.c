@@ -142,7 +142,7 @@ static int serve_and_wait(void *ctx, struct disq_ready *ready, size_t count, int
 
 /* ---- The fixture ---- */
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
     const struct disq_options options = {.nodes = "127.0.0.1:1", .env = &f->env, .backoff_initial_ms = 1};
@@ -157,7 +157,6 @@ static int set_up(void **state)
 
     f->client = disq_new(&options);
     f->other_client = disq_new(&options);
-    return 0;
 }
 
 static void free_worker_and_client(struct fixture *f)
@@ -168,7 +167,7 @@ static void free_worker_and_client(struct fixture *f)
     f->client = NULL;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -181,7 +180,6 @@ static int tear_down(void **state)
         event_free(f->peers[i]);
     }
     event_base_free(f->base);
-    return 0;
 }
 
 /* Runs the loop until a callback stops it. */
@@ -771,7 +769,7 @@ static void run_poll_loop(struct poll_loop *loop)
 }
 
 /* Adds two jobs, and runs a worker until the first of them is pending. */
-static int open_poll_loop(void **state)
+static void open_poll_loop(void **state)
 {
     struct poll_loop *loop = free_after_test(calloc(1, sizeof(*loop)));
 
@@ -785,16 +783,15 @@ static int open_poll_loop(void **state)
     for (int i = 0; i < 2; i++)
         assert_int_equal(disq_addjob(loop->client, "q", "x", 1, NULL, NULL), 0);
     run_poll_loop(loop);
-    return 0;
 }
 
-static int close_poll_loop(void **state)
+static void close_poll_loop(void **state)
 {
     struct poll_loop *loop = *state;
 
     disq_worker_free(loop->worker);
     disq_free(loop->client);
-    return mockd_server_free(loop->server);
+    assert_int_equal(mockd_server_free(loop->server), 0);
 }
 
 TEST_WITH(outcome_wakes_poll_loop, open_poll_loop, close_poll_loop, struct poll_loop *loop)

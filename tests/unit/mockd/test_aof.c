@@ -38,29 +38,26 @@ static void restart_with_aof(struct fixture *f, struct bytes aof)
     restart_with_config(f, "appendonly yes\n");
 }
 
-static int set_up_disks(void **state)
+static void set_up_disks(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->host_path = temp_file_create();
-    return 0;
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     set_up_disks(state);
     restart_with_config(*state, "appendonly yes\n");
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     mockd_free(f->cluster);
     disk_fini(&f->disks[NODE_A]);
     disk_fini(&f->disks[NODE_B]);
-    return 0;
 }
 
 /* Runs a command on node A. It needs a new connection, because the node may have restarted. */

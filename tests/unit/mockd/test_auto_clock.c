@@ -59,7 +59,7 @@ static void assert_elapsed_about(const struct fixture *f, int64_t expected_us, i
     assert_true(llabs(get_elapsed_us(f->cluster) - expected_us) < tolerance_us);
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
     struct mockd_options options = {.nodes = 2,
@@ -79,16 +79,14 @@ static int set_up(void **state)
     serve(f, 1 * MILLISECONDS);
     assert_contains(receive_text(f->worker), "\r\nbody\r\n");
     send_text(f->idle_worker, "GETJOB FROM q\r\n");
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     mockd_free(f->cluster);
     loop_free(f->loop);
-    return 0;
 }
 
 /* Makes the worker send a command such as NACK for its job. */

@@ -71,7 +71,7 @@ static const void *find_holder(void *ctx, const struct bus_message *message)
     return net->is_held ? net : NULL;
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct net *net = new_fixture(state, sizeof(*net));
 
@@ -83,10 +83,9 @@ static int set_up(void **state)
         bus_attach(net->bus, i, on_message, net->received[i]);
     net->bus->faults = (struct bus_faults){.ctx = net, .find_holder = find_holder, .apply = apply_faults};
     bus_open(net->bus, &net->channel, A, B);
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct net *net = *state;
 
@@ -94,7 +93,6 @@ static int tear_down(void **state)
     inbox_fini(&net->inbox);
     bus_free(net->bus);
     clock_free(net->clock);
-    return 0;
 }
 
 /* Reopens the channel while a fault holds all traffic, so that it cannot connect yet. */

@@ -8,10 +8,9 @@
 #include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     *state = create_cluster(&(struct mockd_options){.track_jobs = true});
-    return 0;
 }
 
 TEST(delay_canceled_while_command_is_blocked_has_no_effect, struct mockd *cluster)

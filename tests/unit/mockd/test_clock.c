@@ -28,7 +28,7 @@ static void on_timer(struct timer *timer)
     named->fired[strlen(named->fired)] = named->name;
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     static struct fixture f;
 
@@ -37,13 +37,11 @@ static int set_up(void **state)
     f.b = (struct named_timer){.timer.fire = on_timer, .name = 'b', .fired = f.fired};
     f.c = (struct named_timer){.timer.fire = on_timer, .name = 'c', .fired = f.fired};
     *state = &f;
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     clock_free(((struct fixture *)*state)->clock);
-    return 0;
 }
 
 TEST(simultaneous_timers_fire_in_arming_order, struct fixture *f)

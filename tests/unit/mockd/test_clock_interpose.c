@@ -93,20 +93,18 @@ static void fixture_stop(struct fixture *f)
     event_base_free(f->base);
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     static struct fixture f;
 
     fixture_start(&f, SEED);
     *state = &f;
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     event_set_log_callback(NULL);
     fixture_stop(*state);
-    return 0;
 }
 
 static void on_reply(redisAsyncContext *client, void *reply, void *ctx)

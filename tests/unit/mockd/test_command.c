@@ -20,20 +20,18 @@ static void start_node(struct fixture *f, const char *config)
     f->conn = connect_client(f->cluster, "A");
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     new_fixture(state, sizeof(struct fixture));
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     mockd_close(f->conn);
     mockd_free(f->cluster);
     disk_fini(&f->disk);
-    return 0;
 }
 
 /* Sends a request and then its final CRLF, and returns the immediate reply as RESP. */

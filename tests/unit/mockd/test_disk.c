@@ -20,14 +20,13 @@ struct fixture {
     struct rlimit saved_size_limit;
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->directory = temp_dir_create();
     f->path = formatted("%s/jobs", f->directory);
     assert_int_equal(getrlimit(RLIMIT_FSIZE, &f->saved_size_limit), 0);
-    return 0;
 }
 
 /* Makes writes beyond `size_bytes` fail with EFBIG. */
@@ -43,14 +42,13 @@ static void unlimit_file_size(const struct fixture *f)
     signal(SIGXFSZ, SIG_DFL);
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     unlimit_file_size(f);
     disk_fini(&f->disk);
     disk_fini(&f->rival);
-    return 0;
 }
 
 /* Backs the disk's append-only file (DISK_JOBS) with the host file at `path`. */

@@ -6,13 +6,13 @@
 #include "tests/support/wildcard.h"
 
 /* A failed step adds a diagnosis only if the event log is enabled. */
-static int set_up_with_log(void **state)
+static void set_up_with_log(void **state)
 {
-    int rc = set_up(state);
+    set_up(state);
+
     struct fixture *f = *state;
 
     f->options.on_event = ignore_event;
-    return rc;
 }
 
 /* The next three functions run `script` on a new cluster, and then check how and when `step` ends. */

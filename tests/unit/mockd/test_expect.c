@@ -6,10 +6,9 @@
 #include "tests/support/cluster_output.h"
 #include "tests/support/wildcard.h"
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     *state = create_cluster(&(struct mockd_options){.nodes = 3, .record = true});
-    return 0;
 }
 
 /* ---- Counting ---- */

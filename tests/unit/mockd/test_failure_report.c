@@ -16,11 +16,10 @@ enum {
     TINY_CAPACITY_BYTES = 1000, /* makes the log or the recording drop its older events */
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     *state = create_cluster(&(struct mockd_options){
         .nodes = 2, .record = true, .allow_unfinished = true, .on_event = ignore_event});
-    return 0;
 }
 
 static void send_and_wait(struct mockd *cluster, struct mockd_conn *conn, const char *requests)

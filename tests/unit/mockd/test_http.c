@@ -48,7 +48,7 @@ static void start_streaming_response(void *ctx, struct http_response *response, 
 
 static const struct http_resource resources[] = {{"/", NULL, "text/plain", start_streaming_response}, {0}};
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
     const struct http_site site = {NULL, resources, f};
@@ -59,10 +59,10 @@ static int set_up(void **state)
     f->loop->clock = f->clock;
     f->server = http_server_new(f->loop, "127.0.0.1", 0, &site, error, sizeof(error));
     f->deadline_us = host_monotonic_us() + TIMEOUT_US;
-    return f->server == NULL;
+    assert_non_null(f->server);
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -71,7 +71,6 @@ static int tear_down(void **state)
         close(f->browsers[i].fd);
     loop_free(f->loop);
     clock_free(f->clock);
-    return 0;
 }
 
 /* Runs one event loop iteration without blocking. Fails the test if its deadline has passed. */

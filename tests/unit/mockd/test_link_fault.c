@@ -70,7 +70,7 @@ static const struct bus_transport transport = {
     .shutdown = end_links,
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct net *net = new_fixture(state, sizeof(*net));
 
@@ -89,10 +89,9 @@ static int set_up(void **state)
     for (int from = 0; from < NODES; from++)
         for (int to = 0; to < NODES; to++)
             bus_open(net->bus, &net->channels[from][to], from, to);
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct net *net = *state;
 
@@ -106,7 +105,6 @@ static int tear_down(void **state)
     log_fini(&net->log);
     clock_free(net->clock);
     buffer_fini(&net->events);
-    return 0;
 }
 
 static struct bus_message *new_message(struct net *net, int kind)

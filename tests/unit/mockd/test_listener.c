@@ -50,12 +50,11 @@ static bool try_connect(const char *host, int port)
     return rc == 0;
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->loop = loop_new();
-    return 0;
 }
 
 static void free_listeners(struct fixture *f)
@@ -64,13 +63,12 @@ static void free_listeners(struct fixture *f)
         listener_free(f->listeners[--f->listener_count]);
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     free_listeners(f);
     loop_free(f->loop);
-    return 0;
 }
 
 /* Asserts that TCP_NODELAY is set, so that Nagle's algorithm does not delay small messages. */

@@ -22,24 +22,22 @@ static void on_event(void *ctx, const char *line)
     buffer_printf(&f->lines, "%s\n", line);
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->clock = clock_new(1500 * MILLISECONDS);
     f->log =
         (struct log){.clock = f->clock, .on_event = on_event, .ctx = f, .half_size_max = LOG_HALF_SIZE_MAX};
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     log_fini(&f->log);
     clock_free(f->clock);
     buffer_fini(&f->lines);
-    return 0;
 }
 
 #define JOB_ID "D-01234567890123456789012345678901234567"

@@ -33,22 +33,20 @@ static void on_timer(struct timer *timer)
     f->fired_at_us = clock_now_us(f->clock);
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
     *f = (struct fixture){.clock = clock_new(START_US), .loop = loop_new(), .timer.fire = on_timer};
     f->loop->clock = f->clock;
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     loop_free(f->loop);
     clock_free(f->clock);
-    return 0;
 }
 
 /* Makes the clock follow real time, such that it shows `start_us` at real time 0. */

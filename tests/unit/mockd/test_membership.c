@@ -14,20 +14,18 @@ enum { PING_INTERVAL_MS = 1000, NODE_TIMEOUT_MS = 15000 };
 /* An address on which no node listens. */
 static const struct address stale_address = {.bus_index = -1, .port = 7799, .host = "127.0.0.1"};
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct nodes *nodes = nodes_new(NODE_COUNT, 1);
 
     nodes_join(nodes);
     nodes_advance(nodes, NODES_TICK_MS + 10 * NODES_LINK_DELAY_MS); /* the first tick makes them reachable */
     *state = nodes;
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     nodes_free(*state);
-    return 0;
 }
 
 TEST_NO_FIXTURE(address_parse_validates_and_normalizes)
@@ -125,10 +123,9 @@ TEST(shuffle_is_uniform, struct nodes *nodes)
 
 /* ---- Address discovery between nodes that have not met ---- */
 
-static int set_up_unjoined(void **state)
+static void set_up_unjoined(void **state)
 {
     *state = nodes_new(3, 1);
-    return 0;
 }
 
 static struct peer *add_stale_peer(struct nodes *nodes, int node, int other)

@@ -76,20 +76,18 @@ static void reset_nodes(struct fixture *f, enum tiebreak tiebreak)
         f->id = make_job_id_favoring(f->nodes->at[A], f->nodes->at[B]);
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     new_fixture(state, sizeof(struct fixture));
     reset_nodes(*state, RECEIVER_WINS);
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     nodes_free(f->nodes);
     buffer_fini(&f->replies);
-    return 0;
 }
 
 /* Creates the test job on `node`, listing both nodes as holders. None of its timers fires during a test. */

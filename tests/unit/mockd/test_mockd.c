@@ -10,21 +10,20 @@ struct fixture {
     struct mockd_conn *conn; /* connected to node A */
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->cluster = mockd_new(&(struct mockd_options){.nodes = 3, .seed = 7});
     f->conn = connect_client(f->cluster, "A");
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     mockd_close(f->conn);
-    return mockd_free(f->cluster);
+    assert_int_equal(mockd_free(f->cluster), 0);
 }
 
 /* Asserts that a single read returns `expected`. */

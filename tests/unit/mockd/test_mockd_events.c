@@ -48,21 +48,19 @@ static void on_event(void *ctx, const char *line)
         count_message(f, subject, verb, atoi(text_after(line, " #")));
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->cluster = mockd_new(&(struct mockd_options){.nodes = 3, .on_event = on_event, .event_ctx = f});
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     mockd_free(f->cluster);
     buffer_fini(&f->log);
-    return 0;
 }
 
 TEST(logs_message_outcomes_and_job_change_causes, struct fixture *f)

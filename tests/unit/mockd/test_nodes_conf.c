@@ -21,16 +21,14 @@
 #define CONNECTED_PEER_LINE ID_B " 127.0.0.1:7712 noflags 0 7 connected\n"
 #define NO_ADDRESS_LINE     ID_C " :0 noaddr 0 0 disconnected\n"
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     *state = nodes_new(1, 1);
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     nodes_free(*state);
-    return 0;
 }
 
 static bool load(struct nodes *nodes, const char *text)

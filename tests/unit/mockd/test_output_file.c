@@ -20,23 +20,21 @@ struct fixture {
     const char *path;
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->dir = temp_dir_create();
     f->path = formatted("%s/out", f->dir);
-    return 0;
 }
 
 /* Removes the temporary directory. Fails if the test left an unexpected file there. */
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     unlink(f->path);
     assert_int_equal(rmdir(f->dir), 0);
-    return 0;
 }
 
 static void assert_content(const char *path, struct bytes expected)

@@ -33,20 +33,18 @@ static void push_jobs(struct fixture *f, uint64_t distinct_ctimes)
     }
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     static struct fixture fixture;
 
     fixture = (struct fixture){.nodes = nodes_new(1, 1)};
     fixture.queue = queue_find_or_create(fixture.nodes->at[0], bytes_of("q"));
     *state = &fixture;
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     nodes_free(((struct fixture *)*state)->nodes);
-    return 0;
 }
 
 /* Asserts that the queue has `count` jobs, sorted by creation time and then by ID. */

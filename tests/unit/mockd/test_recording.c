@@ -21,21 +21,19 @@ struct fixture {
     size_t client_count;
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     const struct mockd_options options = {.nodes = 2, .no_jitter = true, .record = true, .track_jobs = true};
     struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->cluster = mockd_new(&options);
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     mockd_free(f->cluster);
-    return 0;
 }
 
 static void replace_cluster(struct fixture *f, struct mockd_options options)

@@ -49,7 +49,7 @@ struct fixture {
     int socket_count;
 };
 
-static int set_up_nodes(void **state, int nodes)
+static void set_up_nodes(void **state, int nodes)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
     char error[NODE_PORTS_ERROR_SIZE];
@@ -68,20 +68,19 @@ static int set_up_nodes(void **state, int nodes)
     node_ports_configure_cluster(f->listeners, &cluster_options);
     f->cluster = cluster_new(&cluster_options);
     node_ports_open(f->listeners, f->cluster);
-    return 0;
 }
 
-static int set_up_one_node(void **state)
+static void set_up_one_node(void **state)
 {
-    return set_up_nodes(state, 1);
+    set_up_nodes(state, 1);
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
-    return set_up_nodes(state, 2);
+    set_up_nodes(state, 2);
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -92,7 +91,6 @@ static int tear_down(void **state)
     loop_free(f->loop);
     event_base_free(f->base);
     buffer_fini(&f->log);
-    return 0;
 }
 
 /* ---- Virtual time ---- */

@@ -15,10 +15,9 @@ static void assert_written(struct buffer *out, struct bytes expected)
     buffer_fini(out);
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     new_fixture(state, sizeof(struct buffer));
-    return 0;
 }
 
 TEST(encodes_statuses_and_errors_as_single_lines, struct buffer *out)

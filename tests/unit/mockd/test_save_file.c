@@ -13,11 +13,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     enter_dir(temp_dir_create());
     *state = create_cluster(&(struct mockd_options){.record = true});
-    return 0;
 }
 
 static void assert_save_succeeds(struct mockd *cluster, const char *path)

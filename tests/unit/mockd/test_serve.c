@@ -38,23 +38,20 @@ static struct mockd_server *serve(const struct mockd_serve_options *options)
     return server;
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     *state = serve(&(struct mockd_serve_options){.cluster = {.nodes = 3, .seed = 7}});
-    return 0;
 }
 
-static int set_up_auto_clock(void **state)
+static void set_up_auto_clock(void **state)
 {
     *state = serve(&(struct mockd_serve_options){
         .cluster = {.nodes = 3, .seed = 7, .clock = MOCKD_CLOCK_AUTO, .idle_timeout_us = IDLE_TIMEOUT_US}});
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     mockd_server_free(*state);
-    return 0;
 }
 
 static struct disq *new_client(const struct mockd_server *server, int node)

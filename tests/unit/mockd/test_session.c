@@ -66,23 +66,21 @@ static void record_event(void *ctx, const char *line)
     buffer_printf(&f->log, "%s\n", text_after(line, " ")); /* without the timestamp */
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->cluster = mockd_new(&(struct mockd_options){.seed = 7, .on_event = record_event, .event_ctx = f});
     f->peer = connect_peer(f->cluster, &f->is_freed);
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     mockd_free(f->cluster);
     buffer_fini(&f->log);
     buffer_fini(&f->observed);
-    return 0;
 }
 
 static void reconnect(struct fixture *f)
@@ -485,7 +483,7 @@ static void observe_change(void *ctx, struct session *session, enum session_chan
     observe(f, names[change]);
 }
 
-static int set_up_observer(void **state)
+static void set_up_observer(void **state)
 {
     set_up(state);
     struct fixture *f = *state;
@@ -494,7 +492,6 @@ static int set_up_observer(void **state)
     f->last_observed = "";
     f->cluster->loop->observer = &f->observer;
     reconnect(f); /* only new sessions get the observer */
-    return 0;
 }
 
 /* Asserts that no earlier output or notification is reported again with the next request. */

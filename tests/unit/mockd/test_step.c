@@ -8,10 +8,9 @@
 #include "tests/support/wildcard.h"
 
 /* The nodes are named A to Z, AA and AB. */
-static int set_up(void **state)
+static void set_up(void **state)
 {
     *state = create_cluster(&(struct mockd_options){.nodes = 28});
-    return 0;
 }
 
 /* ---- Invalid steps ---- */
@@ -365,14 +364,13 @@ static void assert_not_converged(struct mockd *cluster, const char *reason)
 
 static const struct mockd_options two_separate_nodes = {.nodes = 2, .no_join = true, .no_jitter = true};
 
-static int set_up_two_nodes(void **state)
+static void set_up_two_nodes(void **state)
 {
     struct mockd *cluster = create_cluster(&two_separate_nodes);
 
     execute_on_a(cluster, formatted("CLUSTER MEET 127.0.0.1 %d", mockd_node_port(cluster, NODE_B)));
     run_passing_steps(cluster, "check converged within 1m");
     *state = cluster;
-    return 0;
 }
 
 TEST_NO_FIXTURE(convergence_requires_nodes_to_know_each_other)
@@ -433,7 +431,7 @@ TEST_WITH(crash_and_restart_each_delay_convergence, set_up_two_nodes, TEAR_DOWN,
 /* ---- check guarantees ---- */
 
 /* Delivers one job to three clients, which counts as two duplicates. */
-static int set_up_two_duplicates(void **state)
+static void set_up_two_duplicates(void **state)
 {
     struct mockd *cluster = create_cluster(&(struct mockd_options){.track_jobs = true});
 
@@ -443,7 +441,6 @@ static int set_up_two_duplicates(void **state)
         execute_on_a(cluster, "GETJOB FROM q");
     }
     *state = cluster;
-    return 0;
 }
 
 TEST_WITH(check_guarantees_accepts_count_in_range, set_up_two_duplicates, TEAR_DOWN, struct mockd *cluster)

@@ -11,11 +11,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     *state = create_cluster(
         &(struct mockd_options){.nodes = 2, .no_jitter = true, .track_jobs = true, .on_event = ignore_event});
-    return 0;
 }
 
 struct timed_event {

@@ -7,16 +7,14 @@
 /* What value_parse returns instead of the size of a reply. */
 enum { INCOMPLETE = 0, MALFORMED = -1 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     new_fixture(state, sizeof(struct arena));
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     arena_fini(*state);
-    return 0;
 }
 
 /* Parses an exact-size heap copy of the input so that ASan detects out-of-bounds reads. */

@@ -35,7 +35,7 @@ struct fixture {
     char reply[TEXT_SIZE]; /* set by receive_reply */
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
     const struct mockd_serve_options options = {
@@ -46,17 +46,16 @@ static int set_up(void **state)
     assert_non_null(f->server);
     f->node = loopback_address(mockd_server_port(f->server, 0));
     f->fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
     int rc = mockd_server_free(f->server);
 
     close(f->fd);
     event_base_free(f->base);
-    return rc;
+    assert_int_equal(rc, 0);
 }
 
 static int connect_to_node(const struct fixture *f, int fd)

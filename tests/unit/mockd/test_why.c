@@ -21,7 +21,7 @@ static struct mockd *start_nodes(int nodes)
 }
 
 /* Creates a job that is delivered twice because the first worker does not acknowledge it within RETRY. */
-static int set_up_duplicate(void **state)
+static void set_up_duplicate(void **state)
 {
     struct mockd *cluster = start_nodes(2);
     struct mockd_conn *worker = connect_client(cluster, "A.worker");
@@ -32,13 +32,11 @@ static int set_up_duplicate(void **state)
     send_command(cluster, other, "GETJOB FROM q");
     advance(cluster, 5 * SECONDS);
     *state = cluster;
-    return 0;
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     *state = start_nodes(3);
-    return 0;
 }
 
 static char *get_job_id(const struct mockd *cluster)

@@ -10,7 +10,7 @@ struct fixture {
     struct words words;
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
@@ -21,16 +21,14 @@ static int set_up(void **state)
     vars_bind(&f->names, bytes_of("odd"), bytes_of("a\"b${x}"));
     f->cursor.arena = &f->arena;
     f->cursor.names = &f->names;
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     arena_fini(&f->arena);
     vars_fini(&f->names);
-    return 0;
 }
 
 static void start_line(struct fixture *f, const char *line)

@@ -57,7 +57,7 @@ int __wrap_disq_ackjob_start(struct disq *client, const char *const *ids, size_t
     return __real_disq_ackjob_start(client, ids, count);
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
@@ -74,16 +74,14 @@ static int set_up(void **state)
     write_file("off.log", log_off);
     write_file("on.log", log_on);
     write_file("test.scn", add_and_fetch);
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     setenv("PATH", f->saved_path, 1);
     buffer_fini(&f->output);
-    return 0;
 }
 
 static void read_output(struct fixture *f)

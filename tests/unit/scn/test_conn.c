@@ -65,7 +65,7 @@ static void fake_close(void *ctx, int handle)
     f->open--;
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
@@ -76,10 +76,9 @@ static int set_up(void **state)
     f->handle = 5; /* arbitrary */
     f->env = (struct disq_env){
         .ctx = f, .connect = fake_connect, .send = fake_send, .recv = fake_recv, .close = fake_close};
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -87,7 +86,6 @@ static int tear_down(void **state)
     assert_int_equal(f->open, 0);
     arena_fini(&f->arena);
     buffer_fini(&f->sent);
-    return 0;
 }
 
 static void open_and_send_ping(struct fixture *f)

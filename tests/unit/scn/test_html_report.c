@@ -24,7 +24,7 @@ struct fixture {
     struct run run;
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
@@ -34,10 +34,9 @@ static int set_up(void **state)
     f->report.html = f->html.file;
     f->report.out = open_memstream(&f->terminal_text, &f->terminal_size);
     f->report.log = fopen("/dev/null", "w"); /* the HTML report must still include the events */
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
@@ -48,7 +47,6 @@ static int tear_down(void **state)
     fclose(f->report.log);
     fclose(f->report.out);
     free(f->terminal_text);
-    return 0;
 }
 
 static void parse(struct fixture *f, const char *path, const char *text)

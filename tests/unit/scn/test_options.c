@@ -212,16 +212,15 @@ TEST_NO_FIXTURE(help_lists_options_and_steps)
     free(help);
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     enter_dir(temp_dir_create());
-    return 0;
 }
 
 /* Restores the effective user, which a test may change if it runs as root. */
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
-    return seteuid(getuid());
+    assert_int_equal(seteuid(getuid()), 0);
 }
 
 TEST(directory_expands_to_scenario_files)

@@ -18,7 +18,7 @@ static void bind(struct fixture *f, const char *name, const char *value)
     vars_bind(&f->vars, bytes_of(name), bytes_of(value));
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
@@ -28,17 +28,15 @@ static int set_up(void **state)
     bind(f, "signs", "a+(b)?{1}|c");
     f->cursor.arena = &f->arena;
     f->cursor.names = &f->names;
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     arena_fini(&f->arena);
     vars_fini(&f->names);
     vars_fini(&f->vars);
-    return 0;
 }
 
 static bool parses(struct fixture *f, const char *text)

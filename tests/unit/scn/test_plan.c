@@ -5,18 +5,16 @@
 #include "mockd/base/reply.h"
 #include "tests/support/test.h"
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct plan *plan = new_fixture(state, sizeof(*plan));
 
     *plan = (struct plan){.nodes = "A B C", .only = ""};
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     plan_fini(*state);
-    return 0;
 }
 
 /* Loads requests into the plan as the control port would report them. In "1:PING 2:QLEN", the prefix is the

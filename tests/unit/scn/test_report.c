@@ -15,24 +15,22 @@ struct fixture {
     size_t size;
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
 
     f->report.out = open_memstream(&f->text, &f->size);
     f->report.seed = SEED;
     f->report.real_start_us = real_now_us();
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     fclose(f->report.out);
     buffer_fini(&f->report.hint);
     free(f->text);
-    return 0;
 }
 
 static struct scenario *parse(const char *path, const char *text)

@@ -17,10 +17,9 @@ struct fixture {
     struct run run;
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     new_fixture(state, sizeof(struct fixture));
-    return 0;
 }
 
 static void reset_fixture(struct fixture *f)
@@ -32,10 +31,9 @@ static void reset_fixture(struct fixture *f)
     *f = (struct fixture){0};
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     reset_fixture(*state);
-    return 0;
 }
 
 /* Parses a scenario and creates a new cluster for it, discarding any earlier run. */

@@ -30,20 +30,18 @@ int __wrap_sigtimedwait(const sigset_t *signals, siginfo_t *info, const struct t
     return __real_sigtimedwait(signals, info, &(struct timespec){ns / ns_per_s, ns % ns_per_s});
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     setenv("TEST_PID", formatted("%d", (int)getpid()), true);
     alarm(TIMEOUT_S);
     supervisor_timeout_factor = 1;
     new_fixture(state, sizeof(struct subprocess));
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     subprocess_fini(*state);
     alarm(0);
-    return 0;
 }
 
 static void wait_for_exit(struct subprocess *program)
@@ -84,7 +82,7 @@ static int saved_stdin;
 static sigset_t saved_mask;
 
 /* Gives this process a stdin, a signal mask and an ignored signal that a child must not inherit. */
-static int set_up_unclean_parent(void **state)
+static void set_up_unclean_parent(void **state)
 {
     int zero_fd = open("/dev/zero", O_RDONLY | O_CLOEXEC);
     sigset_t blocked;
@@ -97,16 +95,16 @@ static int set_up_unclean_parent(void **state)
     sigdelset(&blocked, SIGALRM);
     sigprocmask(SIG_BLOCK, &blocked, &saved_mask);
     signal(SIGUSR1, SIG_IGN);
-    return set_up(state);
+    set_up(state);
 }
 
-static int tear_down_unclean_parent(void **state)
+static void tear_down_unclean_parent(void **state)
 {
     signal(SIGUSR1, SIG_DFL);
     sigprocmask(SIG_SETMASK, &saved_mask, NULL);
     dup2(saved_stdin, STDIN_FILENO);
     close(saved_stdin);
-    return tear_down(state);
+    tear_down(state);
 }
 
 /* The child must read stdin from /dev/null and must not inherit blocked or ignored signals from scn. */

@@ -17,7 +17,7 @@ struct fixture {
     struct buffer text; /* generated report */
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     static char *command[] = {"./test", "{nodes}", NULL};
     struct fixture *f = new_fixture(state, sizeof(*f));
@@ -29,17 +29,15 @@ static int set_up(void **state)
     f->sweep.plan.only = "";
     f->sweep.plan.trials = arena_grow(&f->sweep.plan.arena, NULL, 0, sizeof(struct trial));
     f->sweep.plan.requests = arena_grow(&f->sweep.plan.arena, NULL, 0, sizeof(struct request));
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     plan_fini(&f->sweep.plan);
     buffer_fini(&f->sweep.skips);
     buffer_fini(&f->text);
-    return 0;
 }
 
 static const struct fault_kind *find_fault_kind(const char *name)

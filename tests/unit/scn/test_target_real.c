@@ -39,7 +39,7 @@ static void log_request(void *ctx, const char *event)
     buffer_add_char(requests, '|');
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     struct fixture *f = new_fixture(state, sizeof(*f));
     struct mockd_serve_options options = {
@@ -51,16 +51,15 @@ static int set_up(void **state)
         fail_msg("%s", error);
     f->addr_b = formatted("127.0.0.1:%d", mockd_server_port(f->server, NODE_B));
     f->addresses = formatted("127.0.0.1:%d,%s", mockd_server_port(f->server, NODE_A), f->addr_b);
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
     int rc = mockd_server_free(f->server); /* fails if a fault was never triggered */
 
     buffer_fini(&f->requests);
-    return rc;
+    assert_int_equal(rc, 0);
 }
 
 static void step(struct fixture *f, const char *line)
@@ -265,7 +264,7 @@ static struct sigaction saved_actions[ARRAY_LEN(signals)];
 static sigset_t saved_mask;
 
 /* Saves the signal state, and blocks SIGUSR1 so that a test can leave an unrelated signal pending. */
-static int set_up_signals(void **state)
+static void set_up_signals(void **state)
 {
     sigset_t other;
 
@@ -274,11 +273,11 @@ static int set_up_signals(void **state)
     sigemptyset(&other);
     sigaddset(&other, SIGUSR1);
     sigprocmask(SIG_BLOCK, &other, &saved_mask);
-    return set_up(state);
+    set_up(state);
 }
 
 /* Ignoring a signal discards it if it is pending. */
-static int tear_down_signals(void **state)
+static void tear_down_signals(void **state)
 {
     for (size_t i = 0; i < ARRAY_LEN(signals); i++) {
         signal(signals[i], SIG_IGN);
@@ -287,7 +286,7 @@ static int tear_down_signals(void **state)
     signal(SIGUSR1, SIG_IGN);
     signal(SIGUSR1, SIG_DFL);
     sigprocmask(SIG_SETMASK, &saved_mask, NULL);
-    return tear_down(state);
+    tear_down(state);
 }
 
 /* Raises a signal while a target is open, and returns true if polling the target then reports it. */

@@ -9,19 +9,17 @@ struct fixture {
     struct buffer text; /* output of the function under test */
 };
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     new_fixture(state, sizeof(struct fixture));
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
     struct fixture *f = *state;
 
     arena_fini(&f->arena);
     buffer_fini(&f->text);
-    return 0;
 }
 
 /* ---- Job diagnoses ---- */

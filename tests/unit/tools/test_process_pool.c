@@ -44,15 +44,14 @@ static void on_progress(void *ctx, uint64_t started)
     tally->progress = started;
 }
 
-static int set_up(void **state)
+static void set_up(void **state)
 {
     *state = shared_memory_new(sizeof(struct tally));
-    return 0;
 }
 
-static int tear_down(void **state)
+static void tear_down(void **state)
 {
-    return munmap(*state, sizeof(struct tally));
+    assert_int_equal(munmap(*state, sizeof(struct tally)), 0);
 }
 
 static struct process_pool make_pool(struct tally *tally, uint64_t count)
