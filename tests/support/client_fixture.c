@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/support/client_fixture.h"
 
-#include "tests/support/test.h"
-
 static void append_to_log(struct client_fixture *f, const char *separator, const char *word)
 {
     assert_true(strlen(f->events) + strlen(separator) + strlen(word) < sizeof(f->events));

@@ -4,7 +4,6 @@
 #include "tests/support/test.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 /* Parses one line of a hex dump, which consists of an offset followed by groups of hex digits. */
 static void parse_hex_line(struct buffer *bytes, char *line)

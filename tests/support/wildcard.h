@@ -6,8 +6,6 @@
 
 #include "tests/support/test.h"
 
-#include <stdbool.h>
-
 /* Asserts that all of `text` matches `pattern`, in which `*` matches any text within a line and `**` matches
  * any text, including newlines. */
 #define assert_matches(text, pattern) assert_matches_at(text, pattern, __FILE__, __LINE__)

@@ -6,7 +6,6 @@
 #include "tests/support/durations.h"
 #include "tests/support/protocol.h"
 #include "tests/support/served.h"
-#include "tests/support/test.h"
 
 #include <event2/event.h>
 #include <inttypes.h>

@@ -8,9 +8,7 @@
 #include "mockd/base/bytes.h"
 #include "mockd/clock.h"
 #include "tests/support/cluster_output.h"
-#include "tests/support/durations.h"
 #include "tests/support/served.h"
-#include "tests/support/test.h"
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>

@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Checks that the scenarios have titles and cover every kind of step. Run from the source directory. */
-#include "mockd/mockd.h"
 #include "scenarios/scn/runner/scenario.h"
 #include "scenarios/scn/runner/scenario_files.h"
 #include "scenarios/scn/runner/steps.h"
 #include "tests/support/test.h"
-
-#include <stdio.h>
-#include <string.h>
 
 enum { KINDS_MAX = 100 };
 

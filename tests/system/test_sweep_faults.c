@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/server/cli.h"
 #include "scenarios/scn/sweep/fault.h"
 #include "tests/support/files.h"
 #include "tests/support/test.h"

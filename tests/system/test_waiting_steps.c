@@ -5,7 +5,6 @@
 #include "mockd/clock.h"
 #include "tests/support/durations.h"
 #include "tests/support/served.h"
-#include "tests/support/test.h"
 
 #include <event2/event.h>
 #include <poll.h>

@@ -25,7 +25,6 @@
 #include "tests/support/client_fixture.h"
 #include "tests/support/files.h"
 #include "tests/support/replies.h"
-#include "tests/support/test.h"
 
 #include <glob.h>
 #include <stdio.h>

@@ -2,7 +2,6 @@
 /* Tests how the client's options are parsed and validated. */
 #include "client/base/options.h"
 #include "tests/support/client_fixture.h"
-#include "tests/support/test.h"
 
 /* Asserts that an option accepts `value`, and returns options in which nothing else is set. */
 static struct disq_options parse_option(const char *name, const char *value)

@@ -4,7 +4,6 @@
 #include "tests/support/durations.h"
 #include "tests/support/files.h"
 #include "tests/support/sockets.h"
-#include "tests/support/test.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

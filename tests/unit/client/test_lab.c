@@ -4,7 +4,6 @@
 #include "scenarios/scn/runner/socket_lab.h"
 #include "tests/support/capture.h"
 #include "tests/support/cluster.h"
-#include "tests/support/durations.h"
 #include "tests/support/wildcard.h"
 
 #include <signal.h>

@@ -8,7 +8,6 @@
 #include "tests/support/byte_strings.h"
 #include "tests/support/cluster.h"
 #include "tests/support/files.h"
-#include "tests/support/test.h"
 
 #include <sys/stat.h>
 

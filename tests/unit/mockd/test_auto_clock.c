@@ -8,7 +8,6 @@
 #include "mockd/why/why.h"
 #include "tests/support/cluster.h"
 #include "tests/support/oldest_job.h"
-#include "tests/support/test.h"
 
 enum {
     RETRY_S = 300,

@@ -2,7 +2,6 @@
 /* Tests that the result of `drain` does not depend on how a program uses its connections. Each test runs the
  * same workers with every kind of connection, in simulated real time. WORKING is left out, because it is tied
  * to the connection that sends it. */
-#include "mockd/base/reply.h"
 #include "mockd/cluster/cluster.h"
 #include "mockd/cluster/ledger.h"
 #include "mockd/conn/loop.h"

@@ -3,7 +3,6 @@
 #include "mockd/base/duration.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/durations.h"
-#include "tests/support/test.h"
 
 static int64_t parse_integer(const char *text)
 {

@@ -5,7 +5,6 @@
 #include "mockd/conn/client_fault.h"
 #include "mockd/conn/session.h"
 #include "mockd/sim/rng.h"
-#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 
 static void set_up(void **state)

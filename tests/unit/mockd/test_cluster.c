@@ -3,7 +3,6 @@
 #include "mockd/node/membership.h"
 #include "mockd/node/node.h"
 #include "tests/support/cluster.h"
-#include "tests/support/test.h"
 
 TEST_NO_FIXTURE(finds_nodes_by_name_and_address)
 {

@@ -3,7 +3,6 @@
 #include "mockd/node/membership.h"
 #include "mockd/steps/args.h"
 #include "tests/support/cluster.h"
-#include "tests/support/test.h"
 
 #include <unistd.h>
 

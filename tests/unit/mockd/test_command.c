@@ -5,7 +5,6 @@
 #include "mockd/server/host_files.h"
 #include "tests/support/cluster.h"
 #include "tests/support/files.h"
-#include "tests/support/test.h"
 
 struct fixture {
     struct disk disk;

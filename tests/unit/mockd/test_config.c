@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/node/config.h"
 #include "tests/support/byte_strings.h"
-#include "tests/support/test.h"
 
 TEST_NO_FIXTURE(config_line_sets_parameter)
 {

@@ -3,7 +3,6 @@
 #include "mockd/server/host_files.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/files.h"
-#include "tests/support/test.h"
 
 #include <errno.h>
 #include <fcntl.h>

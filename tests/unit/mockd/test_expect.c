@@ -2,7 +2,6 @@
 /* Tests how the `expect` step counts requests, and which request it shows when it fails. */
 #define TEAR_DOWN NULL
 
-#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/wildcard.h"
 

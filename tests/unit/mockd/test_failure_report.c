@@ -5,7 +5,6 @@
 #include "mockd/cluster/recording.h"
 #include "mockd/conn/session.h"
 #include "mockd/steps/step.h"
-#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/wildcard.h"
 

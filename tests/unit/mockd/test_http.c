@@ -7,7 +7,6 @@
 #include "mockd/server/host.h"
 #include "tests/support/durations.h"
 #include "tests/support/served.h"
-#include "tests/support/test.h"
 
 #include <event2/event.h>
 #include <sys/ioctl.h>

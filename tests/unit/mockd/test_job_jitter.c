@@ -5,7 +5,6 @@
 #include "mockd/node/node.h"
 #include "mockd/node/replication.h"
 #include "tests/support/cluster.h"
-#include "tests/support/test.h"
 
 #include <sys/param.h>
 

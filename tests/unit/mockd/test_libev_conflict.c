@@ -3,7 +3,6 @@
 #include "tests/support/test.h"
 
 #include <event2/event.h>
-#include <string.h>
 
 /* Overrides libevent's function to simulate a program that also links against libev. */
 const char *event_get_version(void)

@@ -6,7 +6,6 @@
 #include "mockd/sim/log.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/nodes.h"
-#include "tests/support/test.h"
 
 enum { ANY_NODE = -1, A, B, C, NODES };
 enum { DELAY_US = 1000 };

@@ -3,12 +3,10 @@
  * 5737), so its addresses are never local. */
 #include "mockd/server/listener.h"
 
-#include "mockd/base/bytes.h"
 #include "mockd/conn/loop.h"
 #include "mockd/server/host.h"
 #include "tests/support/capture.h"
 #include "tests/support/sockets.h"
-#include "tests/support/test.h"
 
 #include <errno.h>
 #include <event2/event.h>

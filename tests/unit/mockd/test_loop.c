@@ -9,7 +9,6 @@
 #include "mockd/server/host_time.h"
 #include "tests/support/cluster.h"
 #include "tests/support/files.h"
-#include "tests/support/test.h"
 #include "tests/support/wildcard.h"
 
 enum { START_US = 1 * MILLISECONDS };

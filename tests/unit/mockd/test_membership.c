@@ -6,7 +6,6 @@
 #include "mockd/node/node.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/nodes.h"
-#include "tests/support/test.h"
 
 enum { A, B, C, D, NODE_COUNT };
 enum { PING_INTERVAL_MS = 1000, NODE_TIMEOUT_MS = 15000 };

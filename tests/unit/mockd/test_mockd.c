@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/mockd.h"
 #include "tests/support/cluster.h"
-#include "tests/support/test.h"
 
 #include <limits.h>
 

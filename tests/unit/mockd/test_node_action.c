@@ -3,7 +3,6 @@
 #include "mockd/cluster/cluster.h"
 #include "mockd/cluster/node_action.h"
 #include "tests/support/cluster.h"
-#include "tests/support/test.h"
 
 /* Returns the most recent change of a node's state. */
 static const struct log_event *get_last_node_event(const struct mockd *cluster)

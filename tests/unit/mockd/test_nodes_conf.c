@@ -7,7 +7,6 @@
 #include "tests/support/byte_strings.h"
 #include "tests/support/files.h"
 #include "tests/support/nodes.h"
-#include "tests/support/test.h"
 
 #include <sys/stat.h>
 #include <unistd.h>

@@ -2,7 +2,6 @@
 #include "mockd/server/output_file.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/files.h"
-#include "tests/support/test.h"
 
 #include <errno.h>
 #include <fcntl.h>

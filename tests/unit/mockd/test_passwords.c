@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/passwords.h"
 #include "tests/support/byte_strings.h"
-#include "tests/support/test.h"
 
 /* In these commands, an argument is a password if and only if it starts with "secret". */
 TEST_NO_FIXTURE(detects_password_arguments)

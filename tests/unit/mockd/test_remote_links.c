@@ -8,10 +8,8 @@
 #include "mockd/server/host_time.h"
 #include "mockd/server/node_ports.h"
 #include "tests/support/bus_message.h"
-#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/served.h"
-#include "tests/support/test.h"
 
 #include <errno.h>
 #include <event2/event.h>

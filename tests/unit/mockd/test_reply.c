@@ -3,7 +3,6 @@
 
 #include "mockd/base/reply.h"
 #include "tests/support/byte_strings.h"
-#include "tests/support/test.h"
 
 enum { INVALID = -1, INCOMPLETE = 0, PARSED = 1 };
 

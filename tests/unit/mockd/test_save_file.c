@@ -4,12 +4,9 @@
 
 #include "mockd/serve.h"
 #include "mockd/server/save_file.h"
-#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/files.h"
-#include "tests/support/test.h"
 
-#include <limits.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -12,7 +12,6 @@
 #include "tests/support/idle_child.h"
 #include "tests/support/protocol.h"
 #include "tests/support/served.h"
-#include "tests/support/test.h"
 
 #include <event2/event.h>
 

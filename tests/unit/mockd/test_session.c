@@ -4,7 +4,6 @@
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/loop.h"
 #include "tests/support/cluster.h"
-#include "tests/support/test.h"
 
 enum { MB = 1 << 20 };
 

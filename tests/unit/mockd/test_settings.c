@@ -5,7 +5,6 @@
 #include "mockd/server/disque_server.h"
 #undef print_error
 #include "tests/support/capture.h"
-#include "tests/support/test.h"
 
 #include <inttypes.h>
 

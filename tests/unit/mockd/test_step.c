@@ -3,7 +3,6 @@
 #define TEAR_DOWN NULL
 
 #include "mockd/harness.h"
-#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/wildcard.h"
 

@@ -5,7 +5,6 @@
 #include "mockd/harness.h"
 #include "mockd/steps/step.h"
 #include "mockd/why/log_filter.h"
-#include "tests/support/cluster.h"
 #include "tests/support/cluster_output.h"
 
 #include <inttypes.h>

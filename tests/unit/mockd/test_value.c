@@ -2,7 +2,6 @@
 #include "mockd/base/value.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/replies.h"
-#include "tests/support/test.h"
 
 /* What value_parse returns instead of the size of a reply. */
 enum { INCOMPLETE = 0, MALFORMED = -1 };

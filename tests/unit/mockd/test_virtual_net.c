@@ -5,7 +5,6 @@
 #include "tests/support/capture.h"
 #include "tests/support/idle_child.h"
 #include "tests/support/served.h"
-#include "tests/support/test.h"
 
 #include <event2/event.h>
 

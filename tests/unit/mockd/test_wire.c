@@ -6,7 +6,6 @@
 #include "tests/support/cluster.h"
 #include "tests/support/nodes.h"
 #include "tests/support/recording.h"
-#include "tests/support/test.h"
 
 enum { HEADER_SIZE = 144, FIRST_JOB_OFFSET = 152 };
 

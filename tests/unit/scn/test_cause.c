@@ -2,7 +2,6 @@
 #include "scenarios/scn/sweep/cause.h"
 #include "scenarios/scn/sweep/verdict.h"
 #include "tests/support/byte_strings.h"
-#include "tests/support/test.h"
 
 /* ---- Extracting the error message from test output ---- */
 

@@ -1,12 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/server/cli.h"
 #include "scenarios/scn/runner/html_report.h"
 #include "scenarios/scn/runner/page.h"
 #include "scenarios/scn/runner/report.h"
 #include "scenarios/scn/runner/scenario.h"
 #include "tests/support/durations.h"
 #include "tests/support/files.h"
-#include "tests/support/test.h"
 #include "tests/support/wildcard.h"
 
 #include <errno.h>

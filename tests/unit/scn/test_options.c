@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/server/cli.h"
 #include "scenarios/scn/runner/options.h"
-#include "scenarios/scn/runner/scenario.h"
 #include "scenarios/scn/runner/scenario_files.h"
 #include "tests/support/durations.h"
 #include "tests/support/files.h"
 #include "tests/support/test.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "scenarios/scn/runner/match.h"
 #include "tests/support/replies.h"
-#include "tests/support/test.h"
 
 /* Parser and matcher state. The variables $job, $dots, $A.id and $signs are predefined by setup(). */
 struct fixture {

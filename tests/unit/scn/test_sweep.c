@@ -6,7 +6,6 @@
 
 #include <errno.h>
 #include <signal.h>
-#include <unistd.h>
 
 /* ---- Baseline runs ---- */
 

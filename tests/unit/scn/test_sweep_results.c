@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests sweep reporting: the results table, failure groups, JUnit and HTML output, and the allow list. */
-#include "mockd/server/cli.h"
 #include "scenarios/scn/runner/page.h"
 #include "scenarios/scn/sweep/allow_list.h"
 #include "scenarios/scn/sweep/results.h"
@@ -8,9 +7,6 @@
 #include "tests/support/byte_strings.h"
 #include "tests/support/durations.h"
 #include "tests/support/files.h"
-#include "tests/support/test.h"
-
-#include <unistd.h>
 
 struct fixture {
     struct sweep sweep;

@@ -5,7 +5,6 @@
 #include "scenarios/scn/runner/run.h"
 #include "tests/support/durations.h"
 #include "tests/support/protocol.h"
-#include "tests/support/test.h"
 #include "tests/support/wildcard.h"
 
 #include <signal.h>

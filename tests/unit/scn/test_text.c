@@ -2,7 +2,6 @@
 #include "scenarios/scn/runner/text.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/durations.h"
-#include "tests/support/test.h"
 
 static const char *to_printable(struct bytes bytes)
 {

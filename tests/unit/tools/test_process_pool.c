@@ -2,12 +2,10 @@
 #include "scenarios/scn/runner/subprocess.h"
 #include "tests/support/capture.h"
 #include "tests/support/process_pool.h"
-#include "tests/support/test.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
 enum { MAX_TASKS = 20 };
 
