@@ -214,7 +214,7 @@ TEST(first_send_after_reset_fails, struct fixture *f)
 
 TEST_NO_FIXTURE(cluster_can_be_freed_with_blocked_clients)
 {
-    struct mockd *cluster = create_cluster(&(struct mockd_options){.nodes = 2});
+    struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});
     struct mockd_conn *worker = mockd_connect(cluster, "A");
     struct mockd_conn *producer = mockd_connect(cluster, "B");
 
@@ -222,6 +222,8 @@ TEST_NO_FIXTURE(cluster_can_be_freed_with_blocked_clients)
     send_text(producer, "PAUSE q in\r\nADDJOB other body 0\r\n");
     advance(cluster, 1 * MILLISECONDS);
     send_text(producer, "ADDJOB third body 0\r\n*2\r\n$4\r\nhal");
+
+    mockd_free(cluster);
 }
 
 RUN_TESTS
