@@ -18,7 +18,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { ANY_PORT = 0, ERROR_SIZE = 256, LISTENERS_MAX = 2 };
+enum { ANY_PORT = 0, ERROR_SIZE = 256, LISTENERS_MAX = 2, WAIT_LIMIT_S = 60 };
 
 struct fixture {
     struct loop *loop;
@@ -112,9 +112,14 @@ static void assert_bind_fails(struct fixture *f, const char *hosts, int port, co
  * On a busy machine, connect may return before the listener becomes readable. */
 static void accept_exactly(struct fixture *f, const struct accepted *accepted, int count)
 {
-    while (accepted->count < count)
-        event_base_loop(host_get_event_base(f->loop), EVLOOP_ONCE);
-    event_base_loop(host_get_event_base(f->loop), EVLOOP_NONBLOCK);
+    struct event_base *base = host_get_event_base(f->loop);
+
+    event_base_loopexit(base, &(struct timeval){.tv_sec = WAIT_LIMIT_S});
+    while (accepted->count < count) {
+        event_base_loop(base, EVLOOP_ONCE);
+        assert_false(event_base_got_exit(base)); /* the time limit has not passed */
+    }
+    event_base_loop(base, EVLOOP_NONBLOCK);
     assert_int_equal(accepted->count, count);
 }
 

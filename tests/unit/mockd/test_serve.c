@@ -22,7 +22,7 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
-enum { IDLE_TIMEOUT_US = 50 * MILLISECONDS, HIGH_SPEED = 1000, TEXT_SIZE = 1000 };
+enum { IDLE_TIMEOUT_US = 50 * MILLISECONDS, HIGH_SPEED = 1000, TEXT_SIZE = 1000, WAIT_LIMIT_S = 60 };
 
 #define PING "PING\r\n"
 #define PONG "+PONG\r\n"
@@ -349,8 +349,11 @@ static void await_reply(struct event_base *base, int fd, const char *expected)
 {
     char reply[TEXT_SIZE] = "";
 
-    while (recv(fd, reply, sizeof(reply) - 1, MSG_DONTWAIT) < 0)
+    event_base_loopexit(base, &(struct timeval){.tv_sec = WAIT_LIMIT_S});
+    while (recv(fd, reply, sizeof(reply) - 1, MSG_DONTWAIT) < 0) {
         event_base_loop(base, EVLOOP_ONCE);
+        assert_false(event_base_got_exit(base)); /* the time limit has not passed */
+    }
     assert_string_equal(reply, expected);
 }
 
