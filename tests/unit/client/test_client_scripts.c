@@ -594,6 +594,16 @@ static const char *run_script_file(const char *path)
     return free_after_test(text);
 }
 
+/* Compares `text` with the file at `path`, and prints any differences. */
+static bool differs_from_file(const char *path, const char *text)
+{
+    FILE *diff = popen(formatted("diff -U2 %s -", path), "w");
+
+    assert_non_null(diff);
+    fputs(text, diff);
+    return pclose(diff) != 0;
+}
+
 TEST_NO_FIXTURE(client_scripts_produce_expected_output)
 {
     glob_t files;
@@ -603,11 +613,8 @@ TEST_NO_FIXTURE(client_scripts_produce_expected_output)
     for (size_t i = 0; i < files.gl_pathc; i++) {
         const char *path = files.gl_pathv[i];
         const char *text = run_script_file(path);
-        FILE *diff = popen(formatted("diff -U2 %s -", path), "w");
 
-        assert_non_null(diff);
-        fputs(text, diff);
-        if (pclose(diff) != 0)
+        if (differs_from_file(path, text))
             mismatches++;
         if (getenv("WRITE") != NULL)
             write_file(path, text);

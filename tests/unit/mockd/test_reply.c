@@ -1,17 +1,17 @@
 /* SPDX-License-Identifier: MIT */
-#define TEAR_DOWN NULL
-
 #include "mockd/base/reply.h"
 #include "tests/support/byte_strings.h"
 
 enum { INVALID = -1, INCOMPLETE = 0, PARSED = 1 };
 
-/* Asserts that `out` contains exactly the expected bytes, then empties the buffer. */
-static void assert_written(struct buffer *out, struct bytes expected)
+static struct buffer expected_output; /* everything that the current test should have written so far */
+
+/* Asserts that exactly `expected` was added to `out` since the last call, and that the rest is unchanged. */
+static void assert_appended(const struct buffer *out, struct bytes expected)
 {
-    assert_int_equal(out->size, expected.size);
-    assert_memory_equal(out->data, expected.data, expected.size);
-    buffer_fini(out);
+    buffer_add_bytes(&expected_output, expected);
+    assert_int_equal(out->size, expected_output.size);
+    assert_memory_equal(out->data, expected_output.data, expected_output.size);
 }
 
 static void set_up(void **state)
@@ -19,66 +19,78 @@ static void set_up(void **state)
     new_fixture(state, sizeof(struct buffer));
 }
 
+static void tear_down(void **state)
+{
+    buffer_fini(*state);
+    buffer_fini(&expected_output);
+}
+
 TEST(encodes_statuses_and_errors_as_single_lines, struct buffer *out)
 {
     reply_status(out, "OK");
+    assert_appended(out, LITERAL_BYTES("+OK\r\n"));
     reply_status_bytes(out, LITERAL_BYTES("a\0b"));
+    assert_appended(out, LITERAL_BYTES("+a\0b\r\n"));
     reply_error(out, "ERR %d\r\nand\n%s", 7, "more");
+    assert_appended(out, LITERAL_BYTES("-ERR 7  and more\r\n"));
     reply_error_bytes(out, LITERAL_BYTES("ERR a\0b"));
-    assert_written(out, LITERAL_BYTES("+OK\r\n"
-                                      "+a\0b\r\n"
-                                      "-ERR 7  and more\r\n"
-                                      "-ERR a\0b\r\n"));
+    assert_appended(out, LITERAL_BYTES("-ERR a\0b\r\n"));
 }
 
 TEST(encodes_bulk_strings, struct buffer *out)
 {
     reply_bulk(out, LITERAL_BYTES("a\0\r\n"));
+    assert_appended(out, LITERAL_BYTES("$4\r\na\0\r\n\r\n"));
     reply_bulk(out, bytes_of(""));
+    assert_appended(out, LITERAL_BYTES("$0\r\n\r\n"));
     reply_text(out, "hello, world");
+    assert_appended(out, LITERAL_BYTES("$12\r\nhello, world\r\n"));
     reply_bulk_integer(out, -12);
-    assert_written(out, LITERAL_BYTES("$4\r\na\0\r\n\r\n"
-                                      "$0\r\n\r\n"
-                                      "$12\r\nhello, world\r\n"
-                                      "$3\r\n-12\r\n"));
+    assert_appended(out, LITERAL_BYTES("$3\r\n-12\r\n"));
 }
 
 TEST(encodes_nils_and_array_headers, struct buffer *out)
 {
     reply_nil(out);
+    assert_appended(out, LITERAL_BYTES("$-1\r\n"));
     reply_nil_array(out);
+    assert_appended(out, LITERAL_BYTES("*-1\r\n"));
     reply_array(out, 0);
+    assert_appended(out, LITERAL_BYTES("*0\r\n"));
     reply_array(out, 123);
-    assert_written(out, bytes_of("$-1\r\n*-1\r\n*0\r\n*123\r\n"));
+    assert_appended(out, LITERAL_BYTES("*123\r\n"));
 }
 
 TEST(encodes_field_as_name_and_value, struct buffer *out)
 {
     reply_add_text_field(out, "id", "D-7");
+    assert_appended(out, LITERAL_BYTES("$2\r\nid\r\n$3\r\nD-7\r\n"));
     reply_add_bytes_field(out, "body", LITERAL_BYTES("\0"));
+    assert_appended(out, LITERAL_BYTES("$4\r\nbody\r\n$1\r\n\0\r\n"));
     reply_add_integer_field(out, "ttl", 10);
-    assert_written(out, LITERAL_BYTES("$2\r\nid\r\n$3\r\nD-7\r\n"
-                                      "$4\r\nbody\r\n$1\r\n\0\r\n"
-                                      "$3\r\nttl\r\n:10\r\n"));
+    assert_appended(out, LITERAL_BYTES("$3\r\nttl\r\n:10\r\n"));
 }
 
 TEST(encodes_lines_as_array, struct buffer *out)
 {
     reply_lines(out, bytes_of("one\n\ntwo\n"));
+    assert_appended(out, LITERAL_BYTES("*3\r\n$3\r\none\r\n$0\r\n\r\n$3\r\ntwo\r\n"));
     reply_lines(out, bytes_of("one\n2"));
+    assert_appended(out, LITERAL_BYTES("*2\r\n$3\r\none\r\n$1\r\n2\r\n"));
     reply_lines(out, bytes_of(""));
-    assert_written(out, bytes_of("*3\r\n$3\r\none\r\n$0\r\n\r\n$3\r\ntwo\r\n"
-                                 "*2\r\n$3\r\none\r\n$1\r\n2\r\n"
-                                 "*0\r\n"));
+    assert_appended(out, LITERAL_BYTES("*0\r\n"));
 }
 
-TEST(encodes_full_integer_range, struct buffer *out)
+TEST_NO_FIXTURE(encodes_full_integer_range)
 {
     static const int64_t integers[] = {0, 9, 10, -1, -10, 100, INT64_MAX, INT64_MIN};
 
     FOR_EACH_ROW (i, integers) {
-        reply_integer(out, integers[i]);
-        assert_written(out, bytes_of(formatted(":%lld\r\n", (long long)integers[i])));
+        struct buffer out = {0};
+
+        reply_integer(&out, integers[i]);
+        assert_bytes_equal_text(buffer_bytes(&out), formatted(":%lld\r\n", (long long)integers[i]));
+        buffer_fini(&out);
     }
 }
 
@@ -94,11 +106,11 @@ TEST(wrap_counts_nested_array_as_one_element, struct buffer *out)
     reply_nil(out);
     reply_wrap_in_array(out, array_offset);
 
-    assert_written(out, bytes_of("+before\r\n"
-                                 "*3\r\n"
-                                 ":1\r\n"
-                                 "*2\r\n$6\r\nGETJOB\r\n$4\r\nFROM\r\n"
-                                 "$-1\r\n"));
+    assert_appended(out, bytes_of("+before\r\n"
+                                  "*3\r\n"
+                                  ":1\r\n"
+                                  "*2\r\n$6\r\nGETJOB\r\n$4\r\nFROM\r\n"
+                                  "$-1\r\n"));
 }
 
 TEST(array_header_is_inserted_before_existing_elements, struct buffer *out)
@@ -110,10 +122,10 @@ TEST(array_header_is_inserted_before_existing_elements, struct buffer *out)
     reply_text(out, "a");
     reply_insert_array_header(out, array_offset, 2);
 
-    assert_written(out, bytes_of("+before\r\n"
-                                 "*2\r\n"
-                                 "*0\r\n"
-                                 "$1\r\na\r\n"));
+    assert_appended(out, bytes_of("+before\r\n"
+                                  "*2\r\n"
+                                  "*0\r\n"
+                                  "$1\r\na\r\n"));
 }
 
 TEST_NO_FIXTURE(parser_consumes_one_token)

@@ -7,6 +7,8 @@
 #include "tests/support/nodes.h"
 #include "tests/support/recording.h"
 
+#include <fnmatch.h>
+
 enum { HEADER_SIZE = 144, FIRST_JOB_OFFSET = 152 };
 
 static const char *const recordings[] = {
@@ -34,12 +36,17 @@ static char node_letter(const char *id)
     return '?';
 }
 
-/* Returns a copy of a recorded message, which is valid until the test ends. */
-static struct buffer load_message(const char *recording_name, size_t index)
+/* Returns a copy of the first message whose title matches the pattern. It is valid until the test ends. */
+static struct buffer load_message(const char *recording_name, const char *title_pattern)
 {
     struct recording recording = recording_load(recording_name);
     struct buffer copy = {0};
+    size_t index = 0;
 
+    while (fnmatch(title_pattern, recording.messages[index].title, 0) != 0) {
+        index++;
+        assert_true(index < recording.count);
+    }
     buffer_add_bytes(&copy, buffer_bytes(&recording.messages[index].bytes));
     free_after_test(copy.data);
     recording_fini(&recording);
@@ -92,6 +99,13 @@ static void describe_jobs(struct buffer *text, const struct message *message)
 
 static void describe_body(struct buffer *text, const struct message *message)
 {
+    /* The meaning of `message->number` depends on the type. */
+    static const char *const labels[MSG_IGNORED + 1] = {
+        [MSG_ENQUEUE] = "delay",  [MSG_SETACK] = "holders",    [MSG_GOTACK] = "has-job",
+        [MSG_NEEDJOBS] = "count", [MSG_PAUSE] = "pause-flags",
+    };
+    const char *label = labels[message->type] != NULL ? labels[message->type] : "unused";
+
     for (size_t i = 0; i < message->gossip_count; i++) {
         const struct gossip *gossip = &message->gossip[i];
 
@@ -103,11 +117,11 @@ static void describe_body(struct buffer *text, const struct message *message)
     if (message->type == MSG_REPLJOB || message->type == MSG_YOURJOBS)
         describe_jobs(text, message);
     else if (message->data.size > 0)
-        buffer_printf(text, " %s %u", message->data.data, message->number);
+        buffer_printf(text, " %s %s %u", message->data.data, label, message->number);
     else if (message->type == MSG_FAIL)
         buffer_printf(text, " %c", node_letter(message->node_id.text));
     else if (!message_is_heartbeat(message))
-        buffer_printf(text, " %.*s %u", JOB_ID_SIZE, message->job_id.text, message->number);
+        buffer_printf(text, " %.*s %s %u", JOB_ID_SIZE, message->job_id.text, label, message->number);
 }
 
 /* Asserts that a recorded message decodes to `type` and to the description "SENDER:PORT flags N: BODY". */
@@ -129,60 +143,62 @@ static void assert_decodes_to(struct buffer encoded, enum message_type type, con
 
 TEST_NO_FIXTURE(decodes_membership_messages)
 {
-    assert_decodes_to(load_message("gossip", 0), MSG_MEET,
+    assert_decodes_to(load_message("gossip", "*MEET*"), MSG_MEET,
                       "A:8650 flags 0: B 127.0.0.12:8651 flags 0 ping 0 pong 2255161002");
-    assert_decodes_to(load_message("gossip", 3), MSG_PONG,
+    assert_decodes_to(load_message("gossip", "+106 ms*PONG*"), MSG_PONG,
                       "A:8650 flags 0: B 127.0.0.12:8651 flags 0 ping 0 pong 2255161002");
-    assert_decodes_to(load_message("leaving-enqueue", 0), MSG_PING,
+    assert_decodes_to(load_message("leaving-enqueue", "*PING*"), MSG_PING,
                       "A:8650 leaving flags 0: B 127.0.0.12:8651 flags 0 ping 2255172030 pong 2255171029");
-    assert_decodes_to(load_message("fail", 0), MSG_PING,
+    assert_decodes_to(load_message("fail", "*PING*"), MSG_PING,
                       "B:8651 flags 0: C 127.0.0.13:8652 flags 1 ping 2255175047 pong 2255174147");
-    assert_decodes_to(load_message("fail", 1), MSG_FAIL, "A:8650 flags 0: C");
+    assert_decodes_to(load_message("fail", "*FAIL*"), MSG_FAIL, "A:8650 flags 0: C");
 }
 
 /* The description of a job ends with its queue, body and holders. */
 TEST_NO_FIXTURE(decodes_messages_that_carry_jobs)
 {
     assert_decodes_to(
-        load_message("addjob-ackjob", 0), MSG_REPLJOB,
+        load_message("addjob-ackjob", "*REPLJOB*"), MSG_REPLJOB,
         "A:8650 flags 0: D-c3d82b69-pVbIyPQFBRRS0nZ4uAC6usoU-003d state 0 gc 0 flags 0 repl 3 ttl 3601 "
         "ctime 1797551493956000000 delay 0 retry 60 nacks 0 deliveries 0 mail \"hello\" A B C");
     assert_decodes_to(
-        load_message("async-fastack", 0), MSG_REPLJOB,
+        load_message("async-fastack", "*REPLJOB*"), MSG_REPLJOB,
         "A:8650 flags 1: D-c3d82b69-2gwJCf4xMYjkpORwMHosrBSA-0001 state 1 gc 0 flags 0 repl 2 ttl 101 "
         "ctime 1797551494360000000 delay 30 retry 7 nacks 0 deliveries 0 mail \"\\x00\\xff\\r\\n\" A B");
     assert_decodes_to(
-        load_message("federation", 2), MSG_YOURJOBS,
+        load_message("federation", "*YOURJOBS*"), MSG_YOURJOBS,
         "A:8650 flags 0: D-c3d82b69-68Dd3cDe3tnCgktkpIos7GBG-05a1 state 1 gc 0 flags 3 repl 1 ttl 86401 "
         "ctime 1797551494864000000 delay 0 retry 60 nacks 0 deliveries 0 fed \"job 0\" A");
 }
 
+/* In a QUEUED message, flag 2 is MSG_INCR_NACKS and flag 4 is MSG_INCR_DELIV. */
 TEST_NO_FIXTURE(decodes_messages_with_job_id_and_number)
 {
-    assert_decodes_to(load_message("addjob-ackjob", 2), MSG_GOTJOB,
-                      "B:8651 flags 0: D-c3d82b69-pVbIyPQFBRRS0nZ4uAC6usoU-003d 0");
-    assert_decodes_to(load_message("leaving-enqueue", 5), MSG_ENQUEUE,
-                      "A:8650 leaving flags 0: D-c3d82b69-ea/RkeOUFEWf30h9PQMT0zUY-05a1 3");
-    assert_decodes_to(load_message("working-nack-enqueue", 0), MSG_WORKING,
-                      "A:8650 flags 0: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 0");
-    assert_decodes_to(load_message("working-nack-enqueue", 1), MSG_QUEUED,
-                      "A:8650 flags 2: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 0");
-    assert_decodes_to(load_message("working-nack-enqueue", 2), MSG_QUEUED,
-                      "A:8650 flags 4: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 0");
-    assert_decodes_to(load_message("requeue", 4), MSG_WILLQUEUE,
-                      "B:8651 flags 0: D-c3d82b69-ka3xsZ209C3ubrkLi5mqqr6e-05a1 0");
-    assert_decodes_to(load_message("addjob-ackjob", 4), MSG_SETACK,
-                      "A:8650 flags 0: D-c3d82b69-pVbIyPQFBRRS0nZ4uAC6usoU-003d 3");
-    assert_decodes_to(load_message("foreign-ack", 5), MSG_GOTACK,
-                      "C:8652 flags 0: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 1");
-    assert_decodes_to(load_message("async-fastack", 1), MSG_DELJOB,
-                      "A:8650 flags 0: D-c3d82b69-2gwJCf4xMYjkpORwMHosrBSA-0001 0");
+    assert_decodes_to(load_message("addjob-ackjob", "*GOTJOB*"), MSG_GOTJOB,
+                      "B:8651 flags 0: D-c3d82b69-pVbIyPQFBRRS0nZ4uAC6usoU-003d unused 0");
+    assert_decodes_to(load_message("leaving-enqueue", "*ENQUEUE*"), MSG_ENQUEUE,
+                      "A:8650 leaving flags 0: D-c3d82b69-ea/RkeOUFEWf30h9PQMT0zUY-05a1 delay 3");
+    assert_decodes_to(load_message("working-nack-enqueue", "*WORKING*"), MSG_WORKING,
+                      "A:8650 flags 0: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 unused 0");
+    assert_decodes_to(load_message("working-nack-enqueue", "*QUEUED*"), MSG_QUEUED,
+                      "A:8650 flags 2: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 unused 0");
+    assert_decodes_to(load_message("working-nack-enqueue", "+202 ms*QUEUED*"), MSG_QUEUED,
+                      "A:8650 flags 4: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 unused 0");
+    assert_decodes_to(load_message("requeue", "*WILLQUEUE*"), MSG_WILLQUEUE,
+                      "B:8651 flags 0: D-c3d82b69-ka3xsZ209C3ubrkLi5mqqr6e-05a1 unused 0");
+    assert_decodes_to(load_message("addjob-ackjob", "*SETACK*"), MSG_SETACK,
+                      "A:8650 flags 0: D-c3d82b69-pVbIyPQFBRRS0nZ4uAC6usoU-003d holders 3");
+    assert_decodes_to(load_message("foreign-ack", "*C -> A*GOTACK*"), MSG_GOTACK,
+                      "C:8652 flags 0: D-c3d82b69-gPpPzwjjI2Jb29np6YZkpMpi-05a1 has-job 1");
+    assert_decodes_to(load_message("async-fastack", "*DELJOB*"), MSG_DELJOB,
+                      "A:8650 flags 0: D-c3d82b69-2gwJCf4xMYjkpORwMHosrBSA-0001 unused 0");
 }
 
 TEST_NO_FIXTURE(decodes_messages_with_queue_name_and_number)
 {
-    assert_decodes_to(load_message("federation", 3), MSG_NEEDJOBS, "B:8651 flags 0: fed 5");
-    assert_decodes_to(load_message("pause", 0), MSG_PAUSE, "A:8650 flags 0: mail 1");
+    assert_decodes_to(load_message("federation", "+201 ms*NEEDJOBS*"), MSG_NEEDJOBS,
+                      "B:8651 flags 0: fed count 5");
+    assert_decodes_to(load_message("pause", "*PAUSE*"), MSG_PAUSE, "A:8650 flags 0: mail pause-flags 1");
 }
 
 static void assert_roundtrip(const struct recorded *recorded)
@@ -293,7 +309,7 @@ TEST_NO_FIXTURE(repljob_includes_holders_and_original_delay)
 
 TEST_NO_FIXTURE(job_decoder_skips_unknown_node_ids)
 {
-    struct buffer repljob = load_message("addjob-ackjob", 0); /* the job is held by A, B and C */
+    struct buffer repljob = load_message("addjob-ackjob", "*REPLJOB*"); /* the job is held by A, B and C */
     struct bytes jobs = bytes_skip_prefix(buffer_bytes(&repljob), FIRST_JOB_OFFSET);
     struct nodes *reader = new_reader_knowing(NODE_B, NODE_C);
     struct job *job = wire_read_job(reader->at[0], &jobs, 0);
@@ -370,7 +386,7 @@ TEST_NO_FIXTURE(message_with_corrupt_field_is_ignored)
     };
 
     FOR_EACH_ROW (i, fields) {
-        struct buffer message = load_message(fields[i].recording, 0);
+        struct buffer message = load_message(fields[i].recording, "*");
         bool is_little_endian = fields[i].offset >= FIRST_JOB_OFFSET;
         char *field = message.data + fields[i].offset;
         char *low_byte = is_little_endian ? field : field + fields[i].size - 1;

@@ -247,7 +247,8 @@ TEST(trial_links_to_first_open_ended_trial_of_its_command, struct plan *plan)
     assert_first_open_ended(plan, "closed at SHOW 1", "reply-late at SHOW 1");
 }
 
-/* Plans two ADDJOBs on separate connections, and lists the steps that target the second, on node B. */
+/* Plans two ADDJOBs on separate connections, and lists the trials that target the second, on node B,
+ * as "FAULT => STEP". */
 static const char *plan_second_steps(struct plan *plan, const char *only)
 {
     const char *steps = "";
@@ -257,7 +258,7 @@ static const char *plan_second_steps(struct plan *plan, const char *only)
     plan_build(plan);
     for (size_t i = 0; i < plan->count; i++)
         if (plan->trials[i].number == 2)
-            steps = formatted("%s%s\n", steps, plan->trials[i].step);
+            steps = formatted("%s%s => %s\n", steps, plan->trials[i].fault.kind->name, plan->trials[i].step);
     return steps;
 }
 
@@ -266,23 +267,24 @@ TEST(each_request_fault_generates_expected_step, struct plan *plan)
     const char *only = "ADDJOB,refused,all-refused,hang,closed,reply-lost,reply-truncated,reply-late,leaving,"
                        "crash-restart,partition";
 
-    assert_string_equal(plan_second_steps(plan, only),
-                        "fault any on ADDJOB after 1 : hang\n"
-                        "fault any on ADDJOB after 1 : close\n"
-                        "fault any on ADDJOB after 1 : execute-then reset\n"
-                        "fault any on ADDJOB after 1 : truncate 3\n"
-                        "fault any on ADDJOB after 1 : late\n"
-                        "fault any on ADDJOB after 1 : error \"-LEAVING this node is leaving the cluster\"\n"
-                        "fault any on ADDJOB after 1 : crash here for 1300ms\n"
-                        "fault any on ADDJOB after 1 : hold here<->* for 13s\n");
+    assert_string_equal(
+        plan_second_steps(plan, only),
+        "hang => fault any on ADDJOB after 1 : hang\n"
+        "closed => fault any on ADDJOB after 1 : close\n"
+        "reply-lost => fault any on ADDJOB after 1 : execute-then reset\n"
+        "reply-truncated => fault any on ADDJOB after 1 : truncate 3\n"
+        "reply-late => fault any on ADDJOB after 1 : late\n"
+        "leaving => fault any on ADDJOB after 1 : error \"-LEAVING this node is leaving the cluster\"\n"
+        "crash-restart => fault any on ADDJOB after 1 : crash here for 1300ms\n"
+        "partition => fault any on ADDJOB after 1 : hold here<->* for 13s\n");
 }
 
 TEST(each_connection_fault_generates_expected_step, struct plan *plan)
 {
     assert_string_equal(plan_second_steps(plan, "connect,refused,all-refused,hang,closed"),
-                        "fault any on ADDJOB : refuse B for 1300ms\n"
-                        "fault any on ADDJOB : refuse A B C for 1300ms\n"
-                        "fault any conn=2 : hang\n");
+                        "refused => fault any on ADDJOB : refuse B for 1300ms\n"
+                        "all-refused => fault any on ADDJOB : refuse A B C for 1300ms\n"
+                        "hang => fault any conn=2 : hang\n");
 }
 
 RUN_TESTS

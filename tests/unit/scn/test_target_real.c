@@ -17,23 +17,33 @@ struct fixture {
     struct buffer taken_requests; /* the part of the log that was handed over to the test's thread */
 };
 
+/* Returns a quoted argument without its quotes, or "ID" if it is a job ID. */
+static struct bytes abbreviate_argument(struct bytes quoted)
+{
+    struct bytes text = {quoted.data + 1, quoted.size - strlen("\"\"")};
+    bool is_job_id = text.size == JOB_ID_SIZE && bytes_has_prefix(text, "D-");
+
+    return is_job_id ? bytes_of("ID") : text;
+}
+
 /* Logs an event such as `TIME A.1 > "DELJOB" "D-..."` as `A DELJOB ID|`. Ignores all but client requests. */
 static void log_request(void *ctx, const char *event)
 {
     struct buffer *requests = ctx;
-    struct bytes client = bytes_of(strchr(event, ' ') + 1);
-    bool is_client = bytes_has_prefix(client, "A.") || bytes_has_prefix(client, "B.");
-    const char *arrow = strstr(event, " > ");
+    struct bytes words = bytes_of(strchr(event, ' ') + 1); /* skips the time */
+    struct bytes source = bytes_next_token(&words, ' ');
+    struct bytes direction = bytes_next_token(&words, ' ');
+    bool is_client = bytes_has_prefix(source, "A.") || bytes_has_prefix(source, "B.");
 
-    if (!is_client || arrow == NULL)
+    if (!is_client || !bytes_equal_text(direction, ">"))
         return;
 
-    buffer_add_bytes(requests, bytes_next_token(&client, '.'));
-    for (struct bytes rest = bytes_of(arrow + strlen(" >")); rest.size > 0;) {
-        struct bytes unquoted = bytes_next_token(&rest, '"');
-        bool is_job_id = unquoted.size == JOB_ID_SIZE && bytes_has_prefix(unquoted, "D-");
+    buffer_add_char(requests, source.data[0]); /* the node's name */
+    while (words.size > 0) {
+        struct bytes argument = bytes_next_unquoted_token(&words, ' ');
 
-        buffer_add_bytes(requests, is_job_id ? bytes_of("ID") : unquoted);
+        buffer_add_char(requests, ' ');
+        buffer_add_bytes(requests, abbreviate_argument(argument));
     }
     buffer_add_char(requests, '|');
 }
@@ -117,15 +127,17 @@ static struct target *open_target(struct fixture *f)
 
 TEST(scenario_changes_are_undone_on_every_node, struct fixture *f)
 {
-    run_script(open_target(f),
-               LINES("B> CLUSTER MYID", "  $B.id", "A> ADDJOB q b 0 REPLICATE 1", "  $job", "B> pause r in",
-                     "  _", "B> PAUSE r", "  _", "A> GETJOB FROM q", "  [[\"q\", $job, \"b\"]]"));
+    run_script(open_target(f), "B> CLUSTER MYID\n  $B.id\n"
+                               "A> ADDJOB q b 0 REPLICATE 1\n  $job\n"
+                               "B> pause r in\n  _\n"
+                               "B> PAUSE r\n  _\n"
+                               "A> GETJOB FROM q\n  [[\"q\", $job, \"b\"]]\n");
     assert_requests(f, "B CLUSTER MYID|A ADDJOB q b 0 REPLICATE 1|B pause r in|B PAUSE r|A GETJOB FROM q|"
                        "A DELJOB ID|A PAUSE r none|B DELJOB ID|B PAUSE r none|");
 
     /* The next scenario has nothing to undo: PING only echoes an ID, and the queue is now empty. */
-    run_script(open_target(f),
-               LINES("A> PING D-01234567-0123456789abcdefghijklmn-0123", "B> GETJOB NOHANG FROM q"));
+    run_script(open_target(f), "A> PING D-01234567-0123456789abcdefghijklmn-0123\n"
+                               "B> GETJOB NOHANG FROM q\n");
     assert_requests(f, "A PING ID|B GETJOB NOHANG FROM q|");
 }
 
@@ -139,7 +151,7 @@ TEST(cleanup_ignores_status_that_is_too_short_for_job_id, struct fixture *f)
 TEST(cleanup_deletes_job_whose_id_arrives_in_fragments, struct fixture *f)
 {
     step(f, "fault A on ADDJOB : dribble 1 every 1ms");
-    run_script(open_target(f), LINES("A> ADDJOB q b 0", "  _"));
+    run_script(open_target(f), "A> ADDJOB q b 0\n  _\n");
     assert_requests(f, "A ADDJOB q b 0|A DELJOB ID|B DELJOB ID|");
 }
 
@@ -148,36 +160,43 @@ TEST(cleanup_deletes_job_whose_id_arrives_after_close_step, struct fixture *f)
     struct target *target = open_target(f);
 
     step(f, "freeze A for 50ms");
-    run_script(target, LINES("A> ADDJOB q b 0 REPLICATE 1", "  later", "A close"));
+    run_script(target, "A> ADDJOB q b 0 REPLICATE 1\n  later\n"
+                       "A close\n");
     assert_requests(f, "A ADDJOB q b 0 REPLICATE 1|A DELJOB ID|B DELJOB ID|");
 }
 
 TEST(cleanup_ignores_partial_message_on_earlier_connection, struct fixture *f)
 {
     step(f, "fault A on PING : truncate 3");
-    run_script(open_target(f), LINES("A> PING", "  closed", "A> ADDJOB q b 0"));
+    run_script(open_target(f), "A> PING\n  closed\n"
+                               "A> ADDJOB q b 0\n");
     assert_requests(f, "A PING|A ADDJOB q b 0|A DELJOB ID|B DELJOB ID|");
 
-    run_script(open_target(f), LINES("A>> \"*3\\r\\n$5\\r\\nPAU\"", "A close", "A> PAUSE q in"));
+    run_script(open_target(f), "A>> \"*3\\r\\n$5\\r\\nPAU\"\n"
+                               "A close\n"
+                               "A> PAUSE q in\n");
     assert_requests(f, "A PAUSE q in|A PAUSE q none|B PAUSE q none|");
 }
 
 TEST(cleanup_undoes_fragmented_pause, struct fixture *f)
 {
-    const char *send_start = "A>> \"*3\\r\\n$5\\r\\nPAU\"";
-    const char *send_rest_and_ping = "A>> \"SE\\r\\n$1\\r\\nq\\r\\n$2\\r\\nin\\r\\nPING\\r\\n\"";
-
-    run_script(open_target(f), LINES(send_start, send_rest_and_ping, "A<", "  _", "A<", "  +PONG"));
+    run_script(open_target(f), "A>> \"*3\\r\\n$5\\r\\nPAU\"\n"
+                               "A>> \"SE\\r\\n$1\\r\\nq\\r\\n$2\\r\\nin\\r\\nPING\\r\\n\"\n"
+                               "A<\n  _\n"
+                               "A<\n  +PONG\n");
     assert_requests(f, "A PAUSE q in|A PING|A PAUSE q none|B PAUSE q none|");
 }
 
 TEST(cleanup_undoes_pipelined_and_broadcast_requests, struct fixture *f)
 {
-    run_script(open_target(f),
-               LINES("A>> \"ADDJOB q b 0\\r\\nADDJOB r b 0\\r\\n\"", "A<", "  _", "A<", "  _"));
+    run_script(open_target(f), "A>> \"ADDJOB q b 0\\r\\nADDJOB r b 0\\r\\n\"\n"
+                               "A<\n  _\n"
+                               "A<\n  _\n");
     assert_requests(f, "A ADDJOB q b 0|A ADDJOB r b 0|A DELJOB ID|A DELJOB ID|B DELJOB ID|B DELJOB ID|");
 
-    run_script(open_target(f), LINES("A>> \"PAUSE q in\\r\\nPAUSE r out\\r\\n\"", "A<", "  _", "A<", "  _"));
+    run_script(open_target(f), "A>> \"PAUSE q in\\r\\nPAUSE r out\\r\\n\"\n"
+                               "A<\n  _\n"
+                               "A<\n  _\n");
     assert_requests(f, "A PAUSE q in|A PAUSE r out|"
                        "A PAUSE q none|A PAUSE r none|B PAUSE q none|B PAUSE r none|");
 
@@ -188,18 +207,22 @@ TEST(cleanup_undoes_pipelined_and_broadcast_requests, struct fixture *f)
 TEST(password_is_sent_verbatim_and_only_by_its_own_client, struct fixture *f)
 {
     /* The password is also the name of a node, but must not be replaced with that node's address. */
-    run_script(open_target(f), LINES("client w nodes=A password=B", "w: ping", "  _"));
+    run_script(open_target(f), "client w nodes=A password=B\n"
+                               "w: ping\n  _\n");
     assert_requests(f, "A AUTH B|A HELLO|A PING|");
 
-    run_script(open_target(f), LINES("client v nodes=A", "v: ping"));
+    run_script(open_target(f), "client v nodes=A\n"
+                               "v: ping\n");
     assert_requests(f, "A HELLO|A PING|");
 }
 
 /* Returns steps that connect a new client to `nodes`, and match the name of the node that it chose. */
 static const char *check_chosen_node(const char *client, const char *nodes, const char *pattern)
 {
-    return LINES(formatted("client %s nodes=%s", client, nodes), formatted("%s: ping", client),
-                 formatted("%s? reading", client), formatted("  %s", pattern));
+    return formatted("client %s nodes=%s\n"
+                     "%s: ping\n"
+                     "%s? reading\n  %s\n",
+                     client, nodes, client, client, pattern);
 }
 
 TEST(library_clients_resolve_node_names, struct fixture *f)

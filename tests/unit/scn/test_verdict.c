@@ -119,26 +119,46 @@ static const char *format_transcript(struct fixture *f, const char *input, const
 
 static const char *noisy_transcript(void)
 {
-    return LINES(HEADER, "A.1> HELLO", "  _",             /* more than two requests before the fault */
-                 "A.1> PING", "  +PONG", "wait 3s",       /* a wait before the fault */
-                 "B.1>> \"\"",                            /* a connection without a request */
-                 "B.1> PING", "  +PONG",                  /* the last request before the fault */
-                 HIT, "A.1> ADDJOB q a", "  later",       /* the fault */
-                 "wait 20ms", "B.1> QLEN q", "  0",       /* a wait that is too short to matter */
-                 "C.1> ADDJOB q b", "  later", "wait 2s", /* an unanswered request and a long wait */
-                 HIT, "A.1<", "  closed");                /* a repeated fault marker */
+    const char *before_fault = "A.1> HELLO\n" /* more than two requests before the fault */
+                               "  _\n"
+                               "A.1> PING\n"
+                               "  +PONG\n"
+                               "wait 3s\n"
+                               "B.1>> \"\"\n" /* a connection without a request */
+                               "B.1> PING\n"
+                               "  +PONG";
+    const char *first_hit = "A.1> ADDJOB q a\n"
+                            "  later\n"
+                            "wait 20ms\n" /* too short to matter */
+                            "B.1> QLEN q\n"
+                            "  0\n"
+                            "C.1> ADDJOB q b\n" /* never answered */
+                            "  later\n"
+                            "wait 2s";
+    const char *second_hit = "A.1<\n"
+                             "  closed";
+
+    return LINES(HEADER, before_fault, HIT, first_hit, HIT, second_hit);
 }
 
 TEST(transcript_starts_shortly_before_fault_and_omits_noise, struct fixture *f)
 {
-    const char *before = LINES("...", "A.1> PING", "  +PONG", "B.1> PING", "  +PONG", HIT);
-    const char *after = "A.1> ADDJOB q a\n  later\n"
-                        "B.1> QLEN q\n  0\n"
-                        "C.1> ADDJOB q b\n  no reply\n"
+    const char *before = "...\n"
+                         "A.1> PING\n"
+                         "  +PONG\n"
+                         "B.1> PING\n"
+                         "  +PONG";
+    const char *after = "A.1> ADDJOB q a\n"
+                        "  later\n"
+                        "B.1> QLEN q\n"
+                        "  0\n"
+                        "C.1> ADDJOB q b\n"
+                        "  no reply\n"
                         "wait 2s of cluster time\n"
-                        "A.1<\n  closed\n";
+                        "A.1<\n"
+                        "  closed";
 
-    assert_string_equal(format_transcript(f, noisy_transcript(), STEP), formatted("%s%s", before, after));
+    assert_string_equal(format_transcript(f, noisy_transcript(), STEP), LINES(before, HIT, after));
 }
 
 TEST(full_transcript_keeps_header_and_short_waits, struct fixture *f)
@@ -151,25 +171,54 @@ TEST(full_transcript_keeps_header_and_short_waits, struct fixture *f)
 
 TEST(closes_do_not_displace_context, struct fixture *f)
 {
-    const char *input = LINES(HEADER, "A.1> HELLO", "  _", "A.1 close", /* the first request of context */
-                              "A.2> PING", "  +PONG", "A.2 close",      /* the second request of context */
-                              HIT, "A.3> ADDJOB q a", "  closed");
+    const char *two_requests = "A.1> HELLO\n"
+                               "  _\n"
+                               "A.1 close\n"
+                               "A.2> PING\n"
+                               "  +PONG\n"
+                               "A.2 close";
+    const char *input = LINES(HEADER, two_requests, HIT, "A.3> ADDJOB q a", "  closed");
 
     assert_contains(format_transcript(f, input, STEP), "A.1> HELLO");
+}
+
+TEST(request_answered_later_is_shown_unchanged, struct fixture *f)
+{
+    const char *input = "A.1> GETJOB FROM q\n"
+                        "  later\n"
+                        "A.1<\n"
+                        "  closed";
+
+    assert_string_equal(format_transcript(f, LINES(HIT, input), STEP), LINES(HIT, input));
 }
 
 /* A reply to client A.10 must not be mistaken for a reply to A.1. */
 TEST(unanswered_request_shows_no_reply, struct fixture *f)
 {
-    const char *answered = LINES(HIT, "A.1> GETJOB FROM q", "  later", "A.1<", "  closed");
-    const char *unanswered = LINES(HIT, "A.1> GETJOB FROM q", "  later", "A.10<", "  closed");
-    const char *pipelined = LINES(HIT, "A.1> QLEN q", "  pipelined", "A.1> PING", "  later");
+    const char *input = "A.1> GETJOB FROM q\n"
+                        "  later\n"
+                        "A.10<\n"
+                        "  closed";
+    const char *shown = "A.1> GETJOB FROM q\n"
+                        "  no reply\n"
+                        "A.10<\n"
+                        "  closed";
 
-    assert_string_equal(format_transcript(f, answered, STEP), answered);
-    assert_string_equal(format_transcript(f, unanswered, STEP),
-                        LINES(HIT, "A.1> GETJOB FROM q", "  no reply", "A.10<", "  closed"));
-    assert_string_equal(format_transcript(f, pipelined, STEP),
-                        LINES(HIT, "A.1> QLEN q", "  no reply", "A.1> PING", "  no reply"));
+    assert_string_equal(format_transcript(f, LINES(HIT, input), STEP), LINES(HIT, shown));
+}
+
+TEST(unanswered_pipeline_shows_no_replies, struct fixture *f)
+{
+    const char *input = "A.1> QLEN q\n"
+                        "  pipelined\n"
+                        "A.1> PING\n"
+                        "  later";
+    const char *shown = "A.1> QLEN q\n"
+                        "  no reply\n"
+                        "A.1> PING\n"
+                        "  no reply";
+
+    assert_string_equal(format_transcript(f, LINES(HIT, input), STEP), LINES(HIT, shown));
 }
 
 TEST(transcript_starts_with_untriggered_fault, struct fixture *f)
