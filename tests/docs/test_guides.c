@@ -4,11 +4,11 @@
 #define TEAR_DOWN close_lab
 
 #include "disq/libevent.h"
-#include "mockd/cmocka.h"
 #include "mockd/lab.h"
 #include "tests/support/cluster.h"
 
 #include <fcntl.h>
+#include <mockd/cmocka.h> /* must follow the support headers, which configure cmocka */
 #include <pthread.h>
 #include <signal.h>
 #include <unistd.h>
