@@ -37,6 +37,7 @@ TEST(sigint_stops_daemon, struct daemon_fixture *f)
     int client = start_single_node(f);
 
     send_line(client, "GETJOB FROM q"); /* a blocked client must not delay the shutdown */
+    query_until(new_client(f, NODE_A), "INFO clients", "blocked_clients:1");
 
     assert_clean_shutdown(f, SIGINT);
 }

@@ -97,8 +97,12 @@ CLUSTER_TEST(redelivered_finished_job_is_only_acknowledged, struct worker_fixtur
 
 CLUSTER_TEST(queue_size_limits_queue_name, struct worker_fixture *f)
 {
+    char text[] = "mail from Ada";
+    const struct disq_bytes other_queue = {"news", strlen("news")};
+
     produce_job(f, "x");
-    start_worker(f, .queue = "mail from Ada", .queue_size = strlen("mail"));
+    start_worker(f, .queue = text, .queue_size = strlen("mail"), .queues = &other_queue, .queue_count = 1);
+    text[0] = 'x'; /* the worker has copied the name */
 
     run_until_handled(f, 1);
     assert_string_equal(f->handler.bodies, "x|");

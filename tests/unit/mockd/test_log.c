@@ -47,7 +47,7 @@ static void tear_down(void **state)
     do {                                                                                                     \
         buffer_fini(&(f)->lines);                                                                            \
         log_event(&(f)->log, __VA_ARGS__);                                                                   \
-        assert_string_equal(f->lines.data, formatted("1.500000 %s\n", expected));                            \
+        assert_string_equal(buffer_bytes(&(f)->lines).data, formatted("1.500000 %s\n", expected));           \
     } while (0)
 
 TEST(formats_step_and_node_events, struct fixture *f)
@@ -108,11 +108,12 @@ TEST(job_event_shows_innermost_cause, struct fixture *f)
     log_event(log, EVENT_JOB, .node = "A", .job = JOB_ID, .word = "active", .queue = bytes_of("q"));
     log_end_cause(log);
 
-    assert_string_equal(f->lines.data, "1.500000 A job " JOB_ID " queued in \"q\" by A.worker NACK\n"
-                                       "1.500000 A job " JOB_ID " acked by SETACK #7\n"
-                                       "1.500000 A frozen\n"
-                                       "1.500000 A job " JOB_ID " gone by A.worker NACK\n"
-                                       "1.500000 A job " JOB_ID " active in \"q\" by appendonly\n");
+    assert_string_equal(buffer_bytes(&f->lines).data,
+                        "1.500000 A job " JOB_ID " queued in \"q\" by A.worker NACK\n"
+                        "1.500000 A job " JOB_ID " acked by SETACK #7\n"
+                        "1.500000 A frozen\n"
+                        "1.500000 A job " JOB_ID " gone by A.worker NACK\n"
+                        "1.500000 A job " JOB_ID " active in \"q\" by appendonly\n");
 }
 
 static void log_four_events(struct fixture *f)
