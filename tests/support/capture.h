@@ -34,7 +34,7 @@ static inline struct capture capture_start(void)
     return capture_start_on(stderr);
 }
 
-/* Restores the stream, and sets `text` and `lines`. */
+/* Restores the stream, and sets `text` and `lines`. The text must not contain a NUL. */
 static inline void capture_stop(struct capture *capture)
 {
     fflush(capture->stream);

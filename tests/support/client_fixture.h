@@ -22,6 +22,7 @@ void fixture_set_up(void **state);
 void fixture_set_up_connected(void **state);
 void fixture_tear_down(void **state);
 
+/* In a file that includes this header, TEST uses this fixture. Use TEST_WITH for any other. */
 #undef SET_UP
 #undef TEAR_DOWN
 #define SET_UP    fixture_set_up

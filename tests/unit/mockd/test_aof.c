@@ -14,7 +14,7 @@
 struct fixture {
     struct disk disks[2]; /* indexed by node; most tests have only node A */
     struct mockd *cluster;
-    const char *host_path; /* an empty file in `dir` */
+    const char *host_path; /* an empty temporary file */
 };
 
 /* Replaces the cluster with a new one that uses the same disks. */

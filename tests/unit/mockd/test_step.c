@@ -502,9 +502,8 @@ static const char *find_unfinished(const char *script)
 
     run_passing_steps(cluster, script);
     const char *step = mockd_unfinished(cluster, &reason);
-    const char *description = step != NULL ? formatted("%s (%s)", step, reason) : "none";
 
-    return description;
+    return step != NULL ? formatted("%s (%s)", step, reason) : "none";
 }
 
 TEST_NO_FIXTURE(first_unfinished_step_is_reported)

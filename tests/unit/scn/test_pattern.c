@@ -2,7 +2,7 @@
 #include "scenarios/scn/runner/match.h"
 #include "tests/support/replies.h"
 
-/* Parser and matcher state. The variables $job, $dots, $A.id and $signs are predefined by setup(). */
+/* Parser and matcher state. The variables $job, $dots, $A.id and $signs are predefined by set_up(). */
 struct fixture {
     struct arena arena;
     struct vars names; /* variable names known at parse time */

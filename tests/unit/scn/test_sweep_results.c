@@ -341,8 +341,12 @@ static const char *write_html_report(struct fixture *f)
     sweep_page_write(&f->sweep);
     assert_int_equal(f->sweep.error.size, 0);
     f->sweep.options.html = NULL;
+
+    const char *report = read_text_file(path);
+
+    assert_true(strlen(report) > sweep_page_size);
     buffer_fini(&f->text);
-    buffer_add_text(&f->text, read_text_file(path) + sweep_page_size); /* for assert_output */
+    buffer_add_text(&f->text, report + sweep_page_size); /* for assert_output */
     return f->text.data;
 }
 
