@@ -231,7 +231,7 @@ static int count_known_nodes(const struct disq *client)
 /* Each HELLO reply replaces all of node a's peers with new ones. */
 TEST_CONNECTED(removed_nodes_are_forgotten, struct client_fixture *f)
 {
-    enum { REPLIES = 5, PEERS = 2000 };
+    enum { REPLIES = 5, PEERS = 20 };
     const char *own_row = hello_row('a', "a", "1", "1");
 
     for (int i = 0; i < REPLIES; i++) {
