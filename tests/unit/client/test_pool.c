@@ -153,7 +153,16 @@ static const char *hello_from_a(const char *rows, int row_count)
     return formatted("*%d\r\n:1\r\n%s%s", 2 + row_count, resp_bulk(node_id_of('a')), rows);
 }
 
-enum { TOO_MANY_NODES = 5000 }; /* the pool ignores the rows after the first 4096 */
+static int count_known_nodes(const struct disq *client)
+{
+    int count = 0;
+
+    for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
+        count++;
+    return count;
+}
+
+enum { POOL_NODES_MAX = 4096, TOO_MANY_NODES = 5000 }; /* the pool ignores the excess rows */
 
 TEST(hello_handles_large_node_list, struct client_fixture *f)
 {
@@ -173,6 +182,7 @@ TEST(hello_handles_large_node_list, struct client_fixture *f)
 
     assert_int_equal(disq_hello(client, &hello), 0);
     assert_int_equal(hello.node_count, TOO_MANY_NODES);
+    assert_int_equal(count_known_nodes(client), POOL_NODES_MAX);
 }
 
 /* Node b's address now reaches node a, so the new connection is closed as a duplicate. */
@@ -217,15 +227,6 @@ TEST_CONNECTED(isolation_probe_asks_each_peer_once, struct client_fixture *f)
 
     assert_string_equal(scripted_requests(f->b), "HELLO|HELLO|");
     assert_string_equal(scripted_requests(f->c), "HELLO|HELLO|");
-}
-
-static int count_known_nodes(const struct disq *client)
-{
-    int count = 0;
-
-    for (const struct disq_node *node = client->nodes; node != NULL; node = node->next)
-        count++;
-    return count;
 }
 
 /* Each HELLO reply replaces all of node a's peers with new ones. */
