@@ -313,14 +313,37 @@ TEST_CONNECTED(calls_wait_forever_with_no_timeout, struct client_fixture *f)
     assert_int_equal(fixture_elapsed_ms(f), 2 * HOURS / MILLISECONDS);
 }
 
-/* ADDJOB's replication timeout defaults to the call timeout, and Disque spells "none" as 0. */
-TEST(addjob_waits_forever_without_call_timeout, struct client_fixture *f)
+TEST(only_default_replication_timeout_is_capped, struct client_fixture *f)
+{
+    static const struct {
+        struct disq_addjob_options options;
+        const char *request;
+    } cases[] = {
+        {{.retry_s = 60}, "ADDJOB q x 5000 RETRY 60|"},
+        {{.retry_s = 4}, "ADDJOB q x 2000 RETRY 4|"},
+        {{.retry_s = 4, .delay_s = 2}, "ADDJOB q x 3000 DELAY 2 RETRY 4|"},
+        {{.ttl_s = 30}, "ADDJOB q x 1500 TTL 30|"},
+        {{.ttl_s = 5}, "ADDJOB q x 500 TTL 5|"},
+        {{.retry_s = 4, .timeout_ms = 9000}, "ADDJOB q x 9000 RETRY 4|"},
+        {{.retry_s = 4, .timeout_ms = DISQ_NO_TIMEOUT}, "ADDJOB q x 0 RETRY 4|"},
+    };
+
+    fixture_connected_client(f, (struct disq_options){.call_timeout_ms = 5000});
+    FOR_EACH_ROW (i, cases) {
+        scripted_reply(f->a, "+" ID "\r\n");
+        assert_int_equal(disq_addjob(f->client, "q", "x", 1, &cases[i].options, NULL), 0);
+        assert_string_equal(scripted_requests(f->a), cases[i].request);
+        scripted_clear_requests(f->a);
+    }
+}
+
+TEST(addjob_without_call_timeout_limits_only_replication, struct client_fixture *f)
 {
     fixture_connected_client(f, (struct disq_options){.call_timeout_ms = DISQ_NO_TIMEOUT});
     scripted_reply_after(f->a, 1 * HOURS, "+" ID "\r\n");
 
     assert_int_equal(disq_addjob(f->client, "q", "x", 1, NULL, NULL), 0);
-    assert_string_equal(scripted_requests(f->a), "ADDJOB q x 0|");
+    assert_string_equal(scripted_requests(f->a), "ADDJOB q x 150000|"); /* half of the default RETRY */
     assert_int_equal(fixture_elapsed_ms(f), 1 * HOURS / MILLISECONDS);
 }
 
