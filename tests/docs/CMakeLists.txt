@@ -90,3 +90,18 @@ target_include_directories(test_chaos_example PRIVATE ${CMAKE_CURRENT_BINARY_DIR
 add_executable(test_mail test_mail.c) # the C test in README.md and docs/c-tests.md
 target_link_libraries(test_mail PRIVATE mockd_flags mockd_clock mockd disq PkgConfig::MOCKD_EVENT PkgConfig::CMOCKA)
 add_labeled_test(docs/test_mail system COMMAND test_mail)
+
+# Users run their tests under valgrind, so ours must be clean. Use the coverage build, because valgrind cannot run a
+# program that has sanitizers.
+if(MOCKD_COVERAGE)
+    find_program(VALGRIND valgrind)
+    if(VALGRIND)
+        add_labeled_test(docs/test_mail_valgrind system COMMAND ${VALGRIND} --error-exitcode=1 $<TARGET_FILE:test_mail>)
+
+        # Using a bad descriptor causes only a warning, which --quiet would hide. From valgrind 3.24, --track-fds makes
+        # it an error, but that option also objects to the descriptors that the test inherits from CTest.
+        set_property(TEST docs/test_mail_valgrind APPEND PROPERTY FAIL_REGULAR_EXPRESSION "invalid file descriptor")
+    else()
+        add_skipped_test(docs/test_mail_valgrind system "valgrind is not installed")
+    endif()
+endif()
