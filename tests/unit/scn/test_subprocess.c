@@ -225,13 +225,13 @@ static void assert_reaches_state(struct subprocess *program, const char *script,
 
 TEST(cpu_usage_distinguishes_busy_from_idle, struct subprocess *program)
 {
-    const char *space_in_process_name = LINES("printf 'a b' >/proc/self/comm", BUSY_LOOP);
+    const char *punctuation_in_name = LINES("printf 'Thread-1 (run)' >/proc/self/comm", BUSY_LOOP);
     const char *busy_grandchild = LINES("sleep 40 &", "sh -c 'sh -c \"" BUSY_LOOP "\" & wait' &", "wait");
     const char *work_then_sleep = "i=0\n"
                                   "while [ $i -lt 300000 ]; do i=$((i + 1)); done\n"
                                   "sleep 40 & sleep 40";
 
-    assert_reaches_state(program, space_in_process_name, BUSY);
+    assert_reaches_state(program, punctuation_in_name, BUSY);
     assert_reaches_state(program, busy_grandchild, BUSY);
     assert_reaches_state(program, work_then_sleep, IDLE);
 }
