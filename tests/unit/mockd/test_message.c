@@ -291,11 +291,18 @@ TEST(queued_message_updates_retry_timer_and_counters, struct fixture *f)
 TEST(repljob_merges_holders_of_known_job, struct fixture *f)
 {
     struct job *job = add_job(f, JOB_ACTIVE);
+    struct job *senders_copy = new_job(f, f->nodes->at[B], JOB_ACTIVE);
+    struct message *message = message_new_for_job(MSG_REPLJOB, &f->id, 0, 0);
 
+    /* Each node lists only itself. */
     node_set_clear(&job->holders);
-    node_set_add(&job->holders, A);
-    deliver(f, new_message(f, MSG_REPLJOB, 0));
+    node_set_add(&job->holders, f->nodes->at[A]->self->index);
+    node_set_clear(&senders_copy->holders);
+    node_set_add(&senders_copy->holders, f->nodes->at[B]->self->index);
+    wire_add_job_to_message(message, senders_copy);
+    job_free(senders_copy);
 
+    deliver(f, message);
     assert_int_equal(node_set_size(&job->holders), NODES);
 }
 
