@@ -91,6 +91,15 @@ add_executable(test_mail test_mail.c) # the C test in README.md and docs/c-tests
 target_link_libraries(test_mail PRIVATE mockd_flags mockd_clock mockd disq PkgConfig::MOCKD_EVENT PkgConfig::CMOCKA)
 add_labeled_test(docs/test_mail system COMMAND test_mail)
 
+# Make the edit that README.md suggests to see the test fail.
+file(READ test_mail.c passing_source)
+string(REPLACE "retry=30s" "retry=30s replicate=1" failing_source "${passing_source}")
+file(CONFIGURE OUTPUT failing_mail.c CONTENT "@failing_source@" @ONLY)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS test_mail.c)
+add_executable(failing_mail ${CMAKE_CURRENT_BINARY_DIR}/failing_mail.c)
+target_link_libraries(failing_mail PRIVATE mockd_flags mockd_clock mockd disq PkgConfig::MOCKD_EVENT PkgConfig::CMOCKA)
+add_script_test(readme_failure -DPROGRAM=$<TARGET_FILE:failing_mail>)
+
 # Users run their tests under valgrind, so ours must be clean. Use the coverage build, because valgrind cannot run a
 # program that has sanitizers.
 if(MOCKD_COVERAGE)
