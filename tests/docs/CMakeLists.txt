@@ -36,11 +36,11 @@ foreach(language python node go php ruby)
 endforeach()
 
 # Compile the examples as a user might. Our own build defines _GNU_SOURCE, which would hide a missing feature macro.
-file(GLOB examples CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/client/examples/*.c)
+file(GLOB examples CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/client/examples/*.c ${PROJECT_SOURCE_DIR}/docs/benchmarking/*.c)
 list(TRANSFORM MOCKD_EVENT_INCLUDE_DIRS PREPEND -I OUTPUT_VARIABLE event_include_flags)
 add_labeled_test(docs/examples_c11 system
-    COMMAND sh -c [[$CC "$@"]] sh -std=c11 -Wall -Werror -I${disq_include_dir} -I${mockd_include_dir} ${event_include_flags}
-            -c ${examples})
+    COMMAND sh -c [[$CC "$@"]] sh -std=c11 -Wall -Wextra -Werror -I${disq_include_dir} -I${mockd_include_dir}
+            ${event_include_flags} -c ${examples})
 export_compiler(docs/examples_c11)
 
 # ---- The C code in the guides ----

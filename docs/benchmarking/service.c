@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: MIT */
+/* Runs a worker in virtual time on 900 jobs from three nodes. With the argument 1, it counts origins. */
+#include <disq/libevent.h>
+#include <mockd/clock.h>
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static const char workload[] = "produce A queue=q count=300 every=30ms\n"
+                               "produce B queue=q count=300 every=30ms\n"
+                               "produce C queue=q count=300 every=30ms\n"
+                               "drain q added=900";
+
+static enum disq_outcome handle(void *ctx, struct disq_worker *worker, const struct disq_job *job)
+{
+    (void)ctx;
+    (void)worker;
+    (void)job;
+    return DISQ_JOB_DONE;
+}
+
+int main(int argc, char **argv)
+{
+    struct event_base *base = event_base_new();
+    const struct mockd_options cluster = {.nodes = 3, .base_port = 7801, .track_jobs = true};
+    const struct mockd_serve_options serve = {.cluster = cluster, .base = base, .set_clock = mockd_set_clock};
+    char error[300];
+    char address[32];
+    struct mockd_server *server = mockd_serve(&serve, error, sizeof(error));
+
+    if (server == NULL) {
+        fprintf(stderr, "%s\n", error);
+        return 1;
+    }
+    snprintf(address, sizeof(address), "127.0.0.1:%d", mockd_server_port(server, 0));
+
+    const struct disq_options options = {
+        .nodes = address,
+        .count_origins = argc > 1 && atoi(argv[1]) == 1,
+        .move_min_jobs = 1000000, /* never switch nodes, so that both runs send the same requests */
+    };
+    const struct disq_worker_options worker_options = {.queue = "q", .handler = handle};
+    struct disq *client = disq_new(&options);
+    struct disq_worker *worker = disq_worker_new(client, &worker_options);
+    struct disq_libevent *adapter = disq_libevent_new_worker(base, client, worker, NULL, NULL);
+    int rc = mockd_server_step(server, workload, NULL);
+
+    disq_libevent_free(adapter);
+    disq_worker_free(worker);
+    disq_free(client);
+    return mockd_server_free(server) != 0 || rc != 0;
+}
