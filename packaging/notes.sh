@@ -7,18 +7,27 @@ cd "$(dirname "$0")/.."
 tag=${1:?expected a tag, such as v0.1.0}
 version=${tag#v}
 
-mismatches=$(grep -noE '(mockd VERSION |"version": "|^version = "|mockd-)[0-9]+\.[0-9]+\.[0-9]+' \
-    CMakeLists.txt fixtures/node/package.json fixtures/pytest/pyproject.toml docs/*.md | grep -vE "[^0-9]$version\$") && {
-    printf 'notes.sh: these versions do not match the tag %s:\n%s\n' "$1" "$mismatches" >&2
-    exit 1
+# Matches a version in CMake's project(), package.json, pyproject.toml or the name of a download.
+version_pattern='(mockd VERSION |"version": "|^version = "|mockd-)[0-9]+\.[0-9]+\.[0-9]+'
+
+list_versions() {
+    grep -noE "$version_pattern" CMakeLists.txt fixtures/node/package.json fixtures/pytest/pyproject.toml docs/*.md
 }
-notices=$(grep -n '^<!-- unreleased' README.md docs/*.md) && {
-    printf 'notes.sh: remove these pre-release notices before tagging %s:\n%s\n' "$1" "$notices" >&2
+
+if mismatches=$(list_versions | grep -vE "[^0-9]$version\$"); then
+    printf 'notes.sh: these versions do not match the tag %s:\n%s\n' "$tag" "$mismatches" >&2
     exit 1
-}
-notes=$(awk -v heading="## $version" '/^## / { in_section = $0 == heading; next } in_section' CHANGELOG.md)
-[ -n "$notes" ] || {
+fi
+
+if notices=$(grep -n '^<!-- unreleased' README.md docs/*.md); then
+    printf 'notes.sh: remove these pre-release notices before tagging %s:\n%s\n' "$tag" "$notices" >&2
+    exit 1
+fi
+
+# The notes are the lines between this version's heading and the next one.
+notes=$(awk -v heading="## $version" '/^## / { in_section = ($0 == heading); next } in_section { print }' CHANGELOG.md)
+if [ -z "$notes" ]; then
     echo "notes.sh: section '## $version' of CHANGELOG.md is missing or empty" >&2
     exit 1
-}
+fi
 printf '%s\n' "$notes"
