@@ -21,6 +21,9 @@ run_worker() {
 
     while ((${#printed_bodies[@]} < $#)); do
         read -r -u "$output" line || fail "the program exited before printing every job"
+        if [[ -z $line ]]; then
+            continue
+        fi
         body=${line#maybe added: }
         printed_bodies[$body]=1
         if [[ $line == maybe* ]]; then
