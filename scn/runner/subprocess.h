@@ -17,7 +17,7 @@ struct exit_info {
 
 struct cpu_usage {
     bool is_runnable;    /* a thread is running, runnable or waiting for disk I/O */
-    int64_t cpu_time_us; /* total CPU time of all live threads */
+    int64_t cpu_time_us; /* total CPU time, including that of exited threads and children */
 };
 
 /* A supervised program. A zero-initialized struct has no program running. */
@@ -43,7 +43,7 @@ int subprocess_start(struct subprocess *program, char *const *argv, bool show_ou
  * in `exit_info`, and this function must not be called again until the next start. */
 bool subprocess_has_exited(struct subprocess *program);
 
-/* Adds the CPU usage of `process` and all of its live descendants to `usage`. */
+/* Adds the CPU usage of `process` and all of its descendants to `usage`. */
 void subprocess_add_cpu_usage(pid_t process, struct cpu_usage *usage);
 
 /* Kills the program and its descendants asynchronously. Poll subprocess_has_exited for completion. */
