@@ -17,7 +17,7 @@ struct exit_info {
 
 struct cpu_usage {
     bool is_runnable;    /* a thread is running, runnable or waiting for disk I/O */
-    int64_t cpu_time_us; /* total CPU time, including that of exited threads and children */
+    int64_t cpu_time_us; /* total CPU time, including that of exited threads and reaped children */
 };
 
 /* A supervised program. A zero-initialized struct has no program running. */
