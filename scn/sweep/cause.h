@@ -4,8 +4,8 @@
 
 /* Extracts the error message of a failed run and computes the signature used to group failures. */
 
+#include "scn/sweep/output.h"
 #include "scn/sweep/plan.h"
-#include "scn/sweep/verdict.h"
 
 /* Returns the error message in a test's output, skipping stack traces and test runner boilerplate. If no line
  * is new, falls back to a line that differs from the baseline only in a number, such as "handled 2 of 3".

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests how a sweep compares a trial with the baseline run. */
-#include "scn/sweep/verdict.h"
+#include "scn/sweep/transcript.h"
 
 #include "tests/support/test.h"
+#include "tests/support/values.h"
 
 struct fixture {
     struct arena arena;
@@ -22,45 +22,6 @@ static void tear_down(void **state)
     buffer_fini(&f->text);
 }
 
-/* ---- Job diagnoses ---- */
-
-/* Splits `text` into an array value with one string per line. */
-static struct value split_lines(struct fixture *f, const char *text)
-{
-    struct value list = {.kind = VALUE_ARRAY};
-
-    for (struct bytes rest = bytes_of(text); rest.size > 0;) {
-        list.items = arena_grow(&f->arena, list.items, list.count, sizeof(*list.items));
-        list.items[list.count++] = value_make_string(&f->arena, VALUE_BULK, bytes_next_token(&rest, '\n'));
-    }
-    return list;
-}
-
-TEST(identical_diagnoses_are_merged, struct fixture *f)
-{
-    struct value job = split_lines(f, LINES("id", "D-1", "body", "tea"));
-    struct value jobs = {.kind = VALUE_ARRAY, .items = &job, .count = 1};
-    struct value reasons = split_lines(f, "leftover D-1 in queue \"a:1\": A has it\n"
-                                          "lost D-4: A crashed\n"
-                                          "leftover D-2 in queue \"a:1\": A has it\n"
-                                          "duplicate D-2 in queue \"a:1\": A has it\n"
-                                          "leftover D-3 in queue \"a:1\": A has it\n"
-                                          "leftover D-5 in queue \"a:1\": B has it\n"
-                                          "leftover D-6 in queue \"a:2\": A has it\n"
-                                          "note A.1: it was slow");
-
-    verdict_add_diagnoses(&f->text, &reasons, &jobs);
-    assert_string_equal(f->text.data,
-                        "job \"tea\" in queue \"a:1\" was left over: A has it. Also affected: D-2, D-3\n"
-                        "job D-4 was lost: A crashed\n"
-                        "job D-2 in queue \"a:1\" was redelivered: A has it\n"
-                        "job D-5 in queue \"a:1\" was left over: B has it\n"
-                        "job D-6 in queue \"a:2\" was left over: A has it\n"
-                        "A.1: it was slow\n");
-}
-
-/* ---- Transcripts ---- */
-
 #define STEP       "fault any on ADDJOB : close"
 #define HEADER     "# Title\ncluster 3\n" STEP
 #define HIT        HIT_BY STEP /* precedes each request that the fault affects */
@@ -68,10 +29,10 @@ TEST(identical_diagnoses_are_merged, struct fixture *f)
 
 static bool has_resend(struct fixture *f, const char *trial, const char *baseline)
 {
-    struct value trial_lines = split_lines(f, trial);
-    struct value baseline_lines = split_lines(f, baseline);
+    struct value trial_lines = split_lines(&f->arena, trial);
+    struct value baseline_lines = split_lines(&f->arena, baseline);
 
-    return verdict_has_resent_request(&trial_lines, &baseline_lines, STEP);
+    return transcript_has_resent_request(&trial_lines, &baseline_lines, STEP);
 }
 
 TEST(resend_detection_ignores_baseline_duplicates, struct fixture *f)
@@ -110,10 +71,10 @@ TEST(resend_requires_identical_request_after_fault, struct fixture *f)
 /* Returns the transcript as it would appear in the report. */
 static const char *format_transcript(struct fixture *f, const char *input, const char *step)
 {
-    const struct value transcript = split_lines(f, input);
+    const struct value transcript = split_lines(&f->arena, input);
 
     buffer_fini(&f->text);
-    verdict_add_transcript(&f->text, &transcript, step);
+    transcript_print(&f->text, &transcript, step);
     return f->text.data;
 }
 
@@ -254,41 +215,11 @@ TEST(transcript_excerpt_shows_limited_number_of_requests, struct fixture *f)
     const char *resend = "A.2> ADDJOB q a\n  $job";
     const char *ping = "A.2> PING\n  +PONG";
     struct value input =
-        split_lines(f, LINES(HEADER, qlen_requests(12), HIT_ADDJOB, connect, resend, ping, ping));
+        split_lines(&f->arena, LINES(HEADER, qlen_requests(12), HIT_ADDJOB, connect, resend, ping, ping));
 
-    verdict_add_excerpt(&f->text, &input, STEP, requests_from_fault);
+    transcript_print_excerpt(&f->text, &input, STEP, requests_from_fault);
     assert_starts_with(f->text.data, "A.1> QLEN q2\n"); /* ten requests before the fault */
     assert_string_equal(strstr(f->text.data, HIT_BY), LINES(HIT_ADDJOB, RESEND_MARKER, resend, "# 2 more"));
-}
-
-/* ---- Test output ---- */
-
-TEST_NO_FIXTURE(output_lines_are_classified_against_baseline)
-{
-    static const struct {
-        const char *line;
-        bool in_baseline;
-        bool is_new;
-    } cases[] = {
-        {"handled 3 of 3", .in_baseline = true},
-        {"first only", .in_baseline = true},
-        {"at last", .in_baseline = true},
-        {"took 9ms", .in_baseline = true},                         /* this number varies between runs */
-        {"handled 2 of 3", .in_baseline = false, .is_new = false}, /* a constant number has changed */
-        {"handled", .is_new = true},
-        {"of 3", .is_new = true},
-        {"took 9ms more", .is_new = true},
-    };
-    struct baseline_output baseline = {0};
-
-    baseline_output_add(&baseline, bytes_of("first only\nhandled 3 of 3\ntook 1ms\n"));
-    baseline_output_add(&baseline, bytes_of("handled 3 of 3\ntook 2ms\nat last\n"));
-    baseline_output_add(&baseline, bytes_of("handled 3 of 3\ntook 3ms\n"));
-    FOR_EACH_ROW (i, cases) {
-        assert_int_equal(baseline_output_contains(bytes_of(cases[i].line), &baseline), cases[i].in_baseline);
-        assert_int_equal(verdict_is_unseen_line(bytes_of(cases[i].line), &baseline), cases[i].is_new);
-    }
-    baseline_output_fini(&baseline);
 }
 
 RUN_TESTS

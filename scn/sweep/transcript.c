@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "scn/sweep/verdict.h"
+#include "scn/sweep/transcript.h"
 
 #include "mockd/base/duration.h"
 
@@ -12,231 +12,9 @@ enum {
     CONTEXT_REQUESTS = 2,  /* requests or steps shown before the fault */
     TRANSCRIPT_LINES = 12, /* lines shown from the fault onward */
     LINE_MAX_BYTES = 160,
-    BODY_MAX = 40,          /* maximum number of characters of a job body to show */
     EXCERPT_BEFORE = 10,    /* requests shown before the fault in the HTML report */
     EXCERPT_LINE_MAX = 800, /* bytes shown per line in the HTML report */
 };
-
-/* ---- Output ---- */
-
-static bool has_digit(struct bytes word)
-{
-    for (size_t i = 0; i < word.size; i++)
-        if (is_digit(word.data[i]))
-            return true;
-    return false;
-}
-
-void verdict_add_pattern(struct buffer *patterns, struct bytes output)
-{
-    /* Surround every line with newlines, so that a substring search matches only whole lines. */
-    buffer_add_char(patterns, '\n');
-    while (output.size > 0) {
-        struct bytes line = bytes_next_token(&output, '\n');
-
-        while (line.size > 0) {
-            struct bytes word = bytes_next_token(&line, ' ');
-
-            buffer_add_bytes(patterns, has_digit(word) ? bytes_of("#") : word);
-            buffer_add_char(patterns, ' ');
-        }
-        buffer_add_char(patterns, '\n');
-    }
-}
-
-/* Returns true if `list` contains `line`. Every line in the list must be surrounded by newlines. */
-static bool has_line(const struct buffer *list, struct bytes line)
-{
-    struct buffer wanted = {0};
-    bool found;
-
-    buffer_printf(&wanted, "\n%.*s\n", BYTES_ARG(line));
-    found = strstr(buffer_bytes(list).data, wanted.data) != NULL;
-    buffer_fini(&wanted);
-    return found;
-}
-
-static bool has_pattern(const struct buffer *patterns, struct bytes line)
-{
-    struct buffer pattern = {0};
-    bool found;
-
-    verdict_add_pattern(&pattern, line);
-    found = strstr(buffer_bytes(patterns).data, pattern.data) != NULL;
-    buffer_fini(&pattern);
-    return found;
-}
-
-/* Adds the output of a baseline run. A line remains constant only while every run has printed it. */
-void baseline_output_add(struct baseline_output *baseline, struct bytes output)
-{
-    bool is_first_run = baseline->patterns.size == 0;
-    struct bytes previously_constant = buffer_bytes(&baseline->constant);
-    struct buffer constant = {0};
-
-    verdict_add_pattern(&baseline->patterns, output);
-
-    /* Classify the lines of this run. */
-    buffer_add_char(&constant, '\n');
-    while (output.size > 0) {
-        struct bytes line = bytes_next_token(&output, '\n');
-
-        if (is_first_run || has_line(&baseline->constant, line))
-            buffer_printf(&constant, "%.*s\n", BYTES_ARG(line));
-        else
-            verdict_add_pattern(&baseline->changing, line);
-    }
-
-    /* Lines that only earlier runs printed have also turned out to vary. */
-    while (previously_constant.size > 0) {
-        struct bytes line = bytes_next_token(&previously_constant, '\n');
-
-        if (!has_line(&constant, line))
-            verdict_add_pattern(&baseline->changing, line);
-    }
-
-    buffer_fini(&baseline->constant);
-    baseline->constant = constant;
-}
-
-void baseline_output_fini(struct baseline_output *baseline)
-{
-    buffer_fini(&baseline->patterns);
-    buffer_fini(&baseline->constant);
-    buffer_fini(&baseline->changing);
-}
-
-bool verdict_is_unseen_line(struct bytes line, const struct baseline_output *baseline)
-{
-    return !has_pattern(&baseline->patterns, line);
-}
-
-bool baseline_output_contains(struct bytes line, const struct baseline_output *baseline)
-{
-    return has_line(&baseline->constant, line) || has_pattern(&baseline->changing, line);
-}
-
-/* Matches indented lines from stack traces, source excerpts and the error objects that Node prints. */
-#define TRACE                                                                                                \
-    "^[ \t]+(at |File |from |\\.\\.\\.|\\^|[~^]+$|>? *[0-9]* "                                               \
-    "*\\||duration_ms|location|failureType|([^-+ \t].*)?[,{[]$|"                                             \
-    "[]})]+$|[0-9, ]+$)"
-
-static bool is_stack_trace_line(struct bytes line)
-{
-    char error[REGEX_ERROR_SIZE];
-
-    return bytes_match(line, TRACE, error);
-}
-
-void verdict_add_output_diff(struct buffer *out, struct bytes output, const struct baseline_output *baseline)
-{
-    while (output.size > 0) {
-        struct bytes line = bytes_next_token(&output, '\n');
-
-        if (bytes_trim(line).size == 0 || is_stack_trace_line(line) ||
-            baseline_output_contains(line, baseline))
-            continue;
-        text_add_printable(out, line);
-        buffer_add_char(out, '\n');
-    }
-}
-
-/* ---- Job diagnoses ---- */
-
-/* A parsed `why` diagnosis of the form `KIND ID [in queue "NAME"]: TEXT`. The ID identifies a job or a
- * client. */
-struct diagnosis {
-    struct bytes kind;
-    struct bytes id;
-    struct bytes queue; /* the words after the ID, if any */
-    struct bytes text;
-};
-
-static struct diagnosis parse_diagnosis(const struct value *line)
-{
-    struct bytes rest = line->text;
-    struct bytes kind = bytes_next_token(&rest, ' ');
-    struct bytes subject = bytes_next_unquoted_token(&rest, ':');
-    struct bytes id = bytes_next_token(&subject, ' ');
-
-    return (struct diagnosis){.kind = kind, .id = id, .queue = subject, .text = rest};
-}
-
-/* Returns true if two diagnoses differ at most in their IDs. */
-static bool is_same_diagnosis(const struct value *a, const struct value *b)
-{
-    struct diagnosis one = parse_diagnosis(a);
-    struct diagnosis two = parse_diagnosis(b);
-
-    return bytes_equal(one.kind, two.kind) && bytes_equal(one.queue, two.queue) &&
-           bytes_equal(one.text, two.text);
-}
-
-/* Appends a job's quoted body, or its ID if the body is empty or unknown. */
-static void add_job(struct buffer *out, const struct value *jobs, struct bytes id)
-{
-    struct bytes body = {0};
-
-    for (size_t i = 0; i < jobs->count; i++)
-        if (bytes_equal(value_get_field(&jobs->items[i], "id")->text, id))
-            body = value_get_field(&jobs->items[i], "body")->text;
-    if (body.size > 0)
-        buffer_add_quoted(out, body, BODY_MAX);
-    else
-        buffer_add_bytes(out, id);
-}
-
-static const char *describe_job_fate(struct bytes kind)
-{
-    if (bytes_equal_text(kind, "duplicate"))
-        return "redelivered";
-    if (bytes_equal_text(kind, "leftover"))
-        return "left over";
-    return "lost";
-}
-
-/* Appends the diagnosis at `index`, followed by the other jobs that have the same diagnosis. */
-static void add_diagnosis(struct buffer *out, const struct value *why, size_t index, const struct value *jobs)
-{
-    struct diagnosis diagnosis = parse_diagnosis(&why->items[index]);
-    const char *separator = ". Also affected: ";
-
-    /* A note describes a client, not a job. */
-    if (bytes_equal_text(diagnosis.kind, "note")) {
-        buffer_printf(out, "%.*s:%.*s\n", BYTES_ARG(diagnosis.id), BYTES_ARG(diagnosis.text));
-        return;
-    }
-
-    buffer_add_text(out, "job ");
-    add_job(out, jobs, diagnosis.id);
-    if (diagnosis.queue.size > 0)
-        buffer_printf(out, " %.*s", BYTES_ARG(diagnosis.queue));
-    buffer_printf(out, " was %s:%.*s", describe_job_fate(diagnosis.kind), BYTES_ARG(diagnosis.text));
-
-    for (size_t i = index + 1; i < why->count; i++) {
-        if (!is_same_diagnosis(&why->items[i], &why->items[index]))
-            continue;
-        buffer_add_text(out, separator);
-        add_job(out, jobs, parse_diagnosis(&why->items[i]).id);
-        separator = ", ";
-    }
-    buffer_add_char(out, '\n');
-}
-
-void verdict_add_diagnoses(struct buffer *out, const struct value *why, const struct value *jobs)
-{
-    for (size_t i = 0; i < why->count; i++) {
-        size_t first = 0;
-
-        while (!is_same_diagnosis(&why->items[first], &why->items[i]))
-            first++;
-        if (first == i)
-            add_diagnosis(out, why, i, jobs);
-    }
-}
-
-/* ---- Transcript ---- */
 
 /* Returns the index of the first fault marker in the transcript, falling back to the step's line or 0. */
 static size_t find_fault(const struct value *lines, const char *step)
@@ -364,8 +142,8 @@ static size_t find_resent_request(const struct value *transcript, size_t fault)
     return find_request(transcript, fault + 2, target); /* start after the marker and the target */
 }
 
-bool verdict_has_resent_request(const struct value *transcript, const struct value *baseline,
-                                const char *step)
+bool transcript_has_resent_request(const struct value *transcript, const struct value *baseline,
+                                   const char *step)
 {
     size_t fault = find_fault(transcript, step);
     struct bytes target = get_target_request(transcript, fault);
@@ -439,7 +217,7 @@ static void add_lines_around_fault(struct buffer *out, const struct value *trans
     add_omitted_count(out, omitted);
 }
 
-void verdict_add_transcript(struct buffer *out, const struct value *transcript, const char *step)
+void transcript_print(struct buffer *out, const struct value *transcript, const char *step)
 {
     if (step != NULL) {
         add_lines_around_fault(out, transcript, find_fault(transcript, step));
@@ -463,7 +241,8 @@ static size_t find_excerpt_start(const struct value *transcript, size_t fault)
     return start;
 }
 
-void verdict_add_excerpt(struct buffer *out, const struct value *transcript, const char *step, size_t after)
+void transcript_print_excerpt(struct buffer *out, const struct value *transcript, const char *step,
+                              size_t after)
 {
     size_t fault = find_fault(transcript, step);
     size_t target_line = fault + 1;

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef SCN_SWEEP_TRANSCRIPT_H
+#define SCN_SWEEP_TRANSCRIPT_H
+
+/* Searches and shortens a run's transcript, an array with a string for each line of its saved scenario. */
+
+#include "mockd/base/value.h"
+
+/* Returns true if the test resent the request that `step` targeted. A request that also repeats in the
+ * `baseline` transcript does not count as resent. */
+bool transcript_has_resent_request(const struct value *transcript, const struct value *baseline,
+                                   const char *step);
+
+/* Appends the part of the transcript around the fault injected by `step`, or all of it if `step` is NULL. */
+void transcript_print(struct buffer *out, const struct value *transcript, const char *step);
+
+#define RESEND_MARKER "# Again" /* transcript line that precedes a resend of the target request */
+
+/* Appends a transcript excerpt with a few requests before the fault and `after` requests starting at the
+ * fault. If more requests follow, appends their count, e.g. "# 12 more". */
+void transcript_print_excerpt(struct buffer *out, const struct value *transcript, const char *step,
+                              size_t after);
+
+#endif
