@@ -107,23 +107,3 @@ const char *run_command(struct mockd *cluster, struct mockd_conn *conn, const ch
     reply_print(input, NULL, &reply);
     return free_after_test(reply.data);
 }
-
-void add_and_delete_large_job(struct mockd *cluster, size_t body_size)
-{
-    const struct bytes addjob[] = {
-        bytes_of("ADDJOB"), bytes_of("large"),     bytes_of(repeated("x", body_size)),
-        bytes_of("0"),      bytes_of("REPLICATE"), bytes_of("1"),
-    };
-    struct mockd_conn *conn = connect_client(cluster, "A");
-    struct buffer request = {0};
-
-    /* An inline command is limited to 64 KB. */
-    reply_bulk_array(&request, addjob, ARRAY_LEN(addjob));
-    send_text(conn, free_after_test(request.data));
-    advance(cluster, COMMAND_TIME_US);
-
-    const char *id = text_after(receive_text(conn), "+");
-
-    assert_string_equal(run_command(cluster, conn, formatted("DELJOB %.*s", (int)strcspn(id, "\r"), id)),
-                        "1");
-}

@@ -39,7 +39,4 @@ void send_command(struct mockd *cluster, struct mockd_conn *conn, const char *li
 /* Like send_command, but then asserts that exactly one reply is unread, and returns it in scenario syntax. */
 const char *run_command(struct mockd *cluster, struct mockd_conn *conn, const char *line);
 
-/* Adds a job with a body of `body_size` bytes to the queue "large" on node A, and deletes it again. */
-void add_and_delete_large_job(struct mockd *cluster, size_t body_size);
-
 #endif
