@@ -30,26 +30,6 @@ static bool reserve_capacity(struct disq_writer *writer, size_t size)
     return buffer != NULL;
 }
 
-/* Writes `number` in decimal and returns a pointer just past the last digit. */
-static inline char *write_number(char *to, uint64_t number)
-{
-    size_t count = 1;
-
-    if (number < 10) { /* fast path, because most arguments are shorter than 10 bytes */
-        *to = (char)('0' + number);
-        return to + 1;
-    }
-
-    for (uint64_t rest = number; rest >= 10; rest /= 10)
-        count++;
-
-    for (size_t i = count; i > 0; i--) {
-        to[i - 1] = (char)('0' + number % 10);
-        number /= 10;
-    }
-    return to + count;
-}
-
 void disq_writer_begin(struct disq_writer *writer)
 {
     writer->arg_count = 0;
@@ -83,7 +63,7 @@ void disq_writer_add(struct disq_writer *writer, const void *bytes, size_t size)
     /* Write "$SIZE\r\n" and the final "\r\n", leaving a gap for the bytes. */
     to = writer->buffer + writer->end;
     *to++ = '$';
-    to = write_number(to, size);
+    to = disq_write_number(to, size);
     *to++ = '\r';
     *to++ = '\n';
     to[size] = '\r';
@@ -101,7 +81,7 @@ void disq_writer_add_number(struct disq_writer *writer, int64_t number)
     char digits[NUMBER_SIZE_MAX];
 
     assert(number >= 0);
-    disq_writer_add(writer, digits, (size_t)(write_number(digits, (uint64_t)number) - digits));
+    disq_writer_add(writer, digits, (size_t)(disq_write_number(digits, (uint64_t)number) - digits));
 }
 
 int disq_writer_end(struct disq_writer *writer)
