@@ -12,7 +12,7 @@ struct job;
 #define REPLICATION_FAILED_PREFIX "failed: " /* prefix of the events logged by log_missing_replicas */
 
 /* Appends a diagnosis that lists the nodes unable to replicate a JOB_WAIT_REPL job, with the reason for each,
- * and suggests a fix. Returns false if there are no such nodes. */
+ * and may suggest a fix. Returns false if there are no such nodes. */
 bool explain_missing_replicas(const struct mockd *cluster, const struct job *job, struct buffer *out);
 
 /* Logs the diagnosis for each client blocked on the job. Call this when the node abandons replication. */
