@@ -27,7 +27,7 @@ struct process_pool {
 int64_t process_pool_run(const struct process_pool *pool, uint64_t from, uint64_t to);
 
 /* Arms a watchdog that kills this process after 60 seconds of real time, to catch infinite loops. Each call
- * restarts the timer. */
+ * restarts the timer. If it kills a worker, the pool says so on stderr before it calls on_failure. */
 void process_pool_arm_watchdog(void);
 
 #endif
