@@ -11,6 +11,9 @@ struct job;
 
 #define REPLICATION_FAILED_PREFIX "failed: " /* prefix of the events logged by log_missing_replicas */
 
+/* Returns true if enough nodes have confirmed a replica of a JOB_WAIT_REPL job, or could do so now. */
+bool has_enough_available_nodes(const struct mockd *cluster, const struct job *job);
+
 /* Appends a diagnosis that lists the nodes unable to replicate a JOB_WAIT_REPL job, with the reason for each,
  * and may suggest a fix. Returns false if there are no such nodes. */
 bool explain_missing_replicas(const struct mockd *cluster, const struct job *job, struct buffer *out);
