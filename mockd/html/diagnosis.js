@@ -6,6 +6,9 @@ const NODE_ANOMALY = /^\S+ (down|frozen|skew)\b/;
 
 const isDuplicateOrLost = ({ kind }) => kind === "duplicate" || kind === "lost";
 
+/* A note about a blocked client has neither a job nor citations, so the diagram cannot focus on it. */
+const hasEvents = ({ job, eventRefs }) => job !== undefined || eventRefs.length > 0;
+
 /* Returns the trace of a diagnosis: the sets of events and jobs behind it, and the decisive event, which is
  * undefined if none of the cited events is in the log. */
 function traceDiagnosis(log, diagnosis) {
