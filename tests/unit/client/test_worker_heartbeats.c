@@ -99,6 +99,31 @@ CLUSTER_TEST(max_pending_does_not_delay_heartbeats, struct worker_fixture *f)
     assert_int_equal(count_registered_jobs(f), 0);
 }
 
+/* The first WORKING is overdue when the handler returns, so it is pipelined with the next GETJOB. */
+CLUSTER_TEST(long_poll_does_not_block_heartbeats_of_delayed_job, struct worker_fixture *f)
+{
+    produce_job(f, "x", .retry_s = 4);
+    f->handler = (struct handler){.calls_to_retry = 1, .retry_delay_s = 12};
+    f->handler.blocking_us = FIRST_HEARTBEAT_US + 100 * MILLISECONDS;
+    start_worker(f, .poll_ms = 10000);
+
+    run_until_handled(f, 2);
+    assert_int_equal(f->retry_expiries, 0);
+}
+
+CLUSTER_TEST(long_poll_does_not_block_heartbeats_after_pending_job_is_retried, struct worker_fixture *f)
+{
+    produce_job(f, "x", .retry_s = 4);
+    f->handler.outcome = DISQ_JOB_PENDING;
+    start_worker(f, .poll_ms = 10000, .max_in_flight = 1);
+    start_next_job(f);
+    advance(f->cluster, FIRST_HEARTBEAT_US);
+    disq_worker_retry(f->worker, f->handler.last_job, /* delay_s */ 12);
+
+    run_until_handled(f, 2);
+    assert_int_equal(f->retry_expiries, 0);
+}
+
 /* Each job is shorter than RETRY, but the batch is far longer. */
 TEST_NO_FIXTURE(heartbeats_are_sent_between_blocking_jobs)
 {
