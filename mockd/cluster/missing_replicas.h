@@ -15,7 +15,7 @@ struct job;
 bool has_enough_available_nodes(const struct mockd *cluster, const struct job *job);
 
 /* Appends a diagnosis that lists the nodes unable to replicate a JOB_WAIT_REPL job, with the reason for each,
- * and may suggest a fix. Returns false if there are no such nodes. */
+ * and may suggest a fix. Omits nodes that ADDJOB neither tried nor needs. Returns false if it lists none. */
 bool explain_missing_replicas(const struct mockd *cluster, const struct job *job, struct buffer *out);
 
 /* Logs the diagnosis for each client blocked on the job. Call this when the node abandons replication. */
