@@ -57,6 +57,8 @@ static void remove_peer(struct peer *peer)
 {
     struct node *node = peer->node;
 
+    if (!peer->is_in_handshake)
+        peer_log(peer, "forgotten");
     peer_remove(peer);
     node->is_reachable_stale = true;
     membership_refresh(node);
@@ -65,7 +67,6 @@ static void remove_peer(struct peer *peer)
 void membership_forget_peer(struct node *node, struct peer *peer)
 {
     peer->banned_until_ms = node_now_ms(node) + BAN_DURATION_MS;
-    peer_log(peer, "forgotten");
     remove_peer(peer);
 }
 
