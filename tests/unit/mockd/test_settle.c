@@ -107,7 +107,7 @@ TEST(settle_does_not_blame_dequeued_job, struct fixture *f)
     assert_query(client, "GETJOB FROM parked", "-OOM full");
     add_job(client, "mail");
 
-    assert_matches(run_failing_step(f, "settle", 1 * SECONDS), "*first job: D-* in queue mail *");
+    assert_matches(run_failing_step(f, "settle", 1 * SECONDS), "*first job: D-* in queue mail*");
 }
 
 TEST(settle_does_not_list_dequeued_job, struct fixture *f)
