@@ -216,6 +216,9 @@ void bus_send(struct connection *connection, struct bus_message *message, bool i
 /* Returns true if earlier messages on the channel are still waiting for a remote node to read them. */
 bool bus_has_backlog(const struct channel *channel);
 
+/* Returns true if `index`, which may be -1, is a local node that `freeze` or DEBUG SLEEP has suspended. */
+bool bus_is_node_frozen(const struct bus *bus, int index);
+
 /* Sends `message` back on the channel that `received` arrived on, and takes ownership of `message`. The
  * message is lost if that channel is closed. */
 void bus_reply(const struct bus_message *received, struct bus_message *message);
