@@ -26,6 +26,12 @@ void membership_join(struct node *node, const struct node *other)
         peer = peer_add(node, &other->self->id, &address);
     node->self->address = address_from_bus_index(node->bus, node->self->address.bus_index);
 
+    /* A peer loaded from nodes.conf may be marked as failing or have an unanswered PING. The PONG on a new
+     * connection would clear both, but joining skips that exchange. */
+    peer->is_suspected = false;
+    peer->is_failed = false;
+    peer->ping_sent_at_ms = 0;
+
     /* Stagger the last-PONG times across half a node timeout. Otherwise all nodes would ping each other on
      * the same tick, which means a million PINGs in a 1,000-node cluster. */
     peer->pong_received_at_ms = node_now_ms(node);

@@ -6,7 +6,7 @@
 
 /* Cluster membership: the known nodes and the reachable subset used for replication (§7.3, §7.4, §7.7). */
 
-/* Adds `other` as an established peer of `node`, bypassing the handshake. */
+/* Adds `other` as an established, healthy peer of `node`, bypassing the handshake. */
 void membership_join(struct node *node, const struct node *other);
 
 /* Implements CLUSTER FORGET: removes the peer and ignores gossip about it for one minute (§7.7). */

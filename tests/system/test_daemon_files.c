@@ -117,6 +117,34 @@ TEST(restarted_nodes_rejoin_on_new_ports, struct daemon_fixture *f)
     assert_contains(read_text_file(fixture_path(f, "B/nodes.conf")), "myself");
 }
 
+/* Stops a cluster while node B is marked as failed, and starts it again from the same files. */
+static void restart_cluster_with_failed_node(struct daemon_fixture *f)
+{
+    int control = START_WITH_CONTROL(f, "--port", "0", "--nodes", "3", "--clock", "manual", "--dir", f->dir);
+
+    assert_ok(control, "crash B");
+    assert_ok(control, "advance 1m");
+    assert_clean_shutdown(f, SIGTERM);
+    assert_contains(read_text_file(fixture_path(f, "A/nodes.conf")), " fail ");
+
+    START(f, "--control", "0", "--port", "0", "--nodes", "3", "--clock", "manual", "--dir", f->dir);
+}
+
+DAEMON_TEST(restarted_cluster_replicates_to_previously_failed_node, struct daemon_fixture *f)
+{
+    restart_cluster_with_failed_node(f);
+
+    assert_starts_with(query(new_client(f, NODE_A), "ADDJOB mail hello 0 REPLICATE 3"), "+D-");
+}
+
+DAEMON_TEST(ping_from_previous_run_does_not_time_out, struct daemon_fixture *f)
+{
+    restart_cluster_with_failed_node(f);
+
+    assert_ok(connect_control(f), "advance 15150ms"); /* just past the first tick after the node timeout */
+    assert_not_contains(query_text(new_client(f, NODE_A), "CLUSTER NODES"), "fail");
+}
+
 DAEMON_TEST(second_server_rejects_locked_directory, struct daemon_fixture *f)
 {
     struct daemon_fixture *second = add_daemon_fixture(f);
