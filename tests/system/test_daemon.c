@@ -447,6 +447,32 @@ TEST(daemon_survives_closed_ready_pipe, struct daemon_fixture *f)
     assert_eof(client);
 }
 
+/* Starts the daemon with shell redirections. The CPU limit kills a daemon that spins and ignores SIGTERM. */
+static void start_redirected(struct daemon_fixture *f, const char *redirections, const char *const *args)
+{
+    const char *script = formatted("ulimit -t 10 && exec \"$0\" \"$@\" %s", redirections);
+
+    f->program = "/bin/sh";
+    daemon_start_with_ready_fd(f, concat_args(ARGS("-c", script, MOCKD, "--port", "0"), args));
+}
+
+TEST(daemonize_works_with_closed_standard_streams, struct daemon_fixture *f)
+{
+    static const char *const redirections[] = {"<&-", ">&-", "2>&-", "<&- >&- 2>&-"};
+    const char *pidfile = fixture_path(f, "pid");
+
+    FOR_EACH_ROW (i, redirections) {
+        start_redirected(f, redirections[i], ARGS("--daemonize", "--pidfile", pidfile, "--exit-with-parent"));
+        assert_clean_exit(f); /* only the foreground process exits */
+
+        int client = new_client(f, NODE_A);
+
+        assert_serving(client);
+        kill(read_pidfile(pidfile), SIGTERM);
+        assert_eof(client);
+    }
+}
+
 /* The daemon raises its soft limit on open files because each client needs a file descriptor. */
 DAEMON_TEST(daemon_raises_open_file_limit, struct daemon_fixture *f)
 {

@@ -84,6 +84,27 @@ TEST(job_ids_are_unique_across_restarts_with_virtual_clock, struct daemon_fixtur
     assert_not_contains(used_ids, add_job_in_new_process(f));
 }
 
+TEST(closed_stdout_does_not_corrupt_nodes_conf, struct daemon_fixture *f)
+{
+    const char *port = reserve_port_arg();
+
+    START(f, "--port", port, "--dir", f->dir);
+    assert_clean_shutdown(f, SIGTERM);
+
+    /* There is no ready line to wait for, but with --daemonize, the foreground process exits when ready. */
+    f->program = "/bin/sh";
+    daemon_spawn(f, ARGS("-c", "exec \"$0\" \"$@\" >&-", MOCKD, "--port", port, "--dir", f->dir,
+                         "--daemonize", "--exit-with-parent", "--pidfile", fixture_path(f, "pid")));
+    assert_clean_exit(f);
+
+    int client = connect_port(f, atoi(port));
+
+    assert_not_contains(read_text_file(fixture_path(f, "nodes.conf")), "{"); /* starts the ready line */
+    assert_serving(client);
+    kill(read_pidfile(fixture_path(f, "pid")), SIGTERM);
+    assert_eof(client);
+}
+
 TEST(each_node_has_its_own_directory, struct daemon_fixture *f)
 {
     START(f, "--port", "0", "--nodes", "2", "--dir", fixture_path(f, "data"));
