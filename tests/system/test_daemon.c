@@ -374,6 +374,14 @@ TEST(daemonize_reports_startup_error, struct daemon_fixture *f)
     assert_start_fails(f, ARGS("--port", "0", "--daemonize", "--log", path), path);
 }
 
+TEST(daemonize_reports_startup_error_if_sigchld_is_ignored, struct daemon_fixture *f)
+{
+    const char *path = fixture_path(f, "no/such");
+
+    f->ignores_sigchld = true;
+    assert_start_fails(f, ARGS("--port", "0", "--daemonize", "--log", path), path);
+}
+
 TEST(daemon_exits_with_parent, struct daemon_fixture *f)
 {
     /* The fixture's process is a shell, which starts mockd as its child and shares its stdout. */
