@@ -3,9 +3,6 @@
 
 #include <inttypes.h>
 
-#define DAY_US          INT64_C(86400000000)
-#define DURATION_MAX_US (36500 * DAY_US)
-
 static const struct {
     const char *name;
     int64_t us;
