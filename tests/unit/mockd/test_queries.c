@@ -149,7 +149,7 @@ TEST(kept_requests_survive_recording_overflow, struct fixture *f)
     const int last_index = 1 + OVERFLOW_REQUESTS;
     struct conn *client = new_client(f, "A");
 
-    assert_ok(f->control, "keep-requests");
+    assert_query(f->control, "keep-requests", "0");
     assert_ok(f->control, fault);
     assert_query(client, "TIME", "-NO");
     overflow_recording(client);
