@@ -26,8 +26,18 @@ function showVerdict(sweep) {
         verdict += `; stopped early, ${cancelled} cancelled`;
     }
 
-    find(".top h1").append("scn sweep ", element("code", {}, test));
+    showHeadings(test, verdict);
     find("#summary").textContent = `${runs} in ${formatSeconds(took_us)}`;
+}
+
+/* Replaces the overview if the sweep could not finish. */
+function showError({ test, error }) {
+    showHeadings(test, "No verdict");
+    find(".failures").append(element("pre", { className: "printed" }, error));
+}
+
+function showHeadings(test, verdict) {
+    find(".top h1").append("scn sweep ", element("code", {}, test));
     find(".verdict").textContent = verdict;
     document.title = `${verdict} – ${test}`;
 }

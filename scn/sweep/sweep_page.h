@@ -10,4 +10,7 @@
 /* Writes the report to the --html path, or sets sweep->error. Call results_find_groups first. */
 void sweep_page_write(struct sweep *sweep);
 
+/* Like sweep_page_write, but the report shows only the reason why the sweep could not finish. */
+void sweep_page_write_error(struct sweep *sweep, const char *reason);
+
 #endif
