@@ -262,12 +262,23 @@ bool link_faults_are_inactive_since(const struct link_faults *faults, int64_t si
     return list_is_empty(&faults->rules) && faults->ended_at_us < since_us;
 }
 
+/* Like matches_link, but a link from a node to itself does not count. Otherwise, `A->*` would overlap `*->A`,
+ * because both include A->A. */
+static bool shares_link(const struct link_rule *rule, int from, int to)
+{
+    int shared_from = from >= 0 ? from : rule->from;
+    int shared_to = to >= 0 ? to : rule->to;
+    bool is_self_link = shared_from >= 0 && shared_from == shared_to;
+
+    return matches_link(rule, from, to) && !is_self_link;
+}
+
 /* Returns true if there is a link that both rules apply to. */
 static bool links_overlap(const struct link_rule *a, const struct link_rule *b)
 {
-    if (matches_link(a, b->from, b->to))
+    if (shares_link(a, b->from, b->to))
         return true;
-    return (a->is_both_ways || b->is_both_ways) && matches_link(a, b->to, b->from);
+    return (a->is_both_ways || b->is_both_ways) && shares_link(a, b->to, b->from);
 }
 
 void link_faults_release_holds(struct link_faults *faults, const struct link_rule *link)
