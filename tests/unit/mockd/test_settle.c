@@ -43,6 +43,39 @@ TEST_WITH(settle_clears_faults_only_once, set_up_manual_clock, tear_down, struct
     assert_false(mockd_node_is_up(f->cluster, NODE_B));
 }
 
+/* Adds a job to `mail`, and schedules a crash that will leave it only in A's append-only file. */
+static void strand_job_during_next_step(struct fixture *f)
+{
+    struct conn *producer = new_client(f, "A.w");
+
+    assert_query(producer, "CONFIG SET appendonly yes", "+OK");
+    add_job_with(producer, "mail", "REPLICATE 1");
+    assert_ok(f->control, "after 1s crash A");
+}
+
+TEST_WITH(settle_fails_if_job_stays_in_file, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    strand_job_during_next_step(f);
+
+    assert_contains(query_and_wait(f->control, "settle", 1 * SECONDS), "1 outstanding");
+}
+
+TEST_WITH(settle_fails_if_job_of_named_queue_stays_in_file, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    strand_job_during_next_step(f);
+
+    assert_contains(query_and_wait(f->control, "settle mail", 1 * SECONDS), "1 outstanding");
+}
+
+TEST_WITH(settle_ignores_job_of_other_queue_in_file, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    strand_job_during_next_step(f);
+    assert_ok(f->control, "produce B queue=sms replicate=1 then consume B queue=sms takes=2s");
+
+    assert_string_equal(query_and_wait(f->control, "settle sms", 1 * SECONDS), "+OK");
+    assert_false(mockd_node_is_up(f->cluster, NODE_A));
+}
+
 TEST_WITH(settle_skips_despite_unread_queue, set_up_auto_clock, tear_down, struct fixture *f)
 {
     assert_ok(f->control, "produce A queue=dead then produce A queue=q delay=10m then consume A queue=q");
