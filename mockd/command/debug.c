@@ -41,7 +41,8 @@ static void debug_sleep(struct client *client, const struct bytes *argv, size_t 
     /* The timer is not in the node's group, so it keeps running while the node is suspended. */
     node_stop(node);
     node->sleep_timer = (struct timer){.fire = on_sleep_expired};
-    clock_arm(node->clock, &node->sleep_timer, clock_now_us(node->clock) + (int64_t)(seconds * 1000000));
+    node->wake_at_us = clock_now_us(node->clock) + (int64_t)(seconds * 1000000);
+    clock_arm(node->clock, &node->sleep_timer, node->wake_at_us);
 }
 
 void cmd_debug(struct client *client, const struct bytes *argv, size_t argc)
