@@ -56,6 +56,7 @@ static int env_connect(void *ctx, const char *address)
         handle++;
     scripted_require(handle < SCRIPTED_HANDLES, "too many connections");
     net->wires[handle] = wire_new(server);
+    net->wires[handle]->connected_at_us = net->now_us + net->connect_delay_us;
     net->wires[handle]->is_refused = server->mode == SERVER_REFUSES_LATE;
     return handle;
 }
@@ -109,6 +110,8 @@ static ssize_t env_send(void *ctx, int handle, const void *bytes, size_t size)
         return DISQ_REFUSED;
     if (wire->is_reset)
         return DISQ_RESET;
+    if (net->now_us < wire->connected_at_us)
+        return DISQ_AGAIN;
 
     if (net->send_buffer_size > 0) {
         size = size < net->send_buffer_free ? size : net->send_buffer_free;
@@ -160,6 +163,8 @@ static unsigned ready_events(struct scripted *net, const struct disq_ready *read
         net->send_buffer_free = net->send_buffer_size;
     if (wire->is_refused || wire->is_reset)
         return DISQ_READABLE | DISQ_WRITABLE;
+    if (net->now_us < wire->connected_at_us)
+        return 0;
     if (wire_next_at_us(wire) <= net->now_us)
         revents |= ready->events & DISQ_READABLE;
     return revents;
@@ -177,14 +182,16 @@ static int poll_handles(struct scripted *net, struct disq_ready *ready, size_t c
     return ready_count;
 }
 
-/* Advances the clock to the next packet's arrival time or the deadline, whichever is earlier. */
+/* Advances the clock until a connection is established, a packet arrives or the deadline expires. */
 static void advance_to_next_event(struct scripted *net, const struct disq_ready *ready, size_t count,
                                   int64_t deadline_us)
 {
     int64_t until_us = deadline_us;
 
     for (size_t i = 0; i < count; i++) {
-        int64_t at_us = wire_next_at_us(net->wires[ready[i].handle]);
+        const struct wire *wire = net->wires[ready[i].handle];
+        bool is_connecting = net->now_us < wire->connected_at_us;
+        int64_t at_us = is_connecting ? wire->connected_at_us : wire_next_at_us(wire);
 
         if (at_us < until_us)
             until_us = at_us;
@@ -287,6 +294,11 @@ void scripted_set_host(struct scripted *net, const char *name, const char *addre
 {
     snprintf(net->name, sizeof(net->name), "%s", name);
     snprintf(net->name_addresses, sizeof(net->name_addresses), "%s", addresses);
+}
+
+void scripted_set_connect_delay(struct scripted *net, int64_t delay_us)
+{
+    net->connect_delay_us = delay_us;
 }
 
 void scripted_set_chunk(struct scripted *net, size_t size)

@@ -61,7 +61,8 @@ static void queue_reply(const struct reply *reply, struct wire *wire, int64_t no
 
 void server_serve(struct scripted_server *server, struct wire *wire)
 {
-    const struct reply hello = {.bytes = server->hello, .size = strlen(server->hello)};
+    const struct reply hello = {
+        .delay_us = server->hello_delay_us, .bytes = server->hello, .size = strlen(server->hello)};
 
     while (server->mode != SERVER_IS_FROZEN && wire->in_size > 0) {
         size_t log_length = strlen(server->requests);
@@ -127,6 +128,11 @@ void scripted_close_all(struct scripted_server *server)
 void scripted_break_after(struct scripted_server *server, size_t size)
 {
     server->break_after = size;
+}
+
+void scripted_set_hello_delay(struct scripted_server *server, int64_t delay_us)
+{
+    server->hello_delay_us = delay_us;
 }
 
 void scripted_set_hello(struct scripted_server *server, const char *bytes)

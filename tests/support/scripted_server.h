@@ -28,6 +28,7 @@ struct scripted_server {
     char address[DISQ_ADDRESS_SIZE];
     enum server_mode mode;
     char *hello;
+    int64_t hello_delay_us;
     char *flood; /* data to repeat endlessly after a reply, or NULL */
     struct reply *replies;
     size_t reply_count;
@@ -41,6 +42,7 @@ struct scripted {
     int64_t now_us;
     uint64_t random;
     int wait_rc;
+    int64_t connect_delay_us;
     size_t chunk;
     size_t send_buffer_size; /* size of the simulated send buffer, or 0 for no limit */
     size_t send_buffer_free;

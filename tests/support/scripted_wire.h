@@ -24,6 +24,7 @@ struct packet {
 
 struct wire {
     struct scripted_server *server; /* not owned */
+    int64_t connected_at_us;        /* the client cannot send before this time */
     bool is_refused;
     bool is_reset;
     char in[SCRIPTED_TEXT_MAX];

@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests connections that take time to establish, so that the step that opens one cannot write to it. */
+#include "tests/support/worker_fixture.h"
+
+#define ROUND_TRIP_US  (20 * MILLISECONDS)
+#define MAX_RENEWAL_US (1500 * MILLISECONDS)
+#define LONG_PAUSE_US  (7 * SECONDS) /* longer than the default timeouts for connecting and for ADDJOB */
+
+/* Makes connecting take one round trip, and the handshake with the server a another. */
+static void add_latency(struct worker_fixture *f)
+{
+    scripted_set_connect_delay(f->net, ROUND_TRIP_US);
+    scripted_set_hello_delay(f->a, ROUND_TRIP_US);
+}
+
+/* ---- Deadlines ---- */
+
+/* Starts a PING, which opens a connection, and then leaves the client alone for `pause_us`. */
+static void start_ping_and_pause(struct worker_fixture *f, int64_t pause_us)
+{
+    assert_int_equal(disq_ping_start(f->client), 0);
+    assert_int_equal(disq_process(f->client), DISQ_AGAIN);
+    scripted_advance(f->net, pause_us);
+    assert_string_equal(scripted_requests(f->a), "");
+}
+
+static int finish_ping(struct worker_fixture *f)
+{
+    disq_wait(f->client);
+    return disq_finish(f->client);
+}
+
+SCRIPTED_TEST(late_first_write_renews_deadline_once, struct worker_fixture *f)
+{
+    add_latency(f);
+    scripted_set_send_buffer(f->net, 1); /* the handshake takes many writes */
+    create_client(f);
+    start_ping_and_pause(f, LONG_PAUSE_US);
+
+    assert_int_equal(disq_process(f->client), DISQ_AGAIN);
+    assert_int_equal(disq_next_deadline(f->client), scripted_now_us(f->net) + MAX_RENEWAL_US);
+
+    scripted_advance(f->net, MAX_RENEWAL_US);
+    assert_int_equal(finish_ping(f), DISQ_CANNOT_CONNECT);
+}
+
+SCRIPTED_TEST(renewal_is_no_longer_than_original_timeout, struct worker_fixture *f)
+{
+    enum { TIMEOUT_MS = 200 };
+
+    add_latency(f);
+    scripted_freeze(f->a);
+    create_client(f, .connect_timeout_ms = TIMEOUT_MS);
+    start_ping_and_pause(f, LONG_PAUSE_US);
+
+    assert_int_equal(finish_ping(f), DISQ_CANNOT_CONNECT);
+    assert_int_equal(elapsed_us(f), LONG_PAUSE_US + TIMEOUT_MS * MILLISECONDS);
+}
+
+SCRIPTED_TEST(renewal_covers_whole_handshake, struct worker_fixture *f)
+{
+    add_latency(f);
+    scripted_reply(f->a, "+OK\r\n"); /* for AUTH */
+    scripted_set_hello(f->a, "");
+    create_client(f, .password = "secret");
+    start_ping_and_pause(f, LONG_PAUSE_US);
+
+    assert_int_equal(finish_ping(f), DISQ_CANNOT_CONNECT);
+    assert_int_equal(elapsed_us(f), LONG_PAUSE_US + MAX_RENEWAL_US);
+}
+
+SCRIPTED_TEST(timely_first_write_keeps_deadline, struct worker_fixture *f)
+{
+    enum { TIMEOUT_MS = 200 };
+
+    add_latency(f);
+    scripted_freeze(f->a);
+    create_client(f, .connect_timeout_ms = TIMEOUT_MS);
+
+    assert_int_equal(disq_ping(f->client), DISQ_CANNOT_CONNECT);
+    assert_int_equal(elapsed_us(f), TIMEOUT_MS * MILLISECONDS);
+}
+
+SCRIPTED_TEST(unestablished_connection_keeps_deadline, struct worker_fixture *f)
+{
+    scripted_set_connect_delay(f->net, 1 * HOURS);
+    create_client(f);
+    start_ping_and_pause(f, LONG_PAUSE_US);
+
+    assert_int_equal(finish_ping(f), DISQ_CANNOT_CONNECT);
+    assert_int_equal(elapsed_us(f), LONG_PAUSE_US);
+}
+
+/* ---- Slow handlers ---- */
+
+#define OPERATION_US (2 * SECONDS) /* longer than any attempt to reconnect */
+
+/* Starts a job that stays pending, and then closes the worker's connection. */
+static void start_job_and_disconnect(struct worker_fixture *f)
+{
+    f->handler.outcome = DISQ_JOB_PENDING;
+    scripted_reply_job(f->a, 'a', 1);
+    run_until_handled(f, 1);
+
+    scripted_close_all(f->a);
+    scripted_clear_requests(f->a);
+    add_latency(f);
+}
+
+SCRIPTED_TEST(infrequent_heartbeats_reconnect, struct worker_fixture *f)
+{
+    enum { OPERATIONS = 3 }; /* one each for connecting, the handshake and WORKING */
+
+    start_connected_worker(f, .max_in_flight = 1);
+    start_job_and_disconnect(f);
+
+    for (int i = 0; i < OPERATIONS; i++) {
+        scripted_advance(f->net, OPERATION_US);
+        disq_worker_heartbeat(f->worker);
+    }
+    assert_request_log(f->a, "HELLO", "WORKING " JOB_ID(1));
+}
+
+/* The step after the one that writes the handshake comes too soon to see the reply. */
+SCRIPTED_TEST(back_to_back_heartbeats_reconnect, struct worker_fixture *f)
+{
+    enum { OPERATIONS = 3 }; /* one each for connecting, the handshake and WORKING */
+
+    start_connected_worker(f, .max_in_flight = 1);
+    start_job_and_disconnect(f);
+
+    for (int i = 0; i < OPERATIONS; i++) {
+        disq_worker_heartbeat(f->worker);
+        scripted_advance(f->net, OPERATION_US);
+        disq_worker_heartbeat(f->worker);
+    }
+    assert_request_log(f->a, "HELLO", "WORKING " JOB_ID(1));
+}
+
+/* The first job is followed by a checkpoint, which opens the connection for dead letters. The checkpoint
+ * lasts a tenth as long as that job, so the second job starts before the connection is established. */
+static enum disq_outcome reject_job_then_block(void *ctx, struct disq_worker *worker,
+                                               const struct disq_job *job)
+{
+    struct worker_fixture *f = ctx;
+
+    if (strcmp(job->id, JOB_ID(1)) == 0) {
+        scripted_advance(f->net, 110 * MILLISECONDS);
+        return DISQ_JOB_DEAD;
+    }
+
+    scripted_advance(f->net, LONG_PAUSE_US);
+    disq_worker_stop(worker);
+    return DISQ_JOB_UNACKED;
+}
+
+SCRIPTED_TEST(dead_letter_survives_slow_next_job, struct worker_fixture *f)
+{
+    const struct disq_worker_options options = {.queue = "mail",
+                                                .dead_queue = "dead",
+                                                .no_heartbeat = true,
+                                                .handler = reject_job_then_block,
+                                                .ctx = f};
+
+    create_connected_client(f);
+    f->worker = disq_worker_new(f->client, &options);
+    add_latency(f);
+    scripted_reply(f->a, BATCH_REPLY(JOB_ID(1), JOB_ID(2)));
+    scripted_reply(f->a, "+" JOB_ID(3) "\r\n"); /* for ADDJOB */
+    scripted_reply(f->a, ACK_REPLY);
+
+    assert_int_equal(disq_worker_run(f->worker), 0);
+    assert_counts(f, .dead = 1, .unacked = 1, .abandoned = 0);
+}
+
+/* ---- Stopping ---- */
+
+/* When the worker gives up on a, it leaves no time for that node's second address. Renewing that attempt
+ * would hold up the ACKJOB for the rest of the grace period. */
+SCRIPTED_TEST(stopping_worker_does_not_wait_for_other_address_of_hung_node, struct worker_fixture *f)
+{
+    scripted_set_host(f->net, "a:1", "a:1,a:2");
+    scripted_freeze(scripted_listen(f->net, "a:2", 'a'));
+    start_connected_worker(f, .max_in_flight = 1, .poll_ms = 100, .stop_grace_ms = 600);
+    start_job_and_disconnect(f);
+    scripted_freeze(f->a);
+    scripted_reply(f->b, ACK_REPLY);
+
+    assert_int_equal(disq_worker_done(f->worker, f->handler.last_job, DISQ_JOB_DONE), 0);
+    disq_worker_stop(f->worker);
+
+    /* At this pace, each connection is writable in the step after the one that opens it. */
+    while (disq_worker_step(f->worker) == DISQ_AGAIN) {
+        scripted_advance(f->net, ROUND_TRIP_US);
+        wait_for_next_step(f);
+    }
+
+    assert_contains(scripted_dials(f->net), "a:2");
+    assert_request_log(f->b, "HELLO", "ACKJOB " JOB_ID(1));
+    assert_counts(f, .done = 1, .abandoned = 0);
+}
+
+RUN_TESTS
