@@ -3,8 +3,9 @@
 #define TESTS_SIMULATION_NETWORK_H
 
 /* The environment of the client under test. It adds to the lab's environment what a real system does: time
- * passes between clock readings and in every wait, and reads and writes can be partial or fail with
- * DISQ_AGAIN. It also parses the client's requests, and checks two properties of every workload:
+ * passes between clock readings and in every wait, connecting can take time, and reads and writes can be
+ * partial or fail with DISQ_AGAIN. It also parses the client's requests, and checks two properties of every
+ * workload:
  * - The client sends HELLO only as often as disq.h explains.
  * - The run ends, so no call or worker waits forever. */
 
