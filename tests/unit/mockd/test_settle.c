@@ -67,6 +67,16 @@ TEST_WITH(settle_fails_if_job_of_named_queue_stays_in_file, set_up_manual_clock,
     assert_contains(query_and_wait(f->control, "settle mail", 1 * SECONDS), "1 outstanding");
 }
 
+/* The job's diagnosis is about the redelivery, so it does not explain why the step fails. */
+TEST_WITH(settle_says_that_redelivered_job_is_in_file, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    assert_query(new_client(f, "A.admin"), "CONFIG SET appendonly yes", "+OK");
+    assert_ok(f->control, "fault A on GETJOB with-job after 1 : crash here");
+    assert_ok(f->control, "produce A queue=mail replicate=1 retry=2s then consume A queue=mail ack=no");
+
+    assert_contains(query_and_wait(f->control, "settle", 1 * SECONDS), "append-only file");
+}
+
 TEST_WITH(settle_ignores_job_of_other_queue_in_file, set_up_manual_clock, tear_down, struct fixture *f)
 {
     strand_job_during_next_step(f);
