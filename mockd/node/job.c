@@ -165,7 +165,7 @@ void node_add_job(struct job *job, enum node_event reason)
 
     /* This is the only log event for the job that includes its queue name. */
     log_event(node->log, EVENT_JOB, .node = node->name, .word = job_state_name(job->state),
-              .job = job->id.text, .retry_s = job->retry_s, .delay_s = job->delay_s,
+              .job = job->id.text, .retry_s = job->retry_s, .delay_s = job->delay_s, .etime_s = job->etime_s,
               .queue = job->queue_size > 0 ? job_queue_name(job) : (struct bytes){0});
 
     job_rearm_timer(job);
