@@ -11,7 +11,8 @@ version=${tag#v}
 version_pattern='(mockd VERSION |"version": "|^version = "|mockd-)[0-9]+\.[0-9]+\.[0-9]+'
 
 list_versions() {
-    grep -noE "$version_pattern" CMakeLists.txt fixtures/node/package.json fixtures/pytest/pyproject.toml docs/*.md
+    grep -noE "$version_pattern" CMakeLists.txt fixtures/node/package.json fixtures/pytest/pyproject.toml \
+        docs/*.md docs/reference/*.md
 }
 
 if mismatches=$(list_versions | grep -vE "[^0-9]$version\$"); then
@@ -19,7 +20,7 @@ if mismatches=$(list_versions | grep -vE "[^0-9]$version\$"); then
     exit 1
 fi
 
-if notices=$(grep -n '^<!-- unreleased' README.md docs/*.md); then
+if notices=$(grep -n '^<!-- unreleased' README.md docs/*.md docs/reference/*.md); then
     printf 'notes.sh: remove these pre-release notices before tagging %s:\n%s\n' "$tag" "$notices" >&2
     exit 1
 fi

@@ -4,7 +4,8 @@
 
 #include "mockd/node/message.h"
 
-/* Encodes and decodes messages in Disque's cluster bus wire format, which is specified in docs/bus.md. */
+/* Encodes and decodes messages in Disque's cluster bus wire format, which is specified in
+ * docs/reference/bus-protocol.md. */
 
 enum {
     WIRE_START_SIZE = 8,

@@ -13,16 +13,16 @@ import tempfile
 from browser import Browser
 
 IMAGE_DIR = pathlib.Path("docs/images")
-DIAGRAM_LINK = re.compile(r"\]\([a-z/]*images/(?P<name>[a-z0-9-]+)\.svg\)")
+DIAGRAM_LINK = re.compile(r"\]\([a-z./]*images/(?P<name>[a-z0-9-]+)\.svg\)")
 
 
 def find_names():
     """Returns the names of the diagrams that the documentation embeds. Raises an error if there are none."""
     names = set()
-    for page in (pathlib.Path("README.md"), *pathlib.Path("docs").glob("*.md")):
+    for page in (pathlib.Path("README.md"), *pathlib.Path("docs").rglob("*.md")):
         names.update(DIAGRAM_LINK.findall(page.read_text(encoding="utf-8")))
     if not names:
-        raise RuntimeError("found no links to images/NAME.svg in README.md or docs/*.md")
+        raise RuntimeError("found no links to images/NAME.svg in README.md or under docs/")
     return sorted(names)
 
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Generates job commands for a fault-free cluster. A model of the job lifecycle (docs/disque.md §6) predicts
- * each reply. No command is emitted for a job while timer jitter makes its state unpredictable. */
+/* Generates job commands for a fault-free cluster. A model of the job lifecycle (docs/reference/disque.md §6)
+ * predicts each reply. No command is emitted for a job while timer jitter makes its state unpredictable. */
 #include "tests/explore/generator.h"
 
 #include <ctype.h>

@@ -2,8 +2,8 @@
 #ifndef TESTS_SUPPORT_BUS_MESSAGE_H
 #define TESTS_SUPPORT_BUS_MESSAGE_H
 
-/* The layout of cluster bus messages (docs/bus.md), for tests that impersonate a node. It is deliberately
- * independent of mockd's encoder. Integers are in network byte order. */
+/* The layout of cluster bus messages (docs/reference/bus-protocol.md), for tests that impersonate a node. It
+ * is deliberately independent of mockd's encoder. Integers are in network byte order. */
 
 #include <arpa/inet.h>
 #include <stdint.h>
