@@ -190,7 +190,7 @@ class LiveCluster {
         this.pauseButton = button("Pause", () => this.togglePause());
         this.panels = [];
         this.diagnosisTimer = undefined; // set while a `why` query is scheduled or in progress
-        this.shownWhyReply = undefined;
+        this.shownDiagnosesKey = undefined;
 
         document.querySelector(".top").append(this.pauseButton);
         document.ondrop = (event) => event.preventDefault(); // a dropped file must not replace the live log
@@ -231,7 +231,7 @@ class LiveCluster {
 
         await this.stepBar.reset(names);
         this.panels = nodes.slice(0, NODES_MAX).map((node) => new NodePanel(node, names, run));
-        this.shownWhyReply = undefined;
+        this.shownDiagnosesKey = undefined;
 
         page.showRun({ title: "Nodes", log: "" });
         page.view.addToSummary(
@@ -263,8 +263,7 @@ class LiveCluster {
 
         this.diagnosisTimer = undefined;
 
-        /* Skip needless redraws, which could replace a link mid-click. */
-        if (wasReset || reply === this.shownWhyReply) {
+        if (wasReset) {
             return;
         }
         const diagnoses = [];
@@ -272,8 +271,16 @@ class LiveCluster {
         for (const line of parseList(reply) ?? []) {
             parseWhyLine(view.log, diagnoses, line);
         }
-        view.replaceDiagnoses(diagnoses.filter(isDuplicateOrLost));
-        this.shownWhyReply = reply;
+
+        /* Skip needless redraws, which could replace a link mid-click. Comparing the whole reply would not
+         * work, because its notes include an age that changes as time passes. */
+        const shown = diagnoses.filter(isDuplicateOrLost);
+        const key = JSON.stringify(shown.map(({ kind, job, text }) => [kind, job.id, text]));
+
+        if (key !== this.shownDiagnosesKey) {
+            view.replaceDiagnoses(shown);
+            this.shownDiagnosesKey = key;
+        }
     }
 
     /* Events that arrive while the display is paused are buffered and shown on resume. */
