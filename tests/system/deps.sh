@@ -1,9 +1,10 @@
 #!/bin/sh
 # Checks that scripts/deps lists missing packages before running sudo, installs nothing if INSTALL_DEPS=no, and rejects an
-# old CMake.
+# old CMake. Also checks that `make test` asks it for the tools that the coverage tests need.
 set -eu
 deps=$PWD/scripts/deps
 required_cmake=$(sed -n 's/^cmake_minimum_required(VERSION \(.*\))$/\1/p' CMakeLists.txt)
+test_commands=$(make --dry-run test)
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 cd "$dir"
@@ -18,6 +19,10 @@ stub sudo 'echo PASSWORD PROMPT'
 export PATH="$dir:$PATH"
 
 set -x
+for tool in lcov gcovr; do
+    echo "$test_commands" | grep '^scripts/deps ' | grep -qw $tool
+done
+
 INSTALL_DEPS=yes "$deps" absent-package >output 2>&1
 grep -q 'PASSWORD PROMPT' output
 sed '/PASSWORD PROMPT/,$d' output | grep -q absent-package
