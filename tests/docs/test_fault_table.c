@@ -76,6 +76,8 @@ static int stop_hiredis_worker(void **state)
 
 static void fault_test_allows_duplicate(void **state)
 {
+    enum { MAILS = 4 }; /* as in survives_fault */
+
     survives_fault(state);
 
     assert_int_equal(processed_count, MAILS + 1);
