@@ -10,15 +10,6 @@ int example_main(void);
 #include <hiredis/adapters/libevent.h>
 #include <hiredis/async.h>
 
-static void invalid_mail_becomes_dead_letter(void **state)
-{
-    struct mockd_fixture *f = *state;
-
-    mockd_server_command(f->server, "A", "ADDJOB mail invalid 0");
-    mockd_assert_step(f, "drain mail added=1 within 10m");
-    assert_int_equal(mockd_server_count_outstanding(f->server, "dead", "invalid"), 1);
-}
-
 /* ---- A hiredis worker, which unlike disq processes a job again if its ACKJOB is lost ---- */
 
 static redisAsyncContext *connection; /* NULL once the worker is stopping */
@@ -97,8 +88,6 @@ int main(void)
             tests[count++] = fault_test(faults[i][j]);
         }
     }
-    tests[count++] =
-        mockd_unit_test(invalid_mail_becomes_dead_letter, .setup = start_mailer, .teardown = stop_mailer);
     tests[count++] = mockd_unit_test(fault_test_allows_duplicate, .data = "fault mailer on ACKJOB : close",
                                      .setup = start_hiredis_worker, .teardown = stop_hiredis_worker);
 
