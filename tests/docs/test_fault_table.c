@@ -2,7 +2,7 @@
 /* Runs the service and the fault test of docs/c-tests.md in more cases than the guide has room for. */
 int example_main(void);
 #define main example_main
-#include <documented_fixture.c> /* assembled by CMakeLists.txt */
+#include "client/examples/test_mail_complete.c"
 #undef main
 
 #include "tests/support/test.h"
