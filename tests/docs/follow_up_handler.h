@@ -8,6 +8,7 @@ enum { MAX_ADD_ATTEMPTS = 3 };
 static bool add_follow_up(struct client *client, const char *body, size_t size)
 {
     for (int attempt = 0; attempt < MAX_ADD_ATTEMPTS; attempt++) {
+        /* The default of three replicas would fail in the tests that make a node unavailable. */
         redisReply *id = send_command(client, "ADDJOB done %b 1000 REPLICATE 2", body, size);
 
         if (id != NULL) {
