@@ -1,0 +1,173 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests a handler that runs a child process, in both ways that the opening of docs/c-blocking.md recommends:
+ * with its deadline on a server thread, and without one on the shared clock. */
+#define NO_MAIN
+#include "client/examples/hiredis_worker.c"
+
+#include "tests/support/durations.h"
+#include "tests/support/test.h"
+
+#include <mockd/cmocka.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <time.h>
+
+/* ---- The handler ---- */
+
+/* Stands in for a file converter, and behaves as the job's body says. Even a good file takes longer than the
+ * shared clock needs to skip to the deadline. A hang ends eventually, so that a handler that fails to kill
+ * its child cannot hang the test. */
+static char converter[] = "case $1 in\n"
+                          "good) sleep 0.2 ;;\n"
+                          "hang) exec sleep 20 ;;\n"
+                          "crash) ulimit -c 0; kill -SEGV $$ ;;\n"
+                          "esac";
+
+static const int64_t time_limit_us = 2 * SECONDS;
+static bool has_deadline;
+static int child_count;
+static int child_status; /* of the last child, from waitpid */
+
+static int64_t now_us(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * SECONDS + now.tv_nsec / 1000;
+}
+
+/* Reaps the child, and kills it first if it is still running at the deadline. */
+static void wait_with_deadline(pid_t child, int *status)
+{
+    int64_t deadline_at_us = now_us() + time_limit_us;
+
+    while (waitpid(child, status, WNOHANG) == 0) {
+        if (now_us() >= deadline_at_us)
+            kill(child, SIGKILL);
+        usleep(10 * MILLISECONDS);
+    }
+}
+
+static bool convert_file(const char *id, const char *body, size_t size)
+{
+    char *const argv[] = {"sh", "-c", converter, "converter", (char *)body, NULL};
+    pid_t child;
+
+    if (posix_spawnp(&child, argv[0], NULL, NULL, argv, environ) != 0)
+        return false;
+    child_count++;
+
+    if (has_deadline)
+        wait_with_deadline(child, &child_status);
+    else
+        waitpid(child, &child_status, 0);
+    return WIFEXITED(child_status) && WEXITSTATUS(child_status) == 0;
+}
+
+static int set_up(void **state)
+{
+    const struct mockd_fixture *f = *state;
+
+    has_deadline = f->server_thread;
+    child_count = 0;
+    is_stopping = false;
+    return 0;
+}
+
+/* ---- On a server thread ---- */
+
+static bool convert_file_and_stop(const char *id, const char *body, size_t size)
+{
+    is_stopping = true;
+    return convert_file(id, body, size);
+}
+
+static void on_alarm(int signum)
+{
+    is_stopping = true;
+}
+
+/* Runs the worker until it has handled one job, including any ACKJOB. */
+static void handle_one_job(const struct mockd_fixture *f)
+{
+    /* A server thread has no watchdog, so stop the worker if no job arrives. */
+    signal(SIGALRM, on_alarm);
+    alarm(30);
+    run_worker(f->nodes, "files", convert_file_and_stop);
+    alarm(0);
+    assert_int_equal(child_count, 1);
+}
+
+static void acknowledges_job_if_child_succeeds(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_assert_step(f, "produce A queue=files body=good");
+    handle_one_job(f);
+    mockd_assert_step(f, "drain files added=1 within 10s");
+}
+
+static void keeps_job_if_child_hangs(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_assert_step(f, "produce A queue=files body=hang");
+    handle_one_job(f);
+    assert_int_equal(WTERMSIG(child_status), SIGKILL);
+    assert_int_equal(mockd_server_count_outstanding(f->server, "files", "hang"), 1);
+}
+
+static void keeps_job_if_child_crashes(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_assert_step(f, "produce A queue=files body=crash");
+    handle_one_job(f);
+    assert_int_equal(WTERMSIG(child_status), SIGSEGV);
+    assert_int_equal(mockd_server_count_outstanding(f->server, "files", "crash"), 1);
+}
+
+/* ---- On the shared clock ---- */
+
+static void run_converter(void *fixture)
+{
+    const struct mockd_fixture *f = fixture;
+
+    run_worker(f->nodes, "files", convert_file);
+}
+
+static void stop_converter(void *fixture)
+{
+    is_stopping = true;
+}
+
+static void survives_node_crash(void **state)
+{
+    struct mockd_fixture *f = *state;
+    const struct mockd_program worker = {.run = run_converter, .stop = stop_converter, .ctx = f};
+
+    mockd_assert_step(f, "fault A on GETJOB with-job : execute-then crash A");
+    mockd_assert_step_during(f, "produce A queue=files body=good retry=30s\ndrain within 10m", &worker);
+    assert_int_equal(child_count, 1);
+}
+
+/* This is why the event log does not depend on the child's speed. */
+static void blocking_on_child_takes_no_virtual_time(void **state)
+{
+    int64_t started_at_us = now_us();
+
+    assert_true(convert_file("id", "good", strlen("good")));
+    assert_int_equal(now_us(), started_at_us);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        mockd_unit_test(acknowledges_job_if_child_succeeds, .setup = set_up, .server_thread = true),
+        mockd_unit_test(keeps_job_if_child_hangs, .setup = set_up, .server_thread = true),
+        mockd_unit_test(keeps_job_if_child_crashes, .setup = set_up, .server_thread = true),
+        mockd_unit_test(survives_node_crash, .setup = set_up),
+        mockd_unit_test(blocking_on_child_takes_no_virtual_time, .setup = set_up),
+    };
+    return run_test_list(tests, ARRAY_LEN(tests));
+}
