@@ -19,6 +19,7 @@
  * its child cannot hang the test. */
 static char converter[] = "case $1 in\n"
                           "good) sleep 0.2 ;;\n"
+                          "bad) exit 1 ;;\n"
                           "hang) exec sleep 20 ;;\n"
                           "crash) ulimit -c 0; kill -SEGV $$ ;;\n"
                           "esac";
@@ -36,16 +37,21 @@ static int64_t now_us(void)
     return now.tv_sec * SECONDS + now.tv_nsec / 1000;
 }
 
-/* Reaps the child, and kills it first if it is still running at the deadline. */
-static void wait_with_deadline(pid_t child, int *status)
+/* Polls the child until it ends or its deadline passes, and kills it in the second case. Returns as waitpid
+ * does. */
+static pid_t wait_with_deadline(pid_t child, int *status)
 {
     int64_t deadline_at_us = now_us() + time_limit_us;
 
-    while (waitpid(child, status, WNOHANG) == 0) {
-        if (now_us() >= deadline_at_us)
-            kill(child, SIGKILL);
+    while (now_us() < deadline_at_us) {
+        pid_t reaped = waitpid(child, status, WNOHANG);
+
+        if (reaped != 0)
+            return reaped;
         usleep(10 * MILLISECONDS);
     }
+    kill(child, SIGKILL);
+    return waitpid(child, status, 0);
 }
 
 static bool convert_file(const char *id, const char *body, size_t size)
@@ -57,10 +63,10 @@ static bool convert_file(const char *id, const char *body, size_t size)
         return false;
     child_count++;
 
-    if (has_deadline)
-        wait_with_deadline(child, &child_status);
-    else
-        waitpid(child, &child_status, 0);
+    pid_t reaped = has_deadline ? wait_with_deadline(child, &child_status) : waitpid(child, &child_status, 0);
+
+    if (reaped != child)
+        return false;
     return WIFEXITED(child_status) && WEXITSTATUS(child_status) == 0;
 }
 
@@ -68,8 +74,9 @@ static int set_up(void **state)
 {
     const struct mockd_fixture *f = *state;
 
-    has_deadline = f->server_thread;
+    has_deadline = f->server_thread; /* the shared clock would skip to the deadline */
     child_count = 0;
+    child_status = 0;
     is_stopping = false;
     return 0;
 }
@@ -92,7 +99,7 @@ static void handle_one_job(const struct mockd_fixture *f)
 {
     /* A server thread has no watchdog, so stop the worker if no job arrives. */
     signal(SIGALRM, on_alarm);
-    alarm(30);
+    alarm(10);
     run_worker(f->nodes, "files", convert_file_and_stop);
     alarm(0);
     assert_int_equal(child_count, 1);
@@ -105,6 +112,16 @@ static void acknowledges_job_if_child_succeeds(void **state)
     mockd_assert_step(f, "produce A queue=files body=good");
     handle_one_job(f);
     mockd_assert_step(f, "drain files added=1 within 10s");
+}
+
+static void keeps_job_if_child_fails(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_assert_step(f, "produce A queue=files body=bad");
+    handle_one_job(f);
+    assert_int_equal(WEXITSTATUS(child_status), 1);
+    assert_int_equal(mockd_server_count_outstanding(f->server, "files", "bad"), 1);
 }
 
 static void keeps_job_if_child_hangs(void **state)
@@ -129,14 +146,14 @@ static void keeps_job_if_child_crashes(void **state)
 
 /* ---- On the shared clock ---- */
 
-static void run_converter(void *fixture)
+static void run_file_worker(void *fixture)
 {
     const struct mockd_fixture *f = fixture;
 
     run_worker(f->nodes, "files", convert_file);
 }
 
-static void stop_converter(void *fixture)
+static void stop_file_worker(void *fixture)
 {
     is_stopping = true;
 }
@@ -144,14 +161,13 @@ static void stop_converter(void *fixture)
 static void survives_node_crash(void **state)
 {
     struct mockd_fixture *f = *state;
-    const struct mockd_program worker = {.run = run_converter, .stop = stop_converter, .ctx = f};
+    const struct mockd_program worker = {.run = run_file_worker, .stop = stop_file_worker, .ctx = f};
 
     mockd_assert_step(f, "fault A on GETJOB with-job : execute-then crash A");
     mockd_assert_step_during(f, "produce A queue=files body=good retry=30s\ndrain within 10m", &worker);
     assert_int_equal(child_count, 1);
 }
 
-/* This is why the event log does not depend on the child's speed. */
 static void blocking_on_child_takes_no_virtual_time(void **state)
 {
     int64_t started_at_us = now_us();
@@ -160,13 +176,20 @@ static void blocking_on_child_takes_no_virtual_time(void **state)
     assert_int_equal(now_us(), started_at_us);
 }
 
+/* CMakeLists.txt compares the event logs of two runs. */
+static void print_event(void *ctx, const char *line)
+{
+    puts(line);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         mockd_unit_test(acknowledges_job_if_child_succeeds, .setup = set_up, .server_thread = true),
+        mockd_unit_test(keeps_job_if_child_fails, .setup = set_up, .server_thread = true),
         mockd_unit_test(keeps_job_if_child_hangs, .setup = set_up, .server_thread = true),
         mockd_unit_test(keeps_job_if_child_crashes, .setup = set_up, .server_thread = true),
-        mockd_unit_test(survives_node_crash, .setup = set_up),
+        mockd_unit_test(survives_node_crash, .setup = set_up, .cluster.on_event = print_event),
         mockd_unit_test(blocking_on_child_takes_no_virtual_time, .setup = set_up),
     };
     return run_test_list(tests, ARRAY_LEN(tests));
