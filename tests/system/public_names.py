@@ -83,11 +83,12 @@ def find_problems(header, prefix):
 class PublicNames(unittest.TestCase):
     def test_headers_use_their_prefix(self):
         for directory in SOURCE / "client/include/disq", SOURCE / "mockd/include/mockd":
-            headers = sorted(directory.glob("*.h"))
+            headers = sorted(directory.rglob("*.h"))
             self.assertGreater(len(headers), 0)
             for path in headers:
                 with self.subTest(path.name):
-                    self.assertGreater(len(find_names(path.read_text()).declared), 0)
+                    names = find_names(path.read_text())
+                    self.assertGreater(len(names.declared | names.tags), 0)
                     self.assertEqual(find_problems(path.read_text(), directory.name), [])
 
     def test_every_kind_of_name_is_checked(self):

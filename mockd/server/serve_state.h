@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_SERVER_SERVE_STATE_H
+#define MOCKD_SERVER_SERVE_STATE_H
+
+/* The state of a served cluster, which is shared by the files that implement mockd/serve.h. */
+
+#include "mockd/base/arena.h"
+#include "mockd/serve.h"
+#include "mockd/server/node_ports.h"
+#include "mockd/server/watchdog.h"
+
+#include <pthread.h>
+
+struct mockd_server {
+    struct mockd_serve_options options;
+    struct listen_options listen_options;
+    struct loop *loop;
+    struct node_ports *ports;
+    struct virtual_net *virtual_net; /* NULL unless the program shares the virtual clock */
+    struct mockd *cluster;
+    pthread_t thread; /* server thread; assigned while holding the mutex */
+    bool has_thread;
+    bool is_busy;         /* true while a request is executing */
+    int request_pipe[2];  /* pipe that carries request pointers to the server thread; -1 if unused */
+    int run_depth;        /* number of mockd_server_run calls in progress */
+    struct arena replies; /* owns the results of mockd_server_command */
+
+    struct request *program_request; /* the request whose program has started and not returned, or NULL */
+    struct watchdog watchdog;
+    void (*fail_test)(const char *reason); /* see mockd_internal_on_stuck; may be NULL */
+
+    pthread_mutex_t mutex;  /* protects the fields below */
+    pthread_cond_t changed; /* signaled when a request completes or a field below changes */
+    size_t waiting;         /* number of threads blocked on a request */
+    bool is_stopping;
+};
+
+/* Starts the server thread with asynchronous signals blocked, so that they are delivered to the program's own
+ * threads. Signals that a thread raises itself, such as SIGSEGV, stay unblocked. Returns 0 or an errno. */
+int serve_start_thread(struct mockd_server *server);
+
+#endif
