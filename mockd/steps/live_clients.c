@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: MIT */
+/* Runs the steps of a served cluster, whose clients act in real time. Decides when a waiting step gives them
+ * that time, and when it lets the clock skip ahead. */
+#include "mockd/cluster/auto_clock.h"
+#include "mockd/conn/loop.h"
+#include "mockd/steps/background.h"
+#include "mockd/steps/step.h"
+
+enum {
+    CLIENT_POLL_US = 10000,      /* polling interval while clients can act at any time */
+    IN_FLIGHT_US = 10000,        /* real time that `drain` allows for requests that were already sent */
+    REAL_WAIT_MAX_US = 10000000, /* maximum real time to wait for clients before advancing the clock */
+};
+
+/* Returns how much real time the step gives external clients to satisfy its condition. */
+static int64_t get_grace_period_us(const struct mockd *cluster, const struct mockd_step *step)
+{
+    if (step_has_flag(step, IN_REAL_TIME))
+        return step->within_us;
+
+    /* Background clients act only when the cluster's clock advances, so waiting would just delay them. */
+    if (background_find_unfinished(cluster) != NULL)
+        return 0;
+    return step->within_us < REAL_WAIT_MAX_US ? step->within_us : REAL_WAIT_MAX_US;
+}
+
+/* Makes the caller retry a step after `delay_us` of real time, without skipping ahead. A virtual clock also
+ * retries it after every event. Returns MOCKD_AGAIN. */
+static int retry_in_real_time(struct mockd *cluster, int64_t delay_us, struct step_outcome *outcome)
+{
+    outcome->again_at_us = clock_is_real(cluster->clock) ? mockd_now_us(cluster) + delay_us : TASK_WAITING;
+    loop_run_tasks_at(cluster->loop, cluster->loop->real_us + delay_us);
+    return MOCKD_AGAIN;
+}
+
+/* Lets a waiting step skip the automatic clock ahead only as far as is safe for a live program. */
+static void limit_skip(struct mockd *cluster, const struct mockd_step *step, struct step_outcome *outcome)
+{
+    int64_t limit_us = 0;
+
+    if (!step->needs_program)
+        limit_us = auto_clock_request_skip(cluster->auto_clock).at_us;
+
+    if (limit_us <= mockd_now_us(cluster))
+        retry_in_real_time(cluster, CLIENT_POLL_US, outcome);
+    else if (outcome->again_at_us > limit_us)
+        outcome->again_at_us = limit_us;
+}
+
+/* Retries a waiting step soon on the wall clock, because a client may act before the next timer fires. */
+static void poll_for_clients(const struct mockd *cluster, struct step_outcome *outcome)
+{
+    int64_t poll_at_us = mockd_now_us(cluster) + CLIENT_POLL_US;
+
+    if (outcome->again_at_us > poll_at_us)
+        outcome->again_at_us = poll_at_us;
+}
+
+/* Returns true if polling is pointless, because no timer has fired and the program has not run since the
+ * step's last attempt. Only the shared clock can tell, because its host sees all of the program's events. */
+static bool is_unchanged(const struct mockd *cluster, const struct mockd_step *step)
+{
+    return cluster->clock->is_exact && step->seen_activity == cluster->loop->activity &&
+           mockd_now_us(cluster) < step->timer_at_us;
+}
+
+/* Lets the clock jump to the cluster's next timer instead of the next poll. Returns MOCKD_AGAIN. */
+static int skip_polls(const struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
+{
+    int64_t overdue_us = mockd_now_us(cluster) - step->again_at_us;
+
+    /* The program may wake before that timer, and polling then resumes. Move the next poll by whole
+     * intervals, so that the step returns at the same time as if it had never stopped polling. */
+    if (overdue_us >= 0)
+        step->again_at_us += (overdue_us / CLIENT_POLL_US + 1) * CLIENT_POLL_US;
+    if (step->again_at_us > step->timer_at_us)
+        step->again_at_us = step->timer_at_us;
+
+    outcome->again_at_us = step->timer_at_us;
+    return MOCKD_AGAIN;
+}
+
+/* Holds back the virtual clock for a waiting step until the clients' grace period is over, by replacing the
+ * retry time in `outcome`. Returns MOCKD_AGAIN, or the step's final result if it times out in real time. */
+static int wait_for_clients(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
+{
+    int64_t real_now_us = cluster->loop->real_us;
+
+    if (step->real_deadline_us == 0)
+        step->real_deadline_us = real_now_us + get_grace_period_us(cluster, step);
+
+    if (real_now_us < step->real_deadline_us) {
+        step->deadline_us = 0; /* start the `within` timeout only after the grace period */
+        if (step_has_flag(step, IN_REAL_TIME) && cluster->auto_clock != NULL)
+            return MOCKD_AGAIN; /* limit_skip decides */
+        return retry_in_real_time(cluster, step->real_deadline_us - real_now_us, outcome);
+    }
+
+    if (step_has_flag(step, IN_REAL_TIME)) {
+        /* Run the step once more with no time left, so that it describes its failure. */
+        step->deadline_us = 0;
+        step->within_us = 0;
+        return mockd_step_run(cluster, step, outcome);
+    }
+    return MOCKD_AGAIN;
+}
+
+/* Returns true if the step is a `drain` that has only just started. Requests that the program sent earlier
+ * use other connections, so they may arrive after the step does. */
+static bool awaits_earlier_requests(const struct mockd *cluster, const struct mockd_step *step)
+{
+    if (!step_has_flag(step, IN_REAL_TIME) || step->within_us == 0)
+        return false;
+    return cluster->loop->real_us - step->started_real_us < IN_FLIGHT_US;
+}
+
+/* Returns true if a waiting step gives clients real time to act. One without NEEDS_CLIENTS does so only while
+ * it needs the program, and leaves the automatic clock to limit_skip. */
+static bool needs_clients(const struct mockd *cluster, const struct mockd_step *step)
+{
+    return step_has_flag(step, NEEDS_CLIENTS) || (step->needs_program && cluster->auto_clock == NULL);
+}
+
+int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
+{
+    int rc;
+
+    if (!step->has_live_clients) {
+        step->has_live_clients = true;
+        step->started_real_us = cluster->loop->real_us;
+        cluster->loop->activity++; /* whoever runs a step is not idle */
+    }
+    if (awaits_earlier_requests(cluster, step))
+        return retry_in_real_time(cluster, STEP_POLL_US, outcome);
+
+    if (is_unchanged(cluster, step))
+        return skip_polls(cluster, step, outcome);
+    if (mockd_now_us(cluster) < step->again_at_us) {
+        outcome->again_at_us = step->again_at_us;
+        return MOCKD_AGAIN;
+    }
+
+    rc = mockd_step_run(cluster, step, outcome);
+    step->timer_at_us = outcome->again_at_us;
+    step->seen_activity = cluster->loop->activity;
+
+    /* A step that only lets the cluster react resumes after one pass, before any time passes or any input
+     * arrives. The exception is the first attempt in mockd_server_step, which runs outside loop_run_once. */
+    if (rc == MOCKD_AGAIN && outcome->again_at_us <= mockd_now_us(cluster)) {
+        cluster->loop->has_yielded = true;
+        return rc;
+    }
+
+    if (rc == MOCKD_AGAIN && needs_clients(cluster, step)) {
+        if (clock_is_real(cluster->clock))
+            poll_for_clients(cluster, outcome);
+        else if (!step->needs_cluster_time)
+            rc = wait_for_clients(cluster, step, outcome);
+    }
+
+    /* On the automatic clock, any request can make a skip unsafe, so every call has to decide anew. */
+    if (rc == MOCKD_AGAIN && cluster->auto_clock != NULL && step_can_wait(step))
+        limit_skip(cluster, step, outcome);
+    else
+        step->again_at_us = outcome->again_at_us;
+    return rc;
+}
