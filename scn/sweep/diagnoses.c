@@ -1,35 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 #include "scn/sweep/diagnoses.h"
 
+#include "mockd/base/diagnosis.h"
+
 enum { BODY_MAX = 40 }; /* maximum number of characters of a job body to show */
 
-/* A parsed `why` diagnosis of the form `KIND ID [in queue "NAME"]: TEXT`. The ID identifies a job or a
- * client. */
-struct diagnosis {
-    struct bytes kind;
-    struct bytes id;
-    struct bytes queue; /* the words after the ID, if any */
-    struct bytes text;
-};
-
-static struct diagnosis parse_diagnosis(const struct value *line)
+/* Returns true if two diagnoses differ at most in their subjects. */
+static bool is_same_diagnosis(const struct diagnosis *a, const struct diagnosis *b)
 {
-    struct bytes rest = line->text;
-    struct bytes kind = bytes_next_token(&rest, ' ');
-    struct bytes subject = bytes_next_unquoted_token(&rest, ':');
-    struct bytes id = bytes_next_token(&subject, ' ');
-
-    return (struct diagnosis){.kind = kind, .id = id, .queue = subject, .text = rest};
-}
-
-/* Returns true if two diagnoses differ at most in their IDs. */
-static bool is_same_diagnosis(const struct value *a, const struct value *b)
-{
-    struct diagnosis one = parse_diagnosis(a);
-    struct diagnosis two = parse_diagnosis(b);
-
-    return bytes_equal(one.kind, two.kind) && bytes_equal(one.queue, two.queue) &&
-           bytes_equal(one.text, two.text);
+    return a->kind == b->kind && bytes_equal(a->queue, b->queue) && bytes_equal(a->text, b->text);
 }
 
 /* Appends a job's quoted body, or its ID if the body is empty or unknown. */
@@ -46,51 +25,50 @@ static void add_job(struct buffer *out, const struct value *jobs, struct bytes i
         buffer_add_bytes(out, id);
 }
 
-static const char *describe_job_fate(struct bytes kind)
-{
-    if (bytes_equal_text(kind, "duplicate"))
-        return "redelivered";
-    if (bytes_equal_text(kind, "leftover"))
-        return "left over";
-    return "lost";
-}
-
 /* Appends the diagnosis at `index`, followed by the other jobs that have the same diagnosis. */
-static void add_diagnosis(struct buffer *out, const struct value *why, size_t index, const struct value *jobs)
+static void add_diagnosis(struct buffer *out, const struct diagnosis_list *list, size_t index,
+                          const struct value *jobs)
 {
-    struct diagnosis diagnosis = parse_diagnosis(&why->items[index]);
+    struct diagnosis shown = list->items[index];
+    struct buffer subject = {0};
     const char *separator = ". Also affected: ";
 
-    /* A note describes a client, not a job. */
-    if (bytes_equal_text(diagnosis.kind, "note")) {
-        buffer_printf(out, "%.*s:%.*s\n", BYTES_ARG(diagnosis.id), BYTES_ARG(diagnosis.text));
+    if (shown.kind == DIAGNOSIS_NOTE) {
+        diagnosis_print(&shown, DIAGNOSIS_FORMAT_PAST_SENTENCE, out);
         return;
     }
 
-    buffer_add_text(out, "job ");
-    add_job(out, jobs, diagnosis.id);
-    if (diagnosis.queue.size > 0)
-        buffer_printf(out, " %.*s", BYTES_ARG(diagnosis.queue));
-    buffer_printf(out, " was %s:%.*s", describe_job_fate(diagnosis.kind), BYTES_ARG(diagnosis.text));
+    buffer_add_text(&subject, "job ");
+    add_job(&subject, jobs, shown.subject);
+    shown.subject = buffer_bytes(&subject);
+    diagnosis_print(&shown, DIAGNOSIS_FORMAT_PAST_SENTENCE, out);
+    buffer_fini(&subject);
 
-    for (size_t i = index + 1; i < why->count; i++) {
-        if (!is_same_diagnosis(&why->items[i], &why->items[index]))
+    for (size_t i = index + 1; i < list->count; i++) {
+        if (!is_same_diagnosis(&list->items[i], &shown))
             continue;
         buffer_add_text(out, separator);
-        add_job(out, jobs, parse_diagnosis(&why->items[i]).id);
+        add_job(out, jobs, list->items[i].subject);
         separator = ", ";
     }
-    buffer_add_char(out, '\n');
 }
 
 void diagnoses_print(struct buffer *out, const struct value *why, const struct value *jobs)
 {
-    for (size_t i = 0; i < why->count; i++) {
+    struct diagnosis_list list = {0};
+
+    for (size_t i = 0; i < why->count; i++)
+        diagnosis_list_add_parsed(&list, why->items[i].text);
+
+    for (size_t i = 0; i < list.count; i++) {
         size_t first = 0;
 
-        while (!is_same_diagnosis(&why->items[first], &why->items[i]))
+        while (!is_same_diagnosis(&list.items[first], &list.items[i]))
             first++;
-        if (first == i)
-            add_diagnosis(out, why, i, jobs);
+        if (first == i) {
+            add_diagnosis(out, &list, i, jobs);
+            buffer_add_char(out, '\n');
+        }
     }
+    diagnosis_list_fini(&list);
 }

@@ -24,12 +24,25 @@ static inline char *get_job_id(const struct mockd *cluster)
     return id;
 }
 
-static inline const char *explain(const struct mockd *cluster, const char *id)
+/* Prints and frees the list. */
+static inline const char *take_diagnoses(struct diagnosis_list *diagnoses, enum diagnosis_format format)
 {
     struct buffer out = {0};
 
-    assert_true(why_explain(cluster, bytes_of(id), &out));
+    diagnosis_list_print(diagnoses, format, &out);
+    diagnosis_list_fini(diagnoses);
     return take_text(&out);
+}
+
+static inline const char *explain(const struct mockd *cluster, const char *id)
+{
+    struct diagnosis_list diagnoses = {0};
+
+    if (strcmp(id, ALL_JOBS) == 0)
+        why_explain_jobs(cluster, &diagnoses);
+    else
+        assert_true(why_explain_job(cluster, bytes_of(id), &diagnoses));
+    return take_diagnoses(&diagnoses, DIAGNOSIS_FORMAT_QUERY);
 }
 
 /* Sends requests on a new connection, and waits one second. */
