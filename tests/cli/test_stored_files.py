@@ -1,0 +1,261 @@
+"""Tests that the files which earlier builds wrote still open. See tests/stored/README.md."""
+
+import hashlib
+import json
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+STORED = Path(__file__).parents[1] / "stored"
+SAMPLES = STORED / "767a3a36"
+RECORDINGS = sorted(STORED.glob("*/recordings/*.scn"))
+
+
+def test_samples_are_unchanged():
+    expected = {}
+    for line in (STORED / "SHA256SUMS").read_text().splitlines():
+        checksum, name = line.split(maxsplit=1)
+        expected[name] = checksum
+
+    actual = {}
+    for path in STORED.glob("*/**/*"):
+        if path.is_file():
+            actual[str(path.relative_to(STORED))] = hashlib.sha256(path.read_bytes()).hexdigest()
+
+    assert actual == expected
+
+
+# ---- Scenarios and recordings ----
+
+
+def test_every_step_parses(scn):
+    process = scn.start("run --steps", SAMPLES / "every-step.scn")
+
+    # scn parses the whole file before it runs the first step. The last steps may fail.
+    assert process.wait() in (0, 1)
+    process.read_output().assert_lines("* A> PING", "* A.w> ACKJOB *")
+
+
+def test_stable_steps_pass(scn):
+    stable_steps, _rest = (SAMPLES / "every-step.scn").read_text().split("# The remaining steps must parse")
+    Path("test.scn").write_text(stable_steps)
+
+    scn.passes("run test.scn")
+
+
+@pytest.mark.parametrize("transport", ["memory", "libevent"])
+@pytest.mark.parametrize("recording", RECORDINGS, ids=lambda path: path.stem)
+def test_recording_replays(scn, recording, transport):
+    output = scn.passes(f"run --transport {transport}", recording)
+
+    output.assert_lines("*replayed)", "1 passed, 0 failed")
+
+
+# A recording does not assert what became of its jobs, but its replay reports that.
+@pytest.mark.parametrize(
+    "name, jobs",
+    [
+        ("ack-while-addjob-is-blocked", "1 added, 1 completed"),
+        ("appendonly-then-crash", "2 added, 2 outstanding"),
+        ("chaos", "17 added, 16 completed, 1 lost"),
+        ("cmocka-duplicate-job", "1 added, 1 completed"),
+        ("cmocka-lost-job", "1 added, 1 lost"),
+        ("failed-drain", "1 added, 1 outstanding"),
+        ("settle-with-expired-job", "1 added, 1 lost"),
+        ("settle-with-lost-jobs", "4 added, 1 completed, 3 lost"),
+    ],
+)
+def test_replay_has_original_job_counts(scn, name, jobs):
+    output = scn.passes("run", SAMPLES / f"recordings/{name}.scn")
+
+    assert f'queue "mail": {jobs}' in output
+
+
+@pytest.mark.parametrize(
+    "name, original, changed",
+    [
+        ("wall-clock-traffic", '$job2, "second"', '$job2, "third"'),
+        ("reconnects", "  reset", "  0"),
+        ("expect-none", "ADDJOB x2", "ADDJOB x0"),
+        ("settle-with-lost-jobs", "lost=3", "lost=2"),
+        ("resent-addjob", "duplicates=0", "duplicates=1"),
+    ],
+)
+def test_replay_still_checks_results(scn, name, original, changed):
+    text = (SAMPLES / f"recordings/{name}.scn").read_text()
+    Path("test.scn").write_text(text.replace(original, changed))
+
+    assert "expected" in scn.fails("run test.scn")
+
+
+# ---- Node files ----
+
+
+@pytest.fixture
+def start_node(program, scn):
+    """A function that starts mockd or disque-server, and returns a function that sends it a command."""
+    redis = pytest.importorskip("redis")
+    resp2 = {"protocol": 2} if redis.VERSION[0] >= 5 else {}
+    connections = []
+
+    def start(name, arguments, password=None):
+        # The bus stays closed, so that the node does not connect to the peers in its nodes.conf.
+        server = program(scn.path.with_name(name)).start(
+            f"{arguments} --port 0 --bus no --ready-fd 1", stdout=subprocess.PIPE
+        )
+        startup = next((line for line in server.stdout if line.startswith(b"{")), None)
+        assert startup is not None, server.read_output()
+
+        port = json.loads(startup)["nodes"][0]["port"]
+        connection = redis.Connection(host="127.0.0.1", port=port, password=password, **resp2)
+        connections.append(connection)
+
+        def call(*words):
+            connection.send_command(*words)
+            return connection.read_response()
+
+        return call
+
+    yield start
+    for connection in connections:
+        connection.disconnect()
+
+
+def to_dict(reply):
+    """Converts an array of alternating names and values."""
+    return {name.decode(): value for name, value in zip(reply[::2], reply[1::2])}
+
+
+# The node's ID, followed by its peer's.
+NODE_IDS = {
+    "mockd": (b"e8973bfeee7710a405ce94d46e5f4b96021bc9ca", b"710bc626e1c54e752a3d784921d7d3aa02e11813"),
+    "disque": (b"3c3545aef8dd59bba0968a66874f8cad98b9091d", b"53d6e9a2af150d5912bba4a0fd9f1abef212d89f"),
+}
+
+# The replies to the ADDJOB commands that created JOBS.
+JOB_IDS = {
+    "mockd": [
+        b"D-e8973bfe-p4k8vLBNDbMFxb0zs0eSEgdy-ffff",
+        b"D-e8973bfe-pRzpaUk0dDy4OPdgoND9faK4-ffff",
+        b"D-e8973bfe-USURkcR09OMpqfiYGHTNjaIg-fffe",
+        b"D-e8973bfe-E+WoaLdUVLrmJqy5efVFRSBL-ffff",
+    ],
+    "disque": [
+        b"D-3c3545ae-yyKYWF27+2vTU91XlxjWVsan-ffff",
+        b"D-3c3545ae-vVhUlJoxMaUExBd3t5seHu1s-ffff",
+        b"D-3c3545ae-J/uCAqZHR9TZGUFOTkzJiXeP-fffe",
+        b"D-3c3545ae-5hlgYGCTk0hBQQppadlBgY+f-ffff",
+    ],
+}
+
+# Both files also contain a job that was acknowledged and one that was deleted. The jobs expire in 2090.
+JOBS = [
+    {"queue": b"mail", "body": b"order 1", "repl": 2, "retry": 1, "delay": 0},
+    {"queue": b"mail", "body": b"caf\xc3\xa9 \x00\xff\r\n*1\r\n", "repl": 1, "retry": 300, "delay": 0},
+    {"queue": b"sms", "body": b"at most once", "repl": 1, "retry": 0, "delay": 0},
+    {"queue": b"later", "body": b"delayed", "repl": 2, "retry": 60, "delay": 3600},
+]
+
+
+@pytest.mark.parametrize("writer", ["mockd", "disque"])
+class TestNodeFiles:
+    @pytest.fixture
+    def node(self, start_node, writer):
+        for path in (SAMPLES / writer).iterdir():
+            shutil.copyfile(path, path.name)
+        return start_node("disque-server", "--appendonly yes")
+
+    def test_node_keeps_id_and_peer(self, node, writer):
+        _version, node_id, *nodes = node("HELLO")
+
+        assert node_id == NODE_IDS[writer][0]
+        assert {entry[0] for entry in nodes} == set(NODE_IDS[writer])
+        assert [NODE_IDS[writer][1], b"127.0.0.1", b"7712"] in [entry[:3] for entry in nodes]
+
+    def test_only_remaining_jobs_are_loaded(self, node, writer):
+        _cursor, job_ids = node("JSCAN", "BUSYLOOP")
+
+        assert sorted(job_ids) == sorted(JOB_IDS[writer])
+
+    def test_jobs_keep_their_fields(self, node, writer):
+        for job_id, expected in zip(JOB_IDS[writer], JOBS):
+            job = to_dict(node("SHOW", job_id))
+            holders = NODE_IDS[writer][: expected["repl"]]
+
+            assert {name: job[name] for name in expected} == expected
+            assert set(job["nodes-delivered"]) == set(holders)
+
+    def test_loaded_job_is_delivered(self, node, writer):
+        jobs = node("GETJOB", "TIMEOUT", 60_000, "FROM", "mail")
+
+        assert jobs == [[b"mail", JOB_IDS[writer][0], b"order 1"]]
+
+
+# ---- disque.conf ----
+
+SETTINGS = {
+    "maxclients": b"500",
+    "timeout": b"600",
+    "maxmemory": b"%d" % (64 * 1024 * 1024),
+    "cluster-node-timeout": b"5000",
+    "cluster-config-file": b"cluster nodes.conf",
+    "appendonly": b"yes",
+    "appendfilename": b"jobs.aof",
+    "pidfile": b"disque.pid",
+}
+
+# rewritten.conf is disque.conf after CONFIG SET of these settings and CONFIG REWRITE.
+CHANGED_SETTINGS = {"hz": b"20", "maxmemory-policy": b"noeviction", "requirepass": b'open "sesame"'}
+
+
+@pytest.mark.parametrize(
+    "server, arguments", [("mockd", "--dir ."), ("disque-server", "disque.conf --dir .")]
+)
+@pytest.mark.parametrize(
+    "name, expected", [("disque.conf", SETTINGS), ("rewritten.conf", SETTINGS | CHANGED_SETTINGS)]
+)
+def test_configuration_applies(start_node, server, arguments, name, expected):
+    shutil.copyfile(SAMPLES / name, "disque.conf")
+    node = start_node(server, arguments, password=expected.get("requirepass"))
+
+    settings = to_dict(node("CONFIG", "GET", "*"))
+
+    assert {setting: settings[setting] for setting in expected} == expected
+
+
+# ---- A sweep's allow list ----
+
+
+@pytest.fixture
+def producer():
+    """The command for the program that the list was made for. It never retries, and keeps one replica."""
+    Path("producer").write_text(
+        """
+        exec {node}<>"/dev/tcp/127.0.0.1/$1" || exit
+        echo "ADDJOB mail hello 0 REPLICATE 1" >&$node
+        read -r -u $node reply && [[ $reply == +D-* ]] || exit
+        echo PING >&$node
+        read -r -u $node || true
+        """
+    )
+    return "bash producer {port}"
+
+
+@pytest.mark.parametrize("faults, known", [("refused", 1), ("closed", 1), ("crash-restart", 2)])
+def test_allow_list_allows_its_failures(scn, producer, faults, known):
+    shutil.copyfile(SAMPLES / "allow-list.txt", "known.txt")
+
+    output = scn.passes(f"sweep --only {faults} --allow-file known.txt -- {producer}")
+
+    assert f"; {known} known failure" in output
+
+
+def test_allow_list_allows_no_other_failure(scn, producer):
+    shutil.copyfile(SAMPLES / "allow-list.txt", "known.txt")
+    Path("producer").write_text(Path("producer").read_text().replace("|| true", ""))
+
+    output = scn.fails(f"sweep --only closed --allow-file known.txt -- {producer}")
+
+    assert "closed at PING" in output
