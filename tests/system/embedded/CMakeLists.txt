@@ -1,4 +1,4 @@
-# A project that embeds the source tree instead of using an installed copy. FetchContent works the same way.
+# A project that embeds the source tree instead of using an installed copy.
 cmake_minimum_required(VERSION 3.25)
 project(embedded LANGUAGES C)
 
@@ -27,7 +27,7 @@ list_names(${PROJECT_SOURCE_DIR} own_names)
 
 string(APPEND CMAKE_C_FLAGS " -flto=auto") # the static libraries must still contain machine code
 set(pages missing.c) # disque-mockd has a list of the same name
-add_subdirectory(../../.. disque-mockd EXCLUDE_FROM_ALL)
+add_subdirectory(../../.. disque-mockd)
 
 list_names(${PROJECT_SOURCE_DIR} names)
 list(REMOVE_ITEM names ${own_names})
