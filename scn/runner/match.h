@@ -9,8 +9,9 @@
 /* Returns the name of the variable bound to `id`, or NULL if there is none or `id` is not a job ID. */
 const char *vars_find_job_name(const struct vars *vars, struct bytes id);
 
-/* Returns true if `value` matches `pattern`. New variables are bound only if the whole pattern matches. A job
- * ID that is already bound never matches a new variable, because the new name is probably a typo. */
+/* Returns true if `value` matches `pattern`. A set matches if any assignment of its items to elements makes
+ * the whole pattern match, and new variables are bound only in that case. A job ID that is already bound
+ * never matches a new variable, because the new name is probably a typo. */
 bool pattern_matches(const struct pattern *pattern, const struct value *value, struct vars *vars);
 
 /* Appends a description of the first mismatch, such as "at [1][2]: expected 1, got 2", to `out`. Indexes are
