@@ -47,29 +47,79 @@ static void print_reply(const struct pending_reply *reply, struct buffer *out)
     arena_fini(&arena);
 }
 
-/* Sends an encoded command on a new connection, and returns the result for mockd_server_command. */
-static const char *send_command(struct mockd_server *server, const char *node, struct bytes encoded)
+/* A call of mockd_server_command. */
+struct command_call {
+    struct mockd_server *server;
+    const char *node;
+    struct buffer encoded;
+    struct pending_reply reply;
+    int64_t deadline_us; /* in real time; used only with a server thread */
+    const char *result;
+};
+
+/* Sends the command on a new connection. If that is refused, sets the result and returns false. */
+static bool start_call(struct command_call *call)
 {
-    struct pending_reply reply = {.conn = mockd_connect(server->cluster, node)};
+    call->reply.conn = mockd_connect(call->server->cluster, call->node);
+    if (call->reply.conn == NULL) {
+        call->result = "refused";
+        return false;
+    }
+
+    mockd_send(call->reply.conn, call->encoded.data, call->encoded.size);
+    return true;
+}
+
+static void finish_call(struct command_call *call)
+{
     struct buffer text = {0};
-    int rc;
-
-    if (reply.conn == NULL)
-        return "refused";
-
-    mockd_send(reply.conn, encoded.data, encoded.size);
-    rc = mockd_server_run(server, REPLY_TIMEOUT_US, receive_reply, &reply);
 
     /* Let the node see the close now. Otherwise, an abandoned GETJOB could trigger the test's next fault. */
-    mockd_close(reply.conn);
-    loop_run_pass(server->loop);
+    mockd_close(call->reply.conn);
+    loop_run_pass(call->server->loop);
 
+    print_reply(&call->reply, &text);
+    call->result = arena_move_buffer(&call->server->replies, &text).data;
+}
+
+static void run_call_in_event_loop(struct command_call *call)
+{
+    int rc;
+
+    if (!start_call(call))
+        return;
+
+    rc = mockd_server_run(call->server, REPLY_TIMEOUT_US, receive_reply, &call->reply);
+    finish_call(call);
     if (rc == MOCKD_LIVELOCK)
-        buffer_add_text(&text, "livelock");
-    else
-        print_reply(&reply, &text);
-    buffer_fini(&reply.received);
-    return arena_move_buffer(&server->replies, &text).data;
+        call->result = "livelock";
+}
+
+/* Runs the call on the server thread; see serve_run_task. */
+static int64_t resume_call(void *ctx)
+{
+    struct command_call *call = ctx;
+    struct loop *loop = call->server->loop;
+
+    if (call->reply.conn == NULL) {
+        if (!start_call(call))
+            return TASK_DONE;
+        call->deadline_us = loop->real_us + REPLY_TIMEOUT_US;
+    }
+
+    int64_t remaining_us = call->deadline_us - loop->real_us;
+
+    if (receive_reply(&call->reply) || remaining_us <= 0) {
+        finish_call(call);
+        return TASK_DONE;
+    }
+
+    if (clock_is_real(loop->clock))
+        return clock_now_us(loop->clock) + 1 + (int64_t)((double)remaining_us * call->server->options.speed);
+
+    /* Asking for a cluster time would make the clock skip, although the program's threads are running. */
+    loop_run_tasks_at(loop, call->deadline_us);
+    return TASK_WAITING;
 }
 
 /* Encodes a command line as a RESP array, because an inline request would lose its empty arguments (S-02).
@@ -97,16 +147,18 @@ static const char *encode_command(const char *command, struct buffer *out)
     return NULL;
 }
 
-/* Checks that the caller may send a command to `node`, which involves running the event loop once. Returns
- * NULL, or an error message. */
+/* Checks that the caller may send a command. Without a server thread, that involves running the event loop
+ * once. Returns NULL, or an error message. */
 static const char *prepare_to_send(struct mockd_server *server, const char *node)
 {
     static const char in_callback[] = "cannot wait for the reply in a callback; send it from the test itself";
 
-    if (server->options.set_clock == NULL)
-        return "not available with a server thread, or without set_clock; use a client such as hiredis";
+    if (!server->has_thread && server->options.set_clock == NULL)
+        return "not available without a server thread or set_clock; use a client such as hiredis";
     if (mockd_node_index(server->cluster, node) < 0)
         return "no such node; expected the name or address of a node, such as A or A.admin";
+    if (server->has_thread)
+        return serve_is_on_thread(server) ? in_callback : NULL;
     if (server->run_depth > 0 || server->is_busy || server->cluster->log.in_callback)
         return in_callback;
 
@@ -116,20 +168,22 @@ static const char *prepare_to_send(struct mockd_server *server, const char *node
 
 const char *mockd_server_command(struct mockd_server *server, const char *node, const char *command)
 {
-    struct buffer encoded = {0};
-    const char *result = "invalid";
+    struct command_call call = {.server = server, .node = node, .result = "invalid"};
     const char *error;
 
     assert(node != NULL && command != NULL);
-    error = encode_command(command, &encoded);
+    error = encode_command(command, &call.encoded);
     if (error == NULL)
         error = prepare_to_send(server, node);
 
-    if (error == NULL)
-        result = send_command(server, node, buffer_bytes(&encoded));
-    else
+    if (error != NULL)
         fprintf(stderr, "mockd: invalid command: %s> %s: %s\n", node, command, error);
+    else if (!server->has_thread)
+        run_call_in_event_loop(&call);
+    else if (serve_run_task(server, resume_call, &call) == MOCKD_RESET)
+        call.result = "reset"; /* the server has been freed, along with the connection */
 
-    buffer_fini(&encoded);
-    return result;
+    buffer_fini(&call.reply.received);
+    buffer_fini(&call.encoded);
+    return call.result;
 }

@@ -26,6 +26,7 @@ struct request {
     bool done;
 
     void (*fn)(void *ctx, struct mockd *cluster); /* callback passed to mockd_server_call, or NULL */
+    int64_t (*resume)(void *ctx);                 /* callback passed to serve_run_task, or NULL */
     void *ctx;
     struct buffer script;         /* copy of the script passed to mockd_server_step */
     struct mockd_step *steps;     /* the parsed script, which the request also owns */
@@ -42,6 +43,8 @@ struct request {
 /* Runs the request's callback or steps. Returns TASK_DONE, or the time at which to resume the request. */
 static int64_t execute_request(struct mockd *cluster, struct request *request)
 {
+    if (request->resume != NULL)
+        return request->resume(request->ctx);
     if (request->fn != NULL) {
         request->fn(request->ctx, cluster);
         return TASK_DONE;
@@ -142,7 +145,7 @@ int serve_start_thread(struct mockd_server *server)
 
 /* ---- Calling threads ---- */
 
-static bool is_on_server_thread(const struct mockd_server *server)
+bool serve_is_on_thread(const struct mockd_server *server)
 {
     return server->options.base == NULL && pthread_equal(pthread_self(), server->thread);
 }
@@ -236,7 +239,7 @@ static int submit_request(struct mockd_server *server, struct request *request)
 
     if (server->options.base != NULL)
         return run_request_inline(server, request);
-    if (is_on_server_thread(server))
+    if (serve_is_on_thread(server))
         return MOCKD_INVALID; /* the server thread would wait for itself */
 
     pthread_mutex_lock(&server->mutex);
@@ -259,6 +262,11 @@ static int submit_request(struct mockd_server *server, struct request *request)
 int mockd_server_call(struct mockd_server *server, void (*fn)(void *ctx, struct mockd *cluster), void *ctx)
 {
     return submit_request(server, &(struct request){.fn = fn, .ctx = ctx});
+}
+
+int serve_run_task(struct mockd_server *server, int64_t (*resume)(void *ctx), void *ctx)
+{
+    return submit_request(server, &(struct request){.resume = resume, .ctx = ctx});
 }
 
 static int run_steps(struct mockd_server *server, struct request *request)
@@ -376,7 +384,7 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
     struct event *timer;
     int rc = 0;
 
-    if (limit_us < 0 || is_on_server_thread(server))
+    if (limit_us < 0 || serve_is_on_thread(server))
         return MOCKD_INVALID;
     if (base == NULL)
         return poll_in_real_time(limit_us, done, ctx);

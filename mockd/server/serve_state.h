@@ -11,6 +11,13 @@
 
 #include <pthread.h>
 
+/* See mockd_internal_limit_teardown. */
+struct teardown_limit {
+    const char *test_name;
+    bool needs_report;
+    int ticks; /* number that have started */
+};
+
 struct mockd_server {
     struct mockd_serve_options options;
     struct listen_options listen_options;
@@ -28,6 +35,7 @@ struct mockd_server {
     struct request *program_request; /* the request whose program has started and not returned, or NULL */
     struct watchdog watchdog;
     void (*fail_test)(const char *reason); /* see mockd_internal_on_stuck; may be NULL */
+    struct teardown_limit teardown_limit;
 
     pthread_mutex_t mutex;  /* protects the fields below */
     pthread_cond_t changed; /* signaled when a request completes or a field below changes */
@@ -38,5 +46,14 @@ struct mockd_server {
 /* Starts the server thread with asynchronous signals blocked, so that they are delivered to the program's own
  * threads. Signals that a thread raises itself, such as SIGSEGV, stay unblocked. Returns 0 or an errno. */
 int serve_start_thread(struct mockd_server *server);
+
+/* Returns true if there is a server thread, and the caller is that thread. */
+bool serve_is_on_thread(const struct mockd_server *server);
+
+/* Like mockd_server_call, but repeats `resume` until it returns TASK_DONE; see struct task in conn/loop.h. */
+int serve_run_task(struct mockd_server *server, int64_t (*resume)(void *ctx), void *ctx);
+
+/* Like mockd_server_print_failure, for the thread that runs the cluster. */
+void failure_files_print(struct mockd *cluster, const char *test_name);
 
 #endif

@@ -54,6 +54,7 @@ static inline void mockd_internal_run(void **state)
     mockd_internal_abort_if_child();
     f->needs_teardown = false;
 
+    mockd_internal_limit_teardown(f->server, f->name, true);
     mockd_internal_call(f, f->teardown, "teardown");
 
     if (mockd_server_call(f->server, mockd_internal_finish, f) != 0)
@@ -78,9 +79,13 @@ static inline int mockd_internal_teardown(void **state)
     if (!f->has_passed)
         mockd_server_print_failure(f->server, f->name);
 
-    /* An error would turn a failure or a skip into "could not run test", so the result is ignored. */
-    if (f->needs_teardown)
+    if (f->needs_teardown) {
+        mockd_internal_print_reason(mockd_internal_fail_stuck_test);
+        mockd_internal_limit_teardown(f->server, f->name, false);
+
+        /* An error would turn a failure or a skip into "could not run test", so the result is ignored. */
         f->teardown(&f->state);
+    }
     mockd_internal_stop();
     return 0;
 }
