@@ -1,0 +1,204 @@
+"""Tests that `scripts/lint --new` finds defects in the new files of a miniature source archive."""
+
+import shutil
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+from textwrap import dedent
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+
+
+@dataclass
+class Language:
+    tool: str
+    source: str  # path of a source file
+    test: str  # path of a test
+    template: str  # a file in which VALUE stands for `correct` or `wrong`
+    correct: str
+    wrong: str
+    finding: str
+
+    def write(self, path, value):
+        write_file(path, dedent(self.template).lstrip().replace("VALUE", value))
+
+
+C = Language(
+    tool="clang-tidy",
+    source="src/new.c",
+    test="tests/test_new.c",
+    template="""
+        int get(void)
+        {
+            int *pointer = VALUE;
+            return *pointer;
+        }
+        """,
+    correct="&(int){FROM_CMAKE}",
+    wrong="0",
+    finding="NullDereference",
+)
+PYTHON = Language(
+    tool="mypy",
+    source="src/new.py",
+    test="src/test_new.py",
+    template="count: int = VALUE\n",
+    correct="1",
+    wrong='"one"',
+    finding="Incompatible types",
+)
+JAVASCRIPT = Language(
+    tool="npm",
+    source="src/new.js",
+    test="src/new.test.js",
+    template='require("node:path").basename(VALUE);\n',
+    correct='"mail"',
+    wrong="1",
+    finding="not assignable",
+)
+GO = Language(
+    tool="go",
+    source="src/new.go",
+    test="src/new_test.go",
+    template="""
+        package src
+
+        import "fmt"
+
+        func init() { fmt.Printf("%d", VALUE) }
+        """,
+    correct="1",
+    wrong='"one"',
+    finding="wrong type",
+)
+
+
+def write_file(path, text):
+    Path(path).parent.mkdir(parents=True, exist_ok=True)
+    Path(path).write_text(text)
+
+
+def exempt(path):
+    write_file("scripts/lint-exempt.txt", f"old.c\n{path}\n")
+
+
+@pytest.fixture
+def lint(program):
+    write_file("scripts/lint-exempt.txt", "old.c\n")
+    write_file("old.c", "int old;\n")
+    write_file(
+        "CMakeLists.txt",
+        """
+        cmake_minimum_required(VERSION 3.25)
+        project(miniature C)
+        set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+        add_compile_definitions(FROM_CMAKE=1)
+        include_directories(mockd/include)
+        add_library(old old.c)
+        """,
+    )
+    for name in ("scripts/lint", ".clang-tidy", ".gitignore"):
+        shutil.copy(ROOT / name, name)
+    return program(Path("scripts/lint").absolute())
+
+
+def require(tool):
+    if shutil.which(tool) is None:
+        pytest.skip(f"{tool} is not installed")
+    if tool == "npm" and subprocess.run(["npm", "view", "--prefer-offline", "typescript@5"]).returncode != 0:
+        pytest.skip("npm cannot download TypeScript")
+
+
+@pytest.fixture(autouse=True)
+def require_git():
+    require("git")
+
+
+@pytest.fixture
+def require_clang_tidy():
+    command = shutil.which("clang-tidy-14") or shutil.which("clang-tidy")
+    if command is None or " 14." not in subprocess.check_output([command, "--version"], text=True):
+        pytest.skip("clang-tidy 14 is not installed")
+
+
+@pytest.fixture(params=[C, PYTHON, JAVASCRIPT, GO], ids=["c", "python", "javascript", "go"])
+def language(request):
+    if request.param is C:
+        request.getfixturevalue("require_clang_tidy")
+    else:
+        require(request.param.tool)
+    return request.param
+
+
+def test_correct_file_passes(lint, language):
+    language.write(language.source, language.correct)
+
+    lint.passes("--new")
+
+
+def test_defect_in_new_file_fails(lint, language):
+    language.write(language.source, language.wrong)
+
+    assert language.finding in lint.fails("--new")
+
+
+def test_old_file_is_exempt(lint, language):
+    old_path = language.source.replace("src/new", "old/old")
+    language.write(old_path, language.wrong)
+    language.write(language.source, language.correct)
+    exempt(old_path)
+
+    lint.passes("--new")
+
+
+def test_only_c_tests_are_checked(lint, language):
+    language.write(language.test, language.wrong)
+    language.write(language.source, language.correct)
+
+    lint.run("--new", status=1 if language is C else 0)
+
+
+def test_missing_list_fails(lint):
+    Path("scripts/lint-exempt.txt").unlink()
+
+    assert "cannot tell which files are new" in lint.fails("--new")
+
+
+@pytest.mark.usefixtures("require_clang_tidy")
+class TestC:
+    @pytest.mark.parametrize("header", ["src/new.h", "mockd/include/mockd/internal/cmocka_new.h"])
+    def test_defect_in_header_fails(self, lint, header):
+        C.write(header, C.wrong)
+        write_file("mockd/include/mockd/cmocka.h", "#include <mockd/internal/cmocka_new.h>\n")
+        exempt("mockd/include/mockd/cmocka.h")
+
+        assert C.finding in lint.fails("--new")
+
+    def test_file_that_does_not_compile_fails(self, lint):
+        write_file(C.source, "#include <missing.h>\n")
+
+        assert "missing.h" in lint.fails("--new")
+
+    def test_missing_compile_database_fails(self, lint):
+        write_file(C.source, "int correct;\n")
+        write_file("CMakeLists.txt", 'message(FATAL_ERROR "no libevent")\n')
+
+        assert "no libevent" in lint.fails("--new")
+
+
+def test_python_needs_annotations(lint):
+    require("mypy")
+    write_file("src/tool", "#!/usr/bin/python3\ndef double(number):\n    return 2 * number\n")
+
+    assert "missing a type annotation" in lint.fails("--new")
+
+
+def test_script_sees_globals_of_old_scripts(lint):
+    require("npm")
+    write_file("page/old.js", 'const title = "report";\n')
+    write_file("page/new.js", "document.title = title.toFixed();\n")
+    exempt("page/old.js")
+
+    assert "'toFixed' does not exist" in lint.fails("--new")
