@@ -154,6 +154,7 @@ static struct rule *try_trigger_rule(struct link_faults *faults, enum link_effec
 
     /* Draw a random number only if the outcome is uncertain. */
     if (effect == LINK_LOSS && rule->spec.loss < PROBABILITY_ONE) {
+        activity_finish(rule->entry); /* a random rule only needs to have had a chance */
         if (rule->spec.loss == 0)
             return NULL;
         if (next_random_for_link(faults, message, PROBABILITY_ONE) >= rule->spec.loss)
@@ -228,8 +229,10 @@ void link_faults_add_rule(struct link_faults *faults, const struct link_rule *sp
         rule->spec.groups = xmemdup(spec->groups, (size_t)faults->bus->node_count * sizeof(*spec->groups));
     rule->entry = activity_add(faults->activity, name, text, NULL, rule, cancel_rule);
 
-    /* A rule for specific message types is expected to trigger, unless it drops messages at random. */
-    if (spec->kinds != LINK_ALL_KINDS && !is_random) {
+    /* A rule for specific message types is expected to trigger, or to match if it drops them at random. */
+    if (spec->kinds != LINK_ALL_KINDS && is_random && !spec->may_match_nothing) {
+        rule->entry->unfinished = "it matched no message";
+    } else if (spec->kinds != LINK_ALL_KINDS && !is_random) {
         bool must_reach_count = spec->left > 0 && !spec->is_timed;
 
         activity_require_hits(rule->entry, must_reach_count ? spec->left : 1);

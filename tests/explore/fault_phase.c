@@ -269,7 +269,7 @@ static void emit_recovery(struct fault_phase *phase)
             emit_consumers(gen, queue);
         job->location = LOCATION_UNTRACKED;
     }
-    generator_emit(gen, "settle within 10m");
+    generator_emit(gen, "settle lost=0..1000000 within 10m");
     generator_emit(gen, "check guarantees");
 }
 

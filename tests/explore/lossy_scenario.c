@@ -231,7 +231,7 @@ static void emit_recovery(struct lossy_scenario *scenario)
         buffer_printf(scenario->out, "cancel a%u\n", i);
     for (unsigned node = 0; node < scenario->nodes; node++)
         buffer_printf(scenario->out, "consume %c queue=mail\n", GENERATOR_NODE(node));
-    buffer_add_text(scenario->out, "settle within 20m\ncheck guarantees\n");
+    buffer_add_text(scenario->out, "settle lost=0..1000000 within 20m\ncheck guarantees\n");
 }
 
 void generate_lossy_scenario(struct choices *choices, struct buffer *out)

@@ -73,7 +73,7 @@ TEST(logs_message_outcomes_and_job_change_causes, struct fixture *f)
     run_passing_steps(f->cluster, "consume B queue=r");
     run_passing_steps(f->cluster, "link *->* delay=1ms..20ms loss=10%");
     run_passing_steps(f->cluster, "chaos for 20s crash=1/5s stop=1/10s freeze=1/5s partition=1/5s");
-    run_passing_steps(f->cluster, "settle within 5m");
+    run_passing_steps(f->cluster, "settle lost=0..600 within 5m");
     advance(f->cluster, 1 * SECONDS);
 
     assert_true(f->job_changes > job_count);
