@@ -81,6 +81,7 @@ def test_replay_has_original_job_counts(scn, name, jobs):
         ("expect-none", "ADDJOB x2", "ADDJOB x0"),
         ("settle-with-lost-jobs", "lost=3", "lost=2"),
         ("resent-addjob", "duplicates=0", "duplicates=1"),
+        ("check-why", " leftover ", " lost "),
     ],
 )
 def test_replay_still_checks_results(scn, name, original, changed):
@@ -88,6 +89,13 @@ def test_replay_still_checks_results(scn, name, original, changed):
     Path("test.scn").write_text(text.replace(original, changed))
 
     assert "expected" in scn.fails("run test.scn")
+
+
+def test_replay_tolerates_reworded_diagnosis(scn):
+    text = (SAMPLES / "recordings/check-why.scn").read_text()
+    Path("test.scn").write_text(text.replace("the queue is paused", "its output is suspended"))
+
+    scn.passes("run test.scn")
 
 
 # ---- Node files ----
