@@ -23,15 +23,7 @@ def build(tmp_path_factory):
     directory = tmp_path_factory.mktemp("my shop")
     subprocess.check_call(["cmake", "--install", MOCKD_BUILD, "--prefix", prefix])
     subprocess.check_call(
-        [
-            "cmake",
-            "-GNinja",
-            "-S",
-            PROJECT,
-            "-B",
-            directory,
-            f"-DCMAKE_PREFIX_PATH={prefix}",
-        ]
+        ["cmake", "-GNinja", "-S", PROJECT, "-B", directory, f"-DCMAKE_PREFIX_PATH={prefix}"]
     )
     subprocess.check_call(["cmake", "--build", directory])
     return directory
@@ -43,13 +35,8 @@ def ctest(program, build):
         """Returns the JUnit cases by name."""
         report = Path("junit.xml").absolute()
         paths = ["--test-dir", build, "--output-junit", report]
-        program("ctest").run(
-            options, *paths, status=status, env=os.environ | {"BUG": bug}
-        )
-        return {
-            case.get("name"): case
-            for case in ElementTree.parse(report).iter("testcase")
-        }
+        program("ctest").run(options, *paths, status=status, env=os.environ | {"BUG": bug})
+        return {case.get("name"): case for case in ElementTree.parse(report).iter("testcase")}
 
     return run
 
@@ -83,9 +70,7 @@ def test_similar_names_get_their_own_failure_files(ctest, build):
 
 
 def test_properties_apply_to_each_test(program, build):
-    tests = json.loads(
-        program("ctest").passes("--show-only=json-v1 -R ^fixture --test-dir", build)
-    )["tests"]
+    tests = json.loads(program("ctest").passes("--show-only=json-v1 -R ^fixture --test-dir", build))["tests"]
     assert len(tests) == 6
     for test in tests:
         assert {"name": "TIMEOUT", "value": 120} in test["properties"]
@@ -101,23 +86,16 @@ def test_plain_cmocka_tests_are_registered(ctest):
 
 
 def test_timeout_fails_only_the_test_that_hangs(ctest):
-    statuses = get_statuses(
-        ctest("-R ^plain --timeout 3", status=CTEST_FAILED, bug="hang")
-    )
+    statuses = get_statuses(ctest("-R ^plain --timeout 3", status=CTEST_FAILED, bug="hang"))
     assert statuses["plain.may_hang"] == "fail"
     assert statuses["plain.has_its_settings"] == "run"
 
 
 def test_filtered_test_is_reported_as_skipped(ctest):
-    assert (
-        get_statuses(ctest("-R ^plain", status=0, bug="filter"))["plain.may_hang"]
-        == "notrun"
-    )
+    assert get_statuses(ctest("-R ^plain", status=0, bug="filter"))["plain.may_hang"] == "notrun"
 
 
-@pytest.mark.parametrize(
-    "bug, reason", [("no tests", "passed no test"), ("fails", "failed (1)")]
-)
+@pytest.mark.parametrize("bug, reason", [("no tests", "passed no test"), ("fails", "failed (1)")])
 def test_program_that_cannot_be_listed_fails(ctest, bug, reason):
     cases = ctest("-R '^plain|passes'", status=CTEST_FAILED, bug=bug)
     assert get_statuses(cases) == {"fixture.passes": "run", "plain_NOT_LISTED": "fail"}
@@ -125,9 +103,7 @@ def test_program_that_cannot_be_listed_fails(ctest, bug, reason):
 
 
 def test_program_that_was_not_built_fails(ctest):
-    assert get_statuses(ctest("-R ^unbuilt", status=CTEST_FAILED)) == {
-        "unbuilt_NOT_LISTED": "fail"
-    }
+    assert get_statuses(ctest("-R ^unbuilt", status=CTEST_FAILED)) == {"unbuilt_NOT_LISTED": "fail"}
 
 
 def test_listed_test_that_never_runs_fails(ctest):
