@@ -42,8 +42,8 @@ static inline bool receipts_are_pending(const struct receipts *receipts)
     return receipts->sent_count < receipts->sealed_count;
 }
 
-/* Reports that `size` more bytes of output have been sent. */
-void receipts_advance(struct receipts *receipts, const struct node *node, size_t size);
+/* Reports that `size` more bytes of output have been sent to `client`, which owns the receipts. */
+void receipts_advance(struct receipts *receipts, const struct client *client, size_t size);
 
 /* Reports all unsent replies as destroyed and frees the receipts. */
 void receipts_fini(struct receipts *receipts, const struct node *node);

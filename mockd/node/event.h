@@ -49,16 +49,16 @@ enum node_event {
 /* Called for each node event. `replica` is NULL for an event that is raised with node_event. */
 typedef void node_event_fn(void *ctx, enum node_event event, const struct job_id *id, struct job *replica);
 
-/* The actions from which the automatic clock infers whether a client is still processing a job. */
+/* The actions that tell the automatic clock what a client does with jobs. */
 enum worker_event {
-    WORKER_FETCHED_JOB,
+    WORKER_RECEIVED_JOB, /* the whole reply to GETJOB has been sent */
     WORKER_SENT_WORKING,
     WORKER_FOUND_NO_JOB, /* GETJOB blocked or returned nothing */
     WORKER_FINISHED_JOB, /* sent ACKJOB, NACK or a similar command, whether or not it had any effect */
 };
 
-/* Called for each worker event. `job` is NULL except for WORKER_FETCHED_JOB and WORKER_SENT_WORKING. */
+/* Called for each worker event. `id` is NULL except for WORKER_RECEIVED_JOB and WORKER_SENT_WORKING. */
 typedef void node_worker_fn(void *ctx, enum worker_event event, const struct client *client,
-                            const struct job *job);
+                            const struct job_id *id);
 
 #endif

@@ -265,6 +265,13 @@ bool link_faults_are_inactive_since(const struct link_faults *faults, int64_t si
     return list_is_empty(&faults->rules) && faults->ended_at_us < since_us;
 }
 
+const char *link_faults_find_active(const struct link_faults *faults)
+{
+    if (list_is_empty(&faults->rules))
+        return NULL;
+    return container_of(faults->rules.next, struct rule, in_list)->entry->text;
+}
+
 /* Like matches_link, but a link from a node to itself does not count. Otherwise, `A->*` would overlap `*->A`,
  * because both include A->A. */
 static bool shares_link(const struct link_rule *rule, int from, int to)

@@ -59,4 +59,7 @@ bool link_is_blocked(const struct link_faults *faults, int from, int to);
 
 bool link_faults_are_inactive_since(const struct link_faults *faults, int64_t since_us);
 
+/* Returns the text of the step that started one of the active rules, or NULL if there are none. */
+const char *link_faults_find_active(const struct link_faults *faults);
+
 #endif

@@ -5,6 +5,9 @@
 #include "mockd/conn/loop.h"
 #include "mockd/steps/background.h"
 #include "mockd/steps/step.h"
+#include "mockd/steps/timed_faults.h"
+
+#include <sys/param.h>
 
 enum {
     CLIENT_POLL_US = 10000,      /* polling interval while clients can act at any time */
@@ -12,10 +15,17 @@ enum {
     REAL_WAIT_MAX_US = 10000000, /* maximum real time to wait for clients before advancing the clock */
 };
 
+/* Returns true if the step's timeout is in real time. On a manual clock, `hits` and `expect` instead advance
+ * the clock once they have waited in vain. */
+static bool times_out_in_real_time(const struct mockd *cluster, const struct mockd_step *step)
+{
+    return step_has_flag(step, IN_REAL_TIME) || cluster->auto_clock != NULL;
+}
+
 /* Returns how much real time the step gives external clients to satisfy its condition. */
 static int64_t get_grace_period_us(const struct mockd *cluster, const struct mockd_step *step)
 {
-    if (step_has_flag(step, IN_REAL_TIME))
+    if (times_out_in_real_time(cluster, step))
         return step->within_us;
 
     /* Background clients act only when the cluster's clock advances, so waiting would just delay them. */
@@ -33,18 +43,32 @@ static int retry_in_real_time(struct mockd *cluster, int64_t delay_us, struct st
     return MOCKD_AGAIN;
 }
 
+static bool may_request_skip(const struct mockd *cluster, const struct mockd_step *step)
+{
+    if (!step_has_flag(step, SKIPS_IF_SAFE) || step->needs_program)
+        return false;
+
+    /* A program that slept through an outage has not shown that it can survive one. */
+    return auto_clock_skips_on_silence(cluster->auto_clock) ||
+           timed_faults_find_longest(cluster).text == NULL;
+}
+
 /* Lets a waiting step skip the automatic clock ahead only as far as is safe for a live program. */
 static void limit_skip(struct mockd *cluster, const struct mockd_step *step, struct step_outcome *outcome)
 {
     int64_t limit_us = 0;
 
-    if (!step->needs_program)
+    if (may_request_skip(cluster, step))
         limit_us = auto_clock_request_skip(cluster->auto_clock).at_us;
 
-    if (limit_us <= mockd_now_us(cluster))
-        retry_in_real_time(cluster, CLIENT_POLL_US, outcome);
-    else if (outcome->again_at_us > limit_us)
-        outcome->again_at_us = limit_us;
+    if (limit_us > mockd_now_us(cluster)) {
+        outcome->again_at_us = MIN(outcome->again_at_us, limit_us);
+        return;
+    }
+
+    int64_t delay_us = MIN(outcome->again_at_us - mockd_now_us(cluster), CLIENT_POLL_US);
+
+    retry_in_real_time(cluster, MAX(delay_us, STEP_POLL_US), outcome);
 }
 
 /* Retries a waiting step soon on the wall clock, because a client may act before the next timer fires. */
@@ -91,12 +115,12 @@ static int wait_for_clients(struct mockd *cluster, struct mockd_step *step, stru
 
     if (real_now_us < step->real_deadline_us) {
         step->deadline_us = 0; /* start the `within` timeout only after the grace period */
-        if (step_has_flag(step, IN_REAL_TIME) && cluster->auto_clock != NULL)
+        if (cluster->auto_clock != NULL)
             return MOCKD_AGAIN; /* limit_skip decides */
         return retry_in_real_time(cluster, step->real_deadline_us - real_now_us, outcome);
     }
 
-    if (step_has_flag(step, IN_REAL_TIME)) {
+    if (times_out_in_real_time(cluster, step)) {
         /* Run the step once more with no time left, so that it describes its failure. */
         step->deadline_us = 0;
         step->within_us = 0;
@@ -159,9 +183,19 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
     }
 
     /* On the automatic clock, any request can make a skip unsafe, so every call has to decide anew. */
-    if (rc == MOCKD_AGAIN && cluster->auto_clock != NULL && step_can_wait(step))
+    if (rc == MOCKD_AGAIN && cluster->auto_clock != NULL && !step_has_flag(step, ALWAYS_SKIPS))
         limit_skip(cluster, step, outcome);
     else
         step->again_at_us = outcome->again_at_us;
     return rc;
+}
+
+int step_run_advance(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
+{
+    /* The shared clock counts as real, but skips whenever the program is idle. */
+    if (clock_is_real(cluster->clock) && !cluster->clock->is_exact) {
+        return step_fail(outcome, MOCKD_INVALID,
+                         "cannot advance the wall clock; use --clock manual or --clock auto");
+    }
+    return step_run_wait(cluster, step, outcome);
 }

@@ -17,7 +17,7 @@ import traceback
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-LONG_PAUSE_S = 7  # longer than the idle timeout, which is 5 seconds
+LONG_PAUSE_S = 7  # long enough to pass for a failure
 TIMEOUT_S = 90  # real time allowed for any one wait
 SKIPPED_S = 300  # a wait that exceeds TIMEOUT_S unless the clock skips it
 CRLF = "\r\n"
@@ -160,6 +160,16 @@ def program(function):
     return function
 
 
+def with_options(*options):
+    """Passes more options to the program's mockd."""
+
+    def decorate(function):
+        function.options = options
+        return function
+
+    return decorate
+
+
 # ---- Programs that a skip or a paused clock would break ----
 
 
@@ -220,6 +230,14 @@ def slow_handlers_keep_all_workers_busy(cluster):
 
 
 @program
+def slow_handler_beside_idle_worker(cluster):
+    cluster.add()
+    cluster.start_worker("A", takes_s=LONG_PAUSE_S)
+    cluster.start_worker("A", takes_s=LONG_PAUSE_S)
+    cluster.assert_processed_once(1)
+
+
+@program
 def slow_handler_sends_working_once(cluster):
     def work(client):
         def handle(job_id):
@@ -264,7 +282,7 @@ def handlers_in_thread_pool(cluster):
 
 @program
 def backlog_behind_prefetcher(cluster):
-    """All jobs are fetched at once, and one finishes each second until the idle timeout has passed."""
+    """All jobs are fetched at once, and one finishes each second."""
     job_count = LONG_PAUSE_S
 
     def handle(job_id):
@@ -327,7 +345,7 @@ def drain_before_last_job(cluster):
 
 @program
 def producer_pauses(cluster):
-    cluster.start_thread(cluster.add, delay_s=1)
+    cluster.start_thread(cluster.add, delay_s=LONG_PAUSE_S)
     assert cluster.connect("A").call("GETJOB TIMEOUT 20000 FROM mail"), "GETJOB timed out early"
 
 
@@ -367,6 +385,7 @@ def connected_worker_never_acknowledges(cluster):
 
 
 @program
+@with_options("--idle-timeout", "1s")
 def delay_with_blocked_client(cluster):
     cluster.add(1, f"DELAY {SKIPPED_S}")
     assert cluster.connect("A").call("GETJOB FROM mail")
@@ -388,11 +407,13 @@ def delay_beside_unread_queue(cluster):
 
 
 @program
+@with_options("--idle-timeout", "1s")
 def empty_queue_times_out(cluster):
     assert cluster.connect("A").call(f"GETJOB TIMEOUT {SKIPPED_S * 1000} FROM mail") is None
 
 
 @program
+@with_options("--handler-timeout", "5s")
 def worker_dies(cluster):
     cluster.add(1, f"RETRY {SKIPPED_S}")
     cluster.one_shot("A").call("GETJOB FROM mail")
@@ -401,6 +422,7 @@ def worker_dies(cluster):
 
 
 @program
+@with_options("--handler-timeout", "5s")
 def handler_fails(cluster):
     client = cluster.connect("B")
 
@@ -416,6 +438,7 @@ def handler_fails(cluster):
 
 
 @program
+@with_options("--handler-timeout", "5s")
 def failed_job_was_fetched_on_idle_connection(cluster):
     cluster.add(1, f"RETRY {SKIPPED_S}")
     with cluster.connect("A") as pooled:
@@ -453,10 +476,15 @@ def settle_step(cluster):
 
 
 @program
-def check_converged_step(cluster):
-    cluster.start_worker("A", options="TIMEOUT 1000")
-    cluster.step(f"partition A B | C for {SKIPPED_S}s")
-    cluster.step(f"check converged within {2 * SKIPPED_S}s")
+def outage_takes_real_time(cluster):
+    outage_s = 3
+    cluster.add(1, f"DELAY {SKIPPED_S}")
+    cluster.start_worker("A")
+
+    started_at = time.monotonic()
+    cluster.step(f"crash B for {outage_s}s")
+    cluster.assert_processed_once(1)
+    assert time.monotonic() - started_at > outage_s - 0.01, "drain shortened the outage"
 
 
 # ---- Running the programs ----
@@ -465,6 +493,7 @@ def check_converged_step(cluster):
 def run_program(mockd, name):
     """Runs a program against a new mockd. Returns the descriptions of its failures."""
     options = ["--nodes", "3", "--port", "0", "--control", "0", "--clock", "auto", "--exit-with-parent"]
+    options += getattr(PROGRAMS[name], "options", ())
     with subprocess.Popen([mockd, *options], stdout=subprocess.PIPE) as process:
         try:
             cluster = Cluster(json.loads(process.stdout.readline())["control"])

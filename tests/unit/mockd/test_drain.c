@@ -4,7 +4,6 @@
 
 #include "tests/support/control_fixture.h"
 
-#define assert_no_skip(f)           assert_true(get_skipped_us(f) <= 0)
 #define assert_skipped_about(f, us) assert_in_range(get_skipped_us(f), (us)-SECONDS, (us) + SECONDS)
 
 /* Adds a job whose expiry ends a wrong skip, so that the test fails rather than hangs. */
@@ -82,8 +81,8 @@ TEST_WITH(drain_does_not_skip_while_waiting_for_late_ack, set_up_lone_node, tear
     prevent_endless_skip(worker);
     send_blocking(new_client(f, "A.idle"), "GETJOB FROM mail");
 
-    start_step(f, "drain mail", 4 * IDLE_TIMEOUT_US);
-    assert_step_blocks_for(f, 2 * IDLE_TIMEOUT_US);
+    start_step(f, "drain mail", 4 * HANDLER_TIMEOUT_US);
+    assert_step_blocks_for(f, 2 * HANDLER_TIMEOUT_US);
     assert_no_skip(f);
 
     query(worker, formatted("ACKJOB %s", lost_id));
@@ -116,7 +115,7 @@ TEST(drain_does_not_expire_job_in_low_priority_queue, struct fixture *f)
     assert_string_equal(fetch_job(worker, "high low"), high_id);
 
     send_line(f->control, "drain high");
-    assert_step_blocks_for(f, IDLE_TIMEOUT_US + 2 * SECONDS);
+    assert_step_blocks_for(f, HANDLER_TIMEOUT_US + 2 * SECONDS);
     apply_to_job(worker, "ACKJOB", high_id);
     run_loop(f, pause_between_jobs_us);
 
@@ -154,9 +153,8 @@ TEST(drain_waits_for_request_in_flight, struct fixture *f)
     assert_contains(await_failure(f), "1 outstanding");
 }
 
-/* The check skips ahead until B requeues the job. Skipping further would end the partition and remove the
- * duplicate before a polling worker could fetch it. */
-TEST(duplicate_check_stops_skipping_at_requeue, struct fixture *f)
+/* The check must leave a polling worker the time to fetch the job that B requeues. */
+TEST(duplicate_check_waits_for_requeue, struct fixture *f)
 {
     struct conn *worker = new_client(f, "A.w");
     const char *id = hold_job_with(worker, "mail", "RETRY 10");
@@ -169,7 +167,7 @@ TEST(duplicate_check_stops_skipping_at_requeue, struct fixture *f)
     assert_ok(f->control, "partition A | B for 50s");
     apply_to_job(worker, "ACKJOB", id);
     send_line(f->control, "check guarantees duplicates=0");
-    assert_step_blocks_for(f, 1 * SECONDS);
+    assert_step_blocks_for(f, 11 * SECONDS);
 
     assert_contains(query(new_client(f, "B.w"), "GETJOB NOHANG FROM mail"), id);
     run_loop(f, 1 * SECONDS);

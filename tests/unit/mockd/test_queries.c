@@ -170,7 +170,7 @@ TEST(requests_omits_helper, struct fixture *f)
     assert_query(f->control, "requests", ROWS(REQUEST_ROW(.conn = 1, .node = "B", .command = "PING")));
 }
 
-TEST_WITH(first_skip_counts_earlier_requests, set_up_auto_clock, tear_down, struct fixture *f)
+TEST_WITH(first_skip_counts_earlier_requests, set_up_idle_timeout, tear_down, struct fixture *f)
 {
     const char *short_poll = "GETJOB TIMEOUT 1000 FROM q";
     const char *skipped_poll = "GETJOB TIMEOUT 60000 FROM q";

@@ -104,7 +104,7 @@ static inline int mockd_internal_setup(void **state)
         mockd_internal_fail(__FILE__, __LINE__,
                             "mockd_unit_test does not support a group state; use a static variable");
     f = *state;
-    if (f->cluster.clock != MOCKD_CLOCK_WALL && !f->server_thread)
+    if (f->cluster.clock > MOCKD_CLOCK_WALL && !f->server_thread)
         mockd_internal_fail(f->file, f->line,
                             ".cluster.clock requires .server_thread = true; without that option, the test "
                             "shares a virtual clock with the cluster");

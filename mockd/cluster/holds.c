@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/cluster/holds.h"
+
+#include "mockd/command/client.h"
+
+#include <stdlib.h>
+
+static struct bytes hold_key(const void *entry)
+{
+    return job_id_bytes(&((const struct hold *)entry)->id);
+}
+
+void holds_init(struct holds *holds)
+{
+    map_init(&holds->by_id, hold_key, offsetof(struct hold, by_id));
+    list_init(&holds->by_receipt);
+    list_init(&holds->by_start);
+}
+
+void holds_fini(struct holds *holds)
+{
+    LIST_FOR_EACH_SAFE (struct hold, hold, &holds->by_receipt, by_receipt)
+        holds_remove(holds, hold);
+    map_fini(&holds->by_id);
+}
+
+struct hold *holds_find(const struct holds *holds, const struct job_id *id)
+{
+    return map_get(&holds->by_id, job_id_bytes(id));
+}
+
+const struct hold *holds_find_latest(const struct holds *holds)
+{
+    if (list_is_empty(&holds->by_start))
+        return NULL;
+    return container_of(holds->by_start.prev, const struct hold, by_start);
+}
+
+struct hold *holds_add(struct holds *holds, const struct job_id *id, const struct client *client,
+                       int64_t real_us)
+{
+    const char *holder = client->label != NULL ? client->label : client->address;
+    size_t holder_size = strlen(holder) + 1;
+    struct hold *earlier = holds_find(holds, id);
+    struct hold *hold = xmalloc(sizeof(*hold) + holder_size);
+
+    *hold = (struct hold){.id = *id, .received_real_us = real_us, .started_real_us = real_us};
+    memcpy(hold->holder, holder, holder_size);
+
+    if (earlier != NULL)
+        holds_remove(holds, earlier);
+    map_add(&holds->by_id, hold);
+    list_append(&holds->by_receipt, &hold->by_receipt);
+    list_append(&holds->by_start, &hold->by_start);
+    return hold;
+}
+
+/* Returns a job that may have been waiting for its turn behind `hold`, or NULL. That is one which arrived
+ * later or in the same batch. An older job does not count, or steady traffic would prolong its hold forever.
+ */
+static struct hold *find_next_in_line(const struct holds *holds, const struct hold *hold)
+{
+    if (hold->by_receipt.next != &holds->by_receipt)
+        return container_of(hold->by_receipt.next, struct hold, by_receipt);
+    if (hold->by_receipt.prev == &holds->by_receipt)
+        return NULL;
+
+    struct hold *previous = container_of(hold->by_receipt.prev, struct hold, by_receipt);
+
+    return previous->received_real_us == hold->received_real_us ? previous : NULL;
+}
+
+void holds_finish(struct holds *holds, struct hold *hold, int64_t real_us)
+{
+    struct hold *next = find_next_in_line(holds, hold);
+
+    if (next != NULL) {
+        next->started_real_us = real_us;
+        list_remove(&next->by_start);
+        list_append(&holds->by_start, &next->by_start);
+    }
+    holds_remove(holds, hold);
+}
+
+void holds_remove(struct holds *holds, struct hold *hold)
+{
+    map_remove(&holds->by_id, hold);
+    list_remove(&hold->by_receipt);
+    list_remove(&hold->by_start);
+    free(hold);
+}

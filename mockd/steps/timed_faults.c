@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/steps/timed_faults.h"
+
+#include "mockd/cluster/node_action.h"
+#include "mockd/steps/deferred_steps.h"
+
+/* Returns the text of a fault that a step such as `restart A B` would clear now, or NULL. */
+static const char *find_node_fault(const struct mockd *cluster, const struct mockd_step *step)
+{
+    const struct mockd_node_step undo = mockd_step_get_nodes(step);
+
+    for (size_t i = 0; i < node_action_count; i++) {
+        const struct node_action *fault = &node_actions[i];
+
+        if (fault->undo == NULL || strcmp(fault->undo, undo.name) != 0)
+            continue;
+
+        for (int j = 0; j < undo.count; j++) {
+            const char *text = node_action_get_step(fault, &cluster->processes[undo.nodes[j]]);
+
+            if (text != NULL)
+                return text;
+        }
+    }
+    return NULL;
+}
+
+/* Returns the text of a fault that the step would clear now, or NULL. */
+static const char *find_cleared_fault(const struct mockd *cluster, const struct mockd_step *step)
+{
+    step_run_fn *run = step->kind->run;
+
+    if (run == step_run_nodes)
+        return find_node_fault(cluster, step);
+    if (run == step_run_heal || run == step_run_release)
+        return link_faults_find_active(cluster->link_faults);
+    if (run != step_run_cancel)
+        return NULL;
+
+    const struct activity *fault = activity_find(&cluster->activities, step->name);
+
+    return fault != NULL && !fault->done ? fault->text : NULL;
+}
+
+struct timed_fault timed_faults_find_longest(const struct mockd *cluster)
+{
+    struct timed_fault longest = {.ends_at_us = mockd_now_us(cluster)};
+
+    if (cluster->chaos_ends_at_us > longest.ends_at_us)
+        longest = (struct timed_fault){"chaos", cluster->chaos_ends_at_us};
+
+    LIST_FOR_EACH (const struct deferred_step, deferred, &cluster->deferred_steps, in_list) {
+        int64_t due_at_us = deferred_step_get_time_us(deferred);
+
+        if (due_at_us <= longest.ends_at_us)
+            continue;
+
+        const char *text = find_cleared_fault(cluster, deferred_step_get_step(deferred));
+
+        if (text != NULL)
+            longest = (struct timed_fault){text, due_at_us};
+    }
+    return longest;
+}
