@@ -17,6 +17,9 @@ bool client_is_done(void *client);
 /* Callback for run_wait. Returns true if the client has unread data or has lost its connection. */
 bool client_is_readable(void *client);
 
+/* Returns true if the connection at `index` was closed or reset, and no node step accounts for that. */
+bool client_is_unexpectedly_closed(const struct run *run, int index);
+
 /* Returns the reply timeout for `step`, in microseconds. */
 int64_t client_reply_timeout_us(const struct run *run, const struct step *step);
 
@@ -33,7 +36,7 @@ bool clients_check_blocked(struct run *run, const char *expected);
 /* Fails the run if the client at `index` has a blocked command whose reply has not been read. */
 bool client_check_not_blocked(struct run *run, int index);
 
-/* Fails the run if any client has an unread reply at the end of the scenario. */
+/* Fails the run if any client has an unread reply, or a close in place of one, at the end of the scenario. */
 bool clients_check_finished(struct run *run);
 
 #endif

@@ -27,6 +27,9 @@ void spawned_cluster_free(struct spawned_cluster *cluster);
 const char *spawned_cluster_node_id(const struct spawned_cluster *cluster, int node);
 const char *spawned_cluster_node_address(const struct spawned_cluster *cluster, int node);
 
+/* See target_node_transitions. */
+uint64_t spawned_cluster_node_transitions(const struct spawned_cluster *cluster, int node);
+
 /* Returns true if a spawned cluster can run the mockd step with this name. */
 bool spawned_cluster_supports_step(struct bytes name);
 
