@@ -77,11 +77,21 @@ static void info_memory(struct buffer *text, const struct node *node)
 
 static void info_persistence(struct buffer *text, const struct node *node)
 {
-    buffer_printf(text, "loading:0\r\naof_enabled:%d\r\naof_state:%s\r\n", node->aof.is_on,
-                  node->aof.is_on ? "on" : "off");
-    buffer_add_text(text, "aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0\r\n"
-                          "aof_last_rewrite_time_sec:-1\r\naof_current_rewrite_time_sec:-1\r\n"
-                          "aof_last_bgrewrite_status:ok\r\naof_last_write_status:ok\r\n");
+    static const char *const state_names[] = {
+        [AOF_OFF] = "off", [AOF_WAIT_REWRITE] = "wait-rewrite", [AOF_ON] = "on"};
+    const struct aof *aof = &node->aof;
+    const struct aof_rewrite *rewrite = &aof->rewrite;
+    int64_t elapsed_s = (clock_now_us(node->clock) - rewrite->started_at_us) / 1000000;
+
+    buffer_printf(text, "loading:0\r\naof_enabled:%d\r\n", aof->state != AOF_OFF);
+    buffer_printf(text, "aof_state:%s\r\n", state_names[aof->state]);
+    buffer_printf(text, "aof_rewrite_in_progress:%d\r\naof_rewrite_scheduled:0\r\n", aof_is_rewriting(aof));
+    buffer_printf(text, "aof_last_rewrite_time_sec:%" PRId64 "\r\n",
+                  rewrite->has_ended ? rewrite->duration_s : -1);
+    buffer_printf(text, "aof_current_rewrite_time_sec:%" PRId64 "\r\n",
+                  aof_is_rewriting(aof) ? elapsed_s : -1);
+    buffer_printf(text, "aof_last_bgrewrite_status:%s\r\n", rewrite->has_failed ? "err" : "ok");
+    buffer_add_text(text, "aof_last_write_status:ok\r\n");
 }
 
 /* Appends the Stats section. Instantaneous rates are always 0 to keep the reply deterministic. */

@@ -40,17 +40,27 @@ void cmd_time(struct client *client, const struct bytes *argv, size_t argc)
 
 void cmd_shutdown(struct client *client, const struct bytes *argv, size_t argc)
 {
-    if (argc == 1)
-        node_exit(client->node, NULL);
-    else if (argc == 2 && bytes_equal_text_nocase(argv[1], "rewrite-aof"))
+    if (argc == 2 && bytes_equal_text_nocase(argv[1], "rewrite-aof"))
         cmd_unsupported_subcommand(client, argv, argc);
-    else
+    else if (argc > 1)
         reply_error(&client->out, ERROR_SYNTAX);
+    else if (client->node->aof.state == AOF_WAIT_REWRITE) /* exiting now would lose the jobs (§12.2) */
+        reply_error(&client->out, "ERR Errors trying to SHUTDOWN. Check logs.");
+    else
+        node_exit(client->node, NULL);
 }
 
-/* Accepts BGREWRITEAOF without rewriting the AOF. This stub exists because client test suites use it. */
 void cmd_bgrewriteaof(struct client *client, const struct bytes *argv, size_t argc)
 {
+    struct node *node = client->node;
+
+    if (aof_is_rewriting(&node->aof)) {
+        reply_error(&client->out, "ERR Background append only file rewriting already in progress");
+        return;
+    }
+
+    if (!node->replays_format_1)
+        aof_start_rewrite(node);
     reply_status(&client->out, "Background append only file rewriting started");
 }
 

@@ -11,9 +11,12 @@
 /* The append-only file is rewritten when it exceeds twice its base size plus this margin. */
 enum { REWRITE_MARGIN_BYTES = 64 << 20 };
 
+/* Disque's rewriting process exits once no command has been logged for 20 ms, or after a second (§12.1). */
+enum { REWRITE_QUIET_US = 20000, REWRITE_MAX_US = 1000000 };
+
 static const char write_error[] = "its append-only file cannot be written";
 
-static void write_loadjob(struct buffer *file, struct job *job)
+static void write_loadjob(struct buffer *file, const struct job *job)
 {
     struct buffer record = {0};
 
@@ -21,72 +24,203 @@ static void write_loadjob(struct buffer *file, struct job *job)
     wire_write_job(&record, job, job->etime_s);
     reply_bulk_array(file, (struct bytes[]){bytes_of("LOADJOB"), buffer_bytes(&record)}, 2);
     buffer_fini(&record);
-    job->flags |= JOB_IN_FILE;
 }
 
-/* Rewrites the append-only file from the active and queued jobs. Returns 0 or an errno value. */
-static int rewrite_file(struct node *node)
+static void write_deljob(struct buffer *file, const struct job *job)
 {
-    struct buffer file = {0};
-    int rc;
+    reply_bulk_array(file, (struct bytes[]){bytes_of("DELJOB"), job_id_bytes(&job->id)}, 2);
+}
 
+/* ---- Rewriting ---- */
+
+/* Starts a new file with the active and queued jobs. */
+static void take_snapshot(struct node *node)
+{
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age) {
-        if (job->state == JOB_ACTIVE || job->state == JOB_QUEUED)
-            write_loadjob(&file, job);
+        if (job->state != JOB_ACTIVE && job->state != JOB_QUEUED)
+            continue;
+        write_loadjob(&node->aof.rewrite.file, job);
+        job->flags |= JOB_IN_REWRITE;
+    }
+}
+
+void aof_cancel_rewrite(struct node *node)
+{
+    clock_disarm(node->clock, &node->aof.rewrite.timer);
+    buffer_fini(&node->aof.rewrite.file);
+    AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
+        job->flags &= (uint8_t)~JOB_IN_REWRITE;
+}
+
+/* Ends the rewrite by replacing the append-only file with the new one. Returns false if that fails. */
+static bool install_new_file(struct node *node)
+{
+    struct bytes file = buffer_bytes(&node->aof.rewrite.file);
+
+    if (!disk_lock(node->disk, DISK_JOBS) || disk_replace_file(node->disk, DISK_JOBS, file) != 0) {
+        aof_cancel_rewrite(node);
+        return false;
     }
 
-    rc = disk_replace_file(node->disk, DISK_JOBS, buffer_bytes(&file));
+    AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age) {
+        if ((job->flags & JOB_IN_REWRITE) != 0)
+            job->flags |= JOB_IN_FILE;
+        else
+            job->flags &= (uint8_t)~JOB_IN_FILE;
+    }
     node->aof.base_size = file.size;
-    buffer_fini(&file);
-    return rc;
+    if (node->aof.state == AOF_WAIT_REWRITE)
+        node->aof.state = AOF_ON;
+
+    aof_cancel_rewrite(node);
+    return true;
 }
+
+static void on_rewrite_timer(struct timer *timer)
+{
+    struct node *node = container_of(timer, struct node, aof.rewrite.timer);
+    struct aof_rewrite *rewrite = &node->aof.rewrite;
+
+    rewrite->has_ended = true;
+    rewrite->has_failed = !install_new_file(node);
+    rewrite->duration_s = (clock_now_us(node->clock) - rewrite->started_at_us) / 1000000;
+
+    /* Like Disque, keep trying until the AOF is enabled. */
+    if (node->aof.state == AOF_WAIT_REWRITE)
+        aof_start_rewrite(node);
+}
+
+/* Postpones the exit of the rewriting process, unless that has passed. Disque notices it on the next tick. */
+static void prolong_rewrite(struct node *node)
+{
+    struct aof_rewrite *rewrite = &node->aof.rewrite;
+    int64_t now_us = clock_now_us(node->clock);
+
+    if (now_us > rewrite->exit_at_us)
+        return;
+
+    rewrite->exit_at_us = now_us + REWRITE_QUIET_US;
+    if (rewrite->exit_at_us > rewrite->started_at_us + REWRITE_MAX_US)
+        rewrite->exit_at_us = rewrite->started_at_us + REWRITE_MAX_US;
+    clock_arm(node->clock, &rewrite->timer,
+              node_next_tick_time_us(node, node_cron_period_us(node), rewrite->exit_at_us));
+}
+
+void aof_start_rewrite(struct node *node)
+{
+    struct aof_rewrite *rewrite = &node->aof.rewrite;
+
+    assert(!aof_is_rewriting(&node->aof));
+    rewrite->timer = (struct timer){.fire = on_rewrite_timer, .group = &node->group};
+    rewrite->started_at_us = clock_now_us(node->clock);
+    rewrite->exit_at_us = rewrite->started_at_us;
+    take_snapshot(node);
+    prolong_rewrite(node);
+}
+
+void aof_prepare_stop(struct node *node)
+{
+    if (node->aof.state == AOF_WAIT_REWRITE && !install_new_file(node))
+        node->aof.state = AOF_OFF;
+}
+
+/* ---- Logging ---- */
 
 void aof_log_job_added(struct job *job)
 {
-    if (job_node(job)->aof.is_on)
-        write_loadjob(disk_get_append_buffer(job_node(job)->disk, DISK_JOBS), job);
+    struct node *node = job_node(job);
+
+    if (node->aof.state == AOF_OFF)
+        return;
+
+    if (node->aof.state == AOF_ON) {
+        write_loadjob(disk_get_append_buffer(node->disk, DISK_JOBS), job);
+        job->flags |= JOB_IN_FILE;
+    }
+    if (aof_is_rewriting(&node->aof)) {
+        write_loadjob(&node->aof.rewrite.file, job);
+        job->flags |= JOB_IN_REWRITE;
+        prolong_rewrite(node);
+    }
 }
 
 void aof_log_job_deleted(struct job *job)
 {
-    if (!job_node(job)->aof.is_on)
+    struct node *node = job_node(job);
+
+    if (node->aof.state == AOF_OFF)
         return;
-    reply_bulk_array(disk_get_append_buffer(job_node(job)->disk, DISK_JOBS),
-                     (struct bytes[]){bytes_of("DELJOB"), job_id_bytes(&job->id)}, 2);
-    job->flags &= (uint8_t)~JOB_IN_FILE;
+
+    if (node->aof.state == AOF_ON) {
+        write_deljob(disk_get_append_buffer(node->disk, DISK_JOBS), job);
+        job->flags &= (uint8_t)~JOB_IN_FILE;
+    }
+    if (aof_is_rewriting(&node->aof)) {
+        write_deljob(&node->aof.rewrite.file, job);
+        job->flags &= (uint8_t)~JOB_IN_REWRITE;
+        prolong_rewrite(node);
+    }
 }
 
 void aof_flush(struct node *node)
 {
     size_t size;
-    int rc;
+    bool is_written;
 
-    if (!node->aof.is_on)
+    if (node->aof.state != AOF_ON)
         return;
 
     size = disk_get_contents(node->disk, DISK_JOBS).size;
-    if (size > 2 * node->aof.base_size + REWRITE_MARGIN_BYTES)
-        rc = rewrite_file(node);
-    else
-        rc = disk_flush(node->disk, DISK_JOBS);
-    if (rc != 0)
+    if (size > 2 * node->aof.base_size + REWRITE_MARGIN_BYTES && !aof_is_rewriting(&node->aof)) {
+        take_snapshot(node);
+        is_written = install_new_file(node);
+    } else {
+        is_written = disk_flush(node->disk, DISK_JOBS) == 0;
+    }
+    if (!is_written)
         node_exit(node, write_error);
+}
+
+/* ---- Enabling and loading ---- */
+
+/* Creates the file if it does not exist. Returns false if it cannot be written. */
+static bool create_file(struct node *node)
+{
+    disk_get_append_buffer(node->disk, DISK_JOBS);
+    return disk_flush(node->disk, DISK_JOBS) == 0;
+}
+
+static bool enable_aof(struct node *node)
+{
+    if (aof_is_rewriting(&node->aof) || !disk_lock(node->disk, DISK_JOBS) || !create_file(node))
+        return false;
+
+    /* Nothing was logged while the file was off, so it must be rebuilt from the current jobs. */
+    node->aof.state = AOF_WAIT_REWRITE;
+    aof_start_rewrite(node);
+    if (node->replays_format_1)
+        install_new_file(node);
+    return true;
 }
 
 bool aof_apply_config(struct node *node)
 {
-    bool enable = config_get_number(&node->config, CONFIG_APPENDONLY) != 0;
+    bool should_be_enabled = config_get_number(&node->config, CONFIG_APPENDONLY) != 0;
+    bool is_enabled = node->aof.state != AOF_OFF;
 
-    /* Nothing was logged while the file was off, so it must be rebuilt from the current jobs. */
-    if (enable && !node->aof.is_on) {
-        if (!disk_lock(node->disk, DISK_JOBS) || rewrite_file(node) != 0) {
-            node->config.numbers[CONFIG_APPENDONLY] = 0;
-            return false;
-        }
+    if (should_be_enabled == is_enabled)
+        return true;
+
+    if (is_enabled) {
+        aof_cancel_rewrite(node);
+        node->aof.state = AOF_OFF;
+        return true;
     }
 
-    node->aof.is_on = enable;
-    return true;
+    if (enable_aof(node))
+        return true;
+    node->config.numbers[CONFIG_APPENDONLY] = 0;
+    return false;
 }
 
 enum { COMMAND_ARGC = 2 }; /* arguments per command, including the command name */
@@ -198,11 +332,9 @@ const char *aof_start(struct node *node)
         }
     }
 
-    node->aof.is_on = true;
+    node->aof.state = AOF_ON;
     node->aof.base_size = disk_get_contents(node->disk, DISK_JOBS).size;
-
-    disk_get_append_buffer(node->disk, DISK_JOBS); /* creates the file if it does not exist */
-    if (disk_flush(node->disk, DISK_JOBS) != 0)
+    if (!create_file(node))
         return write_error;
     return NULL;
 }

@@ -67,6 +67,7 @@ bool handshake_complete(struct peer *peer, struct peer *sender, const struct nod
     if (sender == NULL && is_printable_id(id)) {
         peer_complete_handshake(peer, id);
         peer_log(peer, "known");
+        node->membership_changed_at_us = clock_now_us(node->clock);
         membership_invalidate(node);
         return true;
     }

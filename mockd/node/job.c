@@ -9,13 +9,27 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* Returns true if the job's timer has nothing to do but expire it, which a thaw can postpone. */
+static bool is_only_awaiting_expiry(const struct job *job)
+{
+    if (job->state == JOB_ACKED)
+        return job->gc_at_ms > node_now_ms(job_node(job));
+    return job->state == JOB_WAIT_REPL;
+}
+
 /* Handles the job's timer (§9.1) by expiring the job, resending its ACK or requeueing it. */
 static void on_job_timer(struct timer *timer)
 {
     struct job *job = container_of(timer, struct job, timer);
     struct node *node = job_node(job);
+    bool has_expired = job->etime_s <= node_expiry_time_s(node);
 
-    if (job->etime_s <= node_now_s(node)) {
+    if (!has_expired && is_only_awaiting_expiry(job)) {
+        job_rearm_timer(job);
+        return;
+    }
+
+    if (has_expired) {
         log_begin_cause(node->log, "", bytes_of("TTL"), 0);
         node_drop_job(job, GONE_TTL);
     } else if (job->state == JOB_ACKED) {

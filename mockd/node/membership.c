@@ -66,6 +66,7 @@ static void remove_peer(struct peer *peer)
     if (!peer->is_in_handshake)
         peer_log(peer, "forgotten");
     peer_remove(peer);
+    node->membership_changed_at_us = clock_now_us(node->clock);
     node->is_reachable_stale = true;
     membership_refresh(node);
 }

@@ -27,6 +27,7 @@ void inbox_stop(struct inbox *inbox)
 {
     inbox->is_stopped = true;
     inbox->is_behind = true;
+    inbox->passes = 0;
 }
 
 void inbox_open(struct inbox *inbox, struct input *input)
@@ -62,6 +63,7 @@ bool inbox_read(struct inbox *inbox)
             return false;
     }
     list_remove(&inbox->pass_end);
+    inbox->passes++;
 
     /* New connections are accepted in this pass, so they can be read in the next. */
     while (!list_is_empty(&inbox->opened)) {

@@ -31,6 +31,7 @@
 struct inbox {
     bool is_stopped;           /* true while the process is stopped */
     bool is_behind;            /* true from a stop until a pass finds nothing to read */
+    unsigned passes;           /* number of passes completed since the last stop */
     struct list_node unread;   /* list of struct input, in read order */
     struct list_node pass_end; /* sentinel in `unread` that marks the end of the current pass */
     struct list_node opened;   /* list of struct input for connections opened while is_behind */

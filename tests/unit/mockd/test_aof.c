@@ -245,6 +245,42 @@ TEST(unwritable_aof_cannot_be_enabled, struct fixture *f)
     assert_string_equal(get_fatal_error(f), "its append-only file cannot be written");
 }
 
+TEST(failed_rewrite_is_reported, struct fixture *f)
+{
+    restart_with_config(f, "appendonly no\n");
+    make_aof_unwritable(f);
+
+    assert_query(f, "BGREWRITEAOF", "+Background append only file rewriting started");
+    advance(f->cluster, 1 * SECONDS);
+
+    assert_contains(query(f, "INFO persistence"), "aof_last_bgrewrite_status:err");
+}
+
+TEST(aof_is_not_on_until_rewrite_succeeds, struct fixture *f)
+{
+    restart_with_config(f, "appendonly no\n");
+    assert_query(f, "CONFIG SET appendonly yes", "+OK");
+    make_aof_unwritable(f);
+
+    advance(f->cluster, 1 * SECONDS);
+    assert_contains(query(f, "INFO persistence"), "aof_state:wait-rewrite");
+
+    assert_int_equal(host_file_load(&f->disks[NODE_A], DISK_JOBS, f->host_path), 0);
+    advance(f->cluster, 1 * SECONDS);
+    assert_contains(query(f, "INFO persistence"), "aof_state:on");
+}
+
+TEST(exit_completes_rewrite_that_enables_aof, struct fixture *f)
+{
+    restart_with_config(f, "appendonly no\n");
+    add_job_with(f, "mail", "RETRY 60");
+    assert_query(f, "CONFIG SET appendonly yes", "+OK");
+
+    restart_with_config(f, "appendonly yes\n");
+
+    assert_int_equal(get_node(f, NODE_A)->jobs.count, 1);
+}
+
 TEST(write_failure_stops_node_before_reply, struct fixture *f)
 {
     struct mockd_conn *producer = connect_client(f->cluster, "A");
