@@ -92,6 +92,15 @@ TEST(process_exits_after_last_node_stops, struct daemon_fixture *f)
     assert_clean_exit(f);
 }
 
+TEST(process_of_test_fixture_outlasts_its_nodes, struct daemon_fixture *f)
+{
+    int control = START_WITH_CONTROL(f, "--port", "0", "--exit-with-parent");
+
+    shut_down_node(new_client(f, NODE_A));
+
+    assert_ok(control, "finish");
+}
+
 TEST(first_node_alone_keeps_process_running, struct daemon_fixture *f)
 {
     START(f, "--port", "0", "--nodes", "2");
