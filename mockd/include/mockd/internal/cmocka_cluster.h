@@ -55,7 +55,7 @@ static inline void mockd_internal_on_event(void *ctx, const char *line)
         on_event(ctx, line);
 }
 
-static inline void mockd_internal_fail_stuck_test(const char *reason)
+static inline void mockd_internal_fail_current_test(const char *reason)
 {
     const struct mockd_fixture *f = mockd_internal_current.fixture;
 
@@ -92,6 +92,23 @@ static inline void mockd_internal_set_addresses(struct mockd_fixture *f, int nod
     f->nodes = current->nodes;
 }
 
+/* Returns a seed that differs between tests, because a handler may remember job IDs from an earlier one. It
+ * does not depend on which other tests run, so that a test repeats exactly when it is run alone. */
+static inline uint64_t mockd_internal_job_id_seed(const struct mockd_fixture *f)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325); /* FNV-1a */
+
+    for (const char *byte = f->name; *byte != '\0'; byte++)
+        hash = (hash ^ (unsigned char)*byte) * UINT64_C(0x100000001b3);
+
+    /* The rows of a table may share a name. */
+    for (const struct mockd_fixture *earlier = f->next; earlier != NULL; earlier = earlier->next) {
+        if (strcmp(earlier->name, f->name) == 0)
+            hash++;
+    }
+    return hash;
+}
+
 static inline int mockd_internal_setup(void **state)
 {
     struct mockd_internal_cluster *current = &mockd_internal_current;
@@ -118,9 +135,13 @@ static inline int mockd_internal_setup(void **state)
 
     if (f->server_thread) {
         options.cluster.on_event = mockd_internal_on_event; /* enables the log, which a summary needs */
+        if (f->cluster.clock == MOCKD_CLOCK_DEFAULT)
+            options.cluster.clock = MOCKD_CLOCK_AUTO;
     } else {
         options.base = current->base = event_base_new();
         options.set_clock = mockd_set_clock;
+        if (f->cluster.seed == 0 && f->cluster.job_id_seed == 0)
+            options.cluster.job_id_seed = mockd_internal_job_id_seed(f);
     }
     current->server = mockd_serve(&options, error, sizeof(error));
     if (current->server == NULL) {
@@ -130,7 +151,7 @@ static inline int mockd_internal_setup(void **state)
 
     current->fixture = f;
     current->pid = getpid();
-    mockd_internal_on_stuck(current->server, mockd_internal_fail_stuck_test);
+    mockd_internal_on_stuck(current->server, mockd_internal_fail_current_test);
 
     f->base = current->base;
     f->server = current->server;
