@@ -14,11 +14,12 @@ struct job;
 /* An ADDJOB that is blocked is described in the present tense, and one that has failed in the past. */
 enum tense { TENSE_PRESENT, TENSE_PAST, TENSE_COUNT };
 
-/* Returns true if enough nodes have confirmed a replica of a JOB_WAIT_REPL job, or could do so now. */
+/* Returns true if enough nodes have confirmed a replica of a blocked ADDJOB's job, or could do so now. */
 bool has_enough_available_nodes(const struct mockd *cluster, const struct job *job);
 
-/* Appends a diagnosis that lists the nodes unable to replicate a JOB_WAIT_REPL job, with the reason for each,
- * and may suggest a fix. Omits nodes that ADDJOB neither tried nor needs. Returns false if it lists none. */
+/* Appends a diagnosis that lists the nodes unable to replicate a blocked ADDJOB's job, with the reason for
+ * each, and may suggest a fix. Omits nodes that ADDJOB neither tried nor needs. Returns false if it lists
+ * none. */
 bool explain_missing_replicas(const struct mockd *cluster, const struct job *job, enum tense tense,
                               struct buffer *out);
 

@@ -228,12 +228,28 @@ static void reply_to_addjob(struct replication_waiter *waiter, struct job *job)
     client_unblock(client);
 }
 
-/* Deletes the job and its replicas when a blocked ADDJOB is canceled or times out. */
+static void forget_stranded_job(struct replication_waiter *waiter)
+{
+    container_of(waiter, struct client, replication_waiter)->job = NULL;
+}
+
+/* Ends a blocked ADDJOB that is canceled or times out. Deletes the job and its replicas, unless the job has
+ * already been queued or acknowledged (S-30). */
 static void cancel_replication(struct client *client)
 {
-    assert(client->job->replication_waiter == &client->replication_waiter);
-    client->job->replication_waiter = NULL;
-    node_drop_job(client->job, GONE_REPL_TIMEOUT);
+    struct job *job = client->job;
+
+    if (job == NULL)
+        return;
+
+    if (job->state == JOB_WAIT_REPL) {
+        assert(job->replication_waiter == &client->replication_waiter);
+        job->replication_waiter = NULL;
+        node_drop_job(job, GONE_REPL_TIMEOUT);
+    } else {
+        job_emit_event(job, REPLICATION_ABORTED);
+        job_release_stranded_waiter(&client->replication_waiter);
+    }
     client->job = NULL; /* cleared last because the event log needs it to identify the client */
 }
 
@@ -244,7 +260,9 @@ static void retry_replication(struct client *client)
     int64_t now_ms = node_now_ms(client->node);
     size_t added;
 
-    assert(client->job->state == JOB_WAIT_REPL);
+    /* Disque would also resend an acknowledged job, but its next SETACK cancels those replicas. */
+    if (client->job == NULL || client->job->state == JOB_ACKED)
+        return;
     if (now_ms - client->repl_sent_at_ms < REPL_RETRY_MS)
         return;
 
@@ -265,6 +283,7 @@ static void add_job_blocking(struct client *client, struct job *job, size_t remo
 
     assert(remote_count > 0 && client->job == NULL);
     client->replication_waiter.on_replicated = reply_to_addjob;
+    client->replication_waiter.on_stranded_job_gone = forget_stranded_job;
     client->job = job;
     job->replication_waiter = &client->replication_waiter;
     client->repl_sent_at_ms = node_now_ms(client->node);

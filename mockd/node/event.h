@@ -10,7 +10,7 @@ struct job_id;
  * by a function that takes it as a reason, such as node_drop_job. */
 enum node_event {
     /* Events about one of the node's replicas, raised with job_emit_event. */
-    REPLICATION_ABORTED, /* job dropped during replication; must be first (see events_end) */
+    REPLICATION_ABORTED, /* ADDJOB failed during replication; must be first (see events_end) */
     ADDED_BY_CLIENT,     /* created by ADDJOB */
     ADDJOB_REPLIED,      /* the job ID was written to a reply, which has yet to be sent */
     ADDED_REPLICA,

@@ -187,10 +187,17 @@ static void import_job(struct node *node, struct peer *sender, struct job *repli
         job = replica;
         job_add_replica(job, ADDED_IMPORT);
     } else {
-        /* Keep this node's own record. It cannot be queued if it is still replicating or is a dummy ACK. */
+        /* Keep this node's own record. A dummy ACK cannot be queued, because it has no queue. */
         job_free(replica);
-        if (job->state == JOB_WAIT_REPL || job->is_dummy)
+        if (job->is_dummy)
             return;
+
+        /* A replica was queued and exported while the job's ADDJOB was still blocked here (S-30). */
+        if (job->state == JOB_WAIT_REPL) {
+            if (node->replays_format_1)
+                return;
+            job_strand_waiter(job);
+        }
         job_emit_event(job, ADDED_IMPORT);
     }
 

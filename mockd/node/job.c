@@ -119,7 +119,8 @@ void job_set_state(struct job *job, enum job_state to)
     assert(to != JOB_ACKED || job->state == JOB_ACTIVE);
     assert(to != JOB_WAIT_REPL);
 
-    node_set_clear(&job->nodes_confirmed);
+    if (to == JOB_ACKED || job->state == JOB_ACKED)
+        node_set_clear(&job->nodes_confirmed);
     job->state = (uint8_t)to;
     job_log(job, job_state_name(to));
 }
@@ -196,6 +197,38 @@ void job_notify_waiter(struct job *job, bool succeeded)
         waiter->on_replicated(waiter, succeeded ? job : NULL);
 }
 
+void job_strand_waiter(struct job *job)
+{
+    struct replication_waiter *waiter = job->replication_waiter;
+
+    assert(job->state == JOB_WAIT_REPL && waiter != NULL);
+    waiter->stranded_job = job;
+    list_append(&job_node(job)->stranded_waiters, &waiter->in_stranded);
+    job_set_state(job, JOB_ACTIVE);
+}
+
+void job_release_stranded_waiter(struct replication_waiter *waiter)
+{
+    waiter->stranded_job = NULL;
+    list_remove(&waiter->in_stranded);
+}
+
+/* Disque leaves a stranded client pointing to its freed job, which the client timer then uses (S-30). */
+static void crash_if_waiter_is_stranded(struct job *job)
+{
+    struct node *node = job_node(job);
+
+    LIST_FOR_EACH (struct replication_waiter, waiter, &node->stranded_waiters, in_stranded) {
+        if (waiter->stranded_job != job)
+            continue;
+        job_release_stranded_waiter(waiter);
+        waiter->on_stranded_job_gone(waiter);
+        if (node->on_crash != NULL)
+            node->on_crash(node->ctx, job);
+        return;
+    }
+}
+
 void node_drop_job(struct job *job, enum node_event reason)
 {
     struct node *node = job_node(job);
@@ -216,6 +249,7 @@ void node_drop_job(struct job *job, enum node_event reason)
     }
 
     job_log(job, "gone");
+    crash_if_waiter_is_stranded(job);
     clock_disarm(node->clock, &job->timer);
     map_remove(&node->jobs, job);
     age_list_remove(&node->jobs_by_age, &job->by_age);

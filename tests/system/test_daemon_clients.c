@@ -164,4 +164,44 @@ DAEMON_TEST(disconnect_unblocks_client, struct daemon_fixture *f)
     assert_contains(query(watcher, "QSTAT q"), FIELDS("blocked", 0));
 }
 
+/* Leaves an ADDJOB blocked on A, which has imported its job from B, and returns the job's ID. */
+static const char *fetch_job_of_blocked_addjob(struct daemon_fixture *f, int control, int worker)
+{
+    int producer = new_client(f, NODE_A);
+
+    assert_query(new_client(f, NODE_C), "PAUSE mail in", "+in");
+    assert_query(producer, "PING\r\nADDJOB mail hello 0 RETRY 1", "+PONG");
+    query_until(worker, "INFO clients", "blocked_clients:1");
+    assert_ok(control, "advance 2s");
+
+    return formatted("D-%.38s", text_after(query(worker, "GETJOB FROM mail"), "D-"));
+}
+
+DAEMON_TEST(deleting_job_of_blocked_addjob_fails_check_at_once, struct daemon_fixture *f)
+{
+    int control = start_paused_cluster(f);
+    int worker = new_client(f, NODE_A);
+    const char *id = fetch_job_of_blocked_addjob(f, control, worker);
+
+    assert_ok(control, "check finished");
+    assert_query(worker, formatted("FASTACK %s", id), "1");
+
+    assert_error(control, "check finished", "FAILED", "a timeout well below its DELAY plus RETRY of 1s");
+}
+
+DAEMON_TEST(deleting_job_of_blocked_addjob_crashes_node_on_next_tick, struct daemon_fixture *f)
+{
+    int control = start_paused_cluster(f);
+    int worker = new_client(f, NODE_A);
+    const char *id = fetch_job_of_blocked_addjob(f, control, worker);
+
+    assert_query(worker, formatted("ACKJOB %s", id), "1");
+    assert_ok(control, "advance 100ms");
+    assert_eof(worker);
+
+    assert_ok(control, "restart A");
+    assert_error(control, "check finished", "FAILED", id);
+    read_until(f->err, "node A is down: a job was deleted");
+}
+
 RUN_TESTS

@@ -24,7 +24,7 @@ struct mockd_internal_cluster {
     const char *addresses[MOCKD_INTERNAL_NODES_MAX];
     char address_text[MOCKD_INTERNAL_NODES_MAX][MOCKD_INTERNAL_ADDRESS_SIZE];
     char nodes[MOCKD_INTERNAL_NODES_MAX * MOCKD_INTERNAL_ADDRESS_SIZE];
-    char unfinished[2 * MOCKD_INTERNAL_MESSAGE_SIZE]; /* the unfinished step and the reason */
+    char unfinished[2 * MOCKD_INTERNAL_MESSAGE_SIZE]; /* why the final check failed */
 };
 __attribute__((weak)) struct mockd_internal_cluster mockd_internal_current;
 

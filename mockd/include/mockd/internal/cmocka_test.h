@@ -11,7 +11,7 @@
 /* The copies that mockd_unit_test has made, newest first. */
 __attribute__((weak)) struct mockd_fixture *mockd_internal_fixtures;
 
-/* Ends the log, unless a step is unfinished. Failing the test here would jump out of mockd_server_call. */
+/* Ends the log, unless the final check fails. Failing the test here would jump out of mockd_server_call. */
 static inline void mockd_internal_finish(void *fixture, struct mockd *cluster)
 {
     struct mockd_internal_cluster *current = &mockd_internal_current;
@@ -19,9 +19,13 @@ static inline void mockd_internal_finish(void *fixture, struct mockd *cluster)
     const char *reason;
     const char *step = mockd_unfinished(cluster, &reason);
 
+    if (mockd_crash_error(cluster) != NULL) {
+        snprintf(current->unfinished, sizeof(current->unfinished), "%s", mockd_crash_error(cluster));
+        return;
+    }
     if (step != NULL && !f->cluster.allow_unfinished) {
         /* A server thread may free both strings as soon as we return. */
-        snprintf(current->unfinished, sizeof(current->unfinished), "%s: %s", step, reason);
+        snprintf(current->unfinished, sizeof(current->unfinished), "unfinished step: %s: %s", step, reason);
         return;
     }
     mockd_end_log(cluster); /* an assertion in on_event may yet fail the test */
@@ -61,7 +65,7 @@ static inline void mockd_internal_run(void **state)
         mockd_internal_fail(f->file, f->line,
                             "the cluster is unusable, because one of its callbacks did not return");
     if (!f->has_passed)
-        mockd_internal_fail(f->file, f->line, "unfinished step: %s", mockd_internal_current.unfinished);
+        mockd_internal_fail(f->file, f->line, "%s", mockd_internal_current.unfinished);
 }
 
 static inline int mockd_internal_teardown(void **state)

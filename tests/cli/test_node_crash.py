@@ -1,0 +1,54 @@
+"""Tests how scn reports the crash that a client causes by deleting the job of a blocked ADDJOB (S-30)."""
+
+from pathlib import Path
+
+import pytest
+
+REMEDY = "give ADDJOB a timeout well below its DELAY plus RETRY"
+
+
+def write_steps(*steps, options="", ttl=100):
+    """Writes a scenario in which A delivers a job whose ADDJOB is still blocked, and then runs `steps`."""
+    lines = [
+        "# A blocked ADDJOB.",
+        f"cluster 3 {options}",
+        "C> PAUSE mail in",
+        f"A.producer> ADDJOB mail hello 0 RETRY 1 TTL {ttl}",
+        "  later",
+        "wait 2s",
+        "A> GETJOB FROM mail",
+        '  [["mail", $job, "hello"]]',
+        *steps,
+    ]
+    Path("crash.scn").write_text("\n".join(lines) + "\n")
+
+
+@pytest.mark.parametrize(
+    "deletion",
+    ["A> ACKJOB $job", "A> FASTACK $job", "A> DELJOB $job", "B> ACKJOB $job"],
+)
+def test_deleting_job_fails_scenario(scn, deletion):
+    write_steps(deletion, "wait 1s", "A.producer<", "  closed")
+    assert scn.fails("run crash.scn").count(f"{REMEDY} of 1s") == 1
+
+
+def test_expiry_fails_scenario(scn):
+    write_steps("wait 10s", "A.producer<", "  closed", ttl=5)
+    assert REMEDY in scn.fails("run crash.scn")
+
+
+def test_allow_unfinished_does_not_excuse_crash(scn):
+    write_steps("A> FASTACK $job", "A.producer close", options="allow_unfinished=yes")
+    assert REMEDY in scn.fails("run crash.scn")
+
+
+def test_step_that_meets_crashed_node_names_remedy(scn):
+    write_steps("A> FASTACK $job", "wait 1s", "A.other> PING")
+    output = scn.fails("run crash.scn")
+    assert "refused" in output
+    assert f"{REMEDY} of 1s" in output
+
+
+def test_deleting_job_after_producer_has_left_passes(scn):
+    write_steps("A.producer close", "A> ACKJOB $job", "  1", "wait 1s", "A> PING")
+    scn.passes("run crash.scn")
