@@ -2,6 +2,7 @@
 /* Tests `settle` on the control port. */
 #define SET_UP set_up_lone_node
 
+#include "mockd/steps/step.h"
 #include "tests/support/control_fixture.h"
 
 static void assert_settle_waits_for_first_job(struct fixture *f)
@@ -173,6 +174,66 @@ TEST(settle_diagnoses_job_of_consume_step, struct fixture *f)
     assert_ok(f->control, "consume A queue=mail ack=no");
 
     assert_contains(run_failing_step(f, "settle", 1 * SECONDS), "1 outstanding; first job: D-");
+}
+
+TEST(settle_waits_for_worker_to_acknowledge_lost_job, struct fixture *f)
+{
+    const char *id = hold_job_with(new_client(f, "A.w"), "q", "REPLICATE 1");
+
+    assert_ok(f->control, "crash A");
+    send_line(f->control, "settle q");
+    assert_step_blocks_for(f, 5 * SECONDS);
+
+    assert_query(new_client(f, "A.w"), formatted("ACKJOB %s", id), "0");
+    run_loop(f, 1 * SECONDS);
+    assert_received(f->control, "+OK");
+}
+
+/* ---- A live program whose ADDJOBs the faults of `chaos` may be holding up ---- */
+
+static void complete_job(struct fixture *f)
+{
+    struct conn *client = new_client(f, "A.w");
+
+    assert_query(client, formatted("ACKJOB %s", hold_job_with(client, "q", "REPLICATE 1")), "1");
+}
+
+/* Completes a job at the start of a `chaos` step, long before its only fault. */
+static void run_chaos_after_brief_load(struct fixture *f)
+{
+    struct step_outcome outcome;
+    struct mockd_step *chaos = mockd_step_parse(f->cluster, "chaos for 2s crash=1/1h", &outcome);
+    int rc = step_run_with_clients(f->cluster, chaos, &outcome);
+
+    complete_job(f);
+    while (rc == MOCKD_AGAIN) {
+        assert_ok(f->control, "advance 1s");
+        rc = step_run_with_clients(f->cluster, chaos, &outcome);
+    }
+    assert_int_equal(rc, 0);
+    mockd_step_free(chaos);
+}
+
+TEST_WITH(settle_passes_if_load_resumes_after_chaos, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    run_chaos_after_brief_load(f);
+    complete_job(f);
+
+    assert_ok(f->control, "settle");
+}
+
+TEST_WITH(settle_fails_if_load_ended_before_first_fault, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    run_chaos_after_brief_load(f);
+
+    assert_contains(query(f->control, "settle"), "no job during any fault");
+}
+
+TEST(chaos_fails_without_running_node, struct fixture *f)
+{
+    const char *reply = query_and_wait(f->control, "crash A then chaos for 1s crash=1/100ms", 2 * SECONDS);
+
+    assert_contains(reply, "cannot inject a fault");
 }
 
 RUN_TESTS
