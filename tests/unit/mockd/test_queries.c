@@ -2,6 +2,8 @@
 /* Tests the control port's queries. */
 #define SET_UP set_up_manual_clock
 
+#include "mockd/cluster/cluster.h"
+#include "mockd/cluster/ledger.h"
 #include "tests/support/control_fixture.h"
 
 /* Leaves A with two clients, two queues and the first of the producer's jobs. */
@@ -56,6 +58,45 @@ TEST(log_returns_requested_number_of_events, struct fixture *f)
 
     assert_query(f->control, "log 1", ARRAY("1700000000.000000 fault 2 ends"));
     assert_query(f->control, "log 0", "[]");
+}
+
+TEST(log_fails_instead_of_omitting_events, struct fixture *f)
+{
+    f->cluster->log.half_size_max = 1024;
+    for (int i = 0; i < 100; i++)
+        assert_ok(f->control, "refuse A then accept A");
+
+    assert_contains(query(f->control, "log"), "-ERR the event log has discarded");
+    assert_contains(query(f->control, "log 1000"), "-ERR the event log has discarded");
+    assert_contains(query(f->control, "log 1"), "A accepts");
+}
+
+/* Completes a job whose body has four bytes. */
+static void complete_job(struct fixture *f)
+{
+    assert_ok(f->control,
+              "produce A queue=q body=done replicate=1 then consume A queue=q count=1 then wait 1s");
+}
+
+TEST(jobs_fails_instead_of_omitting_a_job, struct fixture *f)
+{
+    f->cluster->ledger->closed_jobs_max = 1;
+    complete_job(f);
+    assert_contains(query(f->control, "jobs"), FIELDS("body", "done", "state", "completed"));
+
+    complete_job(f);
+    assert_contains(query(f->control, "jobs"), "-ERR the ledger has discarded 1 of the finished jobs");
+    assert_contains(query(f->control, "retained-jobs"), FIELDS("body", "done", "state", "completed"));
+}
+
+TEST(jobs_fails_instead_of_omitting_a_body, struct fixture *f)
+{
+    f->cluster->ledger->finished_bodies_size_max = strlen("done");
+    complete_job(f);
+    assert_contains(query(f->control, "jobs"), FIELDS("body", "done", "state", "completed"));
+
+    complete_job(f);
+    assert_contains(query(f->control, "jobs"), "-ERR the ledger has discarded the bodies of 1 ");
 }
 
 TEST(why_lists_notes_before_leftover_jobs, struct fixture *f)
