@@ -28,7 +28,7 @@ static struct boundary find_boundary(const struct trial *trial, const struct val
 
     for (size_t i = 0; i < requests->count; i++) {
         const struct value *request = &requests->items[i];
-        int64_t connection = value_get_field(request, "conn")->integer;
+        int64_t connection = value_get_field(request, "live-conn")->integer;
 
         if (value_get_field(request, "opened-after")->integer < earlier_requests) {
             boundary.last_before = MAX(boundary.last_before, connection);
