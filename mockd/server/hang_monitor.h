@@ -21,6 +21,7 @@
 struct hang_monitor {
     pid_t pid; /* the process in which `thread` runs, or 0 */
     pthread_t thread;
+    pid_t tid; /* the kernel's ID of `thread` */
     pthread_t watched_thread;
     pthread_barrier_t started;
     _Atomic int ticks;
@@ -36,6 +37,9 @@ void hang_monitor_start(struct hang_monitor *monitor);
 
 /* Ends the monitor's thread, without waiting for its next tick. */
 void hang_monitor_stop(struct hang_monitor *monitor);
+
+/* Returns the kernel's ID of the monitor's thread, or 0 if it has not been started. */
+pid_t hang_monitor_get_tid(const struct hang_monitor *monitor);
 
 /* Restarts the count, because the virtual clock is advancing. */
 void hang_monitor_reset(struct hang_monitor *monitor);

@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/server/real_waits.h"
+
+#include "mockd/cluster/cluster.h"
+#include "mockd/server/hang_monitor.h"
+#include "mockd/server/host.h"
+#include "mockd/server/watchdog.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+
+enum {
+    PAUSE_MIN_US = 50,
+    PAUSE_MAX_US = 2000,
+
+    /* The first limit is in CPU time, so that the verdict does not depend on the machine's load. */
+    CHILD_CPU_MAX_US = 100 * 1000,
+    CHILD_WAIT_MAX_US = 5 * 1000000,
+};
+
+/* The hang monitor allows as long for a wait without a timeout. */
+int64_t real_waits_thread_limit_us = 10 * 1000000;
+
+#define REMEDY "use a server thread (.server_thread = true with cmocka)"
+
+static struct hang_monitor *get_monitor(const struct real_waits *waits)
+{
+    return host_get_monitor(waits->watchdog->cluster->loop);
+}
+
+/* Sleeps in real time, for longer the longer the caller has already waited. Returns the new total. */
+static int64_t pause_briefly(const struct real_waits *waits, int64_t waited_us)
+{
+    int64_t pause_us = waited_us < PAUSE_MAX_US ? waited_us + PAUSE_MIN_US : PAUSE_MAX_US;
+    const struct timespec pause = {.tv_nsec = (long)pause_us * 1000};
+
+    hang_monitor_reset(get_monitor(waits)); /* our own limits have better messages */
+
+    /* libmockd-clock does not override ppoll. If a signal ends it early, the pause does not count. */
+    return ppoll(NULL, 0, &pause, NULL) == 0 ? waited_us + pause_us : waited_us;
+}
+
+/* ---- Children ---- */
+
+/* Without WEXITED, Linux neither reaps nor counts zombies, so waitid fails unless a child is still alive. */
+bool real_waits_has_running_child(void)
+{
+    siginfo_t info;
+
+    return waitid(P_ALL, 0, &info, WCONTINUED | WNOHANG | WNOWAIT) == 0;
+}
+
+void real_waits_init(struct real_waits *waits, struct watchdog *watchdog)
+{
+    *waits = (struct real_waits){.watchdog = watchdog};
+    if (real_waits_has_running_child())
+        proc_scan_list_descendants(&waits->old_children, &(struct id_list){0});
+}
+
+void real_waits_fini(struct real_waits *waits)
+{
+    free(waits->old_children.ids);
+    free(waits->children.ids);
+}
+
+static struct proc_scan scan_children(struct real_waits *waits)
+{
+    struct proc_scan scan = {0};
+    long last_pid = proc_scan_read_last_pid();
+
+    if (last_pid == 0 || last_pid != waits->last_pid)
+        proc_scan_list_descendants(&waits->children, &waits->old_children);
+    waits->last_pid = last_pid;
+
+    for (size_t i = 0; i < waits->children.count; i++)
+        proc_scan_add_process(&scan, waits->children.ids[i]);
+
+    /* There is a child that /proc does not show. */
+    if (waits->children.count + waits->old_children.count == 0)
+        scan.state = PROC_WORKING;
+    return scan;
+}
+
+/* Returns false if a child neither exits nor becomes idle. */
+static bool settle_children(struct real_waits *waits)
+{
+    int64_t cpu_limit_us = -1;
+    int64_t waited_us = 0;
+
+    while (real_waits_has_running_child()) {
+        const struct proc_scan scan = scan_children(waits);
+
+        if (cpu_limit_us < 0)
+            cpu_limit_us = scan.cpu_us + CHILD_CPU_MAX_US;
+        if (scan.state == PROC_WAITING || scan.cpu_us > cpu_limit_us || waited_us > CHILD_WAIT_MAX_US)
+            return false;
+
+        if (scan.state == PROC_IDLE) {
+            if (scan.fingerprint == waits->idle_fingerprint)
+                return true;
+            waits->idle_fingerprint = scan.fingerprint;
+        }
+        waited_us = pause_briefly(waits, waited_us);
+    }
+    return true;
+}
+
+void real_waits_await_children(struct real_waits *waits)
+{
+    /* After the failure, the teardown must be able to wait although the child is still there. */
+    if (waits->has_refused_child || settle_children(waits))
+        return;
+
+    waits->has_refused_child = true;
+    waits->watchdog->give_up(waits->watchdog,
+                             "virtual time cannot pass while a child process is running in real time; block "
+                             "in read or waitpid until it is done, start it before the test, or " REMEDY);
+}
+
+/* ---- Threads ---- */
+
+static struct proc_scan scan_threads(const struct real_waits *waits)
+{
+    struct proc_scan scan = {0};
+
+    proc_scan_add_other_threads(&scan, hang_monitor_get_tid(get_monitor(waits)));
+    return scan;
+}
+
+static bool are_threads_idle(const struct real_waits *waits)
+{
+    const struct proc_scan first = scan_threads(waits);
+
+    if (first.state != PROC_IDLE)
+        return false;
+    if (first.fingerprint == 0) /* there are none */
+        return true;
+
+    const struct proc_scan second = scan_threads(waits);
+
+    return second.state == PROC_IDLE && second.fingerprint == first.fingerprint;
+}
+
+bool real_waits_await_threads(struct real_waits *waits, bool (*is_over)(void *ctx), void *ctx,
+                              int64_t timeout_us)
+{
+    bool has_limit = !waits->watchdog->cluster->options.no_watchdog;
+    int64_t waited_us = 0;
+
+    while (!are_threads_idle(waits)) {
+        if (is_over(ctx))
+            return true;
+        if (waited_us >= timeout_us) {
+            waits->expired_us += timeout_us;
+            return false;
+        }
+
+        if (has_limit && waits->expired_us + waited_us > real_waits_thread_limit_us) {
+            waits->expired_us = 0; /* lets a teardown wait again */
+            waits->watchdog->give_up(waits->watchdog,
+                                     "timed waits have taken 10 seconds of real time, because virtual time "
+                                     "cannot pass while another thread might end them; " REMEDY);
+        }
+        waited_us = pause_briefly(waits, waited_us);
+    }
+    return is_over(ctx);
+}

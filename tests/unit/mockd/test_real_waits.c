@@ -1,0 +1,348 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests that the shared clock expires no deadline on a child process or thread that is still running. */
+#include "mockd/clock.h"
+#include "mockd/server/real_waits.h"
+#include "tests/support/durations.h"
+#include "tests/support/idle_child.h"
+#include "tests/support/served.h"
+
+#include <event2/event.h>
+
+#include <poll.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <signal.h>
+#include <sys/select.h>
+#include <time.h>
+
+enum { TIMEOUT_S = 5 };
+
+struct fixture {
+    struct event_base *base;
+    struct mockd_server *server;
+    pid_t child;  /* leads a process group, or is 0 */
+    int child_fd; /* a Unix socket, whose peer is the child's standard input and output */
+};
+
+/* These must be global because on_stuck has no context argument. */
+static jmp_buf stuck_jump;
+static const char *stuck_reason;
+
+static void on_stuck(const char *reason)
+{
+    stuck_reason = reason;
+    longjmp(stuck_jump, 1);
+}
+
+static void start_server(struct fixture *f)
+{
+    f->base = event_base_new();
+    f->server =
+        mockd_serve(&(struct mockd_serve_options){.base = f->base, .set_clock = mockd_set_clock}, NULL, 0);
+    mockd_internal_on_stuck(f->server, on_stuck);
+}
+
+static void stop_server(struct fixture *f)
+{
+    assert_int_equal(mockd_server_free(f->server), 0);
+    event_base_free(f->base);
+}
+
+/* Returns true in the child. */
+static bool fork_child(struct fixture *f)
+{
+    int ends[2];
+
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
+    f->child = fork();
+    assert_true(f->child >= 0);
+    setpgid(f->child, 0);
+    if (f->child == 0) {
+        dup2(ends[1], STDIN_FILENO);
+        dup2(ends[1], STDOUT_FILENO);
+        close(ends[0]);
+        return true;
+    }
+    close(ends[1]);
+    f->child_fd = ends[0];
+    return false;
+}
+
+static void start_shell(struct fixture *f, const char *script)
+{
+    if (fork_child(f))
+        _exit(execlp("sh", "sh", "-c", script, (char *)NULL));
+}
+
+static void stop_child(struct fixture *f)
+{
+    if (f->child == 0)
+        return;
+    kill(-f->child, SIGKILL);
+    waitpid(f->child, NULL, 0);
+    close(f->child_fd);
+    f->child = 0;
+}
+
+static void set_up(void **state)
+{
+    start_server(new_fixture(state, sizeof(struct fixture)));
+}
+
+static void tear_down(void **state)
+{
+    stop_child(*state);
+    stop_server(*state);
+}
+
+static struct fixture *restart_fixture(void **state)
+{
+    tear_down(state);
+    set_up(state);
+    return *state;
+}
+
+static int64_t elapsed_us(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    return now.tv_sec * SECONDS + now.tv_nsec / 1000 - MOCKD_EPOCH_US;
+}
+
+/* ---- Ways to wait for TIMEOUT_S ---- */
+
+typedef void wait_fn(struct fixture *f);
+
+static void wait_in_poll(struct fixture *f)
+{
+    poll(&(struct pollfd){.fd = f->child_fd, .events = POLLIN}, 1, TIMEOUT_S * 1000);
+}
+
+static void wait_in_poll_with_node(struct fixture *f)
+{
+    static int node_fd = -1; /* the poll may not return */
+
+    if (node_fd >= 0)
+        close(node_fd);
+    node_fd = connect_to_served_node(f->server, 0);
+    poll((struct pollfd[]){{.fd = f->child_fd, .events = POLLIN}, {.fd = node_fd, .events = POLLIN}}, 2,
+         TIMEOUT_S * 1000);
+}
+
+static void wait_in_select(struct fixture *f)
+{
+    select(0, NULL, NULL, NULL, &(struct timeval){.tv_sec = TIMEOUT_S});
+}
+
+static void wait_in_sleep(struct fixture *f)
+{
+    sleep(TIMEOUT_S);
+}
+
+static void wait_on_semaphore(struct fixture *f)
+{
+    sem_t semaphore;
+
+    sem_init(&semaphore, 0, 0);
+    sem_timedwait(&semaphore, &(struct timespec){.tv_sec = time(NULL) + TIMEOUT_S});
+}
+
+static void wait_in_event_loop(struct fixture *f)
+{
+    event_base_loopexit(f->base, &(struct timeval){.tv_sec = TIMEOUT_S});
+    event_base_dispatch(f->base);
+}
+
+static wait_fn *const waits[] = {wait_in_poll,  wait_in_poll_with_node, wait_in_select,
+                                 wait_in_sleep, wait_on_semaphore,      wait_in_event_loop};
+
+/* Returns the reason for which the wait fails the test, or "". */
+static const char *get_refusal(struct fixture *f, wait_fn *wait)
+{
+    if (setjmp(stuck_jump) != 0)
+        return stuck_reason;
+    wait(f);
+    return "";
+}
+
+/* ---- Children that fail the test ---- */
+
+TEST(sleeping_child_fails_every_wait, struct fixture *f)
+{
+    FOR_EACH_ROW (i, waits) {
+        f = restart_fixture(state);
+        start_shell(f, "exec sleep 20");
+        assert_contains(get_refusal(f, waits[i]), ".server_thread");
+        assert_int_equal(elapsed_us(), 0);
+    }
+}
+
+TEST(sleeping_grandchild_fails_wait, struct fixture *f)
+{
+    start_shell(f, "sleep 20; echo done");
+    assert_contains(get_refusal(f, wait_in_poll), "child process");
+}
+
+TEST(computing_child_fails_wait, struct fixture *f)
+{
+    start_shell(f, "ulimit -t 20; while :; do :; done");
+    assert_contains(get_refusal(f, wait_in_poll), "child process");
+}
+
+TEST(child_that_polls_network_fails_wait, struct fixture *f)
+{
+    if (fork_child(f)) {
+        struct pollfd polled[] = {{.fd = STDIN_FILENO, .events = POLLIN},
+                                  {.fd = socket(AF_INET, SOCK_DGRAM, 0), .events = POLLIN}};
+
+        _exit(poll(polled, ARRAY_LEN(polled), -1));
+    }
+    assert_contains(get_refusal(f, wait_in_poll), "child process");
+}
+
+TEST(idle_child_fails_wait_once_it_has_slow_work, struct fixture *f)
+{
+    start_shell(f, "read job; sleep 20");
+    assert_string_equal(get_refusal(f, wait_in_sleep), "");
+    write_text(f->child_fd, "job\n");
+    assert_contains(get_refusal(f, wait_in_poll), "child process");
+}
+
+TEST(child_from_before_test_does_not_hide_new_one, struct fixture *f)
+{
+    stop_server(f);
+
+    const struct idle_child old_child = idle_child_start();
+
+    start_server(f);
+    start_shell(f, "exec sleep 20");
+
+    const char *refusal = get_refusal(f, wait_in_sleep);
+
+    stop_child(f); /* has inherited the pipe of the old child */
+    idle_child_stop(&old_child);
+    assert_contains(refusal, "child process");
+}
+
+TEST(teardown_can_wait_after_failure, struct fixture *f)
+{
+    start_shell(f, "exec sleep 20");
+    assert_contains(get_refusal(f, wait_in_sleep), "child process");
+    assert_string_equal(get_refusal(f, wait_in_sleep), "");
+}
+
+/* ---- Children that do not ---- */
+
+TEST(idle_child_lets_every_wait_expire, struct fixture *f)
+{
+    start_shell(f, "cat | cat");
+    FOR_EACH_ROW (i, waits) {
+        assert_string_equal(get_refusal(f, waits[i]), "");
+        assert_int_equal(elapsed_us(), (int64_t)(i + 1) * TIMEOUT_S * SECONDS);
+    }
+}
+
+TEST(paused_child_is_idle, struct fixture *f)
+{
+    if (fork_child(f))
+        _exit(pause());
+    assert_string_equal(get_refusal(f, wait_in_sleep), "");
+}
+
+TEST(child_that_polls_its_parent_is_idle, struct fixture *f)
+{
+    if (fork_child(f))
+        _exit(poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, -1));
+    assert_string_equal(get_refusal(f, wait_in_sleep), "");
+}
+
+TEST(prompt_reply_of_child_precedes_timeout, struct fixture *f)
+{
+    char reply;
+
+    start_shell(f, "cat | cat");
+    for (int i = 0; i < 20; i++) {
+        write_text(f->child_fd, "x");
+        assert_string_equal(get_refusal(f, wait_in_poll), "");
+        assert_int_equal(elapsed_us(), 0);
+        assert_int_equal(read(f->child_fd, &reply, 1), 1);
+    }
+}
+
+static void break_loop(evutil_socket_t fd, short what, void *base)
+{
+    event_base_loopbreak(base);
+}
+
+TEST(prompt_exit_of_child_precedes_timer, struct fixture *f)
+{
+    start_shell(f, "true");
+    evutil_make_socket_nonblocking(f->child_fd);
+    event_base_once(f->base, f->child_fd, EV_READ, break_loop, f->base, NULL);
+    assert_string_equal(get_refusal(f, wait_in_event_loop), "");
+    assert_int_equal(elapsed_us(), 0);
+}
+
+static void wait_for_node(struct fixture *f)
+{
+    int fd = connect_to_served_node(f->server, 0);
+    char reply;
+
+    write_text(fd, "GETJOB TIMEOUT 10000 FROM mail\r\n");
+    assert_int_equal(poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, TIMEOUT_S * 1000), 0);
+    assert_int_equal(read(fd, &reply, 1), 1);
+    close(fd);
+}
+
+TEST(wait_for_node_ignores_child, struct fixture *f)
+{
+    start_shell(f, "exec sleep 20");
+    assert_string_equal(get_refusal(f, wait_for_node), "");
+}
+
+TEST(child_from_before_test_is_ignored, struct fixture *f)
+{
+    stop_server(f);
+    start_shell(f, "sleep 20; echo done");
+    start_server(f);
+    assert_string_equal(get_refusal(f, wait_in_sleep), "");
+}
+
+TEST(zombie_is_neither_running_nor_reaped, struct fixture *f)
+{
+    siginfo_t info;
+
+    start_shell(f, "true");
+    assert_int_equal(waitid(P_PID, (id_t)f->child, &info, WEXITED | WNOWAIT), 0);
+    assert_string_equal(get_refusal(f, wait_in_sleep), "");
+    assert_int_equal(waitid(P_PID, (id_t)f->child, &info, WEXITED | WNOWAIT), 0);
+}
+
+/* ---- Threads ---- */
+
+static void *sleep_in_background(void *ctx)
+{
+    sleep(60);
+    return NULL;
+}
+
+TEST(long_wait_beside_sleeping_thread_fails, struct fixture *f)
+{
+    int64_t saved_limit_us = real_waits_thread_limit_us;
+    pthread_t thread;
+
+    real_waits_thread_limit_us = 10 * MILLISECONDS;
+    assert_int_equal(pthread_create(&thread, NULL, sleep_in_background, NULL), 0);
+
+    const char *for_sleep = get_refusal(f, wait_in_sleep);
+    const char *for_semaphore = get_refusal(f, wait_on_semaphore);
+
+    pthread_cancel(thread);
+    pthread_join(thread, NULL);
+    real_waits_thread_limit_us = saved_limit_us;
+    assert_string_equal(for_sleep, "");
+    assert_contains(for_semaphore, ".server_thread");
+}
+
+RUN_TESTS
