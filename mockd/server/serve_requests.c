@@ -6,12 +6,14 @@
 #include "mockd/server/host_time.h"
 #include "mockd/server/serve_state.h"
 #include "mockd/server/virtual_net.h"
+#include "mockd/steps/drain.h"
 #include "mockd/steps/step.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <event2/event.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -150,10 +152,19 @@ bool serve_is_on_thread(const struct mockd_server *server)
     return server->options.base == NULL && pthread_equal(pthread_self(), server->thread);
 }
 
-/* Runs options.base once. Returns 0, MOCKD_LIVELOCK, or MOCKD_INVALID if it is already running. */
-static int run_iteration(struct mockd_server *server)
+static bool has_service_ended(const struct mockd_server *server)
 {
-    if (event_base_loop(server->options.base, EVLOOP_ONCE) < 0)
+    return server->virtual_net != NULL && service_loop_has_ended(&server->service_loop);
+}
+
+/* Runs options.base once; see service_loop_run_once for `limit_us`. Returns 0, MOCKD_LIVELOCK, or
+ * MOCKD_INVALID if it is already running. */
+static int run_iteration(struct mockd_server *server, int64_t limit_us)
+{
+    bool has_run = server->virtual_net != NULL ? service_loop_run_once(&server->service_loop, limit_us)
+                                               : event_base_loop(server->options.base, EVLOOP_ONCE) >= 0;
+
+    if (!has_run)
         return MOCKD_INVALID;
     return watchdog_detect_busy_loop(&server->watchdog) ? MOCKD_LIVELOCK : 0;
 }
@@ -193,8 +204,27 @@ static void run_program(struct mockd_server *server, struct request *request)
     request->task.run = supervise_program;
 
     server->program_request = request;
-    request->program.run(request->program.ctx);
+    service_loop_run_program(&server->service_loop, request->program.run, request->program.ctx);
     server->program_request = NULL;
+}
+
+/* Fails a `drain` that is waiting for a service that has ended. Its last ACKJOB may still be unread, but a
+ * service that does not wait for the reply has quit too early. */
+static bool fail_abandoned_drain(const struct mockd_server *server, struct request *request)
+{
+    const struct mockd_step *step = request->step;
+
+    if (step == NULL || step->kind->run != step_run_drain || !has_service_ended(server))
+        return false;
+
+    uint64_t outstanding = drain_count_outstanding(server->cluster, step);
+
+    if (outstanding == 0)
+        return false;
+    step_set_expected(&request->outcome, "all jobs to be done");
+    step_set_actual(&request->outcome, "%" PRIu64 " outstanding", outstanding);
+    request->rc = MOCKD_FAILED;
+    return true;
 }
 
 /* Runs a request on the calling thread, which drives the event loop when options.base is set. The loop is not
@@ -220,8 +250,8 @@ static int run_request_inline(struct mockd_server *server, struct request *reque
 
     loop_start_task(server->loop, &request->task);
     if (request->program.run == NULL) {
-        while (!request->done && rc == 0)
-            rc = run_iteration(server);
+        while (!request->done && rc == 0 && !fail_abandoned_drain(server, request))
+            rc = run_iteration(server, INT64_MAX);
     } else if (!request->done) {
         run_program(server, request);
     }
@@ -269,6 +299,16 @@ int serve_run_task(struct mockd_server *server, int64_t (*resume)(void *ctx), vo
     return submit_request(server, &(struct request){.resume = resume, .ctx = ctx});
 }
 
+/* A diagnosis sees only a client that has gone quiet, so put the reason first. */
+static void blame_ended_service(struct step_outcome *outcome)
+{
+    char *actual = xmemdup(outcome->actual, sizeof(outcome->actual));
+
+    step_set_actual(outcome, "a service that has left its event loop%s%s", actual[0] != '\0' ? ", and " : "",
+                    actual);
+    free(actual);
+}
+
 static int run_steps(struct mockd_server *server, struct request *request)
 {
     struct step_outcome *outcome = &request->outcome;
@@ -292,6 +332,12 @@ static int run_steps(struct mockd_server *server, struct request *request)
     if (request->rc == MOCKD_AGAIN)
         return step_fail(outcome, MOCKD_INVALID,
                          "cannot run a blocking step from an event callback, or after a callback has failed");
+
+    bool has_failed_waiting = request->rc == MOCKD_FAILED && request->step->within_us > 0;
+
+    /* A program ends only after its steps, so it cannot be their reason to fail. */
+    if (has_failed_waiting && request->program.run == NULL && has_service_ended(server))
+        blame_ended_service(outcome);
     return request->rc;
 }
 
@@ -391,17 +437,22 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
     if (server->cluster->log.in_callback)
         return MOCKD_INVALID;
 
+    int64_t deadline_us = limit_us < INT64_MAX - started_at_us ? started_at_us + limit_us : INT64_MAX;
+
     timer = evtimer_new(base, on_timeout, NULL);
     event_add(timer, &(struct timeval){.tv_sec = limit_us / 1000000, .tv_usec = limit_us % 1000000});
 
     server->run_depth++;
     while (done == NULL || !done(ctx)) {
-        if (!evtimer_pending(timer, NULL)) {
+        /* The timer cannot fire once the service has ended. */
+        bool is_overdue = has_service_ended(server) && host_monotonic_us() >= deadline_us;
+
+        if (is_overdue || !evtimer_pending(timer, NULL)) {
             /* Without a condition, running until the limit is what the caller asked for. */
             rc = done != NULL ? MOCKD_TIMEOUT : 0;
             break;
         }
-        rc = run_iteration(server);
+        rc = run_iteration(server, deadline_us);
         if (rc != 0)
             break;
     }
@@ -414,6 +465,8 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
     /* Many callers ignore the result, and would not notice that less time has passed than they asked for. */
     if (rc == MOCKD_LIVELOCK)
         fputs("mockd: the event loop was stopped early, because " MOCKD_INTERNAL_BUSY_LOOP "\n", stderr);
+    if (rc == MOCKD_TIMEOUT && has_service_ended(server))
+        fputs("mockd: the service has left its event loop, so its callbacks no longer run\n", stderr);
 
     event_free(timer);
     return rc;

@@ -7,6 +7,7 @@
 #include "mockd/base/arena.h"
 #include "mockd/serve.h"
 #include "mockd/server/node_ports.h"
+#include "mockd/server/service_loop.h"
 #include "mockd/server/watchdog.h"
 
 #include <pthread.h>
@@ -23,7 +24,8 @@ struct mockd_server {
     struct listen_options listen_options;
     struct loop *loop;
     struct node_ports *ports;
-    struct virtual_net *virtual_net; /* NULL unless the program shares the virtual clock */
+    struct virtual_net *virtual_net;  /* NULL unless the program shares the virtual clock */
+    struct service_loop service_loop; /* used only with virtual_net */
     struct mockd *cluster;
     pthread_t thread; /* server thread; assigned while holding the mutex */
     bool has_thread;

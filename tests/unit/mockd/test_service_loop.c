@@ -1,0 +1,269 @@
+/* SPDX-License-Identifier: MIT */
+/* Tests that a service that has left its event loop does no more work, just as in production. */
+#include "disq/libevent.h"
+#include "mockd/clock.h"
+#include "tests/support/capture.h"
+#include "tests/support/durations.h"
+#include "tests/support/served.h"
+
+#define PRODUCE "produce A queue=mail count=4 every=1s"
+#define DRAIN   "drain mail added=4"
+
+struct fixture {
+    struct event_base *base;
+    struct mockd_server *server;
+    struct disq *client;
+    struct disq_worker *worker;
+    struct disq_libevent *adapter;
+
+    int handled;
+    int last_job;                    /* number of the job in which the service calls `quit`, or 0 */
+    void (*quit)(struct fixture *f); /* leaves the event loop, now or later */
+};
+
+static void break_loop(struct fixture *f)
+{
+    event_base_loopbreak(f->base);
+}
+
+static void exit_loop(struct fixture *f)
+{
+    event_base_loopexit(f->base, NULL);
+}
+
+static void stop_worker(struct fixture *f)
+{
+    disq_worker_stop(f->worker);
+}
+
+static void on_stopped(void *f, int rc)
+{
+    break_loop(f);
+}
+
+static enum disq_outcome handle_job(void *ctx, struct disq_worker *worker, const struct disq_job *job)
+{
+    struct fixture *f = ctx;
+
+    if (++f->handled == f->last_job)
+        f->quit(f);
+    return DISQ_JOB_DONE;
+}
+
+static void start_service(struct fixture *f)
+{
+    const char *address = formatted("127.0.0.1:%d", mockd_server_port(f->server, 0));
+
+    f->client = disq_new(&(struct disq_options){.nodes = address});
+    f->worker = disq_worker_new(
+        f->client, &(struct disq_worker_options){.queue = "mail", .handler = handle_job, .ctx = f});
+    f->adapter = disq_libevent_new_worker(f->base, f->client, f->worker, on_stopped, f);
+}
+
+static void free_service(struct fixture *f)
+{
+    disq_libevent_free(f->adapter);
+    disq_worker_free(f->worker);
+    disq_free(f->client);
+}
+
+static void start_server(struct fixture *f)
+{
+    const struct mockd_serve_options options = {
+        .cluster.allow_unfinished = true, .base = f->base, .set_clock = mockd_set_clock};
+
+    f->server = mockd_serve(&options, NULL, 0);
+    start_service(f);
+}
+
+static void stop_server(struct fixture *f)
+{
+    free_service(f);
+    assert_int_equal(mockd_server_free(f->server), 0);
+}
+
+static void set_up(void **state)
+{
+    struct fixture *f = new_fixture(state, sizeof(*f));
+
+    f->base = event_base_new();
+    start_server(f);
+}
+
+static void tear_down(void **state)
+{
+    struct fixture *f = *state;
+
+    stop_server(f);
+    event_base_free(f->base);
+}
+
+static void quit_in_job(struct fixture *f, int number, void (*quit)(struct fixture *f))
+{
+    f->last_job = number;
+    f->quit = quit;
+}
+
+static void assert_blames_loop(struct fixture *f, const char *script)
+{
+    struct mockd_outcome outcome;
+
+    assert_int_equal(mockd_server_step(f->server, script, &outcome), MOCKD_FAILED);
+    assert_contains(outcome.actual, "has left its event loop");
+}
+
+/* ---- Services that quit too early ---- */
+
+TEST(drain_fails_after_loopbreak, struct fixture *f)
+{
+    quit_in_job(f, 1, break_loop);
+    assert_blames_loop(f, LINES(PRODUCE, DRAIN));
+    assert_int_equal(f->handled, 1);
+}
+
+TEST(drain_fails_after_loopexit, struct fixture *f)
+{
+    quit_in_job(f, 1, exit_loop);
+    assert_blames_loop(f, LINES(PRODUCE, DRAIN));
+    assert_int_equal(f->handled, 1);
+}
+
+TEST(drain_fails_if_service_does_not_wait_for_last_acknowledgment, struct fixture *f)
+{
+    quit_in_job(f, 4, break_loop);
+    assert_blames_loop(f, LINES(PRODUCE, DRAIN));
+}
+
+TEST(other_waiting_step_names_reason, struct fixture *f)
+{
+    quit_in_job(f, 1, break_loop);
+    assert_blames_loop(f, LINES(PRODUCE, "expect any ACKJOB x4 within 1m"));
+}
+
+TEST(earlier_waits_and_commands_do_not_resume_service, struct fixture *f)
+{
+    quit_in_job(f, 1, break_loop);
+    run_server_steps(f->server, LINES(PRODUCE, "wait 10s"));
+    assert_string_equal(mockd_server_command(f->server, "A", "PING"), "+PONG");
+    assert_int_equal(mockd_server_run(f->server, 10 * SECONDS, NULL, NULL), 0);
+    assert_blames_loop(f, DRAIN);
+    assert_int_equal(f->handled, 1);
+}
+
+TEST(drain_fails_after_loopbreak_between_steps, struct fixture *f)
+{
+    run_server_steps(f->server, "wait 1s");
+    break_loop(f);
+    assert_blames_loop(f, LINES(PRODUCE, DRAIN));
+}
+
+TEST(connection_of_test_does_not_resume_service, struct fixture *f)
+{
+    quit_in_job(f, 1, break_loop);
+    run_server_steps(f->server, LINES(PRODUCE, "wait 1s"));
+
+    int fd = connect_to_served_node(f->server, 0);
+
+    assert_blames_loop(f, DRAIN);
+    close(fd);
+}
+
+TEST(crash_of_node_does_not_resume_service, struct fixture *f)
+{
+    quit_in_job(f, 1, stop_worker);
+    run_server_steps(f->server, LINES("produce A queue=mail", "wait 10s", "crash A for 1s", "wait 2s"));
+    assert_true(event_base_got_break(f->base));
+}
+
+static void dispatch(void *ctx)
+{
+    const struct fixture *f = ctx;
+
+    event_base_dispatch(f->base);
+}
+
+static void stop_dispatching(void *f)
+{
+    break_loop(f);
+}
+
+TEST(drain_fails_after_program_has_stopped, struct fixture *f)
+{
+    const struct mockd_program program = {.run = dispatch, .stop = stop_dispatching, .ctx = f};
+
+    assert_int_equal(mockd_server_step_during(f->server, "wait 1s", &program, NULL), 0);
+    assert_blames_loop(f, LINES(PRODUCE, DRAIN));
+}
+
+static bool has_handled_all(void *ctx)
+{
+    const struct fixture *f = ctx;
+
+    return f->handled == 4;
+}
+
+TEST(run_times_out_at_its_limit_and_says_why, struct fixture *f)
+{
+    const int64_t limit_us = 10 * SECONDS + 1;
+
+    quit_in_job(f, 1, break_loop);
+    run_server_steps(f->server, PRODUCE);
+
+    struct capture capture = capture_start();
+    int rc = mockd_server_run(f->server, limit_us, has_handled_all, f);
+
+    capture_stop(&capture);
+    assert_int_equal(rc, MOCKD_TIMEOUT);
+    assert_int_equal(mockd_now_us(get_served_cluster(f->server)), MOCKD_EPOCH_US + limit_us);
+    assert_contains(capture.text, "has left its event loop");
+}
+
+/* ---- Correct services and tests ---- */
+
+TEST(drain_passes_if_service_quits_after_its_work, struct fixture *f)
+{
+    quit_in_job(f, 4, stop_worker);
+    run_server_steps(f->server, LINES(PRODUCE, "wait 1m", DRAIN));
+    assert_true(event_base_got_break(f->base));
+}
+
+TEST(new_service_runs_after_old_one_is_freed, struct fixture *f)
+{
+    quit_in_job(f, 1, stop_worker);
+    run_server_steps(f->server, LINES(PRODUCE, "wait 10s"));
+    assert_int_equal(f->handled, 1);
+
+    free_service(f);
+    start_service(f);
+    run_server_steps(f->server, DRAIN);
+}
+
+TEST(service_resumes_once_test_has_run_loop, struct fixture *f)
+{
+    quit_in_job(f, 1, break_loop);
+    run_server_steps(f->server, LINES(PRODUCE, "wait 10s"));
+    event_base_loop(f->base, EVLOOP_ONCE);
+    run_server_steps(f->server, DRAIN);
+}
+
+static void dispatch_for_second(struct fixture *f)
+{
+    event_base_loopexit(f->base, &(struct timeval){.tv_sec = 1});
+    event_base_dispatch(f->base);
+}
+
+TEST(time_limit_of_tests_own_loop_does_not_end_service, struct fixture *f)
+{
+    dispatch_for_second(f);
+    run_server_steps(f->server, LINES(PRODUCE, DRAIN));
+}
+
+TEST(loop_that_ended_under_earlier_server_runs_again, struct fixture *f)
+{
+    dispatch_for_second(f);
+    stop_server(f);
+    start_server(f);
+    run_server_steps(f->server, LINES(PRODUCE, DRAIN));
+}
+
+RUN_TESTS
