@@ -129,6 +129,12 @@ bool interference_has_second_obstacle(const struct job_history *history)
     if (!cites_fault(history))
         return false;
 
+    /* A fault that has ended still used up part of the job's TTL. */
+    if (history_ends_at_expiry(history)) {
+        return interference_has_link_fault(history, history->end) ||
+               interference_has_outage(history, history_find_creation_event(history), history->end);
+    }
+
     for (const struct log_event *event = history->events; event < history->end; event++) {
         bool is_fault_start = log_event_matches(event, &FILTER(EVENT_FAULT, "begins"));
 

@@ -24,7 +24,8 @@ bool interference_has_link_fault(const struct job_history *history, const struct
 bool interference_has_pause(const struct job_history *history, const struct log_event *before);
 
 /* Returns true if the diagnosis cites a fault, but an uncited one is still in effect that could keep the job
- * from a worker: an outage of a node that was sent GETJOB, or a link fault that has disrupted a message. */
+ * from a worker: an outage of a node that was sent GETJOB, or a link fault that has disrupted a message. If
+ * the job has expired, faults that have ended count too. */
 bool interference_has_second_obstacle(const struct job_history *history);
 
 #endif
