@@ -1,5 +1,6 @@
 """Tests how scn reports the crash that a client causes by deleting the job of a blocked ADDJOB (S-30)."""
 
+import shutil
 from pathlib import Path
 
 import pytest
@@ -52,3 +53,36 @@ def test_step_that_meets_crashed_node_names_remedy(scn):
 def test_deleting_job_after_producer_has_left_passes(scn):
     write_steps("A.producer close", "A> ACKJOB $job", "  1", "wait 1s", "A> PING")
     scn.passes("run crash.scn")
+
+
+@pytest.mark.skipif(shutil.which("redis-cli") is None, reason="redis-cli is not installed")
+def test_crash_fails_run_of_sweep(scn):
+    steps = [
+        "crash C",
+        "produce A queue=mail retry=1s timeout=0s",
+        "consume A queue=mail count=1",
+        "after 10s restart C",
+        "advance 30s",
+    ]
+    Path("steps").write_text("\n".join(steps) + "\n")
+    script = 'redis-cli -p "${DISQUE_NODES##*:}" PING && redis-cli -p "${MOCKD_CONTROL##*:}" <steps'
+
+    output = scn.errors("sweep -- sh -c", script)
+
+    assert "the program made a node crash" in output
+    assert REMEDY in output
+
+
+def test_old_recording_keeps_timeout_of_produce(scn):
+    lines = [
+        "# Recorded by mockd: 1 request in 700ms",
+        "cluster 2",
+        "freeze B",
+        "produce A queue=mail retry=1s",
+        "wait 700ms",
+        "A> INFO clients",
+        "  /blocked_clients:1/",
+        "wait 1s",
+    ]
+    Path("old.scn").write_text("\n".join(lines) + "\n")
+    scn.passes("run old.scn")

@@ -189,6 +189,20 @@ DAEMON_TEST(deleting_job_of_blocked_addjob_fails_check_at_once, struct daemon_fi
     assert_error(control, "check finished", "FAILED", "a timeout well below its DELAY plus RETRY of 1s");
 }
 
+DAEMON_TEST(allow_unfinished_does_not_excuse_node_crash, struct daemon_fixture *f)
+{
+    int control = start_paused_cluster(f);
+
+    assert_ok(control, "new 3 allow_unfinished=yes");
+
+    int worker = new_client(f, NODE_A);
+    const char *id = fetch_job_of_blocked_addjob(f, control, worker);
+
+    assert_query(worker, formatted("FASTACK %s", id), "1");
+
+    assert_error(control, "finish", "FAILED", "a timeout well below its DELAY plus RETRY of 1s");
+}
+
 DAEMON_TEST(deleting_job_of_blocked_addjob_crashes_node_on_next_tick, struct daemon_fixture *f)
 {
     int control = start_paused_cluster(f);
