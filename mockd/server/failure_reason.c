@@ -21,8 +21,10 @@ enum {
     CHILD_TIMEOUT_S = 5,
 };
 
-static void exit_without_core_dump(int signal_number)
+/* An abort would dump core, and on an exit, valgrind would report the other threads' memory as leaked. */
+static void end_child_silently(int signal_number)
 {
+    execl("/bin/true", "true", (char *)NULL);
     _exit(0);
 }
 
@@ -35,8 +37,9 @@ static _Noreturn void fail_in_child(void (*fail_test)(const char *message), int 
     alarm(CHILD_TIMEOUT_S);
 
     environ = variables;
-    signal(SIGABRT, exit_without_core_dump);
+    signal(SIGABRT, end_child_silently);
     dup2(output_fd, STDERR_FILENO);
+    dup2(output_fd, STDOUT_FILENO); /* cmocka 2.0.1 prints errors there */
     fail_test(END_MARKER);
     _exit(0);
 }
@@ -67,7 +70,9 @@ void mockd_internal_print_reason(void (*fail_test)(const char *message))
     if (pipe2(fds, O_CLOEXEC | O_NONBLOCK) != 0)
         return;
 
-    fflush(stderr); /* the child would repeat any buffered output */
+    /* The child would repeat any buffered output. */
+    fflush(stdout);
+    fflush(stderr);
     child = fork();
     if (child == 0)
         fail_in_child(fail_test, fds[1]);
