@@ -243,4 +243,15 @@ TEST_WITH(later_jobs_do_not_prolong_hold, set_up_handler_timeout, tear_down, str
     assert_true(get_skipped_us(f) > 1 * MINUTES);
 }
 
+TEST_WITH(diagnosis_of_redelivery_names_handler_timeout, set_up_handler_timeout, tear_down, struct fixture *f)
+{
+    struct conn *worker = new_client(f, "A.w");
+    const char *id = hold_job(worker, "mail");
+
+    start_step(f, "drain mail", 1 * MINUTES);
+    assert_contains(query_and_wait(worker, "GETJOB FROM mail", HANDLER_TIMEOUT_US + 1 * SECONDS), id);
+
+    assert_contains(query(connect_control(f), "why"), "raise handler_timeout");
+}
+
 RUN_TESTS
