@@ -2,8 +2,7 @@
 #ifndef MOCKD_CLOCK_SOCKET_IO_H
 #define MOCKD_CLOCK_SOCKET_IO_H
 
-/* Reads and writes a connection as if it were a TCP socket, and runs the cluster whenever that would block.
- */
+/* Reads and writes a connection as if it were a TCP socket, and runs the cluster instead of blocking. */
 
 #include <stdbool.h>
 #include <sys/socket.h>

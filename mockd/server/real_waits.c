@@ -100,6 +100,9 @@ static bool settle_children(struct real_waits *waits)
             if (scan.fingerprint == waits->idle_fingerprint)
                 return true;
             waits->idle_fingerprint = scan.fingerprint;
+
+            /* A fork takes its ID before it appears in /proc, so the list may have missed one. */
+            waits->last_pid = 0;
         }
         waited_us = pause_briefly(waits, waited_us);
     }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests a handler that runs a child process, in both ways that the opening of docs/c-blocking.md recommends:
+/* Tests a handler that runs a child process, in both ways that docs/reference/c-harness.md recommends:
  * with its deadline on a server thread, and without one on the shared clock. */
 #define NO_MAIN
 #include "client/examples/hiredis_worker.c"
@@ -74,7 +74,7 @@ static int set_up(void **state)
 {
     const struct mockd_fixture *f = *state;
 
-    has_deadline = f->server_thread; /* the shared clock would skip to the deadline */
+    has_deadline = f->server_thread; /* on the shared clock, a deadline fails the test */
     child_count = 0;
     child_status = 0;
     is_stopping = false;
