@@ -10,6 +10,7 @@
 enum {
     JUDGED_RUNS = 2,
     RUNS_MAX = 8,            /* including the frozen ones */
+    RESERVED_RUNS = 2,       /* frozen runs that start only once the judged runs have sent their requests */
     STARTS_PER_BASELINE = 4, /* number of frozen runs that start within the duration of the baseline */
 };
 
@@ -24,9 +25,6 @@ struct overlap {
 static void start_run(struct sweep *sweep, struct overlap *overlap, const char *step)
 {
     struct trial *run = &overlap->runs[overlap->count];
-
-    if (overlap->count == sweep->slot_count && scheduler_add_slot(sweep) == NULL)
-        return;
 
     *run =
         (struct trial){.title = "", .step = step, .request_command = bytes_of(""), .is_overlap_check = true};
@@ -50,6 +48,22 @@ static bool poll_runs(struct sweep *sweep, const struct overlap *overlap, size_t
     return is_running && sweep->error.size == 0 && !scheduler_is_stopped(sweep);
 }
 
+/* Returns true if each judged run has sent as many requests as the baseline. */
+static bool have_sent_all_requests(struct sweep *sweep)
+{
+    struct arena arena = {0};
+    bool have_sent_all = true;
+
+    for (size_t i = 0; i < JUDGED_RUNS && have_sent_all; i++) {
+        struct value last =
+            server_query(&sweep->slots[i].server, &arena, "requests %zu", sweep->plan.request_count - 1);
+
+        have_sent_all = last.count > 0;
+    }
+    arena_fini(&arena);
+    return have_sent_all;
+}
+
 static void thaw_cluster(struct sweep *sweep, struct slot *slot)
 {
     for (struct bytes nodes = bytes_of(sweep->plan.nodes); nodes.size > 0;) {
@@ -64,6 +78,7 @@ static void run_side_by_side(struct sweep *sweep, struct overlap *overlap)
 {
     const char *freeze = text_format(&sweep->plan.arena, "freeze %s", sweep->plan.nodes);
     int64_t interval_us = sweep->baseline_us / STARTS_PER_BASELINE;
+    size_t runs_max = RUNS_MAX - RESERVED_RUNS;
     int64_t next_start_us;
 
     for (int i = 0; i < JUDGED_RUNS; i++)
@@ -71,7 +86,13 @@ static void run_side_by_side(struct sweep *sweep, struct overlap *overlap)
 
     next_start_us = real_now_us() + interval_us;
     while (poll_runs(sweep, overlap, JUDGED_RUNS)) {
-        if (overlap->count < RUNS_MAX && real_now_us() >= next_start_us) {
+        /* A reset does the most harm after a run's work, whose timing depends on the machine's load. */
+        if (runs_max < RUNS_MAX && have_sent_all_requests(sweep)) {
+            runs_max = RUNS_MAX;
+            next_start_us = real_now_us();
+        }
+
+        if (overlap->count < runs_max && real_now_us() >= next_start_us) {
             start_run(sweep, overlap, freeze);
             next_start_us += interval_us;
         }
@@ -93,6 +114,12 @@ static bool has_started_late(const struct sweep *sweep, const struct slot *slot)
 void overlap_check(struct sweep *sweep)
 {
     struct overlap overlap = {0};
+
+    /* Starting a server later would delay its run. */
+    while (sweep->slot_count < RUNS_MAX) {
+        if (scheduler_add_slot(sweep) == NULL)
+            return;
+    }
 
     run_side_by_side(sweep, &overlap);
 
