@@ -80,7 +80,7 @@ bool interference_has_pause(const struct job_history *history, const struct log_
     return false;
 }
 
-/* ---- Faults that are still in effect ---- */
+/* ---- Several faults ---- */
 
 static bool cites_fault(const struct job_history *history)
 {
@@ -93,55 +93,10 @@ static bool cites_fault(const struct job_history *history)
     return false;
 }
 
-static bool is_cutting_off_worker(const struct job_history *history, const struct log_event *outage)
-{
-    const char *node = outage->node;
-
-    if (history_find_outage(history, node, history->end) != outage)
-        return false;
-
-    /* A worker from before the node's last restart was cut off by an earlier outage. */
-    const struct log_event *restart =
-        log_find_last(history->events, outage, FILTER(EVENT_NODE, "up", .node = node));
-    const struct log_event *since = restart != NULL ? restart : history->events;
-
-    return log_find_first(since, history->end, FILTER(EVENT_REQUEST, "GETJOB", .node = node)) != NULL ||
-           log_find_first(since, history->end, FILTER(EVENT_UNREAD, "GETJOB", .node = node)) != NULL;
-}
-
-/* `start` is the event with which a fault began. */
-static bool is_disrupting_messages(const struct job_history *history, const struct log_event *start)
-{
-    if (log_find_first(start, history->end, FILTER(EVENT_FAULT, "ends", .from = start->from)) != NULL)
-        return false;
-
-    for (const struct log_event *event = start; event < history->end; event++) {
-        if (event->message == 0 || strcmp(event->by, start->from) != 0)
-            continue;
-        if (is_node_involved(history, event->from) && is_node_involved(history, event->node))
-            return true;
-    }
-    return false;
-}
-
-bool interference_has_second_obstacle(const struct job_history *history)
+bool interference_has_second_fault(const struct job_history *history, const struct log_event *end)
 {
     if (!cites_fault(history))
         return false;
-
-    /* A fault that has ended still used up part of the job's TTL. */
-    if (history_ends_at_expiry(history)) {
-        return interference_has_link_fault(history, history->end) ||
-               interference_has_outage(history, history_find_creation_event(history), history->end);
-    }
-
-    for (const struct log_event *event = history->events; event < history->end; event++) {
-        bool is_fault_start = log_event_matches(event, &FILTER(EVENT_FAULT, "begins"));
-
-        if (is_outage(event) && is_cutting_off_worker(history, event) && !history_is_cited(history, event))
-            return true;
-        if (is_fault_start && is_disrupting_messages(history, event) && !history_is_cited(history, event))
-            return true;
-    }
-    return false;
+    return interference_has_link_fault(history, end) ||
+           interference_has_outage(history, history_find_creation_event(history), end);
 }

@@ -23,9 +23,8 @@ bool interference_has_link_fault(const struct job_history *history, const struct
  * ends a pause, but only because of another fault. */
 bool interference_has_pause(const struct job_history *history, const struct log_event *before);
 
-/* Returns true if the diagnosis cites a fault, but an uncited one is still in effect that could keep the job
- * from a worker: an outage of a node that was sent GETJOB, or a link fault that has disrupted a message. If
- * the job has expired, faults that have ended count too. */
-bool interference_has_second_obstacle(const struct job_history *history);
+/* Returns true if the diagnosis cites a fault, but omits a link fault or an outage between the job's creation
+ * and the event `end`. */
+bool interference_has_second_fault(const struct job_history *history, const struct log_event *end);
 
 #endif
