@@ -83,7 +83,25 @@ static void keep_connection_order(struct recording *recording)
     free(newer_opens_at);
 }
 
-void save_filter_events(struct recording *recording)
+/* Omits each RECORDED_OPEN that the connection's first input follows at once, which opens it just as well. */
+static void omit_implied_opens(struct recording *recording)
+{
+    struct recorded_event *open = NULL;
+
+    LIST_FOR_EACH (struct recorded_event, event, &recording->events, in_list) {
+        if (event->is_omitted)
+            continue;
+
+        bool is_input = event->kind == RECORDED_REQUEST || event->kind == RECORDED_UNREAD ||
+                        event->kind == RECORDED_INPUT;
+
+        if (open != NULL && is_input)
+            open->is_omitted = event->conn == open->conn && event->at_us == open->at_us;
+        open = event->kind == RECORDED_OPEN ? event : NULL;
+    }
+}
+
+void save_filter_events(struct recording *recording, bool keeps_opens)
 {
     recording_parse_requests(recording);
 
@@ -95,9 +113,9 @@ void save_filter_events(struct recording *recording)
         if (conn == NULL)
             continue;
 
-        /* A replay normally connects when it sends the first request. */
-        if (event->kind == RECORDED_OPEN && !conn->needs_explicit_open)
-            event->is_omitted = true;
+        /* A replay normally connects when it sends the first request, if there is one. */
+        if (event->kind == RECORDED_OPEN && !keeps_opens)
+            event->is_omitted = conn->has_requests && !conn->needs_explicit_open;
 
         /* Omit MONITOR and everything that follows it on the same connection. */
         if (event->kind == RECORDED_REQUEST && save_is_command(event, "monitor", NULL))
@@ -108,6 +126,7 @@ void save_filter_events(struct recording *recording)
         omit_setup_command(event);
     }
     keep_connection_order(recording);
+    omit_implied_opens(recording);
 }
 
 /* ---- Repeated polls ---- */
