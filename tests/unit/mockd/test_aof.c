@@ -265,6 +265,9 @@ TEST(aof_is_not_on_until_rewrite_succeeds, struct fixture *f)
     advance(f->cluster, 1 * SECONDS);
     assert_contains(query(f, "INFO persistence"), "aof_state:wait-rewrite");
 
+    struct disk_backend *unwritable = f->disks[NODE_A].files[DISK_JOBS].backend;
+
+    unwritable->free(unwritable);
     assert_int_equal(host_file_load(&f->disks[NODE_A], DISK_JOBS, f->host_path), 0);
     advance(f->cluster, 1 * SECONDS);
     assert_contains(query(f, "INFO persistence"), "aof_state:on");
