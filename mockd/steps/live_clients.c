@@ -138,11 +138,14 @@ static bool awaits_earlier_requests(const struct mockd *cluster, const struct mo
     return cluster->loop->real_us - step->started_real_us < IN_FLIGHT_US;
 }
 
-/* Returns true if a waiting step gives clients real time to act. One without NEEDS_CLIENTS does so only while
- * it needs the program, and leaves the automatic clock to limit_skip. */
+/* Returns true if a waiting step gives clients real time to act. */
 static bool needs_clients(const struct mockd *cluster, const struct mockd_step *step)
 {
-    return step_has_flag(step, NEEDS_CLIENTS) || (step->needs_program && cluster->auto_clock == NULL);
+    if (step_has_flag(step, NEEDS_CLIENTS))
+        return true;
+
+    /* If a skip counted toward the timeout of `settle`, one RETRY would leave the workers no time. */
+    return cluster->auto_clock != NULL ? step->needs_workers : step->needs_program;
 }
 
 int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)

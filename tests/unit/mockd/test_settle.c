@@ -115,8 +115,30 @@ TEST(settle_explains_unread_queue, struct fixture *f)
                    "*in queue dead; *settle only the other queues");
 }
 
-/* `settle` times out in cluster time, so a shorter idle timeout would not allow more attempts. */
-TEST(settle_does_not_blame_idle_timeout, struct fixture *f)
+/* The default RETRY is five times the timeout of the step. */
+TEST(settle_gives_worker_its_timeout_despite_skip, struct fixture *f)
+{
+    struct conn *worker = new_client(f, "A.w");
+    const char *id = hold_job(worker, "mail");
+
+    send_line(f->control, "settle");
+    assert_contains(query_and_wait(worker, "GETJOB FROM mail", HANDLER_TIMEOUT_US + 1 * SECONDS), id);
+    assert_step_blocks_for(f, 1 * SECONDS);
+
+    apply_to_job(worker, "ACKJOB", id);
+    run_loop(f, 1 * SECONDS);
+    assert_received(f->control, "+OK");
+}
+
+/* No worker can help, so the step does not wait for one. */
+TEST_WITH(settle_fails_at_once_if_nodes_never_converge, set_up_auto_clock, tear_down, struct fixture *f)
+{
+    assert_ok(new_client(f, "B"), "CLUSTER RESET HARD");
+
+    assert_starts_with(query_and_wait(f->control, "settle", 1 * SECONDS), "-FAILED expected every node");
+}
+
+TEST(settle_counts_attempts, struct fixture *f)
 {
     struct conn *worker = new_client(f, "A.w");
     const char *id = hold_job_with(worker, "mail", "RETRY 2");
@@ -127,18 +149,14 @@ TEST(settle_does_not_blame_idle_timeout, struct fixture *f)
     assert_matches(await_failure(f), "* 2 attempts *raise the timeout of `settle`");
 }
 
-/* The job in `audit` prevents a skip, but a skip would only use up the timeout sooner. */
-TEST_WITH(settle_does_not_blame_other_queue, set_up_auto_clock, tear_down, struct fixture *f)
+TEST_WITH(settle_names_expiring_job_that_prevents_skip, set_up_auto_clock, tear_down, struct fixture *f)
 {
     struct conn *producer = new_client(f, "A.w");
 
     add_job_with(producer, "mail", "DELAY 100");
     add_job_with(producer, "audit", "TTL 600");
 
-    const char *failure = run_failing_step(f, "settle mail", 2 * SECONDS);
-
-    assert_contains(failure, "DELAY 100");
-    assert_not_contains(failure, "audit");
+    assert_contains(run_failing_step(f, "settle mail", 2 * SECONDS), "in queue audit expires within an hour");
 }
 
 /* The first job is outstanding too, but a RETRY 0 job that has left its queue does not fail `settle`. */
