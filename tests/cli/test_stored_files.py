@@ -2,8 +2,10 @@
 
 import hashlib
 import json
+import re
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -36,6 +38,13 @@ def test_every_step_parses(scn):
     # scn parses the whole file before it runs the first step. The last steps may fail.
     assert process.wait() in (0, 1)
     process.read_output().assert_lines("* A> PING", "* A.w> ACKJOB *")
+
+
+def test_other_forms_parse(scn):
+    process = scn.start("run --steps", SAMPLES / "other-forms.scn")
+
+    assert process.wait() in (0, 1)
+    process.read_output().assert_lines("* A> QLEN parsed")
 
 
 def test_stable_steps_pass(scn):
@@ -91,11 +100,20 @@ def test_replay_still_checks_results(scn, name, original, changed):
     assert "expected" in scn.fails("run test.scn")
 
 
-def test_replay_tolerates_reworded_diagnosis(scn):
-    text = (SAMPLES / "recordings/check-why.scn").read_text()
-    Path("test.scn").write_text(text.replace("the queue is paused", "its output is suspended"))
+@pytest.mark.parametrize(
+    "title, status",
+    [
+        ("# Recorded by mockd: 4 requests in 1s", 0),
+        ("# Recorded by mockd: 4 requests in 1s (format 2)", 0),
+        ("# A hand-written scenario.", 1),
+    ],
+)
+def test_only_recording_tolerates_reworded_diagnosis(scn, title, status):
+    _title, steps = (SAMPLES / "recordings/check-why.scn").read_text().split("\n", maxsplit=1)
+    reworded = steps.replace("the queue is paused", "its output is suspended")
+    Path("test.scn").write_text(f"{title}\n{reworded}")
 
-    scn.passes("run test.scn")
+    scn.run("run test.scn", status=status)
 
 
 # ---- Node files ----
@@ -108,10 +126,10 @@ def start_node(program, scn):
     resp2 = {"protocol": 2} if redis.VERSION[0] >= 5 else {}
     connections = []
 
-    def start(name, arguments, password=None):
+    def start(name, arguments, password=None, port_option="--port 0"):
         # The bus stays closed, so that the node does not connect to the peers in its nodes.conf.
         server = program(scn.path.with_name(name)).start(
-            f"{arguments} --port 0 --bus no --ready-fd 1", stdout=subprocess.PIPE
+            f"{arguments} {port_option} --bus no --ready-fd 1", stdout=subprocess.PIPE
         )
         startup = next((line for line in server.stdout if line.startswith(b"{")), None)
         assert startup is not None, server.read_output()
@@ -158,7 +176,14 @@ JOB_IDS = {
     ],
 }
 
-# Both files also contain a job that was acknowledged and one that was deleted. The jobs expire in 2090.
+# These are decoded from the files, using the layout of Disque's struct job. The jobs expire in 2090.
+CTIMES_NS = {
+    "mockd": [1799143623202000000, 1799143623202000001, 1799143623203000000, 1799143623203000001],
+    "disque": [1799143626717000000, 1799143626720000000, 1799143626722000000, 1799143626723000000],
+}
+EXPIRES_AT_S = {"mockd": 3799143623, "disque": 3799143626}
+
+# Both files also contain a job that was acknowledged and one that was deleted.
 JOBS = [
     {"queue": b"mail", "body": b"order 1", "repl": 2, "retry": 1, "delay": 0},
     {"queue": b"mail", "body": b"caf\xc3\xa9 \x00\xff\r\n*1\r\n", "repl": 1, "retry": 300, "delay": 0},
@@ -195,6 +220,17 @@ class TestNodeFiles:
             assert {name: job[name] for name in expected} == expected
             assert set(job["nodes-delivered"]) == set(holders)
 
+    def test_jobs_keep_their_creation_times(self, node, writer):
+        ctimes = [to_dict(node("SHOW", job_id))["ctime"] for job_id in JOB_IDS[writer]]
+
+        assert ctimes == CTIMES_NS[writer]
+
+    def test_jobs_keep_their_expiry_time(self, node, writer):
+        for job_id in JOB_IDS[writer]:
+            ttl_s = to_dict(node("SHOW", job_id))["ttl"]
+
+            assert time.time() + ttl_s == pytest.approx(EXPIRES_AT_S[writer], abs=60)
+
     def test_loaded_job_is_delivered(self, node, writer):
         jobs = node("GETJOB", "TIMEOUT", 60_000, "FROM", "mail")
 
@@ -204,6 +240,7 @@ class TestNodeFiles:
 # ---- disque.conf ----
 
 SETTINGS = {
+    "bind": b"127.0.0.1",
     "maxclients": b"500",
     "timeout": b"600",
     "maxmemory": b"%d" % (64 * 1024 * 1024),
@@ -233,6 +270,31 @@ def test_configuration_applies(start_node, server, arguments, name, expected):
     assert {setting: settings[setting] for setting in expected} == expected
 
 
+def replace_setting(text, name, value):
+    text, count = re.subn(rf"^{name} .*$", f"{name} {value}", text, flags=re.MULTILINE)
+    assert count == 1
+    return text
+
+
+@pytest.mark.parametrize("name", ["disque.conf", "rewritten.conf"])
+def test_configured_directory_applies(start_node, name):
+    Path("data").mkdir()
+    Path("disque.conf").write_text(replace_setting((SAMPLES / name).read_text(), "dir", '"data"'))
+
+    start_node("disque-server", "disque.conf")
+
+    assert Path("data/cluster nodes.conf").exists()
+
+
+def test_configured_port_applies(start_node):
+    Path("disque.conf").write_text(replace_setting((SAMPLES / "disque.conf").read_text(), "port", 0))
+    node = start_node("disque-server", "disque.conf", port_option="")
+
+    _version, _node_id, (_id, _host, port, _priority) = node("HELLO")
+
+    assert port != b"7711"  # the default, whereas 0 selects a free port
+
+
 # ---- A sweep's allow list ----
 
 
@@ -241,6 +303,8 @@ def producer():
     """The command for the program that the list was made for. It never retries, and keeps one replica."""
     Path("producer").write_text(
         """
+        # Time out only if a reply is withheld, so that a busy machine does not fail the other runs.
+        [[ $SCN_FAULT == *hang* || $SCN_FAULT == *reply-late* ]] && TMOUT=2
         exec {node}<>"/dev/tcp/127.0.0.1/$1" || exit
         echo "ADDJOB mail hello 0 REPLICATE 1" >&$node
         read -r -u $node reply && [[ $reply == +D-* ]] || exit
@@ -251,13 +315,14 @@ def producer():
     return "bash producer {port}"
 
 
-@pytest.mark.parametrize("faults, known", [("refused", 1), ("closed", 1), ("crash-restart", 2)])
-def test_allow_list_allows_its_failures(scn, producer, faults, known):
+def test_every_entry_of_allow_list_matches(scn, producer):
     shutil.copyfile(SAMPLES / "allow-list.txt", "known.txt")
 
-    output = scn.passes(f"sweep --only {faults} --allow-file known.txt -- {producer}")
+    output = scn.passes(f"sweep --allow-file known.txt --update -- {producer}")
 
-    assert f"; {known} known failure" in output
+    # --update removes any entry that matches no failure, and adds one for any failure that is not allowed.
+    assert Path("known.txt").read_text() == (SAMPLES / "allow-list.txt").read_text()
+    assert "; 11 known failures" in output
 
 
 def test_allow_list_allows_no_other_failure(scn, producer):
