@@ -80,6 +80,11 @@ def write_file(path, text):
     Path(path).write_text(text)
 
 
+def write_header(path, text):
+    guard = Path(path).stem.upper()
+    write_file(path, f"#ifndef {guard}\n#define {guard}\n{text}\n#endif\n")
+
+
 def exempt(path):
     write_file("scripts/lint-exempt.txt", f"old.c\n{path}\n")
 
@@ -168,13 +173,54 @@ def test_missing_list_fails(lint):
 
 @pytest.mark.usefixtures("require_clang_tidy")
 class TestC:
-    @pytest.mark.parametrize("header", ["src/new.h", "mockd/include/mockd/internal/cmocka_new.h"])
-    def test_defect_in_header_fails(self, lint, header):
-        C.write(header, C.wrong)
-        write_file("mockd/include/mockd/cmocka.h", "#include <mockd/internal/cmocka_new.h>\n")
+    @pytest.mark.parametrize("name", ["new.h", "café.c", 'a "quoted" name.c'])
+    def test_defect_is_found_under_any_name(self, lint, name):
+        C.write(f"src/{name}", C.wrong)
+
+        assert C.finding in lint.fails("--new")
+
+    @pytest.mark.parametrize("include", ["#include <mockd/internal/cmocka_new.h>", ""])
+    def test_defect_in_part_of_cmocka_fixture_fails(self, lint, include):
+        part = C.template.replace("VALUE", "NULL")  # only the public header defines NULL
+        write_header("mockd/include/mockd/internal/cmocka_new.h", part)
+        write_header("mockd/include/mockd/cmocka.h", f"#include <stddef.h>\n{include}")
         exempt("mockd/include/mockd/cmocka.h")
 
         assert C.finding in lint.fails("--new")
+
+    @pytest.mark.parametrize(
+        "assertion, status",
+        [
+            ("assert_true(value != NULL)", 0),
+            ('if (value == NULL) fail_msg("%s", "unset")', 0),
+            ('if (value == NULL) print_error("unset")', 1),
+        ],
+    )
+    def test_failed_assertion_ends_path(self, lint, assertion, status):
+        write_file("tests/test.h", (ROOT / "tests/support/test.h").read_text())
+        exempt("tests/test.h")
+        write_file(
+            C.test,
+            f"""
+            #include "test.h"
+
+            size_t measure(const char *value)
+            {{
+                {assertion};
+                return strlen(value);
+            }}
+            """,
+        )
+
+        lint.run("--new", status=status)
+
+    def test_archive_in_ignored_directory_is_checked(self, lint, program):
+        C.write(C.source, C.wrong)
+        shutil.copytree(".", "vendor/archive", ignore=shutil.ignore_patterns("vendor"))
+        write_file(".gitignore", "vendor/\n")
+        program("git").passes("init")
+
+        assert C.finding in program("vendor/archive/scripts/lint").fails("--new")
 
     def test_file_that_does_not_compile_fails(self, lint):
         write_file(C.source, "#include <missing.h>\n")
@@ -188,9 +234,10 @@ class TestC:
         assert "no libevent" in lint.fails("--new")
 
 
-def test_python_needs_annotations(lint):
+@pytest.mark.parametrize("interpreter", ["/usr/bin/python3", "/usr/bin/env python"])
+def test_python_needs_annotations(lint, interpreter):
     require("mypy")
-    write_file("src/tool", "#!/usr/bin/python3\ndef double(number):\n    return 2 * number\n")
+    write_file("src/tool", f"#!{interpreter}\ndef double(number):\n    return 2 * number\n")
 
     assert "missing a type annotation" in lint.fails("--new")
 
@@ -202,3 +249,19 @@ def test_script_sees_globals_of_old_scripts(lint):
     exempt("page/old.js")
 
     assert "'toFixed' does not exist" in lint.fails("--new")
+
+
+def test_javascript_may_require_package(lint):
+    require("npm")
+    write_file(JAVASCRIPT.source, 'const Redis = require("ioredis");\nnew Redis().ping();\n')
+
+    lint.passes("--new")
+
+
+def test_go_outside_module_may_import_redigo(lint):
+    require("go")
+    if not Path("/usr/share/gocode/src/github.com/gomodule/redigo").exists():
+        pytest.skip("golang-github-gomodule-redigo-dev is not installed")
+    write_file(GO.source, 'package src\n\nimport "github.com/gomodule/redigo/redis"\n\nvar conn redis.Conn\n')
+
+    lint.passes("--new")
