@@ -12,6 +12,7 @@ import pytest
 
 STORED = Path(__file__).parents[1] / "stored"
 SAMPLES = STORED / "767a3a36"
+FORMAT_2 = STORED / "format-2"
 RECORDINGS = sorted(STORED.glob("*/recordings/*.scn"))
 
 
@@ -55,7 +56,7 @@ def test_stable_steps_pass(scn):
 
 
 @pytest.mark.parametrize("transport", ["memory", "libevent"])
-@pytest.mark.parametrize("recording", RECORDINGS, ids=lambda path: path.stem)
+@pytest.mark.parametrize("recording", RECORDINGS, ids=lambda path: f"{path.parents[1].name}/{path.stem}")
 def test_recording_replays(scn, recording, transport):
     output = scn.passes(f"run --transport {transport}", recording)
 
@@ -80,6 +81,43 @@ def test_replay_has_original_job_counts(scn, name, jobs):
     output = scn.passes("run", SAMPLES / f"recordings/{name}.scn")
 
     assert f'queue "mail": {jobs}' in output
+
+
+# The counts and kinds of diagnosis are those of the sessions that were recorded.
+@pytest.mark.parametrize(
+    "name, lines",
+    [
+        (
+            "cmocka-lost-job",
+            ['*"mail": 1 added, 1 lost', "* lost D-e6e6c5dc-fFHW1h7JSaJrK5hk5MaCAuKm-05a1 *"],
+        ),
+        ("frozen-node", ['*"mail": 1 added, 1 outstanding', "* leftover D-*", "* note A.mailer: *"]),
+        ("job-id-seed", ['*"mail": 2 added, 1 completed, 1 outstanding', '*"log": 1 added, 1 completed']),
+        ("producer-closes-early", ['*"mail": 1 added, 1 outstanding*', "* note A.1: *"]),
+        ("settle-with-lost-jobs", ['*"mail": 4 added, 1 completed, 3 lost']),
+        ("silent-connection", ["* hit A.2: QLEN mail"]),
+    ],
+)
+def test_format_2_replay_has_original_result(scn, name, lines):
+    output = scn.passes("run", FORMAT_2 / f"recordings/{name}.scn")
+
+    output.assert_lines(*lines)
+
+
+@pytest.mark.parametrize(
+    "name, original, changed",
+    [
+        ("job-id-seed", " job_id_seed=467207215528117211", ""),
+        ("job-id-seed", " leftover ", " lost "),
+        ("settle-with-lost-jobs", "lost=3", "lost=2"),
+        ("silent-connection", 'A.1>> ""', ""),
+    ],
+)
+def test_format_2_replay_still_checks_results(scn, name, original, changed):
+    text = (FORMAT_2 / f"recordings/{name}.scn").read_text()
+    Path("test.scn").write_text(text.replace(original, changed))
+
+    assert "expected" in scn.fails("run test.scn")
 
 
 @pytest.mark.parametrize(
@@ -235,6 +273,19 @@ class TestNodeFiles:
         jobs = node("GETJOB", "TIMEOUT", 60_000, "FROM", "mail")
 
         assert jobs == [[b"mail", JOB_IDS[writer][0], b"order 1"]]
+
+
+def test_rewritten_file_keeps_counters(start_node):
+    for path in (FORMAT_2 / "bgrewriteaof").iterdir():
+        shutil.copyfile(path, path.name)
+
+    # On the manual clock, the job is not requeued, which would count another delivery.
+    node = start_node("disque-server", "--appendonly yes --clock manual --control 0")
+    job = to_dict(node("SHOW", "D-e6e6c5dc-qPTRkUy8vMt2NlXt7Zq6uqHc-ffff"))
+
+    # SHOW returned these values when the file was written.
+    expected = {"body": b"order 1", "ctime": 1799147302883000000, "nacks": 2, "additional-deliveries": 1}
+    assert {name: job[name] for name in expected} == expected
 
 
 # ---- disque.conf ----
