@@ -6,9 +6,8 @@
 const char *format_request_row(struct request_row row)
 {
     return formatted("[\"conn\", %d, \"opened-after\", %d, \"node\", \"%s\", \"command\", \"%s\", "
-                     "\"fault\", \"%s\", \"found-job\", 0, \"live-conn\", %d]",
-                     row.conn, row.opened_after, row.node, row.command, row.fault != NULL ? row.fault : "",
-                     row.conn - row.background_conns);
+                     "\"fault\", \"%s\", \"found-job\", 0, \"probed-after\", -1]",
+                     row.conn, row.opened_after, row.node, row.command, row.fault != NULL ? row.fault : "");
 }
 
 const char *encode_request(const char *const *words)

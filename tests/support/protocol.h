@@ -20,7 +20,6 @@ enum { NODE_A, NODE_B, NODE_C, NODE_D };
 /* An element of the reply to `requests`. */
 struct request_row {
     int conn;
-    int background_conns; /* number of earlier connections that belong to background clients */
     int opened_after;
     const char *node;
     const char *command;
