@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "scn/sweep/output.h"
 
+#include "mockd/node/job_id.h"
 #include "scn/base/text.h"
 
 static bool has_digit(struct bytes word)
@@ -28,14 +29,29 @@ void output_add_pattern(struct buffer *patterns, struct bytes output)
     }
 }
 
-/* Returns true if `list` contains `line`. Every line in the list must be surrounded by newlines. */
+void output_add_with_masked_ids(struct buffer *out, struct bytes text)
+{
+    size_t start = out->size;
+    struct job_id id;
+
+    buffer_add_bytes(out, text);
+    for (size_t i = 0; i + JOB_ID_SIZE <= text.size; i++) {
+        if (job_id_parse((struct bytes){text.data + i, JOB_ID_SIZE}, &id))
+            memset(out->data + start + i + JOB_ID_RANDOM_OFFSET, '0', JOB_ID_RANDOM_SIZE);
+    }
+}
+
+/* Returns true if `list` contains `line`. Every line in the list must have masked job IDs, and be
+ * surrounded by newlines. */
 static bool has_line(const struct buffer *list, struct bytes line)
 {
     struct buffer wanted = {0};
     bool found;
 
-    buffer_printf(&wanted, "\n%.*s\n", BYTES_ARG(line));
-    found = strstr(buffer_bytes(list).data, wanted.data) != NULL;
+    buffer_add_char(&wanted, '\n');
+    output_add_with_masked_ids(&wanted, line);
+    buffer_add_char(&wanted, '\n');
+    found = memmem(buffer_bytes(list).data, list->size, wanted.data, wanted.size) != NULL;
     buffer_fini(&wanted);
     return found;
 }
@@ -65,10 +81,12 @@ void baseline_output_add(struct baseline_output *baseline, struct bytes output)
     while (output.size > 0) {
         struct bytes line = bytes_next_token(&output, '\n');
 
-        if (is_first_run || has_line(&baseline->constant, line))
-            buffer_printf(&constant, "%.*s\n", BYTES_ARG(line));
-        else
+        if (is_first_run || has_line(&baseline->constant, line)) {
+            output_add_with_masked_ids(&constant, line);
+            buffer_add_char(&constant, '\n');
+        } else {
             output_add_pattern(&baseline->changing, line);
+        }
     }
 
     /* Lines that only earlier runs printed have also turned out to vary. */

@@ -19,7 +19,11 @@ void baseline_output_fini(struct baseline_output *baseline);
 /* Appends `output`, replacing each word that contains a digit with `#` to mask addresses, IDs and times. */
 void output_add_pattern(struct buffer *patterns, struct bytes output);
 
-/* Returns true if the baseline contains `line`, ignoring numbers that vary between baseline runs. */
+/* Appends `text`, masking the random field of each job ID, which differs in every run. */
+void output_add_with_masked_ids(struct buffer *out, struct bytes text);
+
+/* Returns true if the baseline contains `line`, ignoring the random field of job IDs, and numbers that vary
+ * between baseline runs. */
 bool baseline_output_contains(struct bytes line, const struct baseline_output *baseline);
 
 /* Returns true if no baseline line matches `line`, even when all numbers are ignored. */

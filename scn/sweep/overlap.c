@@ -128,7 +128,7 @@ void overlap_check(struct sweep *sweep)
 
         if (i < JUDGED_RUNS && (trial_has_failed(&overlap.runs[i]) || has_started_late(sweep, slot))) {
             sweep->options.jobs = 1;
-            sweep->has_overlap_failed = true;
+            sweep->serial_reason = "fault-free runs side by side failed or were delayed";
         }
 
         slot->trial = NULL; /* still set if the sweep was stopped */

@@ -31,6 +31,19 @@ TEST_NO_FIXTURE(output_lines_are_classified_against_baseline)
     baseline_output_fini(&baseline);
 }
 
+#define ID_WITH(random) "D-dcb833cf-" random "8YL1NT17e9+wsA/09Nqs-05a1"
+
+TEST_NO_FIXTURE(random_field_of_job_id_does_not_hide_changed_number)
+{
+    struct baseline_output baseline = {0};
+
+    baseline_output_add(&baseline, bytes_of("job=" ID_WITH("aaaa") " handled 1 times\n"));
+    baseline_output_add(&baseline, bytes_of("job=" ID_WITH("bbbb") " handled 1 times\n"));
+    assert_true(baseline_output_contains(bytes_of("job=" ID_WITH("cccc") " handled 1 times"), &baseline));
+    assert_false(baseline_output_contains(bytes_of("job=" ID_WITH("cccc") " handled 2 times"), &baseline));
+    baseline_output_fini(&baseline);
+}
+
 TEST_NO_FIXTURE(diff_omits_lines_seen_in_any_baseline_run)
 {
     struct baseline_output baseline = {0};
