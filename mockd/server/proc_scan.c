@@ -2,20 +2,17 @@
 #include "mockd/server/proc_scan.h"
 
 #include "mockd/base/bytes.h"
+#include "mockd/server/idle_call.h"
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/xattr.h>
-#include <time.h>
 #include <unistd.h>
 
-enum { PATH_SIZE = 64, TEXT_SIZE = 8192, POLLED_MAX = 64 };
+enum { PATH_SIZE = 64, TEXT_SIZE = 8192 };
 
 /* ---- Files ---- */
 
@@ -82,95 +79,11 @@ static struct id_list list_ids(const char *path)
     return list;
 }
 
-/* ---- System calls ---- */
+/* ---- Threads ---- */
 
-/* The system call in which a thread is blocked. */
-struct blocked_call {
-    pid_t tid;
-    long number;
-    unsigned long args[4];
-};
-
-static bool is_pipe_or_unix_socket(pid_t tid, int fd)
+static enum proc_state examine_sleeping_thread(const struct proc_scan *scan, pid_t tid)
 {
-    char path[PATH_SIZE];
-    char protocol[32] = "";
-    struct stat status;
-
-    snprintf(path, sizeof(path), "/proc/%d/fd/%d", tid, fd);
-    if (stat(path, &status) == 0 && S_ISFIFO(status.st_mode))
-        return true;
-
-    getxattr(path, "system.sockprotoname", protocol, sizeof(protocol) - 1);
-    return bytes_has_prefix(bytes_of(protocol), "UNIX");
-}
-
-/* Reads the array of a poll or ppoll from the thread's memory. */
-static bool polls_only_pipes_and_unix_sockets(const struct blocked_call *call)
-{
-    struct pollfd polled[POLLED_MAX];
-    size_t count = call->args[1];
-    char path[PATH_SIZE];
-
-    if (count > POLLED_MAX)
-        return false;
-
-    snprintf(path, sizeof(path), "/proc/%d/mem", call->tid);
-
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-
-    if (fd < 0)
-        return false;
-
-    ssize_t size = pread(fd, polled, count * sizeof(polled[0]), (off_t)call->args[0]);
-
-    close(fd);
-    if (size != (ssize_t)(count * sizeof(polled[0])))
-        return false;
-
-    for (size_t i = 0; i < count; i++) {
-        if (polled[i].fd >= 0 && !is_pipe_or_unix_socket(call->tid, polled[i].fd))
-            return false;
-    }
-    return true;
-}
-
-static bool is_idle_call(const struct blocked_call *call)
-{
-    switch (call->number) {
-    case SYS_read:
-    case SYS_readv:
-    case SYS_recvfrom:
-    case SYS_recvmsg:
-    case SYS_write:
-    case SYS_writev:
-        return is_pipe_or_unix_socket(call->tid, (int)call->args[0]);
-#ifdef SYS_poll /* newer architectures have neither of these */
-    case SYS_poll:
-        return (int)call->args[2] < 0 && polls_only_pipes_and_unix_sockets(call);
-    case SYS_pause:
-        return true;
-#endif
-    case SYS_ppoll:
-        return call->args[2] == 0 && polls_only_pipes_and_unix_sockets(call);
-#ifdef SYS_futex /* 32-bit musl has other names for these */
-    case SYS_futex:
-        return call->args[3] == 0;
-    case SYS_rt_sigtimedwait:
-        return call->args[2] == 0;
-#endif
-    case SYS_rt_sigsuspend:
-    case SYS_wait4:
-    case SYS_waitid:
-        return true;
-    default:
-        return false;
-    }
-}
-
-static enum proc_state examine_sleeping_thread(pid_t tid)
-{
-    struct blocked_call call = {.tid = tid};
+    struct blocked_call call = {.tid = tid, .children = scan->children};
     char text[TEXT_SIZE];
     char *next;
 
@@ -187,10 +100,15 @@ static enum proc_state examine_sleeping_thread(pid_t tid)
 
     if (call.number == SYS_exit_group || call.number == SYS_execve)
         return PROC_WORKING;
-    return is_idle_call(&call) ? PROC_IDLE : PROC_WAITING;
-}
+    if (idle_call_matches(&call))
+        return PROC_IDLE;
 
-/* ---- Threads ---- */
+    /* A thread that has woken meanwhile may have closed or replaced what we were examining. */
+    char later_text[TEXT_SIZE];
+    bool is_still_blocked = read_text(later_text, "/proc/%d/syscall", tid) && strcmp(text, later_text) == 0;
+
+    return is_still_blocked ? PROC_WAITING : PROC_WORKING;
+}
 
 static void raise_state(struct proc_scan *scan, enum proc_state state)
 {
@@ -213,7 +131,7 @@ static void add_thread(struct proc_scan *scan, pid_t tid)
 
     scan->fingerprint = (scan->fingerprint * 31 + (uint64_t)tid) * 31 + sleeps + (uint64_t)state;
     if (state == 'S')
-        raise_state(scan, examine_sleeping_thread(tid));
+        raise_state(scan, examine_sleeping_thread(scan, tid));
     else if (state != 'Z' && state != 'T') /* neither a zombie nor stopped */
         raise_state(scan, PROC_WORKING);
 }
@@ -221,8 +139,6 @@ static void add_thread(struct proc_scan *scan, pid_t tid)
 void proc_scan_add_process(struct proc_scan *scan, pid_t pid)
 {
     char path[PATH_SIZE];
-    struct timespec used;
-    clockid_t clock;
 
     snprintf(path, sizeof(path), "/proc/%d/task", pid);
 
@@ -231,9 +147,6 @@ void proc_scan_add_process(struct proc_scan *scan, pid_t pid)
     for (size_t i = 0; i < threads.count; i++)
         add_thread(scan, threads.ids[i]);
     free(threads.ids);
-
-    if (clock_getcpuclockid(pid, &clock) == 0 && clock_gettime(clock, &used) == 0)
-        scan->cpu_us += (int64_t)used.tv_sec * 1000000 + used.tv_nsec / 1000;
 }
 
 void proc_scan_add_other_threads(struct proc_scan *scan, pid_t ignored_tid)

@@ -13,22 +13,22 @@
 
 /* A group has the last of these states that any of its threads has. */
 enum proc_state {
-    PROC_IDLE,    /* waits without a timeout for a pipe, a Unix socket, a signal, a child or a lock */
+    PROC_IDLE,    /* waits without a timeout for a request (see idle_call.h), a signal, a child or a lock */
     PROC_WORKING, /* uses the CPU or the disk */
-    PROC_WAITING, /* waits for anything else, such as a timer or the network, or cannot be examined */
-};
-
-/* A zero-initialized scan is of an empty group. */
-struct proc_scan {
-    enum proc_state state;
-    uint64_t fingerprint; /* changes whenever a thread has run */
-    int64_t cpu_us;       /* CPU time of the processes that proc_scan_add_process has added */
+    PROC_WAITING, /* waits for anything else, such as a timer or a server, or cannot be examined */
 };
 
 /* A list of process or thread IDs. A zero-initialized list is empty. The owner frees `ids`. */
 struct id_list {
     pid_t *ids;
     size_t count;
+};
+
+/* Set `children` and zero the rest to get the scan of an empty group. */
+struct proc_scan {
+    const struct id_list *children; /* the processes that belong to the test, apart from this one */
+    enum proc_state state;
+    uint64_t fingerprint; /* changes whenever a thread has run */
 };
 
 /* Adds the threads of a process, which may have ended. */

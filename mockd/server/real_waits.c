@@ -8,19 +8,16 @@
 
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 
 enum {
     PAUSE_MIN_US = 50,
     PAUSE_MAX_US = 2000,
-
-    /* The first limit is in CPU time, so that the verdict does not depend on the machine's load. */
-    CHILD_CPU_MAX_US = 100 * 1000,
-    CHILD_WAIT_MAX_US = 5 * 1000000,
 };
 
 /* The hang monitor allows as long for a wait without a timeout. */
-int64_t real_waits_thread_limit_us = 10 * 1000000;
+int64_t real_waits_limit_us = 10 * 1000000;
 
 #define REMEDY "use a server thread (.server_thread = true with cmocka)"
 
@@ -51,28 +48,51 @@ bool real_waits_has_running_child(void)
     return waitid(P_ALL, 0, &info, WCONTINUED | WNOHANG | WNOWAIT) == 0;
 }
 
+/* Unlike real_waits_has_running_child, this counts zombies. */
+static bool has_child(void)
+{
+    siginfo_t info;
+
+    return waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
+}
+
+static bool is_zombie_child(pid_t pid)
+{
+    siginfo_t info = {0};
+
+    return waitid(P_PID, (id_t)pid, &info, WEXITED | WNOHANG | WNOWAIT) == 0 && info.si_pid == pid;
+}
+
 void real_waits_init(struct real_waits *waits, struct watchdog *watchdog)
 {
     *waits = (struct real_waits){.watchdog = watchdog};
-    if (real_waits_has_running_child())
+    prctl(PR_GET_CHILD_SUBREAPER, &waits->was_subreaper);
+    prctl(PR_SET_CHILD_SUBREAPER, 1UL);
+    if (has_child())
         proc_scan_list_descendants(&waits->old_children, &(struct id_list){0});
 }
 
 void real_waits_fini(struct real_waits *waits)
 {
+    prctl(PR_SET_CHILD_SUBREAPER, (unsigned long)waits->was_subreaper);
     free(waits->old_children.ids);
     free(waits->children.ids);
 }
 
-static struct proc_scan scan_children(struct real_waits *waits)
+static void list_children(struct real_waits *waits)
 {
-    struct proc_scan scan = {0};
     long last_pid = proc_scan_read_last_pid();
 
     if (last_pid == 0 || last_pid != waits->last_pid)
         proc_scan_list_descendants(&waits->children, &waits->old_children);
     waits->last_pid = last_pid;
+}
 
+static struct proc_scan scan_children(struct real_waits *waits)
+{
+    struct proc_scan scan = {.children = &waits->children};
+
+    list_children(waits);
     for (size_t i = 0; i < waits->children.count; i++)
         proc_scan_add_process(&scan, waits->children.ids[i]);
 
@@ -85,15 +105,12 @@ static struct proc_scan scan_children(struct real_waits *waits)
 /* Returns false if a child neither exits nor becomes idle. */
 static bool settle_children(struct real_waits *waits)
 {
-    int64_t cpu_limit_us = -1;
     int64_t waited_us = 0;
 
     while (real_waits_has_running_child()) {
         const struct proc_scan scan = scan_children(waits);
 
-        if (cpu_limit_us < 0)
-            cpu_limit_us = scan.cpu_us + CHILD_CPU_MAX_US;
-        if (scan.state == PROC_WAITING || scan.cpu_us > cpu_limit_us || waited_us > CHILD_WAIT_MAX_US)
+        if (scan.state == PROC_WAITING || waited_us > real_waits_limit_us)
             return false;
 
         if (scan.state == PROC_IDLE) {
@@ -109,23 +126,42 @@ static bool settle_children(struct real_waits *waits)
     return true;
 }
 
-void real_waits_await_children(struct real_waits *waits)
+static void refuse_child(struct real_waits *waits)
 {
     /* After the failure, the teardown must be able to wait although the child is still there. */
-    if (waits->has_refused_child || settle_children(waits))
+    waits->has_refused_child = true;
+    waits->watchdog->give_up(
+        waits->watchdog, "cannot wait in virtual time for a child process, which runs in real time; block in "
+                         "read or waitpid instead, start it before the test, or " REMEDY);
+}
+
+void real_waits_await_children(struct real_waits *waits)
+{
+    if (!waits->has_refused_child && !settle_children(waits))
+        refuse_child(waits);
+}
+
+void real_waits_await_output(struct real_waits *waits, bool (*has_hung_up)(void *ctx), void *ctx)
+{
+    if (waits->has_refused_child || !has_child())
         return;
 
-    waits->has_refused_child = true;
-    waits->watchdog->give_up(waits->watchdog,
-                             "virtual time cannot pass while a child process is running in real time; block "
-                             "in read or waitpid until it is done, start it before the test, or " REMEDY);
+    real_waits_await_children(waits);
+    if (!has_hung_up(ctx))
+        return;
+
+    list_children(waits);
+    for (size_t i = 0; i < waits->children.count; i++) {
+        if (is_zombie_child(waits->children.ids[i]))
+            refuse_child(waits);
+    }
 }
 
 /* ---- Threads ---- */
 
 static struct proc_scan scan_threads(const struct real_waits *waits)
 {
-    struct proc_scan scan = {0};
+    struct proc_scan scan = {.children = &waits->children};
 
     proc_scan_add_other_threads(&scan, hang_monitor_get_tid(get_monitor(waits)));
     return scan;
@@ -159,7 +195,7 @@ bool real_waits_await_threads(struct real_waits *waits, bool (*is_over)(void *ct
             return false;
         }
 
-        if (has_limit && waits->expired_us + waited_us > real_waits_thread_limit_us) {
+        if (has_limit && waits->expired_us + waited_us > real_waits_limit_us) {
             waits->expired_us = 0; /* lets a teardown wait again */
             waits->watchdog->give_up(waits->watchdog,
                                      "timed waits have taken 10 seconds of real time, because virtual time "

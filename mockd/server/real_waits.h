@@ -6,8 +6,9 @@
  *
  * The clock may skip while they are idle (see proc_scan.h), because only the program can wake them.
  * Otherwise:
- * - A child that the test started fails the test, unless it exits or becomes idle after a little computation,
- *   as it does while it starts.
+ * - A child that the test started fails the test if it waits for anything else. As long as it only computes,
+ *   we wait for it to exit or become idle, so that its speed does not matter.
+ * - A timed poll for the output of a child that exits fails the test, even if the child is already done.
  * - A timed wait that another thread could end first waits for that in real time. Unlike a sleep, it usually
  *   ends early, and then takes no virtual time. The test fails if too many such waits run to their end. */
 
@@ -26,12 +27,14 @@ struct real_waits {
     uint64_t idle_fingerprint; /* of the last scan that found the children idle */
     int64_t expired_us;        /* total length of the waits for threads that have run to their end */
     bool has_refused_child;
+    int was_subreaper; /* the process's earlier setting of PR_SET_CHILD_SUBREAPER */
 };
 
-/* The limit on waiting for threads. Only tests change it. */
-extern int64_t real_waits_thread_limit_us;
+/* The limit on waiting for threads, or for a child that computes. Only tests change it. */
+extern int64_t real_waits_limit_us;
 
-/* Borrows `watchdog`, which fails the test. */
+/* Borrows `watchdog`, which fails the test. Until real_waits_fini, the process adopts its orphaned
+ * descendants, because nothing else would link a shell's background job to the test. */
 void real_waits_init(struct real_waits *waits, struct watchdog *watchdog);
 void real_waits_fini(struct real_waits *waits);
 
@@ -40,6 +43,10 @@ bool real_waits_has_running_child(void);
 
 /* Returns once every child of the test is idle or has exited, and otherwise fails the test. */
 void real_waits_await_children(struct real_waits *waits);
+
+/* Like real_waits_await_children, but also fails the test if has_hung_up(ctx) then returns true and one of
+ * its children has exited without being reaped. */
+void real_waits_await_output(struct real_waits *waits, bool (*has_hung_up)(void *ctx), void *ctx);
 
 /* Waits until is_over(ctx) returns true, and then returns true. Returns false once all other threads are
  * idle, or `timeout_us` of real time has passed. May fail the test instead. */

@@ -20,6 +20,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#define RESUME_ADVICE "to resume it, call event_base_loop with EVLOOP_ONCE"
+
 /* A request to the server thread, which is the only thread that may access the cluster. The calling thread
  * owns the request and blocks until it completes. */
 struct request {
@@ -157,6 +159,12 @@ static bool has_service_ended(const struct mockd_server *server)
     return server->virtual_net != NULL && service_loop_has_ended(&server->service_loop);
 }
 
+static void return_to_test(struct mockd_server *server)
+{
+    if (server->virtual_net != NULL)
+        service_loop_return_to_test(&server->service_loop);
+}
+
 /* Runs options.base once; see service_loop_run_once for `limit_us`. Returns 0, MOCKD_LIVELOCK, or
  * MOCKD_INVALID if it is already running. */
 static int run_iteration(struct mockd_server *server, int64_t limit_us)
@@ -208,8 +216,7 @@ static void run_program(struct mockd_server *server, struct request *request)
     server->program_request = NULL;
 }
 
-/* Fails a `drain` that is waiting for a service that has ended. Its last ACKJOB may still be unread, but a
- * service that does not wait for the reply has quit too early. */
+/* Fails a `drain` if the service has ended, even with no work left, because it would miss the next job. */
 static bool fail_abandoned_drain(const struct mockd_server *server, struct request *request)
 {
     const struct mockd_step *step = request->step;
@@ -219,10 +226,13 @@ static bool fail_abandoned_drain(const struct mockd_server *server, struct reque
 
     uint64_t outstanding = drain_count_outstanding(server->cluster, step);
 
-    if (outstanding == 0)
-        return false;
-    step_set_expected(&request->outcome, "all jobs to be done");
-    step_set_actual(&request->outcome, "%" PRIu64 " outstanding", outstanding);
+    if (outstanding > 0) {
+        step_set_expected(&request->outcome, "all jobs to be done");
+        step_set_actual(&request->outcome, "%" PRIu64 " outstanding", outstanding);
+    } else {
+        step_set_expected(&request->outcome, "the service to keep running");
+        request->outcome.actual[0] = '\0';
+    }
     request->rc = MOCKD_FAILED;
     return true;
 }
@@ -256,6 +266,7 @@ static int run_request_inline(struct mockd_server *server, struct request *reque
         run_program(server, request);
     }
     list_remove(&request->task.in_loop);
+    return_to_test(server);
     return rc == MOCKD_LIVELOCK ? rc : 0;
 }
 
@@ -304,8 +315,8 @@ static void blame_ended_service(struct step_outcome *outcome)
 {
     char *actual = xmemdup(outcome->actual, sizeof(outcome->actual));
 
-    step_set_actual(outcome, "a service that has left its event loop%s%s", actual[0] != '\0' ? ", and " : "",
-                    actual);
+    step_set_actual(outcome, "a service that has left its event loop (" RESUME_ADVICE ")%s%s",
+                    actual[0] != '\0' ? ", and " : "", actual);
     free(actual);
 }
 
@@ -440,6 +451,7 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
     int64_t deadline_us = limit_us < INT64_MAX - started_at_us ? started_at_us + limit_us : INT64_MAX;
 
     timer = evtimer_new(base, on_timeout, NULL);
+    service_loop_ignore_event(timer);
     event_add(timer, &(struct timeval){.tv_sec = limit_us / 1000000, .tv_usec = limit_us % 1000000});
 
     server->run_depth++;
@@ -457,6 +469,7 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
             break;
     }
     server->run_depth--;
+    return_to_test(server);
 
     /* The timer cannot interrupt a callback's blocking call, so `done` may have become true far too late. */
     if (rc == 0 && done != NULL && server->watchdog.blocked_until_us - started_at_us > limit_us)
@@ -466,7 +479,9 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
     if (rc == MOCKD_LIVELOCK)
         fputs("mockd: the event loop was stopped early, because " MOCKD_INTERNAL_BUSY_LOOP "\n", stderr);
     if (rc == MOCKD_TIMEOUT && has_service_ended(server))
-        fputs("mockd: the service has left its event loop, so its callbacks no longer run\n", stderr);
+        fputs("mockd: the service has left its event loop, so its callbacks no longer run; " RESUME_ADVICE
+              "\n",
+              stderr);
 
     event_free(timer);
     return rc;

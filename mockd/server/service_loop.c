@@ -5,6 +5,45 @@
 #include "mockd/server/virtual_net.h"
 
 #include <event2/event.h>
+#include <event2/event_struct.h>
+
+/* ---- New events ---- */
+
+/* An address cannot identify an event, because a new service may get the memory of the old one. Instead, we
+ * use ev_res, which holds the reason why an event last fired. libevent clears it only when it initializes the
+ * event, and ignores it unless the event is active. */
+static int is_new_event(const struct event_base *base, const struct event *event, void *ctx)
+{
+    return event->ev_res == 0;
+}
+
+void service_loop_ignore_event(struct event *event)
+{
+    bool is_active = (event->ev_evcallback.evcb_flags & EVLIST_ACTIVE) != 0;
+
+    if (!is_active)
+        event->ev_res = EV_TIMEOUT;
+}
+
+/* Ignores every event if `fd` is NULL. */
+static int ignore_matching_event(const struct event_base *base, const struct event *event, void *fd)
+{
+    if (fd == NULL || event->ev_fd == *(const int *)fd)
+        service_loop_ignore_event((struct event *)event);
+    return 0;
+}
+
+void service_loop_ignore_descriptor(struct event_base *base, int fd)
+{
+    event_base_foreach_event(base, ignore_matching_event, &fd);
+}
+
+static void ignore_pending_events(const struct service_loop *service)
+{
+    event_base_foreach_event(host_get_event_base(service->loop), ignore_matching_event, NULL);
+}
+
+/* ---- Running ---- */
 
 /* libevent keeps these flags until the loop is entered again. */
 static bool is_loop_stopped(const struct service_loop *service)
@@ -14,38 +53,35 @@ static bool is_loop_stopped(const struct service_loop *service)
     return event_base_got_break(base) || event_base_got_exit(base);
 }
 
-static void note_state(struct service_loop *service)
-{
-    service->iterations = host_count_iterations(service->loop);
-    service->connects = virtual_net_count_connects(service->net);
-
-    /* The exact answer takes a system call, which is too slow for every iteration of a running service. */
-    if (is_loop_stopped(service))
-        service->was_connected = virtual_net_find_oldest_open(service->net) != 0;
-    else
-        service->was_connected = service->connects > 0;
-}
-
 void service_loop_init(struct service_loop *service, struct loop *loop, struct virtual_net *net)
 {
-    *service = (struct service_loop){.loop = loop, .net = net};
-    if (is_loop_stopped(service))
-        service->iterations = UINT64_MAX;
-}
-
-static bool is_service_replaced(const struct service_loop *service)
-{
-    uint64_t oldest = virtual_net_find_oldest_open(service->net);
-
-    return oldest != 0 ? oldest > service->connects : service->was_connected;
+    *service = (struct service_loop){.loop = loop, .net = net, .position = host_get_loop_position(loop)};
+    service->is_stop_obsolete = is_loop_stopped(service);
 }
 
 bool service_loop_has_ended(const struct service_loop *service)
 {
-    /* A test that runs the loop itself also stops it, as with event_base_loopexit for a time limit. */
-    bool has_test_run_loop = service->iterations != host_count_iterations(service->loop);
+    struct event_base *base = host_get_event_base(service->loop);
 
-    return !has_test_run_loop && is_loop_stopped(service) && !is_service_replaced(service);
+    /* A callback may stop the loop and then call us, which libevent must get the chance to refuse. */
+    if (service->is_running || !is_loop_stopped(service))
+        return false;
+
+    /* The test has run the loop itself, so event_base_loopexit was its time limit. New events prove nothing
+     * here, because the service's last callback may have added them. */
+    if (service->position != host_get_loop_position(service->loop))
+        return event_base_got_break(base);
+
+    return !service->is_stop_obsolete && event_base_foreach_event(base, is_new_event, NULL) == 0;
+}
+
+/* Records that the loop has run on behalf of the service, which is therefore the one that may have quit. */
+static void note_service_has_run(struct service_loop *service)
+{
+    service->position = host_get_loop_position(service->loop);
+    service->is_stop_obsolete = false;
+    if (is_loop_stopped(service))
+        ignore_pending_events(service);
 }
 
 bool service_loop_run_once(struct service_loop *service, int64_t limit_us)
@@ -53,21 +89,28 @@ bool service_loop_run_once(struct service_loop *service, int64_t limit_us)
     if (service_loop_has_ended(service)) {
         virtual_net_run_once(service->net, limit_us);
     } else {
-        /* A callback may stop the loop and then call us, which libevent must get the chance to refuse. */
-        service->iterations = UINT64_MAX;
+        service->is_running = true;
         if (event_base_loop(host_get_event_base(service->loop), EVLOOP_ONCE) < 0)
             return false;
+        service->is_running = false;
     }
 
-    note_state(service);
+    note_service_has_run(service);
     return true;
 }
 
 void service_loop_run_program(struct service_loop *service, void (*run)(void *ctx), void *ctx)
 {
-    uint64_t iterations = host_count_iterations(service->loop);
+    uint64_t position = host_get_loop_position(service->loop);
 
     run(ctx);
-    if (host_count_iterations(service->loop) != iterations)
-        note_state(service);
+    if (host_get_loop_position(service->loop) != position)
+        note_service_has_run(service);
+}
+
+void service_loop_return_to_test(struct service_loop *service)
+{
+    service->is_stop_obsolete = is_loop_stopped(service) && !service_loop_has_ended(service);
+    service->position = host_get_loop_position(service->loop);
+    ignore_pending_events(service);
 }

@@ -5,12 +5,14 @@
 /* Runs the event loop on the shared clock in place of the service's own event_base_dispatch.
  *
  * In production, no callback runs after event_base_loopbreak or event_base_loopexit, so from then on this
- * runs only the cluster. It resumes once the test has run the loop itself, or has replaced the service, which
- * means that it has closed all of the old connections to the nodes, or opened one if there were none. */
+ * runs only the cluster. It resumes once the test has added a new event to the base, as it does when it
+ * starts another service, or has run the loop itself. */
 
 #include <stdbool.h>
 #include <stdint.h>
 
+struct event;
+struct event_base;
 struct loop;
 struct virtual_net;
 
@@ -19,10 +21,9 @@ struct service_loop {
     struct loop *loop;
     struct virtual_net *net;
 
-    /* The state of the service when we last ran it, or would have. */
-    uint64_t iterations; /* see host_count_iterations; UINT64_MAX if someone else has stopped the loop */
-    uint64_t connects;   /* see virtual_net_count_connects */
-    bool was_connected;
+    uint64_t position;     /* host_get_loop_position when we last looked */
+    bool is_stop_obsolete; /* libevent's flags were then about an earlier service, or the test's time limit */
+    bool is_running;
 };
 
 /* Borrows `loop` and `net`. */
@@ -37,5 +38,14 @@ bool service_loop_run_once(struct service_loop *service, int64_t limit_us);
 
 /* Calls run(ctx), which may run the event loop on behalf of the service. */
 void service_loop_run_program(struct service_loop *service, void (*run)(void *ctx), void *ctx);
+
+/* Call this before returning to the test, so that the events that it adds from then on count as new. */
+void service_loop_return_to_test(struct service_loop *service);
+
+/* Keeps an event of mockd's own from counting as new. */
+void service_loop_ignore_event(struct event *event);
+
+/* Does the same for the pending events of `fd`, which libevent may have created for us. */
+void service_loop_ignore_descriptor(struct event_base *base, int fd);
 
 #endif

@@ -12,7 +12,9 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <signal.h>
+#include <sys/epoll.h>
 #include <sys/select.h>
+#include <sys/un.h>
 #include <time.h>
 
 enum { TIMEOUT_S = 5 };
@@ -184,10 +186,82 @@ TEST(sleeping_grandchild_fails_wait, struct fixture *f)
     assert_contains(get_refusal(f, wait_in_poll), "child process");
 }
 
-TEST(computing_child_fails_wait, struct fixture *f)
+TEST(background_job_of_shell_fails_wait, struct fixture *f)
 {
+    siginfo_t info;
+
+    start_shell(f, "sleep 20 &");
+    assert_int_equal(waitid(P_PID, (id_t)f->child, &info, WEXITED | WNOWAIT), 0);
+    assert_contains(get_refusal(f, wait_in_sleep), "child process");
+}
+
+TEST(child_that_computes_without_end_fails_wait, struct fixture *f)
+{
+    int64_t saved_limit_us = real_waits_limit_us;
+
+    real_waits_limit_us = 10 * MILLISECONDS;
     start_shell(f, "ulimit -t 20; while :; do :; done");
-    assert_contains(get_refusal(f, wait_in_poll), "child process");
+
+    const char *refusal = get_refusal(f, wait_in_sleep);
+
+    real_waits_limit_us = saved_limit_us;
+    assert_contains(refusal, "child process");
+}
+
+#define COMPUTE "i=0; while [ $i -lt 100000 ]; do i=$((i + 1)); done; "
+
+TEST(poll_for_output_of_child_fails_whatever_its_speed, struct fixture *f)
+{
+    static const char *const scripts[] = {"echo done", "sleep 0.001; echo done", COMPUTE "echo done"};
+
+    FOR_EACH_ROW (i, scripts) {
+        f = restart_fixture(state);
+        start_shell(f, scripts[i]);
+        assert_contains(get_refusal(f, wait_in_poll), ".server_thread");
+    }
+}
+
+TEST(poll_for_output_fails_even_if_child_was_faster, struct fixture *f)
+{
+    static wait_fn *const polls[] = {wait_in_poll, wait_in_poll_with_node};
+    siginfo_t info;
+
+    FOR_EACH_ROW (i, polls) {
+        f = restart_fixture(state);
+        start_shell(f, "echo done");
+        assert_int_equal(waitid(P_PID, (id_t)f->child, &info, WEXITED | WNOWAIT), 0);
+        assert_contains(get_refusal(f, polls[i]), ".server_thread");
+    }
+}
+
+/* Starts a process before the test, as if it were a database, and returns a connection to it. */
+static int start_database(struct fixture *f, struct idle_child *database)
+{
+    int ends[2];
+
+    stop_server(f);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
+    *database = idle_child_start();
+    close(ends[1]);
+    start_server(f);
+    return ends[0];
+}
+
+TEST(child_that_awaits_reply_of_other_process_fails_wait, struct fixture *f)
+{
+    struct idle_child database;
+    int fd = start_database(f, &database);
+    char reply;
+
+    if (fork_child(f))
+        _exit((int)read(fd, &reply, 1));
+
+    const char *refusal = get_refusal(f, wait_in_poll);
+
+    stop_child(f);
+    idle_child_stop(&database);
+    close(fd);
+    assert_contains(refusal, "child process");
 }
 
 TEST(child_that_polls_network_fails_wait, struct fixture *f)
@@ -255,6 +329,69 @@ TEST(child_that_polls_its_parent_is_idle, struct fixture *f)
     if (fork_child(f))
         _exit(poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, -1));
     assert_string_equal(get_refusal(f, wait_in_sleep), "");
+}
+
+static int await_request_in_select(void)
+{
+    fd_set readable;
+
+    FD_ZERO(&readable);
+    FD_SET(STDIN_FILENO, &readable);
+    return select(STDIN_FILENO + 1, &readable, NULL, NULL, NULL);
+}
+
+static int await_request_in_epoll(void)
+{
+    struct epoll_event event = {.events = EPOLLIN};
+    int fd = epoll_create1(0);
+
+    epoll_ctl(fd, EPOLL_CTL_ADD, STDIN_FILENO, &event);
+    return epoll_wait(fd, &event, 1, -1);
+}
+
+static int await_request_in_accept(void)
+{
+    const struct sockaddr_un unnamed = {.sun_family = AF_UNIX};
+    int fd = socket(AF_UNIX, SOCK_STREAM, 0);
+
+    if (bind(fd, (const struct sockaddr *)&unnamed, sizeof(sa_family_t)) != 0 || listen(fd, 1) != 0)
+        return -1;
+    return accept(fd, NULL, NULL);
+}
+
+static int (*const request_waits[])(void) = {await_request_in_select, await_request_in_epoll,
+                                             await_request_in_accept};
+
+TEST(child_that_awaits_request_is_idle, struct fixture *f)
+{
+    FOR_EACH_ROW (i, request_waits) {
+        f = restart_fixture(state);
+        if (fork_child(f))
+            _exit(request_waits[i]());
+        assert_string_equal(get_refusal(f, wait_in_poll), "");
+        assert_int_equal(elapsed_us(), TIMEOUT_S * SECONDS);
+    }
+}
+
+TEST(same_waits_for_network_are_not_idle, struct fixture *f)
+{
+    static int (*const input_waits[])(void) = {await_request_in_select, await_request_in_epoll};
+
+    FOR_EACH_ROW (i, input_waits) {
+        f = restart_fixture(state);
+        if (fork_child(f)) {
+            dup2(socket(AF_INET, SOCK_DGRAM, 0), STDIN_FILENO);
+            _exit(input_waits[i]());
+        }
+        assert_contains(get_refusal(f, wait_in_sleep), "child process");
+    }
+}
+
+TEST(helper_may_compute_before_it_replies, struct fixture *f)
+{
+    start_shell(f, COMPUTE "echo ready; read job");
+    assert_string_equal(get_refusal(f, wait_in_poll), "");
+    assert_int_equal(elapsed_us(), 0);
 }
 
 TEST(prompt_reply_of_child_precedes_timeout, struct fixture *f)
@@ -329,10 +466,10 @@ static void *sleep_in_background(void *ctx)
 
 TEST(long_wait_beside_sleeping_thread_fails, struct fixture *f)
 {
-    int64_t saved_limit_us = real_waits_thread_limit_us;
+    int64_t saved_limit_us = real_waits_limit_us;
     pthread_t thread;
 
-    real_waits_thread_limit_us = 10 * MILLISECONDS;
+    real_waits_limit_us = 10 * MILLISECONDS;
     assert_int_equal(pthread_create(&thread, NULL, sleep_in_background, NULL), 0);
 
     const char *for_sleep = get_refusal(f, wait_in_sleep);
@@ -340,9 +477,35 @@ TEST(long_wait_beside_sleeping_thread_fails, struct fixture *f)
 
     pthread_cancel(thread);
     pthread_join(thread, NULL);
-    real_waits_thread_limit_us = saved_limit_us;
+    real_waits_limit_us = saved_limit_us;
     assert_string_equal(for_sleep, "");
     assert_contains(for_semaphore, ".server_thread");
+}
+
+static void *read_reply(void *fd)
+{
+    char reply;
+
+    return read(*(const int *)fd, &reply, 1) == 1 ? fd : NULL;
+}
+
+TEST(long_wait_for_thread_that_awaits_other_process_fails, struct fixture *f)
+{
+    int64_t saved_limit_us = real_waits_limit_us;
+    struct idle_child database;
+    int fd = start_database(f, &database);
+    pthread_t thread;
+
+    real_waits_limit_us = 10 * MILLISECONDS;
+    assert_int_equal(pthread_create(&thread, NULL, read_reply, &fd), 0);
+
+    const char *refusal = get_refusal(f, wait_on_semaphore);
+
+    idle_child_stop(&database);
+    pthread_join(thread, NULL);
+    close(fd);
+    real_waits_limit_us = saved_limit_us;
+    assert_contains(refusal, ".server_thread");
 }
 
 RUN_TESTS

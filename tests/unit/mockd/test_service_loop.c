@@ -6,6 +6,8 @@
 #include "tests/support/durations.h"
 #include "tests/support/served.h"
 
+#include <poll.h>
+
 #define PRODUCE "produce A queue=mail count=4 every=1s"
 #define DRAIN   "drain mail added=4"
 
@@ -134,6 +136,34 @@ TEST(drain_fails_if_service_does_not_wait_for_last_acknowledgment, struct fixtur
     assert_blames_loop(f, LINES(PRODUCE, DRAIN));
 }
 
+TEST(drain_fails_if_service_quits_after_its_work, struct fixture *f)
+{
+    quit_in_job(f, 4, stop_worker);
+    run_server_steps(f->server, LINES(PRODUCE, "wait 1m"));
+    assert_int_equal(mockd_server_count_outstanding(f->server, "mail", NULL), 0);
+    assert_blames_loop(f, DRAIN);
+}
+
+TEST(drain_fails_after_loopbreak_in_tests_own_iteration, struct fixture *f)
+{
+    quit_in_job(f, 1, break_loop);
+    run_server_steps(f->server, PRODUCE);
+    for (int i = 0; i < 1000 && f->handled == 0; i++)
+        event_base_loop(f->base, EVLOOP_ONCE);
+    assert_blames_loop(f, DRAIN);
+    assert_int_equal(f->handled, 1);
+}
+
+TEST(drain_fails_after_loopbreak_within_tests_time_limit, struct fixture *f)
+{
+    quit_in_job(f, 1, break_loop);
+    run_server_steps(f->server, PRODUCE);
+    event_base_loopexit(f->base, &(struct timeval){.tv_sec = 5});
+    event_base_dispatch(f->base);
+    assert_blames_loop(f, DRAIN);
+    assert_int_equal(f->handled, 1);
+}
+
 TEST(other_waiting_step_names_reason, struct fixture *f)
 {
     quit_in_job(f, 1, break_loop);
@@ -171,7 +201,9 @@ TEST(connection_of_test_does_not_resume_service, struct fixture *f)
 TEST(crash_of_node_does_not_resume_service, struct fixture *f)
 {
     quit_in_job(f, 1, stop_worker);
-    run_server_steps(f->server, LINES("produce A queue=mail", "wait 10s", "crash A for 1s", "wait 2s"));
+    run_server_steps(f->server, LINES("produce A queue=mail", "wait 10s", "crash A for 1s"));
+    poll(NULL, 0, 2000); /* the node listens again while no step is running */
+    run_server_steps(f->server, "wait 1s");
     assert_true(event_base_got_break(f->base));
 }
 
@@ -220,13 +252,6 @@ TEST(run_times_out_at_its_limit_and_says_why, struct fixture *f)
 
 /* ---- Correct services and tests ---- */
 
-TEST(drain_passes_if_service_quits_after_its_work, struct fixture *f)
-{
-    quit_in_job(f, 4, stop_worker);
-    run_server_steps(f->server, LINES(PRODUCE, "wait 1m", DRAIN));
-    assert_true(event_base_got_break(f->base));
-}
-
 TEST(new_service_runs_after_old_one_is_freed, struct fixture *f)
 {
     quit_in_job(f, 1, stop_worker);
@@ -236,6 +261,62 @@ TEST(new_service_runs_after_old_one_is_freed, struct fixture *f)
     free_service(f);
     start_service(f);
     run_server_steps(f->server, DRAIN);
+}
+
+static bool has_quit(void *base)
+{
+    return event_base_got_break(base);
+}
+
+/* The new events have the same deadlines as the old ones, and probably the same addresses. */
+TEST(new_service_runs_if_started_at_once, struct fixture *f)
+{
+    quit_in_job(f, 1, break_loop);
+    run_server_steps(f->server, "produce A queue=mail count=4 retry=2s");
+    assert_int_equal(mockd_server_run(f->server, 10 * SECONDS, has_quit, f->base), 0);
+
+    free_service(f);
+    start_service(f);
+    run_server_steps(f->server, DRAIN);
+}
+
+static void free_and_break(evutil_socket_t fd, short what, void *f)
+{
+    free_service(f);
+    break_loop(f);
+}
+
+TEST(new_service_runs_after_old_one_has_freed_itself, struct fixture *f)
+{
+    event_base_once(f->base, -1, EV_TIMEOUT, free_and_break, f, &(struct timeval){.tv_sec = 1});
+    run_server_steps(f->server, "wait 2s");
+
+    start_service(f);
+    run_server_steps(f->server, PRODUCE);
+    run_server_steps(f->server, DRAIN);
+}
+
+TEST(new_service_runs_beside_older_connection_of_test, struct fixture *f)
+{
+    int fd = connect_to_served_node(f->server, 0);
+
+    quit_in_job(f, 1, stop_worker);
+    run_server_steps(f->server, LINES(PRODUCE, "wait 10s"));
+
+    free_service(f);
+    start_service(f);
+    run_server_steps(f->server, DRAIN);
+    close(fd);
+}
+
+TEST(new_service_runs_after_loopbreak_between_steps, struct fixture *f)
+{
+    run_server_steps(f->server, "wait 1s");
+    break_loop(f);
+
+    free_service(f);
+    start_service(f);
+    run_server_steps(f->server, LINES(PRODUCE, DRAIN));
 }
 
 TEST(service_resumes_once_test_has_run_loop, struct fixture *f)
