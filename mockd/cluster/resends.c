@@ -3,6 +3,8 @@
 
 #include "mockd/cluster/cluster.h"
 #include "mockd/cluster/ledger.h"
+#include "mockd/conn/loop.h"
+#include "mockd/conn/session.h"
 #include "mockd/node/node.h"
 
 #include <stdlib.h>
@@ -109,10 +111,33 @@ static bool is_before(struct arrival one, struct arrival other)
     return one.job_number < other.job_number;
 }
 
+static bool has_id_reached_producer(const struct ledger_job *job)
+{
+    return job->was_id_returned && !job->is_id_too_late;
+}
+
+/* A producer that times out may resend on a new connection and leave the old one open. The first reply is
+ * then written in full, but nobody reads it. */
+static void mark_held_ids_as_late(const struct mockd *cluster, const struct ledger_job *resend)
+{
+    LIST_FOR_EACH (const struct session, session, &cluster->loop->sessions, in_loop) {
+        if (session->throttle == NULL)
+            continue;
+
+        const struct job_id *id = receipts_find_unsent_id(&session->client.receipts);
+        struct ledger_job *held = id != NULL ? ledger_find_open_job(cluster->ledger, id) : NULL;
+
+        if (held != NULL && held->queue == resend->queue && held->body_hash == resend->body_hash)
+            held->is_id_too_late = true;
+    }
+}
+
 void resends_record_addjob(struct resends *resends, const struct ledger_job *job)
 {
     struct sequence *sequence = acquire_sequence(resends, job);
 
+    if (sequence->undecided_jobs > 0)
+        mark_held_ids_as_late(resends->cluster, job);
     sequence->undecided_jobs++;
     release_sequence(resends, sequence);
 }
@@ -122,14 +147,14 @@ void resends_record_delivery(struct resends *resends, const struct ledger_job *j
     struct sequence *sequence = acquire_sequence(resends, job);
 
     if (is_before(job->arrival, sequence->latest_arrival)) {
-        if (!job->was_id_returned)
+        if (!has_id_reached_producer(job))
             add_match(resends, &job->id, &sequence->latest);
     } else {
         if (sequence->lacks_latest_id)
             add_match(resends, &sequence->latest, &job->id);
         sequence->latest_arrival = job->arrival;
         sequence->latest = job->id;
-        sequence->lacks_latest_id = !job->was_id_returned;
+        sequence->lacks_latest_id = !has_id_reached_producer(job);
     }
     release_sequence(resends, sequence);
 }
@@ -138,7 +163,7 @@ void resends_record_outcome(struct resends *resends, const struct ledger_job *jo
 {
     struct sequence *sequence = acquire_sequence(resends, job);
 
-    if (job->was_id_returned) {
+    if (has_id_reached_producer(job)) {
         struct resend *match = map_get(&resends->matches_by_original, job_id_bytes(&job->id));
 
         if (match != NULL)

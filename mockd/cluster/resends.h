@@ -55,7 +55,8 @@ void resends_record_addjob(struct resends *resends, const struct ledger_job *job
 void resends_record_delivery(struct resends *resends, const struct ledger_job *job);
 
 /* Records that the job's ID has reached its producer, or that its record is closing and it never will. Must
- * be called exactly once for each job. An ID that arrives late withdraws the job's match. */
+ * be called exactly once for each job. An ID that arrives after a match withdraws it, unless
+ * `is_id_too_late` is set. */
 void resends_record_outcome(struct resends *resends, const struct ledger_job *job);
 
 static inline uint64_t resends_count(const struct resends *resends)

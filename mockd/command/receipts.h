@@ -42,6 +42,9 @@ static inline bool receipts_are_pending(const struct receipts *receipts)
     return receipts->sent_count < receipts->sealed_count;
 }
 
+/* Returns the job ID that the latest complete reply has yet to return to a producer, or NULL. */
+const struct job_id *receipts_find_unsent_id(const struct receipts *receipts);
+
 /* Reports that `size` more bytes of output have been sent to `client`, which owns the receipts. */
 void receipts_advance(struct receipts *receipts, const struct client *client, size_t size);
 
