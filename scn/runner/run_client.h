@@ -20,6 +20,12 @@ bool client_is_readable(void *client);
 /* Returns true if the connection at `index` was closed or reset, and no node step accounts for that. */
 bool client_is_unexpectedly_closed(const struct run *run, int index);
 
+/* Remembers an unexpected close of the connection at `index`, so that a later node step cannot excuse it. */
+void client_note_close(struct run *run, int index);
+
+/* Fails the run at `step`, which abandons the connection at `index`, if that hides an unexpected close. */
+bool client_check_not_closed(struct run *run, int index, const struct step *step);
+
 /* Returns the reply timeout for `step`, in microseconds. */
 int64_t client_reply_timeout_us(const struct run *run, const struct step *step);
 
@@ -36,7 +42,7 @@ bool clients_check_blocked(struct run *run, const char *expected);
 /* Fails the run if the client at `index` has a blocked command whose reply has not been read. */
 bool client_check_not_blocked(struct run *run, int index);
 
-/* Fails the run if any client has an unread reply, or a close in place of one, at the end of the scenario. */
+/* Fails the run if any client has an unread reply or an unexpected close at the end of the scenario. */
 bool clients_check_finished(struct run *run);
 
 #endif
