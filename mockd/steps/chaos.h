@@ -5,7 +5,8 @@
 #include "mockd/steps/step.h"
 
 /* Completes the check that the faults of the latest `chaos` step met the load, which can depend on the jobs
- * that follow the step (see enum chaos_load). Called by `settle`. Returns 0 or MOCKD_FAILED. */
-int chaos_check_load(struct mockd *cluster, struct step_outcome *outcome);
+ * that follow the step (see enum chaos_load), and on the queues that `settle` names. Returns 0 or
+ * MOCKD_FAILED. */
+int chaos_check_load(struct mockd *cluster, const struct mockd_step *settle, struct step_outcome *outcome);
 
 #endif

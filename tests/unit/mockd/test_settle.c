@@ -237,7 +237,7 @@ TEST_WITH(settle_passes_if_load_resumes_after_chaos, set_up_manual_clock, tear_d
     run_chaos_after_brief_load(f);
     complete_job(f);
 
-    assert_ok(f->control, "settle");
+    assert_ok(f->control, "settle q");
 }
 
 TEST_WITH(settle_fails_if_load_ended_before_first_fault, set_up_manual_clock, tear_down, struct fixture *f)
