@@ -29,6 +29,13 @@ TEST(nodes_reports_address_state_and_load, struct fixture *f)
     assert_query(f->control, "nodes", ROWS(busy_a, crashed_b));
 }
 
+TEST(nodes_reports_ignoring_node, struct fixture *f)
+{
+    assert_ok(f->control, "ignore B");
+
+    assert_contains(query(f->control, "nodes"), "ignoring");
+}
+
 TEST(announce_none_restores_addresses, struct fixture *f)
 {
     const char *original = query(f->control, "nodes");
