@@ -62,8 +62,10 @@ static bool is_ellipsis(const struct request_pattern *pattern, size_t index)
     return index < pattern->count && pattern->arguments[index].kind == ARGUMENT_ELLIPSIS;
 }
 
-/* As in glob matching, it is enough to backtrack to the latest `...` and let it match one more argument. */
-bool request_pattern_matches_exactly(const struct request_pattern *pattern, struct request_words request)
+/* As in glob matching, it is enough to backtrack to the latest `...` and let it match one more argument.
+ * Unless `kinds` is NULL, stores in it the kind of pattern that matched each word after the first. */
+static bool align(const struct request_pattern *pattern, struct request_words request,
+                  enum argument_kind *kinds)
 {
     size_t next = 0;
     size_t word = 1;
@@ -78,9 +80,13 @@ bool request_pattern_matches_exactly(const struct request_pattern *pattern, stru
             resume_word = word;
         } else if (next < pattern->count &&
                    request_pattern_matches_word(&pattern->arguments[next], request, word)) {
+            if (kinds != NULL)
+                kinds[word] = pattern->arguments[next].kind;
             next++;
             word++;
         } else if (can_backtrack) {
+            if (kinds != NULL)
+                kinds[resume_word] = ARGUMENT_ELLIPSIS;
             next = resume_next;
             word = ++resume_word;
         } else {
@@ -93,6 +99,32 @@ bool request_pattern_matches_exactly(const struct request_pattern *pattern, stru
     return next == pattern->count;
 }
 
+bool request_pattern_matches_exactly(const struct request_pattern *pattern, struct request_words request)
+{
+    return align(pattern, request, NULL);
+}
+
+struct bytes *request_pattern_outline(const struct request_pattern *pattern, struct request_words request,
+                                      size_t *count)
+{
+    size_t required_count = (size_t)abs(command_find(request.words[0])->arity);
+    enum argument_kind *kinds = xcalloc(request.count, sizeof(*kinds));
+    struct bytes *words = xcalloc(request.count, sizeof(*words));
+
+    align(pattern, request, kinds);
+
+    words[0] = request.words[0];
+    *count = 1;
+    for (size_t i = 1; i < request.count; i++) {
+        if (kinds[i] == ARGUMENT_BARE || kinds[i] == ARGUMENT_QUOTED)
+            words[(*count)++] = request.words[i];
+        else if (kinds[i] == ARGUMENT_ANY || i < required_count)
+            words[(*count)++] = bytes_of("_");
+    }
+    free(kinds);
+    return words;
+}
+
 /* ---- Matching a subset ---- */
 
 /* A command that ends with arguments whose order does not matter. */
@@ -101,18 +133,19 @@ struct syntax {
     size_t positional_count; /* number of arguments that come first, in a fixed order */
     const char *flags;       /* keywords that stand alone */
     const char *options;     /* keywords that take a value */
+    bool has_text_values;    /* false if every such value is a number */
     const char *list;        /* keyword after which every argument is a queue, or "" */
 };
 
 static const struct syntax *find_syntax(struct bytes command)
 {
-    static const struct syntax job_ids = {"", 0, "", "", ""};
+    static const struct syntax job_ids = {"", 0, "", "", false, ""};
     static const struct syntax syntaxes[] = {
-        {"addjob", 3, "async", "replicate ttl retry delay maxlen", ""},
-        {"getjob", 0, "nohang withcounters from", "timeout count", "from"},
-        {"jscan", 0, "busyloop", "count queue state reply", ""},
-        {"pause", 1, "in out all none state bcast", "", ""},
-        {"qscan", 0, "busyloop", "count minlen maxlen importrate", ""},
+        {"addjob", 3, "async", "replicate ttl retry delay maxlen", false, ""},
+        {"getjob", 0, "nohang withcounters from", "timeout count", false, "from"},
+        {"jscan", 0, "busyloop", "count queue state reply", true, ""},
+        {"pause", 1, "in out all none state bcast", "", false, ""},
+        {"qscan", 0, "busyloop", "count minlen maxlen importrate", false, ""},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(syntaxes); i++) {
@@ -137,15 +170,33 @@ static bool is_keyword(const struct syntax *syntax, struct bytes word)
     return is_one_of(word, syntax->flags) || is_one_of(word, syntax->options);
 }
 
-/* Returns the number of patterns that describe the positional arguments. After a `...`, only a keyword can
- * tell where they end. */
+/* A quoted keyword is a queue or a body, wherever one can stand. */
+static bool is_bare_keyword(const struct syntax *syntax, const struct argument_pattern *argument)
+{
+    return argument->kind == ARGUMENT_BARE && is_keyword(syntax, argument->text);
+}
+
+/* Returns true for a bare word in capital letters, which is how options are usually written. */
+static bool looks_like_keyword(const struct argument_pattern *argument)
+{
+    const char *text = argument->text.data;
+
+    return argument->kind == ARGUMENT_BARE && text[strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ")] == '\0';
+}
+
+/* Returns the number of patterns that describe the positional arguments, which end at the first option. */
 static size_t count_positional_patterns(const struct syntax *syntax, const struct request_pattern *pattern)
 {
     bool has_ellipsis = false;
     size_t count = 0;
 
     for (size_t given = 0; count < pattern->count && given < syntax->positional_count; count++) {
-        if (has_ellipsis && is_keyword(syntax, pattern->arguments[count].text))
+        const struct argument_pattern *argument = &pattern->arguments[count];
+
+        /* The first argument is a queue, which may well be named "retry". */
+        if (is_bare_keyword(syntax, argument) && (count > 0 || looks_like_keyword(argument)))
+            break;
+        if (has_ellipsis && looks_like_keyword(argument))
             break;
         if (is_ellipsis(pattern, count))
             has_ellipsis = true;
@@ -194,10 +245,12 @@ static struct item_list split_patterns(const struct syntax *syntax, const struct
 {
     struct item_list list = {.items = xcalloc(pattern->count + 1, sizeof(*list.items))};
     bool is_in_queues = false;
+    bool has_queue = false;
 
     for (size_t i = first; i < pattern->count;) {
         const struct argument_pattern *argument = &pattern->arguments[i];
-        bool can_be_option = is_wildcard(argument) || is_keyword(syntax, argument->text);
+        bool can_be_option =
+            is_wildcard(argument) || is_keyword(syntax, argument->text) || looks_like_keyword(argument);
 
         /* A wildcard may have stood for the keyword that precedes the queues. */
         if (syntax->list[0] != '\0' && !can_be_option)
@@ -205,7 +258,13 @@ static struct item_list split_patterns(const struct syntax *syntax, const struct
 
         struct item item = {.start = i, .size = 1, .is_queue = is_in_queues};
 
-        if (!is_in_queues && i + 1 < pattern->count && is_one_of(argument->text, syntax->options))
+        /* A pattern may list its options after its queues, although a request cannot. */
+        if (has_queue && is_bare_keyword(syntax, argument))
+            item.is_queue = false;
+        if (item.is_queue)
+            has_queue = true;
+
+        if (!item.is_queue && i + 1 < pattern->count && is_one_of(argument->text, syntax->options))
             item.size = 2;
         if (is_one_of(argument->text, syntax->list))
             is_in_queues = true;
@@ -298,7 +357,7 @@ bool request_pattern_matches_subset(const struct request_pattern *pattern, struc
     struct request_pattern positional = {pattern->arguments, count_positional_patterns(syntax, pattern)};
     struct request_words head = {request.words, 1 + syntax->positional_count};
 
-    if (!request_pattern_matches_exactly(&positional, head))
+    if (!matches_prefix(&positional, head))
         return false;
 
     struct item_list wanted = split_patterns(syntax, pattern, positional.count);
@@ -308,4 +367,56 @@ bool request_pattern_matches_subset(const struct request_pattern *pattern, struc
     free(wanted.items);
     free(sent.items);
     return is_match;
+}
+
+/* ---- Mistakes ---- */
+
+static bool can_be_number(const struct argument_pattern *argument)
+{
+    int64_t number;
+
+    return argument->kind != ARGUMENT_BARE || bytes_to_integer(argument->text, &number);
+}
+
+/* Returns the pattern that keeps the item from matching any valid option, or NULL. */
+static const struct argument_pattern *find_mistake_in_item(const struct syntax *syntax,
+                                                           const struct request_pattern *pattern,
+                                                           const struct item *item)
+{
+    const struct argument_pattern *first = &pattern->arguments[item->start];
+
+    if (item->is_queue)
+        return NULL;
+    if (item->size == 2)
+        return syntax->has_text_values || can_be_number(first + 1) ? NULL : first + 1;
+
+    /* A number may be a cursor, or the value of an option that a wildcard stands for. */
+    return is_keyword(syntax, first->text) || can_be_number(first) ? NULL : first;
+}
+
+const struct argument_pattern *request_pattern_find_mistake(const struct request_pattern *pattern,
+                                                            const char *command)
+{
+    const struct syntax *syntax = find_syntax(bytes_of(command));
+
+    if (syntax == NULL || syntax->flags[0] == '\0')
+        return NULL;
+
+    size_t positional_count = count_positional_patterns(syntax, pattern);
+    bool has_timeout = strcmp(command, "addjob") == 0 && positional_count == syntax->positional_count;
+
+    for (size_t i = 0; i < positional_count; i++) {
+        if (is_ellipsis(pattern, i))
+            has_timeout = false;
+    }
+    if (has_timeout && !can_be_number(&pattern->arguments[positional_count - 1]))
+        return &pattern->arguments[positional_count - 1];
+
+    struct item_list items = split_patterns(syntax, pattern, positional_count);
+    const struct argument_pattern *mistake = NULL;
+
+    for (size_t i = 0; i < items.count && mistake == NULL; i++)
+        mistake = find_mistake_in_item(syntax, pattern, &items.items[i]);
+    free(items.items);
+    return mistake;
 }

@@ -41,4 +41,15 @@ bool request_pattern_matches_exactly(const struct request_pattern *pattern, stru
  * may have them in another order. */
 bool request_pattern_matches_subset(const struct request_pattern *pattern, struct request_words request);
 
+/* Returns a bare word that keeps request_pattern_matches_subset from matching a valid request with the
+ * lowercase name `command`, such as a misspelled option, or NULL if there is none. */
+const struct argument_pattern *request_pattern_find_mistake(const struct request_pattern *pattern,
+                                                            const char *command);
+
+/* Returns the request as far as the patterns, which must match it exactly, describe it. Each word that a
+ * wildcard matches becomes `_`, but `...` leaves only the arguments that the command requires. The caller
+ * frees the array, whose words point into `request`, and `*count` is set to their number. */
+struct bytes *request_pattern_outline(const struct request_pattern *pattern, struct request_words request,
+                                      size_t *count);
+
 #endif
