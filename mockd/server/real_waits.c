@@ -8,7 +8,6 @@
 
 #include <poll.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 
 enum {
@@ -66,15 +65,12 @@ static bool is_zombie_child(pid_t pid)
 void real_waits_init(struct real_waits *waits, struct watchdog *watchdog)
 {
     *waits = (struct real_waits){.watchdog = watchdog};
-    prctl(PR_GET_CHILD_SUBREAPER, &waits->was_subreaper);
-    prctl(PR_SET_CHILD_SUBREAPER, 1UL);
     if (has_child())
         proc_scan_list_descendants(&waits->old_children, &(struct id_list){0});
 }
 
 void real_waits_fini(struct real_waits *waits)
 {
-    prctl(PR_SET_CHILD_SUBREAPER, (unsigned long)waits->was_subreaper);
     free(waits->old_children.ids);
     free(waits->children.ids);
 }

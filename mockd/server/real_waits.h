@@ -10,7 +10,9 @@
  *   we wait for it to exit or become idle, so that its speed does not matter.
  * - A timed poll for the output of a child that exits fails the test, even if the child is already done.
  * - A timed wait that another thread could end first waits for that in real time. Unlike a sleep, it usually
- *   ends early, and then takes no virtual time. The test fails if too many such waits run to their end. */
+ *   ends early, and then takes no virtual time. The test fails if too many such waits run to their end.
+ *
+ * Orphaned descendants go unnoticed. Adopting them would change what the program's own `wait` returns. */
 
 #include "mockd/server/proc_scan.h"
 
@@ -27,14 +29,12 @@ struct real_waits {
     uint64_t idle_fingerprint; /* of the last scan that found the children idle */
     int64_t expired_us;        /* total length of the waits for threads that have run to their end */
     bool has_refused_child;
-    int was_subreaper; /* the process's earlier setting of PR_SET_CHILD_SUBREAPER */
 };
 
 /* The limit on waiting for threads, or for a child that computes. Only tests change it. */
 extern int64_t real_waits_limit_us;
 
-/* Borrows `watchdog`, which fails the test. Until real_waits_fini, the process adopts its orphaned
- * descendants, because nothing else would link a shell's background job to the test. */
+/* Borrows `watchdog`, which fails the test. */
 void real_waits_init(struct real_waits *waits, struct watchdog *watchdog);
 void real_waits_fini(struct real_waits *waits);
 

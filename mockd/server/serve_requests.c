@@ -6,6 +6,7 @@
 #include "mockd/server/host_time.h"
 #include "mockd/server/serve_state.h"
 #include "mockd/server/virtual_net.h"
+#include "mockd/steps/background.h"
 #include "mockd/steps/drain.h"
 #include "mockd/steps/step.h"
 
@@ -37,7 +38,8 @@ struct request {
     struct mockd_step *step;      /* the current one of those steps */
     struct mockd_program program; /* runs in place of the event loop, unless its functions are NULL */
     bool has_program_started;
-    int64_t stopped_at_us; /* time at which program.stop was called, once `done` is set */
+    const struct mockd_step *consumed_drain; /* the last `drain` that a `consume` has worked for */
+    int64_t stopped_at_us;                   /* time at which program.stop was called, once `done` is set */
     struct step_outcome outcome;
     int rc;
 };
@@ -222,6 +224,12 @@ static bool fail_abandoned_drain(const struct mockd_server *server, struct reque
     const struct mockd_step *step = request->step;
 
     if (step == NULL || step->kind->run != step_run_drain || !has_service_ended(server))
+        return false;
+
+    /* A `consume` can stand in for the service. If it has a count, it may end just before the step does. */
+    if (background_consumes_for_step(server->cluster, step))
+        request->consumed_drain = step;
+    if (request->consumed_drain == step)
         return false;
 
     uint64_t outstanding = drain_count_outstanding(server->cluster, step);

@@ -43,6 +43,31 @@ static void ignore_pending_events(const struct service_loop *service)
     event_base_foreach_event(host_get_event_base(service->loop), ignore_matching_event, NULL);
 }
 
+/* event_base_loopexit without a delay sets no flag, but activates a timer that does so when the loop runs. */
+static int may_be_pending_exit(const struct event_base *base, const struct event *event, void *loop)
+{
+    bool is_active = (event->ev_evcallback.evcb_flags & EVLIST_ACTIVE) != 0;
+    bool is_expired_timer = is_active && event->ev_fd < 0 && event->ev_res == EV_TIMEOUT;
+
+    return is_expired_timer && !host_owns_event(loop, event);
+}
+
+/* Notices if the test has both called event_base_loopexit and started a new service. */
+static void check_pending_exit(struct service_loop *service)
+{
+    struct event_base *base = host_get_event_base(service->loop);
+
+    if (service->is_running) /* the caller is the service, not the test */
+        return;
+
+    bool has_active_event = event_base_get_num_events(base, EVENT_BASE_COUNT_ACTIVE) > 0;
+
+    if (!has_active_event || event_base_foreach_event(base, may_be_pending_exit, service->loop) == 0)
+        service->is_exit_obsolete = false;
+    else if (event_base_foreach_event(base, is_new_event, NULL) != 0)
+        service->is_exit_obsolete = true;
+}
+
 /* ---- Running ---- */
 
 /* libevent keeps these flags until the loop is entered again. */
@@ -86,16 +111,23 @@ static void note_service_has_run(struct service_loop *service)
 
 bool service_loop_run_once(struct service_loop *service, int64_t limit_us)
 {
+    struct event_base *base = host_get_event_base(service->loop);
+
     if (service_loop_has_ended(service)) {
         virtual_net_run_once(service->net, limit_us);
-    } else {
-        service->is_running = true;
-        if (event_base_loop(host_get_event_base(service->loop), EVLOOP_ONCE) < 0)
-            return false;
-        service->is_running = false;
+        note_service_has_run(service);
+        return true;
     }
 
+    check_pending_exit(service);
+    service->is_running = true;
+    if (event_base_loop(base, EVLOOP_ONCE) < 0)
+        return false;
+    service->is_running = false;
+
     note_service_has_run(service);
+    service->is_stop_obsolete = service->is_exit_obsolete && !event_base_got_break(base);
+    service->is_exit_obsolete = false;
     return true;
 }
 
@@ -110,6 +142,7 @@ void service_loop_run_program(struct service_loop *service, void (*run)(void *ct
 
 void service_loop_return_to_test(struct service_loop *service)
 {
+    check_pending_exit(service);
     service->is_stop_obsolete = is_loop_stopped(service) && !service_loop_has_ended(service);
     service->position = host_get_loop_position(service->loop);
     ignore_pending_events(service);

@@ -23,6 +23,7 @@ struct service_loop {
 
     uint64_t position;     /* host_get_loop_position when we last looked */
     bool is_stop_obsolete; /* libevent's flags were then about an earlier service, or the test's time limit */
+    bool is_exit_obsolete; /* an event_base_loopexit that has yet to fire was for an earlier service */
     bool is_running;
 };
 

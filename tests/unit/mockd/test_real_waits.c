@@ -13,6 +13,7 @@
 #include <semaphore.h>
 #include <signal.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/select.h>
 #include <sys/un.h>
 #include <time.h>
@@ -184,15 +185,6 @@ TEST(sleeping_grandchild_fails_wait, struct fixture *f)
 {
     start_shell(f, "sleep 20; echo done");
     assert_contains(get_refusal(f, wait_in_poll), "child process");
-}
-
-TEST(background_job_of_shell_fails_wait, struct fixture *f)
-{
-    siginfo_t info;
-
-    start_shell(f, "sleep 20 &");
-    assert_int_equal(waitid(P_PID, (id_t)f->child, &info, WEXITED | WNOWAIT), 0);
-    assert_contains(get_refusal(f, wait_in_sleep), "child process");
 }
 
 TEST(child_that_computes_without_end_fails_wait, struct fixture *f)
@@ -444,6 +436,39 @@ TEST(child_from_before_test_is_ignored, struct fixture *f)
     start_shell(f, "sleep 20; echo done");
     start_server(f);
     assert_string_equal(get_refusal(f, wait_in_sleep), "");
+}
+
+TEST(background_job_of_shell_is_not_adopted, struct fixture *f)
+{
+    start_shell(f, "sleep 20 &");
+    assert_int_equal(waitpid(f->child, NULL, 0), f->child);
+    assert_int_equal(waitpid(-f->child, NULL, WNOHANG), -1);
+    assert_string_equal(get_refusal(f, wait_in_sleep), "");
+}
+
+static void wait_for_refused_connection(struct fixture *f)
+{
+    const struct sockaddr_in node = {.sin_family = AF_INET,
+                                     .sin_port = htons((uint16_t)mockd_server_port(f->server, 0)),
+                                     .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    int wakeup_fd = eventfd(0, 0);
+    struct pollfd polled[] = {{.fd = fd, .events = POLLOUT}, {.fd = wakeup_fd, .events = POLLIN}};
+
+    assert_int_equal(connect(fd, (const struct sockaddr *)&node, sizeof(node)), -1);
+    assert_int_equal(poll(polled, ARRAY_LEN(polled), TIMEOUT_S * 1000), 1);
+    close(wakeup_fd);
+    close(fd);
+}
+
+TEST(refused_connection_is_not_output_of_child, struct fixture *f)
+{
+    siginfo_t info;
+
+    run_server_steps(f->server, "crash A");
+    start_shell(f, "true");
+    assert_int_equal(waitid(P_PID, (id_t)f->child, &info, WEXITED | WNOWAIT), 0);
+    assert_string_equal(get_refusal(f, wait_for_refused_connection), "");
 }
 
 TEST(zombie_is_neither_running_nor_reaped, struct fixture *f)

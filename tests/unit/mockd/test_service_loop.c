@@ -106,6 +106,14 @@ static void quit_in_job(struct fixture *f, int number, void (*quit)(struct fixtu
     f->quit = quit;
 }
 
+static void restart_after_loopexit(struct fixture *f)
+{
+    run_server_steps(f->server, "wait 1s");
+    exit_loop(f);
+    free_service(f);
+    start_service(f);
+}
+
 static void assert_blames_loop(struct fixture *f, const char *script)
 {
     struct mockd_outcome outcome;
@@ -185,6 +193,26 @@ TEST(drain_fails_after_loopbreak_between_steps, struct fixture *f)
     run_server_steps(f->server, "wait 1s");
     break_loop(f);
     assert_blames_loop(f, LINES(PRODUCE, DRAIN));
+}
+
+TEST(drain_fails_after_loopexit_between_steps, struct fixture *f)
+{
+    run_server_steps(f->server, "wait 1s");
+    exit_loop(f);
+    assert_blames_loop(f, LINES(PRODUCE, DRAIN));
+}
+
+TEST(drain_fails_if_new_service_exits_too, struct fixture *f)
+{
+    restart_after_loopexit(f);
+    quit_in_job(f, 1, exit_loop);
+    assert_blames_loop(f, LINES(PRODUCE, DRAIN));
+}
+
+TEST(consumer_of_other_queue_does_not_replace_service, struct fixture *f)
+{
+    quit_in_job(f, 4, stop_worker);
+    assert_blames_loop(f, LINES(PRODUCE, "consume A queue=sms", "wait 1m", DRAIN));
 }
 
 TEST(connection_of_test_does_not_resume_service, struct fixture *f)
@@ -317,6 +345,31 @@ TEST(new_service_runs_after_loopbreak_between_steps, struct fixture *f)
     free_service(f);
     start_service(f);
     run_server_steps(f->server, LINES(PRODUCE, DRAIN));
+}
+
+TEST(new_service_runs_after_loopexit_between_steps, struct fixture *f)
+{
+    restart_after_loopexit(f);
+    run_server_steps(f->server, LINES(PRODUCE, DRAIN));
+}
+
+TEST(new_service_runs_after_loopexit_and_step_that_does_not_wait, struct fixture *f)
+{
+    restart_after_loopexit(f);
+    run_server_steps(f->server, PRODUCE);
+    run_server_steps(f->server, DRAIN);
+}
+
+TEST(consumer_drains_queue_after_service_has_quit, struct fixture *f)
+{
+    quit_in_job(f, 1, stop_worker);
+    run_server_steps(f->server, LINES(PRODUCE, "wait 10s", "consume A queue=mail", DRAIN));
+}
+
+TEST(consumer_with_count_drains_queue_after_service_has_quit, struct fixture *f)
+{
+    quit_in_job(f, 1, stop_worker);
+    run_server_steps(f->server, LINES(PRODUCE, "wait 10s", "consume A queue=mail count=3", DRAIN));
 }
 
 TEST(service_resumes_once_test_has_run_loop, struct fixture *f)
