@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/clock/libc.h"
 
+#include "mockd/clock/syscalls.h"
+
 #include <dlfcn.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -53,4 +56,29 @@ void *libc_find(enum libc_function function)
     void *address = addresses[function];
 
     return address != NULL ? address : find_before_constructor(function);
+}
+
+/* AddressSanitizer's allocator reads the clock, which can happen inside dlsym, before look_up_all has found
+ * `syscall`. dlsym is not reentrant, so make the system call without libc. */
+int libc_read_clock(clockid_t id, struct timespec *now)
+{
+#if defined(__x86_64__) && defined(__LP64__)
+    long result = SYSCALL_CLOCK_GETTIME;
+
+    __asm__ volatile("syscall" : "+a"(result) : "D"((long)id), "S"(now) : "rcx", "r11", "memory");
+#elif defined(__aarch64__)
+    register long number __asm__("x8") = SYSCALL_CLOCK_GETTIME;
+    register long result __asm__("x0") = id;
+    register struct timespec *destination __asm__("x1") = now;
+
+    __asm__ volatile("svc 0" : "+r"(result) : "r"(number), "r"(destination) : "memory");
+#else
+    long result = LIBC(syscall)(SYSCALL_CLOCK_GETTIME, id, now) == 0 ? 0 : -errno;
+#endif
+    int error = (int)-result;
+
+    if (error == 0)
+        return 0;
+    errno = error;
+    return -1;
 }

@@ -54,4 +54,7 @@ enum libc_function { LIBC_FUNCTIONS(LIBC_ENUMERATOR, LIBC_ENUMERATOR) LIBC_FUNCT
 /* Returns the address of a function, or aborts if libc is linked statically. Safe in a signal handler. */
 void *libc_find(enum libc_function function);
 
+/* Reads a real clock, like clock_gettime. On x86-64 and arm64, this is safe even inside dlsym or malloc. */
+int libc_read_clock(clockid_t id, struct timespec *now);
+
 #endif
