@@ -52,7 +52,26 @@ static int may_be_pending_exit(const struct event_base *base, const struct event
     return is_expired_timer && !host_owns_event(loop, event);
 }
 
-/* Notices if the test has both called event_base_loopexit and started a new service. */
+static int count_known_event(const struct event_base *base, const struct event *event, void *count)
+{
+    bool is_active = (event->ev_evcallback.evcb_flags & EVLIST_ACTIVE) != 0;
+
+    if (!is_active && !is_new_event(base, event, NULL))
+        *(size_t *)count += 1;
+    return 0;
+}
+
+/* Returns the number of pending events that are not new. */
+static size_t count_known_events(struct event_base *base)
+{
+    size_t count = 0;
+
+    event_base_foreach_event(base, count_known_event, &count);
+    return count;
+}
+
+/* Notices if the test has called event_base_loopexit, freed the service and started a new one. A new event
+ * alone proves nothing, because a service may add one as it exits. */
 static void check_pending_exit(struct service_loop *service)
 {
     struct event_base *base = host_get_event_base(service->loop);
@@ -62,9 +81,15 @@ static void check_pending_exit(struct service_loop *service)
 
     bool has_active_event = event_base_get_num_events(base, EVENT_BASE_COUNT_ACTIVE) > 0;
 
-    if (!has_active_event || event_base_foreach_event(base, may_be_pending_exit, service->loop) == 0)
+    if (!has_active_event || event_base_foreach_event(base, may_be_pending_exit, service->loop) == 0) {
+        service->has_freed_events = false;
         service->is_exit_obsolete = false;
-    else if (event_base_foreach_event(base, is_new_event, NULL) != 0)
+        return;
+    }
+
+    if (count_known_events(base) < service->known_events)
+        service->has_freed_events = true;
+    if (service->has_freed_events && event_base_foreach_event(base, is_new_event, NULL) != 0)
         service->is_exit_obsolete = true;
 }
 
@@ -128,6 +153,8 @@ bool service_loop_run_once(struct service_loop *service, int64_t limit_us)
     note_service_has_run(service);
     service->is_stop_obsolete = service->is_exit_obsolete && !event_base_got_break(base);
     service->is_exit_obsolete = false;
+    service->has_freed_events = false;
+    service->known_events = 0;
     return true;
 }
 
@@ -146,4 +173,5 @@ void service_loop_return_to_test(struct service_loop *service)
     service->is_stop_obsolete = is_loop_stopped(service) && !service_loop_has_ended(service);
     service->position = host_get_loop_position(service->loop);
     ignore_pending_events(service);
+    service->known_events = count_known_events(host_get_event_base(service->loop));
 }

@@ -9,6 +9,7 @@
  * starts another service, or has run the loop itself. */
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct event;
@@ -24,6 +25,9 @@ struct service_loop {
     uint64_t position;     /* host_get_loop_position when we last looked */
     bool is_stop_obsolete; /* libevent's flags were then about an earlier service, or the test's time limit */
     bool is_exit_obsolete; /* an event_base_loopexit that has yet to fire was for an earlier service */
+    size_t known_events; /* number of pending events when the test last got control, or 0 if the loop has run
+                            since */
+    bool has_freed_events; /* the test has freed some of them while such an exit was pending */
     bool is_running;
 };
 

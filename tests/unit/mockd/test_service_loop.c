@@ -202,6 +202,28 @@ TEST(drain_fails_after_loopexit_between_steps, struct fixture *f)
     assert_blames_loop(f, LINES(PRODUCE, DRAIN));
 }
 
+TEST(drain_fails_if_service_exits_during_startup, struct fixture *f)
+{
+    exit_loop(f);
+    assert_blames_loop(f, LINES(PRODUCE, DRAIN));
+}
+
+static void do_nothing(evutil_socket_t fd, short what, void *ctx)
+{
+}
+
+TEST(drain_fails_if_service_adds_timer_as_it_exits, struct fixture *f)
+{
+    struct event *grace_timer = evtimer_new(f->base, do_nothing, NULL);
+
+    run_server_steps(f->server, "wait 1s");
+    evtimer_add(grace_timer, &(struct timeval){.tv_sec = 5});
+    exit_loop(f);
+
+    assert_blames_loop(f, LINES(PRODUCE, DRAIN));
+    event_free(grace_timer);
+}
+
 TEST(drain_fails_if_new_service_exits_too, struct fixture *f)
 {
     restart_after_loopexit(f);
