@@ -2,6 +2,7 @@
 #include "mockd/clock/random.h"
 
 #include "mockd/clock/libc.h"
+#include "mockd/server/meter.h"
 
 #include <pthread.h>
 #include <stdbool.h>
@@ -65,6 +66,7 @@ static void fill_from_seed(unsigned char *bytes, size_t size)
 
 ssize_t getrandom(void *bytes, size_t size, unsigned flags)
 {
+    METER_PAUSE(METER_SYSTEM_CALL);
     ssize_t filled = LIBC(syscall)(SYS_getrandom, bytes, size, flags);
 
     if (state.is_started && filled > 0)
@@ -74,6 +76,7 @@ ssize_t getrandom(void *bytes, size_t size, unsigned flags)
 
 int getentropy(void *bytes, size_t size)
 {
+    METER_PAUSE(METER_SYSTEM_CALL);
     int rc = LIBC(getentropy)(bytes, size);
 
     if (state.is_started && rc == 0)

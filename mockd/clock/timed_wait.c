@@ -4,6 +4,7 @@
 #include "mockd/clock/libc.h"
 #include "mockd/clock/syscalls.h"
 #include "mockd/clock/timespec.h"
+#include "mockd/server/meter.h"
 #include "mockd/server/virtual_net.h"
 
 #include <errno.h>
@@ -59,6 +60,7 @@ static bool try_operation(void *ctx)
 /* Repeats `attempt` until the deadline, and returns its last result. */
 static int wait_until(int64_t deadline_us, attempt_fn *attempt, void *object)
 {
+    METER_PAUSE(METER_SYSTEM_CALL);
     struct wait wait = {.attempt = attempt, .object = object};
     const struct blocking_call call = {.awaits = AWAITS_THREAD,
                                        .is_over = try_operation,

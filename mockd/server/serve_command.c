@@ -4,6 +4,7 @@
 #include "mockd/base/value.h"
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/loop.h"
+#include "mockd/server/meter.h"
 #include "mockd/server/serve_state.h"
 #include "mockd/steps/step.h"
 
@@ -23,6 +24,7 @@ struct pending_reply {
 /* Reads the available input. Returns true once the reply is complete or the connection has ended. */
 static bool receive_reply(void *ctx)
 {
+    METER_PAUSE(METER_FREE);
     struct pending_reply *reply = ctx;
     char chunk[4096];
     ssize_t size;
@@ -168,6 +170,7 @@ static const char *prepare_to_send(struct mockd_server *server, const char *node
 
 const char *mockd_server_command(struct mockd_server *server, const char *node, const char *command)
 {
+    METER_PAUSE(METER_FREE);
     struct command_call call = {.server = server, .node = node, .result = "invalid"};
     const char *error;
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Answers a test's questions about a served cluster. */
 #include "mockd/cluster/ledger.h"
+#include "mockd/server/meter.h"
 #include "mockd/server/serve_state.h"
 #include "mockd/steps/step.h"
 
@@ -34,6 +35,7 @@ static void count_outstanding(void *ctx, struct mockd *cluster)
 
 int64_t mockd_server_count_outstanding(struct mockd_server *server, const char *queue, const char *body)
 {
+    METER_PAUSE(METER_FREE);
     struct job_query query = {.queue = queue, .body = body};
     int rc = 0;
 

@@ -4,6 +4,8 @@
 #include "mockd/server/hang_monitor.h"
 #include "mockd/server/host.h"
 #include "mockd/server/host_time.h"
+#include "mockd/server/meter.h"
+#include "mockd/server/metered_loop.h"
 #include "mockd/server/serve_state.h"
 #include "mockd/server/virtual_net.h"
 #include "mockd/steps/background.h"
@@ -112,6 +114,7 @@ static void start_request(evutil_socket_t fd, short what, void *ctx)
 
 static void *run_thread(void *ctx)
 {
+    METER_PAUSE(METER_FREE);
     struct mockd_server *server = ctx;
 
     /* Wait until serve_start_thread has stored server->thread, which callbacks on this thread may read. */
@@ -172,7 +175,7 @@ static void return_to_test(struct mockd_server *server)
 static int run_iteration(struct mockd_server *server, int64_t limit_us)
 {
     bool has_run = server->virtual_net != NULL ? service_loop_run_once(&server->service_loop, limit_us)
-                                               : event_base_loop(server->options.base, EVLOOP_ONCE) >= 0;
+                                               : metered_loop_iterate(server->options.base);
 
     if (!has_run)
         return MOCKD_INVALID;
@@ -185,7 +188,7 @@ static void stop_program(struct mockd_server *server, const struct mockd_program
     struct hang_monitor *monitor = host_get_monitor(server->loop);
     bool was_paused = hang_monitor_set_paused(monitor, false);
 
-    program->stop(program->ctx);
+    meter_call_program(program->stop, program->ctx);
     hang_monitor_set_paused(monitor, was_paused);
 }
 
@@ -282,6 +285,7 @@ static int run_request_inline(struct mockd_server *server, struct request *reque
  * MOCKD_RESET. */
 static int submit_request(struct mockd_server *server, struct request *request)
 {
+    METER_PAUSE(METER_FREE);
     request->server = server;
     request->task.run = run_request;
     list_init(&request->task.in_loop);
@@ -370,6 +374,7 @@ static void free_request(struct request *request)
 static int run_script(struct mockd_server *server, const char *script, struct mockd_program program,
                       struct mockd_outcome *outcome)
 {
+    METER_PAUSE(METER_FREE);
     /* The loop points to a waiting request, and an assertion in a callback can longjmp past this frame. */
     struct request *request = xcalloc(1, sizeof(*request));
     int rc = step_parse_script(server->options.cluster.nodes, script, &request->steps, &request->outcome);
@@ -423,13 +428,21 @@ void mockd_internal_abandon_program(struct mockd_server *server)
     free_request(request);
 }
 
+/* `done` belongs to the program, so `scn bench` counts it. */
+static bool is_done(bool (*done)(void *ctx), void *ctx)
+{
+    METER_RESUME();
+
+    return done != NULL && done(ctx);
+}
+
 /* Implements mockd_server_run for a cluster that runs on the server thread. */
 static int poll_in_real_time(int64_t limit_us, bool (*done)(void *ctx), void *ctx)
 {
     const struct timespec interval = {.tv_nsec = 1000000};
     int64_t started_at_us = host_monotonic_us();
 
-    while (done == NULL || !done(ctx)) {
+    while (!is_done(done, ctx)) {
         if (host_monotonic_us() - started_at_us >= limit_us)
             return done != NULL ? MOCKD_TIMEOUT : 0;
         nanosleep(&interval, NULL);
@@ -444,6 +457,7 @@ static void on_timeout(evutil_socket_t fd, short what, void *ctx)
 
 int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)(void *ctx), void *ctx)
 {
+    METER_PAUSE(METER_FREE);
     struct event_base *base = server->options.base;
     int64_t started_at_us = host_monotonic_us();
     struct event *timer;
@@ -463,7 +477,7 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
     event_add(timer, &(struct timeval){.tv_sec = limit_us / 1000000, .tv_usec = limit_us % 1000000});
 
     server->run_depth++;
-    while (done == NULL || !done(ctx)) {
+    while (!is_done(done, ctx)) {
         /* The timer cannot fire once the service has ended. */
         bool is_overdue = has_service_ended(server) && host_monotonic_us() >= deadline_us;
 

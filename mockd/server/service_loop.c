@@ -2,6 +2,8 @@
 #include "mockd/server/service_loop.h"
 
 #include "mockd/server/host.h"
+#include "mockd/server/meter.h"
+#include "mockd/server/metered_loop.h"
 #include "mockd/server/virtual_net.h"
 
 #include <event2/event.h>
@@ -146,7 +148,7 @@ bool service_loop_run_once(struct service_loop *service, int64_t limit_us)
 
     check_pending_exit(service);
     service->is_running = true;
-    if (event_base_loop(base, EVLOOP_ONCE) < 0)
+    if (!metered_loop_run_once(service->loop, service->net, limit_us))
         return false;
     service->is_running = false;
 
@@ -162,7 +164,7 @@ void service_loop_run_program(struct service_loop *service, void (*run)(void *ct
 {
     uint64_t position = host_get_loop_position(service->loop);
 
-    run(ctx);
+    meter_call_program(run, ctx);
     if (host_get_loop_position(service->loop) != position)
         note_service_has_run(service);
 }
