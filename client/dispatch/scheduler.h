@@ -18,7 +18,7 @@
 /* Sends all requests that can be sent, oldest first. */
 void disq_scheduler_step(struct disq *client);
 
-/* Like disq_cancel, but does not wake the event loop. */
+/* Like disq_cancel, but leaves the event loop alone, because the caller may be a forked child. */
 void disq_scheduler_cancel_all(struct disq *client);
 
 /* Fails a request that is waiting for a connection with DISQ_CANCELLED. Other requests are not affected. */
