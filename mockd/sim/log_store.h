@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_SIM_LOG_STORE_H
+#define MOCKD_SIM_LOG_STORE_H
+
+#include "mockd/base/bytes.h"
+
+/* Append-only storage for log events. An event is packed into a record that has only the fields in use, and
+ * omits its time and job ID if the previous event implies them. Records can therefore be read only in order.
+ * They never move, so the strings of an event that has been read stay valid until the store is freed. */
+
+struct log_event;
+
+/* A position between two records. A zero-initialized cursor is at the start of a store. */
+struct log_cursor {
+    const struct log_chunk *chunk;
+    size_t offset;
+
+    /* What the next record implies unless it says otherwise. */
+    int64_t at_us;
+    int nth;
+    const char *job; /* the most recent job ID, or NULL */
+};
+
+/* A zero-initialized store is empty. */
+struct log_store {
+    struct log_chunk *first;
+    struct log_chunk *last;
+    struct log_cursor end;
+    size_t count;       /* number of events */
+    size_t string_size; /* total size of their strings, including the job IDs that were omitted */
+};
+
+void log_store_fini(struct log_store *store);
+
+/* Appends a copy of the event, without the facts that become known later. NULL strings are stored as "", and
+ * arguments are truncated to EVENT_WORD_SIZE bytes. */
+void log_store_append(struct log_store *store, const struct log_event *event);
+
+/* Reads the event at the cursor, which must not be at the end, and advances the cursor. event->argv points
+ * into `arguments`, whose contents are replaced. */
+void log_store_read(const struct log_store *store, struct log_cursor *cursor, struct log_event *event,
+                    struct buffer *arguments);
+
+#endif
