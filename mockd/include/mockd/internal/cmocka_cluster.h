@@ -134,7 +134,7 @@ static inline int mockd_internal_setup(void **state)
         options.cluster.nodes = 3;
 
     if (f->server_thread) {
-        options.cluster.on_event = mockd_internal_on_event; /* enables the log, which a summary needs */
+        options.cluster.keep_log = true; /* for the summary of a failure */
         if (f->cluster.clock == MOCKD_CLOCK_DEFAULT)
             options.cluster.clock = MOCKD_CLOCK_AUTO;
     } else {
