@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef DISQ_STATE_STRANGERS_H
+#define DISQ_STATE_STRANGERS_H
+
+/* Keeps the client in its own cluster when a node of another one takes over an address. Jobs that were added
+ * there would never reach their workers.
+ *
+ * A node whose HELLO reply shares no ID with the known cluster is a "stranger". The client closes its
+ * connection and learns nothing from it. However, a cluster that restarts without nodes.conf consists of
+ * strangers too, and the first node that the client met may have been the wrong one. Only the configured
+ * addresses say which cluster the user means, so the client accepts a stranger at one of them if:
+ *
+ * - The client has never met a node with peers.
+ * - The stranger lists the nodes that last answered at more than half of the configured addresses.
+ * - Discovery has just tried every other node in vain. */
+
+#include "client/base/conn.h"
+#include "client/state/client.h"
+
+/* Returns true if the client knows a cluster, and `hello` shares no ID with it. */
+bool disq_is_stranger(const struct disq *client, const struct disq_hello_result *hello);
+
+/* Records which node answered on `conn`, and returns false if it is a stranger that must be rejected. */
+bool disq_strangers_admit(struct disq *client, const struct disq_conn *conn,
+                          const struct disq_hello_result *hello);
+
+#endif
