@@ -18,7 +18,7 @@ void cmd_auth(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct bytes password = config_get_text(&client->node->config, CONFIG_REQUIREPASS);
 
-    if (password.size == 0) {
+    if (!client->node->config.needs_password) {
         reply_error(&client->out, "ERR Client sent AUTH, but no password is set");
         return;
     }

@@ -288,8 +288,8 @@ static bool replay_command(struct node *node, struct bytes name, struct bytes ar
 }
 
 /* Replays the append-only file. A final command that is incomplete, for example because of a crash during the
- * write, is removed from the file. Returns false if the file is corrupt. */
-static bool replay_file(struct node *node)
+ * write, is removed from the file unless aof-load-truncated is off. Returns an error message or NULL. */
+static const char *replay_file(struct node *node)
 {
     struct bytes rest = disk_get_contents(node->disk, DISK_JOBS);
     size_t file_size = rest.size;
@@ -300,14 +300,16 @@ static bool replay_file(struct node *node)
         struct token arg;
         int rc = parse_command(&rest, &name, &arg);
 
+        if (rc == 0 && config_get_number(&node->config, CONFIG_AOF_LOAD_TRUNCATED) == 0)
+            return "its append-only file is truncated; set aof-load-truncated yes to load it";
         if (rc == 0) {
             disk_truncate_file(node->disk, DISK_JOBS, command_start);
-            return true;
+            return NULL;
         }
         if (rc < 0 || !replay_command(node, name.text, arg.text))
-            return false;
+            return "its append-only file is corrupt";
     }
-    return true;
+    return NULL;
 }
 
 const char *aof_start(struct node *node)
@@ -318,8 +320,11 @@ const char *aof_start(struct node *node)
         return NULL;
     if (!disk_lock(node->disk, DISK_JOBS))
         return "another server uses its append-only file";
-    if (!replay_file(node))
-        return "its append-only file is corrupt";
+
+    const char *error = replay_file(node);
+
+    if (error != NULL)
+        return error;
 
     /* Restore the RNG state and reschedule the surviving jobs. Recordings omit deleted jobs, so those jobs
      * must not affect the jitter of the others. */

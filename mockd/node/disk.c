@@ -10,6 +10,7 @@ void disk_fini(struct disk *disk)
         if (disk->files[file].backend != NULL)
             disk->files[file].backend->free(disk->files[file].backend);
     }
+    config_fini(&disk->settings);
 }
 
 const char *disk_path(const struct disk *disk, enum disk_file file)

@@ -2,7 +2,7 @@
 #ifndef MOCKD_NODE_DISK_H
 #define MOCKD_NODE_DISK_H
 
-#include "mockd/base/bytes.h"
+#include "mockd/node/config.h"
 
 /* A node's persistent files, which survive restarts. Contents are held in memory and can optionally be
  * mirrored to files on the host. Functions that return int return 0 or an errno value. */
@@ -34,6 +34,9 @@ struct stored_file {
 
 struct disk {
     struct stored_file files[DISK_FILE_COUNT];
+
+    /* What DISK_CONFIG sets. Whoever provides that file parses it, because it may refer to other files. */
+    struct config settings;
 };
 
 void disk_fini(struct disk *disk);

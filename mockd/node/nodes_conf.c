@@ -72,76 +72,197 @@ int nodes_conf_save(struct node *node)
     return rc;
 }
 
+/* A line of the form "ID HOST:PORT FLAGS PING-SENT PONG-RECEIVED LINK" (§7.2). */
+struct node_line {
+    struct node_id id;
+    struct address address; /* without a bus index */
+    bool is_self;
+    bool has_flag[ARRAY_LEN(flags)];
+    bool has_sent_ping;
+    bool has_received_pong;
+};
+
+/* Reads a number as Disque does, which ignores whatever follows the digits. */
+static int read_number(struct bytes word)
+{
+    size_t digits = 0;
+    int64_t number = 0;
+
+    while (digits < word.size && is_digit(word.data[digits]))
+        digits++;
+    bytes_to_integer((struct bytes){word.data, digits}, &number);
+    return (int)number;
+}
+
 /* Parses a HOST:PORT address. Splits at the last colon, because IPv6 hosts contain colons. */
-static bool parse_address(struct bus *bus, struct bytes text, struct address *address)
+static bool parse_address(struct bytes text, struct address *address)
 {
     const char *colon = memrchr(text.data, ':', text.size);
-    size_t host_size;
-    int64_t port;
 
-    if (colon == NULL)
-        return false;
-    host_size = (size_t)(colon - text.data);
-    if (host_size >= HOST_SIZE || !bytes_to_integer(bytes_skip_prefix(text, host_size + 1), &port))
+    if (colon == NULL || colon - text.data >= HOST_SIZE)
         return false;
 
-    *address = (struct address){.port = (int)port};
+    size_t host_size = (size_t)(colon - text.data);
+
     memcpy(address->host, text.data, host_size);
-    address->bus_index = bus_find_or_add_node(bus, address->host, address->port);
+    address->port = read_number(bytes_skip_prefix(text, host_size + 1));
     return true;
 }
 
-/* Parses a saved timestamp. Nonzero values become the current time, so downtime does not cause timeouts. */
-static int64_t parse_timestamp(const struct node *node, struct bytes word)
+static bool parse_flag(struct bytes word, struct node_line *line)
 {
-    return bytes_equal(word, bytes_of("0")) ? 0 : node_now_ms(node);
-}
-
-/* Applies one "ID HOST:PORT FLAGS PING-SENT PONG-RECEIVED LINK" line (§7.2). Adds a peer, or updates this
- * node's own entry and sets *has_self. Returns false if the line is malformed. */
-static bool parse_node_line(struct node *node, struct bytes line, bool *has_self)
-{
-    struct bytes id_text = bytes_next_token(&line, ' ');
-    struct bytes host_port = bytes_next_token(&line, ' ');
-    struct bytes flag_list = bytes_next_token(&line, ' ');
-    struct address address;
-    struct node_id id = {0};
-    struct peer *peer;
-
-    if (id_text.size != NODE_ID_SIZE || !parse_address(node->bus, host_port, &address))
-        return false;
-    memcpy(id.text, id_text.data, NODE_ID_SIZE);
-
-    /* This node keeps its current port, which the cluster assigns. */
-    if (bytes_list_contains(flag_list, ',', "myself")) {
-        *has_self = true;
-        peer_set_id(node->self, &id);
-        memcpy(node->self->address.host, address.host, HOST_SIZE);
-        node->self->is_leaving = bytes_list_contains(flag_list, ',', "leaving");
-        return true;
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+        if (bytes_equal_text_nocase(word, flags[i].name)) {
+            line->has_flag[i] = true;
+            return true;
+        }
     }
 
-    peer = peer_add(node, &id, &address);
-    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
-        set_flag(peer, i, bytes_list_contains(flag_list, ',', flags[i].name));
-    peer->ping_sent_at_ms = parse_timestamp(node, bytes_next_token(&line, ' '));
-    peer->pong_received_at_ms = parse_timestamp(node, bytes_next_token(&line, ' '));
-    return true;
+    if (bytes_equal_text_nocase(word, "myself")) {
+        line->is_self = true;
+        return true;
+    }
+    return bytes_equal_text_nocase(word, "noflags");
+}
+
+/* Parses a node's line, which is unquoted in place. Returns an error message or NULL. */
+static const char *parse_node_line(struct line_words *text, struct node_line *line)
+{
+    enum { ID, ADDRESS, FLAGS, PING_SENT, PONG_RECEIVED, LINK, FIELD_COUNT };
+    static const char *const wrong_fields =
+        "expected ID HOST:PORT FLAGS PING-SENT PONG-RECEIVED LINK; complete or remove the line";
+    struct bytes fields[FIELD_COUNT];
+    struct bytes extra;
+    struct bytes flag;
+    bool has_more_flags = true;
+
+    for (int i = 0; i < FIELD_COUNT; i++) {
+        if (line_next_word(text, &fields[i]) != LINE_WORD)
+            return wrong_fields;
+    }
+    if (line_next_word(text, &extra) != LINE_END)
+        return wrong_fields;
+
+    if (fields[ID].size != NODE_ID_SIZE)
+        return "expected a node ID of 40 characters";
+    memcpy(line->id.text, fields[ID].data, NODE_ID_SIZE);
+    if (!parse_address(fields[ADDRESS], &line->address))
+        return "expected an address such as 127.0.0.1:7711";
+
+    while (has_more_flags) {
+        has_more_flags = bytes_split(&fields[FLAGS], ',', &flag);
+        if (!parse_flag(flag, line))
+            return "expected the flags myself, fail?, fail, handshake, noaddr or leaving, or noflags";
+    }
+
+    line->has_sent_ping = read_number(fields[PING_SENT]) != 0;
+    line->has_received_pong = read_number(fields[PONG_RECEIVED]) != 0;
+    return NULL;
+}
+
+static bool is_blank_or_variables(struct bytes line)
+{
+    struct bytes rest = bytes_trim(line);
+
+    return rest.size == 0 || bytes_equal_text_nocase(bytes_next_token(&rest, ' '), "vars");
+}
+
+struct node_lines {
+    struct node_line *list;
+    size_t count;
+    const struct node_line *self; /* the line with the "myself" flag */
+};
+
+/* Parses a whole file. The caller must free lines->list, even after an error. */
+static struct nodes_conf_error parse_file(struct bytes file, struct node_lines *lines)
+{
+    struct buffer text = {0};
+    struct nodes_conf_error error = {0};
+    size_t capacity = file.size / NODE_ID_SIZE + 1; /* every valid line contains an ID */
+
+    *lines = (struct node_lines){.list = xcalloc(capacity, sizeof(*lines->list))};
+    while (file.size > 0 && error.message == NULL) {
+        error.line++;
+        text.size = 0;
+        buffer_add_bytes(&text, bytes_next_token(&file, '\n'));
+        if (is_blank_or_variables(buffer_bytes(&text)))
+            continue;
+
+        struct node_line *line = &lines->list[lines->count++];
+
+        error.message = parse_node_line(&(struct line_words){text.data, text.data + text.size}, line);
+        if (line->is_self && lines->self != NULL)
+            error.message = "an earlier line has the flag myself; remove one of the two";
+        if (line->is_self)
+            lines->self = line;
+    }
+    buffer_fini(&text);
+
+    if (error.message == NULL && lines->self == NULL)
+        error.message = "no line has the flag myself; restore that line, or remove the file";
+    return error;
+}
+
+struct nodes_conf_error nodes_conf_check(struct bytes text)
+{
+    struct node_lines lines;
+    struct nodes_conf_error error = parse_file(text, &lines);
+
+    free(lines.list);
+    return error;
+}
+
+/* This node keeps its current port, which the cluster assigns. */
+static void apply_own_line(struct peer *self, const struct node_line *line)
+{
+    memcpy(self->address.host, line->address.host, HOST_SIZE);
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+        if (line->has_flag[i] && flags[i].offset == offsetof(struct peer, is_leaving))
+            self->is_leaving = true;
+    }
+}
+
+/* As in Disque, another line with the same ID replaces the address and adds to the flags. */
+static void apply_peer_line(struct node *node, const struct node_line *line)
+{
+    struct peer *peer = peer_find(node, line->id.text);
+    struct address address = line->address;
+
+    address.bus_index = bus_find_or_add_node(node->bus, address.host, address.port);
+    if (peer == NULL)
+        peer = peer_add(node, &line->id, &address);
+    peer->address = address;
+
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+        if (line->has_flag[i])
+            set_flag(peer, i, true);
+    }
+
+    /* Saved times become the current time, so that downtime does not cause timeouts. */
+    if (line->has_sent_ping)
+        peer->ping_sent_at_ms = node_now_ms(node);
+    if (line->has_received_pong)
+        peer->pong_received_at_ms = node_now_ms(node);
 }
 
 bool nodes_conf_load(struct node *node, struct bytes text)
 {
-    bool has_self = false;
+    struct node_lines lines;
 
-    while (text.size > 0) {
-        struct bytes line = bytes_next_token(&text, '\n');
-
-        if (line.size == 0 || bytes_has_prefix(line, VARS))
-            continue;
-        if (!parse_node_line(node, line, &has_self))
-            return false;
+    if (parse_file(text, &lines).message != NULL) {
+        free(lines.list);
+        return false;
     }
-    return has_self;
+
+    peer_set_id(node->self, &lines.self->id);
+    for (size_t i = 0; i < lines.count; i++) {
+        if (peer_find(node, lines.list[i].id.text) == node->self)
+            apply_own_line(node->self, &lines.list[i]);
+        else
+            apply_peer_line(node, &lines.list[i]);
+    }
+    free(lines.list);
+    return true;
 }
 
 uint64_t nodes_conf_get_run_number(struct bytes text)

@@ -13,8 +13,15 @@ void nodes_conf_write(struct buffer *text, const struct peer *peer, const struct
  * line records the run number. Returns 0 or an errno value. */
 int nodes_conf_save(struct node *node);
 
-/* Loads nodes.conf into a node that has no peers yet. Returns false if a line is invalid or no line has the
- * "myself" flag, in which case the file may have been partially applied. */
+struct nodes_conf_error {
+    const char *message; /* the correction, or NULL if the file is valid */
+    int line;
+};
+
+/* Checks a file by the rules of Disque's parser. */
+struct nodes_conf_error nodes_conf_check(struct bytes text);
+
+/* Loads nodes.conf into a node that has no peers yet. Returns false, changing nothing, if it is invalid. */
 bool nodes_conf_load(struct node *node, struct bytes text);
 
 /* Returns the zero-based run number recorded in a nodes.conf file. `text` must be NUL-terminated. */

@@ -217,7 +217,7 @@ TEST(start_fails_if_config_file_is_invalid, struct daemon_fixture *f)
 {
     write_file(fixture_path(f, "disque.conf"), "appendonly maybe\n");
 
-    assert_start_fails(f, ARGS("--port", "0", "--dir", f->dir), "node A cannot start: *configuration file");
+    assert_start_fails(f, ARGS("--port", "0", "--dir", f->dir), "disque.conf:1: appendonly");
 }
 
 TEST(start_fails_if_nodes_conf_lacks_own_entry, struct daemon_fixture *f)
@@ -226,7 +226,7 @@ TEST(start_fails_if_nodes_conf_lacks_own_entry, struct daemon_fixture *f)
 
     write_file(fixture_path(f, "nodes.conf"), other_node_entry);
 
-    assert_start_fails(f, ARGS("--port", "0", "--dir", f->dir), "node A cannot start: *corrupted");
+    assert_start_fails(f, ARGS("--port", "0", "--dir", f->dir), "nodes.conf:1: corrupted");
 }
 
 TEST(start_fails_if_append_only_file_is_fifo, struct daemon_fixture *f)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the append-only file (AOF), including truncation, corruption and write errors. */
 #include "mockd/cluster/cluster.h"
+#include "mockd/node/config_file.h"
 #include "mockd/node/message.h"
 #include "mockd/node/node.h"
 #include "mockd/node/wire.h"
@@ -27,7 +28,7 @@ static void restart_with_options(struct fixture *f, struct cluster_options optio
 
 static void restart_with_config(struct fixture *f, const char *config)
 {
-    disk_replace_file(&f->disks[NODE_A], DISK_CONFIG, bytes_of(config));
+    config_file_create(&f->disks[NODE_A], config);
     restart_with_options(f, (struct cluster_options){0});
 }
 
@@ -354,17 +355,11 @@ TEST(existing_config_file_overrides_options, struct fixture *f)
     assert_query(f, "CONFIG GET hz", ARRAY("hz", "30"));
 }
 
-TEST(invalid_config_file_prevents_startup, struct fixture *f)
-{
-    restart_with_config(f, "timeout 5\nfrob 1\n");
-    assert_contains(get_fatal_error(f), "configuration file");
-}
-
 /* ---- Replicas from another node ---- */
 
 static void start_two_nodes_with_aof_on_b(struct fixture *f)
 {
-    disk_replace_file(&f->disks[NODE_B], DISK_CONFIG, bytes_of("appendonly yes\n"));
+    config_file_create(&f->disks[NODE_B], "appendonly yes\n");
     restart_with_options(f, (struct cluster_options){.options.nodes = 2});
 }
 

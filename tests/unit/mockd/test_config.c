@@ -23,7 +23,7 @@ TEST_NO_FIXTURE(config_line_sets_parameter)
         struct buffer shown = {0};
 
         config_init(&config);
-        assert_null(config_parse(&config, bytes_of(rows[i].line)).data);
+        assert_true(config_apply_lines(&config, bytes_of(rows[i].line)));
         config_format(&config, rows[i].name, &shown);
         assert_bytes_equal_text(buffer_bytes(&shown), rows[i].shown);
         buffer_fini(&shown);
@@ -31,7 +31,7 @@ TEST_NO_FIXTURE(config_line_sets_parameter)
     }
 }
 
-TEST_NO_FIXTURE(parser_returns_first_invalid_line)
+TEST_NO_FIXTURE(parser_stops_at_first_invalid_line)
 {
     static const char *const lines[] = {"frob 1", "port", "port 65536", "appendonly maybe", "bind \"a"};
 
@@ -40,27 +40,10 @@ TEST_NO_FIXTURE(parser_returns_first_invalid_line)
         const char *file = LINES("hz 20", lines[i], "hz 30");
 
         config_init(&config);
-        assert_bytes_equal_text(config_parse(&config, bytes_of(file)), lines[i]);
+        assert_false(config_apply_lines(&config, bytes_of(file)));
         assert_int_equal(config_get_number(&config, CONFIG_HZ), 20);
         config_fini(&config);
     }
-}
-
-TEST_NO_FIXTURE(saving_config_preserves_unrelated_lines)
-{
-    struct disk disk = {0};
-    struct config config;
-
-    disk_replace_file(&disk, DISK_CONFIG, bytes_of("# mine\ntimeout 5\ntcp-backlog 9\nhz 10\n"));
-    config_init(&config);
-    assert_null(config_parse(&config, bytes_of("timeout 6\nrequirepass 'a b'")).data);
-
-    /* Known parameters are rewritten at the end, except for those with default values, such as hz. */
-    assert_int_equal(config_save(&config, &disk), 0);
-    assert_bytes_equal_text(disk_get_contents(&disk, DISK_CONFIG),
-                            "# mine\ntcp-backlog 9\nrequirepass \"a b\"\ntimeout \"6\"\n");
-    config_fini(&config);
-    disk_fini(&disk);
 }
 
 TEST_NO_FIXTURE(config_validation_fails_if_any_line_is_invalid)

@@ -5,6 +5,7 @@
 #include "mockd/server/host.h"
 
 #include "mockd/cluster/cluster.h"
+#include "mockd/node/config_file.h"
 #include "mockd/server/host_files.h"
 #include "mockd/server/host_time.h"
 #include "tests/support/cluster.h"
@@ -484,7 +485,7 @@ static void assert_import_precedes_next_request(const char *config, const char *
     struct disk disks[2] = {0};
 
     write_file(aof_path, "");
-    disk_replace_file(&disks[NODE_A], DISK_CONFIG, bytes_of(config));
+    config_file_create(&disks[NODE_A], config);
     assert_int_equal(host_file_load(&disks[NODE_A], DISK_JOBS, aof_path), 0);
 
     struct mockd *cluster =

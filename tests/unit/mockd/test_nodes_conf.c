@@ -106,7 +106,7 @@ TEST(rejects_invalid_lines, struct nodes *nodes)
         "short 127.0.0.1:7712 noflags 0 0 connected",
         ID_B,
         ID_B " nowhere noflags 0 0 connected",
-        ID_B " 127.0.0.1:port noflags 0 0 connected",
+        ID_B " 127.0.0.1:7712 noflags, 0 0 connected",
         ID_B " a-host-name-that-is-longer-than-any-ip-address:7712 noflags 0 0 connected",
     };
 

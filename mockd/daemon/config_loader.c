@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/daemon/config_loader.h"
+
+#include "mockd/base/typed_text.h"
+#include "mockd/daemon/settings.h"
+#include "mockd/node/config_file.h"
+#include "mockd/server/cli.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { INCLUDE_DEPTH_MAX = 16 };
+
+static bool load_lines(struct config_loader *loader, const char *name, struct bytes text,
+                       struct buffer *error);
+
+static bool is_named(const struct directive *directive, const char *name)
+{
+    return bytes_equal_text_nocase(bytes_of(directive->name), name);
+}
+
+static bool fail_with_path(struct buffer *error, const char *action, const char *path, int error_number)
+{
+    buffer_printf(error, "cannot %s %s: %s", action, path, strerror(error_number));
+    return false;
+}
+
+static bool include_file(struct config_loader *loader, const struct directive *directive,
+                         struct buffer *error)
+{
+    if (!directive_check_count(directive, 1, error))
+        return false;
+    if (loader->depth == INCLUDE_DEPTH_MAX) {
+        buffer_printf(error, "include is nested more than %d deep; remove any cycle", INCLUDE_DEPTH_MAX);
+        return false;
+    }
+
+    const char *path = directive->values[0];
+    struct buffer text = {0};
+    int rc = cli_read_file(path, &text);
+    bool is_valid;
+
+    loader->depth++;
+    if (rc == 0)
+        is_valid = load_lines(loader, path, buffer_bytes(&text), error);
+    else
+        is_valid = fail_with_path(error, "read", path, rc);
+    loader->depth--;
+
+    buffer_fini(&text);
+    return is_valid;
+}
+
+/* Enters the directory and stores its absolute path. Returns 0 or an errno value. */
+static int enter_directory(struct config *config, const char *path)
+{
+    if (chdir(path) != 0)
+        return errno;
+
+    char *absolute = getcwd(NULL, 0);
+
+    if (absolute == NULL)
+        return errno;
+    config_store_text(config, CONFIG_DIR, bytes_of(absolute));
+    free(absolute);
+    return 0;
+}
+
+/* Returns 0 or an errno value. */
+static int check_log_file(const char *path)
+{
+    if (path[0] == '\0') /* standard output */
+        return 0;
+
+    FILE *file = fopen(path, "ae");
+
+    if (file == NULL)
+        return errno;
+    fclose(file);
+    return 0;
+}
+
+static bool use_path(struct config *config, const struct directive *directive, struct buffer *error)
+{
+    const char *path = directive->values[0];
+    bool is_directory = is_named(directive, "dir");
+    int rc = is_directory ? enter_directory(config, path) : check_log_file(path);
+
+    /* A rewritten file still opens after it has been moved, if a later setting replaces the paths that it
+     * saved. Otherwise, the server fails when it uses them. */
+    bool is_saved_path = directive->has_saved_form && path[0] == '/';
+
+    if (rc == 0 || is_saved_path)
+        return true;
+    return fail_with_path(error, is_directory ? "enter" : "write", path, rc);
+}
+
+static bool run_directive(struct config_loader *loader, const struct directive *directive,
+                          struct buffer *error)
+{
+    if (is_named(directive, "include"))
+        return include_file(loader, directive, error);
+    if (!directive_apply(directive, loader->config, error))
+        return false;
+
+    bool is_path = is_named(directive, "dir") || is_named(directive, "logfile");
+
+    return !is_path || !loader->is_server || use_path(loader->config, directive, error);
+}
+
+static bool load_line(struct config_loader *loader, struct bytes line, struct buffer *error)
+{
+    struct directive directive;
+
+    /* Disque would silently join the next line to this one. */
+    if (bytes_contain_nul(line)) {
+        buffer_add_text(error, "the line contains a NUL byte; delete it");
+        return false;
+    }
+
+    bool is_valid = directive_parse(&directive, line, error);
+
+    if (is_valid && directive.name != NULL)
+        is_valid = run_directive(loader, &directive, error);
+    directive_fini(&directive);
+    return is_valid;
+}
+
+/* Returns the reason why Disque cannot read the file's first line, or NULL. */
+static const char *check_encoding(struct bytes text)
+{
+    if (typed_text_is_utf16(text))
+        return UTF16_ERROR " without a byte order mark";
+    if (bytes_has_prefix(text, UTF8_BYTE_ORDER_MARK))
+        return "Disque refuses a byte order mark; save the file as UTF-8 without one";
+    return NULL;
+}
+
+/* On failure, appends "NAME:LINE: " and the correction to `error`. */
+static bool load_lines(struct config_loader *loader, const char *name, struct bytes text,
+                       struct buffer *error)
+{
+    const char *encoding_error = check_encoding(text);
+    size_t start = error->size;
+
+    if (encoding_error != NULL) {
+        buffer_printf(error, "%s:1: %s", name, encoding_error);
+        return false;
+    }
+
+    /* Disque's CONFIG REWRITE leaves NUL bytes at the end of the file if it is interrupted. */
+    while (text.size > 0 && text.data[text.size - 1] == '\0')
+        text.size--;
+
+    for (struct line_reader lines = line_reader_start(text); line_reader_next(&lines);) {
+        buffer_printf(error, "%s:%d: ", name, lines.number);
+        if (!load_line(loader, lines.text, error))
+            return false;
+        error->size = start;
+    }
+    return true;
+}
+
+bool config_load_file(struct config_loader *loader, const char *name, struct bytes text)
+{
+    struct buffer error = {0};
+    bool is_valid = load_lines(loader, name, text, &error);
+
+    if (!is_valid)
+        print_error("%s", error.data);
+    buffer_fini(&error);
+    return is_valid;
+}
+
+bool config_load_options(struct config_loader *loader, struct bytes lines)
+{
+    struct buffer error = {0};
+    bool is_valid = true;
+
+    while (is_valid && lines.size > 0) {
+        struct directive directive;
+
+        is_valid = directive_parse(&directive, bytes_next_token(&lines, '\n'), &error);
+        if (is_valid && directive.name != NULL) {
+            /* Every value has been quoted, but only --bind may hold a list, as it does for mockd. */
+            directive.has_saved_form = directive.value_count == 1 && is_named(&directive, "bind");
+            is_valid = run_directive(loader, &directive, &error);
+        }
+        directive_fini(&directive);
+    }
+
+    if (!is_valid)
+        print_error("command line: %s", error.data);
+    buffer_fini(&error);
+    return is_valid;
+}

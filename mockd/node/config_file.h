@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_NODE_CONFIG_FILE_H
+#define MOCKD_NODE_CONFIG_FILE_H
+
+/* The lines of disque.conf, which are accepted and refused as by Disque's parser (§3.1).
+ *
+ * There is one exception, because a file that CONFIG REWRITE wrote must open again. A line in exactly the
+ * form NAME "VALUE" may hold a list of addresses, or a zero that Disque accepts only from CONFIG SET. */
+
+#include "mockd/node/disk.h"
+
+enum { CONFIG_BIND_MAX = 16 }; /* same limit as in Disque */
+
+/* A line, split into words. */
+struct directive {
+    const char *name;                        /* NULL if the line is blank or a comment */
+    const char *values[CONFIG_BIND_MAX + 1]; /* the first values, which are enough to refuse any more */
+    size_t value_count;
+    bool has_saved_form; /* true if the line has the form NAME "VALUE" */
+    char *storage;
+};
+
+/* Splits a line. Returns false, and appends the reason to `error`, if its quoting is invalid. Call
+ * directive_fini in either case. */
+bool directive_parse(struct directive *directive, struct bytes line, struct buffer *error);
+
+void directive_fini(struct directive *directive);
+
+/* Returns true if the directive has `count` values. Otherwise, appends the correction to `error`. */
+bool directive_check_count(const struct directive *directive, size_t count, struct buffer *error);
+
+/* Stores the setting of any directive other than `include`. If it is invalid, returns false and appends the
+ * correction to `error`, which never quotes a password. */
+bool directive_apply(const struct directive *directive, struct config *config, struct buffer *error);
+
+/* Gives a disk a file with the lines of mockd_options.config, which must be valid. */
+void config_file_create(struct disk *disk, const char *lines);
+
+/* Implements CONFIG REWRITE. The configuration file must exist. Returns 0 or an errno value. */
+int config_file_save(const struct config *config, struct disk *disk);
+
+#endif
