@@ -1,10 +1,11 @@
 #!/bin/sh
 # Runs the client's example programs against the daemon, using real sockets and the real clock.
-# usage: examples.sh MOCKD EXAMPLES
+# usage: examples.sh MOCKD EXAMPLES HIREDIS_WORKER
 set -eu
 . tests/support/daemon.sh
 
 programs=$2
+hiredis_worker=$3
 
 fail() {
     echo "examples: $1" >&2
@@ -56,3 +57,37 @@ done
 kill -TERM "$worker"
 wait "$worker" || fail "worker did not exit cleanly: $(cat "$dir/log")"
 grep -q "cannot connect to $first" "$dir/log" || fail "the worker did not log a failed connection"
+
+# The programs take their password from the environment.
+start_daemon "$1" 2
+# shellcheck disable=SC2016 # Bash expands these
+for address in "${addresses%%,*}" "${addresses##*,}"; do
+    bash -c 'exec 4<>"/dev/tcp/${0/://}"; printf "CONFIG SET requirepass hunter2\r\n" >&4; read -r -u 4' "$address"
+done
+if "$programs/hello" "$addresses" >/dev/null; then
+    fail "hello succeeded without the password"
+fi
+
+export DISQUE_PASSWORD=hunter2
+expect_line hello "$programs/hello" "$addresses"
+expect_line hello "$programs/events" "$addresses" events
+for program in "$programs/worker" "$hiredis_worker"; do
+    echo tea | expect_line '1 jobs added to drinks' "$programs/producer" "$addresses" drinks
+    : >"$dir/processed"
+    "$program" "$addresses" drinks >"$dir/processed" 2>"$dir/log" &
+    worker=$!
+    for _ in $(seq 100); do
+        test ! -s "$dir/processed" || break
+        sleep 0.1
+    done
+    kill -TERM "$worker"
+    wait "$worker"
+    grep -q ' tea$' "$dir/processed" || fail "$program received no job: $(cat "$dir/log")"
+done
+stop_daemon
+
+# The hiredis worker takes no URL, and must not log the password in one.
+status=0
+timeout 5 "$hiredis_worker" "disque://:hunter2@$first" drinks 2>"$dir/log" || status=$?
+test "$status" -eq 2 || fail "hiredis_worker did not reject a URL"
+! grep -q hunter2 "$dir/log" || fail "hiredis_worker logged a password"

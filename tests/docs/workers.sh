@@ -43,10 +43,49 @@ ruby)
     ;;
 esac
 # Use --only to skip the setup commands that client libraries send when they connect.
-"$scn" sweep --quick --only connect,PING,ADDJOB,GETJOB,ACKJOB -- docs/sweep/add_and_work.sh "${worker[@]}"
+"$scn" sweep --quick --only connect,ADDJOB,GETJOB,ACKJOB --allow added-twice -- docs/sweep/add_and_work.sh "${worker[@]}"
 
 export MOCKD=${scn%/*}/mockd
 . fixtures/shell/mockd.sh
+
+# assert_prints BODY [ARG...]: runs the worker on the queue `orders`, and checks that its first job has this body.
+assert_prints() {
+    local printed
+    read -r printed < <(exec timeout --foreground --signal KILL 20 "${worker[@]}" "$DISQUE_NODES" orders "${@:2}")
+    kill "$!"
+    wait "$!"
+    [[ $printed == "$1" ]]
+}
+
+# An ADDJOB is retried if its connection closes, although the worker cannot tell whether it added the job.
+disque new 3 clock=wall
+disque fault any on ADDJOB : close
+assert_prints tea tea
+
+# The worker leaves a partitioned node, where the job would never arrive.
+disque new 3 clock=wall config.cluster-node-timeout=1000
+disque partition A '|' B C
+disque command B ADDJOB orders tea 5000 REPLICATE 1
+assert_prints tea
+
+# It stays on a node that has only lost one peer.
+disque new 3 clock=wall config.cluster-node-timeout=1000
+disque crash C
+disque fault polled = A on GETJOB after 3 : delay 1ms # only to detect a poll after A has noticed the crash
+timeout --foreground --signal KILL 20 "${worker[@]}" "$DISQUE_NODES" orders &
+disque hits polled 1 within 20s
+kill "$!"
+wait "$!"
+disque expect B GETJOB x0
+
+# The password comes from the environment.
+disque new 3 clock=wall config.requirepass=hunter2
+DISQUE_PASSWORD=hunter2 assert_prints tea tea
+
+# A rejected password is not logged. The worker gives up on its ADDJOB after ten seconds.
+DISQUE_PASSWORD=hunter3 timeout --signal KILL 60 "${worker[@]}" "$DISQUE_NODES" orders tea >"$dir/$language.log" 2>&1 || true
+grep -q "invalid password\|AUTH. failed" "$dir/$language.log"
+[[ $(<"$dir/$language.log") != *hunter3* ]]
 
 # A job whose output fails is not acknowledged. SIGTERM lets the worker finish that job, unless it has already exited.
 disque new 3 clock=wall
