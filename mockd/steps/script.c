@@ -2,6 +2,8 @@
 /* Parses and runs scripts, which have one step per line. */
 #include "mockd/steps/step.h"
 
+#include "mockd/base/password_text.h"
+
 #include <stdio.h>
 
 int step_parse_script(int nodes, const char *script, struct mockd_step **steps, struct step_outcome *outcome)
@@ -43,6 +45,7 @@ static void print_failure(const char *script, int rc, const struct step_outcome 
     struct bytes rest = bytes_of(script);
     struct bytes step_text = rest;
     struct buffer message = {0};
+    struct arena arena = {0};
     bool has_several_lines;
 
     for (int line = 1; line <= outcome->line; line++)
@@ -52,8 +55,8 @@ static void print_failure(const char *script, int rc, const struct step_outcome 
     if (has_several_lines)
         buffer_printf(&message, "line %d: ", outcome->line);
 
-    buffer_printf(&message, "%s step: %.*s: ", rc == MOCKD_INVALID ? "invalid" : "failed",
-                  BYTES_ARG(step_text));
+    buffer_printf(&message, "%s step: %s: ", rc == MOCKD_INVALID ? "invalid" : "failed",
+                  password_text_redact_marked(NULL, step_text, &arena).data);
     if (rc == MOCKD_FAILED && outcome->actual[0] != '\0')
         buffer_printf(&message, "expected %s, got %s", outcome->message, outcome->actual);
     else
@@ -61,6 +64,7 @@ static void print_failure(const char *script, int rc, const struct step_outcome 
 
     fprintf(stderr, "mockd: %s\n", message.data);
     buffer_fini(&message);
+    arena_fini(&arena);
 }
 
 void step_report_outcome(const char *script, int rc, const struct step_outcome *outcome,
