@@ -339,8 +339,8 @@ static struct bytes replace_word(struct bytes text, struct bytes word, struct by
 struct bytes password_text_redact_known(const struct vars *names, struct bytes text, struct arena *arena)
 {
     for (size_t i = 0; i < names->count; i++) {
-        struct bytes password = buffer_bytes(&names->entries[i].name);
-        struct bytes placeholder = buffer_bytes(&names->entries[i].value);
+        struct bytes password = names->entries[i]->name;
+        struct bytes placeholder = names->entries[i]->value;
         struct buffer quoted = {0};
 
         if (password.size < KNOWN_SIZE_MIN || password_is_placeholder(password))

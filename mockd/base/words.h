@@ -88,6 +88,10 @@ struct word {
 /* Appends literal text to the word. The bytes are not copied, so they must outlive the word. */
 void word_add(struct word *word, struct cursor *cursor, struct bytes bytes);
 
+/* Appends a variable reference to the word. Records an error at `at` if the variable is not bound. */
+bool word_add_variable(struct word *word, struct cursor *cursor, const char *at, struct bytes name,
+                       enum name_form form);
+
 /* Consumes one character, \$ escape or ${name} reference and appends it to the word. `form` controls how a
  * reference is expanded. The cursor must not be at the end of the input. */
 bool word_parse_char(struct word *word, struct cursor *cursor, enum name_form form);
@@ -116,12 +120,12 @@ struct words {
 
 struct word *words_add(struct words *words, struct cursor *cursor);
 
+/* Parses one word and skips any trailing whitespace. The cursor must be at the start of the word. If
+ * `allow_key` is true, a KEY= prefix is stored in word->key. */
+bool words_parse_next(struct words *words, struct cursor *cursor, bool allow_key);
+
 /* Splits the rest of the line into words. If `allow_keys` is true, also recognizes KEY=VALUE options. */
 bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys);
-
-/* Splits a mockd step into words. A pattern after `reply`, or a string or regex after `expect`, becomes a
- * single word with its quotes and whitespace preserved for pattern_parse. */
-bool words_parse_step_args(struct words *words, struct cursor *cursor);
 
 /* Returns true if any word contains a NUL after expansion, which words_to_strings would silently cut off. */
 bool words_contain_nul(const struct words *words, const struct vars *vars);

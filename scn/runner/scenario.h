@@ -63,15 +63,6 @@ struct scenario {
     double wait_us; /* total duration of all `wait` steps, including repetitions */
 };
 
-/* Returns the index of the client with the given name, or -1 if there is none. */
-int scenario_find_client(const struct scenario *scenario, struct bytes name);
-
-/* Adds a client and returns its index. The name must not already be in use. */
-int scenario_add_client(struct scenario *scenario, struct bytes name, int node);
-
-/* Returns a pointer to the first $name or ${name} in `text`, or NULL. */
-const char *variable_find(struct bytes text, struct bytes name);
-
 /* Parses the contents of a scenario file without opening `path`. On failure, sets the result's `error`. */
 struct scenario *parse_scenario(const char *path, const void *bytes, size_t size);
 

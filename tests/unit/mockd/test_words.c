@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/base/words.h"
+#include "mockd/base/step_words.h"
 #include "tests/support/test.h"
 
 /* Tokenizer state. The setup function binds the variables that the tests refer to. */
@@ -49,7 +49,7 @@ static bool split_step(struct fixture *f, const char *line)
 {
     start_line(f, line);
     f->cursor.allow_comments = true;
-    return words_parse_step_args(&f->words, &f->cursor);
+    return step_words_parse(&f->words, &f->cursor);
 }
 
 /* Asserts that the parsed words expand to `expected`, in which they are separated by "|". */
