@@ -2,6 +2,7 @@
 #ifndef MOCKD_SIM_BUS_H
 #define MOCKD_SIM_BUS_H
 
+#include "mockd/base/multimap.h"
 #include "mockd/sim/clock.h"
 #include "mockd/sim/inbox.h"
 
@@ -12,6 +13,10 @@
  * A fault can hold messages, like an unplugged cable. Held messages are delivered when the fault ends, even
  * if the sender has since closed the channel or crashed. A channel opened while a fault holds the node's
  * outgoing traffic stays unconnected, and its messages are lost if the node closes it.
+ *
+ * Nodes repeat some messages for as long as a fault lasts. To bound its memory, a bus that stores more than
+ * BUS_BACKLOG_MAX_BYTES keeps only the first and the latest copy of any further message that a fault holds
+ * up.
  *
  * Remote nodes run in other processes. They are numbered after the local nodes and are reached through a
  * bus_transport. */
@@ -26,13 +31,20 @@ struct message_delay {
 
 /* Message header used by the bus, embedded in the sender's message struct. */
 struct bus_message {
-    int from;        /* index of the sending node */
-    int to;          /* index of the receiving node, or -1 if no node has the address */
-    int kind;        /* message type, used by faults to select messages; BUS_SIGNAL if sent by the bus */
-    uint64_t number; /* message number in the event log, or 0 if not logged */
+    int from;             /* index of the sending node */
+    int to;               /* index of the receiving node, or -1 if no node has the address */
+    int kind;             /* message type, used by faults to select messages; BUS_SIGNAL if sent by the bus */
+    uint64_t number;      /* message number in the event log, or 0 if not logged */
+    size_t payload_bytes; /* size of the variable part, such as a job */
     void (*free)(struct bus_message *message);
 
+    /* Appends a key that is the same for all copies of a repeated message, or nothing if every message of its
+     * kind must arrive. May be NULL. */
+    void (*get_repeat_key)(const struct bus_message *message, struct buffer *key);
+
     /* The bus sets the remaining fields. */
+    uint32_t merged_count; /* number of earlier copies that this message stands for */
+    struct multimap_link by_repeat_key;
     struct connection *connection;
     bool is_reverse;     /* true if sent toward the node that opened the channel */
     const void *held_by; /* fault holding the message, or NULL */
@@ -43,6 +55,8 @@ struct bus_message {
     struct list_node on_connection;
     struct bus *bus;
 };
+
+enum { BUS_BACKLOG_MAX_BYTES = 32 << 20 };
 
 /* Message kind that the bus uses to notify a node of a lost channel. */
 enum { BUS_SIGNAL = -1 };
@@ -148,6 +162,8 @@ struct bus {
     void *alias_ctx;
     const struct bus_transport *transport; /* NULL if remote nodes are unsupported */
     struct list_node messages;             /* in-flight, held and unread messages, in send order */
+    size_t backlog_bytes;                  /* approximate size of `messages` */
+    struct multimap repeats;               /* the messages that a later copy may replace */
     struct list_node waiting;              /* connections held by a fault since they were opened */
     struct bus_node *nodes;                /* node_count local nodes, followed by the remote nodes */
     int remote_count;
