@@ -52,20 +52,12 @@ void reply_error(struct buffer *out, const char *format, ...)
 
 /* Formats a RESP header such as "*3\r\n" and returns its length. This avoids snprintf, which takes longer
  * than executing most commands. */
-static size_t format_header(char header[HEADER_MAX], char type, int64_t value)
+static size_t format_any_header(char header[HEADER_MAX], char type, int64_t value)
 {
     char reversed_digits[HEADER_MAX];
     uint64_t magnitude = value < 0 ? -(uint64_t)value : (uint64_t)value;
     size_t digit_count = 0;
     size_t size = 0;
-
-    /* Fast path for a single digit. */
-    if (value >= 0 && value < 10) {
-        const char line[] = {type, (char)('0' + value), '\r', '\n'};
-
-        memcpy(header, line, sizeof(line));
-        return sizeof(line);
-    }
 
     do {
         reversed_digits[digit_count++] = (char)('0' + magnitude % 10);
@@ -82,6 +74,24 @@ static size_t format_header(char header[HEADER_MAX], char type, int64_t value)
     return size;
 }
 
+/* Like format_any_header, with fast paths for the lengths of most strings and arrays. */
+static inline size_t format_header(char header[HEADER_MAX], char type, int64_t value)
+{
+    if (value < 0 || value >= 100)
+        return format_any_header(header, type, value);
+
+    header[0] = type;
+    if (value < 10) {
+        header[1] = (char)('0' + value);
+        memcpy(header + 2, "\r\n", CRLF_SIZE);
+        return 2 + CRLF_SIZE;
+    }
+    header[1] = (char)('0' + (unsigned)value / 10);
+    header[2] = (char)('0' + (unsigned)value % 10);
+    memcpy(header + 3, "\r\n", CRLF_SIZE);
+    return 3 + CRLF_SIZE;
+}
+
 void reply_integer(struct buffer *out, int64_t value)
 {
     out->size += format_header(buffer_reserve(out, HEADER_MAX), ':', value);
@@ -89,14 +99,14 @@ void reply_integer(struct buffer *out, int64_t value)
 
 void reply_bulk(struct buffer *out, struct bytes bytes)
 {
-    char *end;
+    char *start = buffer_reserve(out, HEADER_MAX + bytes.size + CRLF_SIZE);
+    size_t header_size = format_header(start, '$', (int64_t)bytes.size);
+    char *payload = start + header_size;
 
-    out->size += format_header(buffer_reserve(out, HEADER_MAX), '$', (int64_t)bytes.size);
-    end = buffer_reserve(out, bytes.size + CRLF_SIZE);
+    out->size += header_size + bytes.size + CRLF_SIZE;
+    memcpy(payload + bytes.size, "\r\n", CRLF_SIZE);
     if (bytes.size > 0)
-        memcpy(end, bytes.data, bytes.size);
-    memcpy(end + bytes.size, "\r\n", CRLF_SIZE);
-    out->size += bytes.size + CRLF_SIZE;
+        memcpy(payload, bytes.data, bytes.size);
 }
 
 void reply_text(struct buffer *out, const char *text)
