@@ -9,7 +9,7 @@ struct job;
 /* Explains why an ADDJOB cannot reach its replication factor. This requires a cluster-wide view, because a
  * node cannot tell whether a peer is down, frozen or partitioned. */
 
-#define REPLICATION_FAILED_PREFIX "failed: " /* prefix of the events logged by log_missing_replicas */
+#define REPLICATION_FAILED_WORD "failed:" /* word of the events logged by log_missing_replicas */
 
 /* An ADDJOB that is blocked is described in the present tense, and one that has failed in the past. */
 enum tense { TENSE_PRESENT, TENSE_PAST, TENSE_COUNT };

@@ -15,7 +15,7 @@ struct record_header {
 };
 
 enum record_flag {
-    HAS_TIME = 1 << 0, /* at_us and nth */
+    HAS_TIME = 1 << 0, /* at_us; without it, the event has the time of the previous one */
     HAS_MESSAGE = 1 << 1,
     HAS_JOB_TIMES = 1 << 2, /* retry_s, delay_s and etime_s */
     HAS_NEW_JOB = 1 << 3,
@@ -33,7 +33,12 @@ enum record_flag {
 
 enum {
     CHUNK_CAPACITY_MIN = 32768,
+    NAME_COUNT = 4,
     BYTES_OVERHEAD = sizeof(uint32_t) + 1, /* the size before a byte string, and the NUL after it */
+
+    /* Enough for all of a record but its variable-size fields. No number takes more room than in the struct.
+     */
+    RECORD_BASE_SIZE_MAX = NAME_COUNT * EVENT_NAME_SIZE + EVENT_JOB_SIZE + sizeof(struct log_event),
 };
 
 struct log_chunk {
@@ -42,6 +47,18 @@ struct log_chunk {
     size_t capacity;
     char records[];
 };
+
+void log_store_init_after(struct log_store *store, const struct log_store *previous)
+{
+    struct log_context context = {.at_us = previous->end.at_us, .nth = previous->end.nth};
+
+    *store = (struct log_store){.start = context, .end = context};
+}
+
+struct log_cursor log_store_get_end(const struct log_store *store)
+{
+    return (struct log_cursor){store->last, store->last != NULL ? store->last->size : 0, store->end};
+}
 
 void log_store_fini(struct log_store *store)
 {
@@ -56,23 +73,16 @@ void log_store_fini(struct log_store *store)
 
 /* ---- Writing ---- */
 
-/* Returns space for a record of up to `size` bytes in the last chunk. */
-static char *reserve_record(struct log_store *store, size_t size)
+static void add_chunk(struct log_store *store, size_t capacity)
 {
-    struct log_chunk *chunk = store->last;
-    size_t capacity = MAX(size, CHUNK_CAPACITY_MIN);
+    struct log_chunk *chunk = xmalloc(sizeof(*chunk) + capacity);
 
-    if (chunk != NULL && chunk->capacity - chunk->size >= size)
-        return chunk->records + chunk->size;
-
-    chunk = xmalloc(sizeof(*chunk) + capacity);
     *chunk = (struct log_chunk){.capacity = capacity};
     if (store->last != NULL)
         store->last->next = chunk;
     else
         store->first = chunk;
     store->last = chunk;
-    return chunk->records;
 }
 
 /* Each of the put functions writes at `at`, and returns the position after what it wrote. */
@@ -82,25 +92,37 @@ static char *put(char *at, const void *value, size_t size)
     return at + size;
 }
 
-static char *put_string(char *at, struct bytes string)
+/* Names have a few bytes, so this loop takes half as many instructions as strlen and memcpy. */
+static inline char *put_name(char *at, const char *name)
 {
-    if (string.size > 0)
-        at = put(at, string.data, string.size);
-    *at = '\0';
-    return at + 1;
+    if (name == NULL)
+        return put(at, "", 1);
+
+#pragma GCC unroll 8
+    for (size_t i = 0; i < EVENT_NAME_SIZE; i++) {
+        char c = name[i];
+
+        at[i] = c;
+        if (c == '\0')
+            return at + i + 1;
+    }
+    return put(at + EVENT_NAME_SIZE - 1, "", 1);
 }
 
-static char *put_bytes(char *at, struct bytes bytes)
+static inline char *put_bytes(char *at, struct bytes bytes)
 {
     uint32_t size = (uint32_t)bytes.size;
 
     assert(size == bytes.size);
-    return put_string(put(at, &size, sizeof(size)), bytes);
+    at = put(at, &size, sizeof(size));
+    if (size > 0)
+        at = put(at, bytes.data, size);
+    return put(at, "", 1);
 }
 
-static struct bytes get_optional_string(const char *string)
+static bool is_empty(const char *string)
 {
-    return string != NULL ? bytes_of(string) : (struct bytes){0};
+    return string == NULL || string[0] == '\0';
 }
 
 static struct bytes get_truncated_argument(const struct log_event *event, size_t index)
@@ -108,58 +130,69 @@ static struct bytes get_truncated_argument(const struct log_event *event, size_t
     return (struct bytes){event->argv[index].data, MIN(event->argv[index].size, EVENT_WORD_SIZE)};
 }
 
-/* Writes the fields from HAS_TIME to HAS_NEW_JOB that the event needs, and adds their flags to the header. */
-static char *put_fixed_size_fields(char *at, const struct log_event *event, struct record_header *header,
-                                   struct log_cursor *end)
+static size_t measure_variable_size_fields(const struct log_event *event)
 {
-    if (event->at_us != end->at_us || event->nth != end->nth) {
-        header->flags |= HAS_TIME;
+    size_t size = event->queue.size + event->reply.size;
+
+    if (!is_empty(event->text))
+        size += strlen(event->text);
+    for (size_t i = 0; i < event->argc; i++)
+        size += get_truncated_argument(event, i).size + BYTES_OVERHEAD;
+    return size;
+}
+
+/* Writes the fields from HAS_TIME to HAS_NEW_JOB that the event needs, and adds their flags. */
+static char *put_fixed_size_fields(char *at, const struct log_event *event, unsigned *flags,
+                                   struct log_context *context)
+{
+    if (event->at_us != context->at_us) {
+        *flags |= HAS_TIME;
+        context->at_us = event->at_us;
+        context->nth = 0;
         at = put(at, &event->at_us, sizeof(event->at_us));
-        at = put(at, &event->nth, sizeof(event->nth));
     }
-    end->at_us = event->at_us;
-    end->nth = event->nth + 1;
+    context->nth++;
 
     if (event->message != 0) {
-        header->flags |= HAS_MESSAGE;
+        *flags |= HAS_MESSAGE;
         at = put(at, &event->message, sizeof(event->message));
     }
     if ((event->retry_s | event->delay_s | event->etime_s) != 0) {
-        header->flags |= HAS_JOB_TIMES;
+        *flags |= HAS_JOB_TIMES;
         at = put(at, &event->retry_s, sizeof(event->retry_s));
         at = put(at, &event->delay_s, sizeof(event->delay_s));
         at = put(at, &event->etime_s, sizeof(event->etime_s));
     }
 
-    if (event->job == NULL || event->job[0] == '\0')
+    if (is_empty(event->job))
         return at;
-    if (end->job != NULL && memcmp(event->job, end->job, EVENT_JOB_SIZE) == 0) {
-        header->flags |= HAS_SAME_JOB;
+    if (context->job != NULL && memcmp(event->job, context->job, EVENT_JOB_SIZE) == 0) {
+        *flags |= HAS_SAME_JOB;
         return at;
     }
-    header->flags |= HAS_NEW_JOB;
-    end->job = at;
-    return put_string(at, (struct bytes){event->job, EVENT_JOB_SIZE});
+    *flags |= HAS_NEW_JOB;
+    context->job = at;
+    at = put(at, event->job, EVENT_JOB_SIZE);
+    return put(at, "", 1);
 }
 
 /* Likewise for the fields from HAS_TEXT to HAS_ARGUMENTS. */
-static char *put_variable_size_fields(char *at, const struct log_event *event, struct bytes text,
-                                      struct record_header *header)
+static char *put_variable_size_fields(char *at, const struct log_event *event, unsigned *flags)
 {
-    if (text.size > 0) {
-        header->flags |= HAS_TEXT;
-        at = put_string(at, text);
+    if (!is_empty(event->text)) {
+        *flags |= HAS_TEXT;
+        at = put(at, event->text, strlen(event->text) + 1);
     }
     if (event->queue.data != NULL) {
-        header->flags |= HAS_QUEUE;
+        *flags |= HAS_QUEUE;
         at = put_bytes(at, event->queue);
     }
     if (event->reply.data != NULL) {
-        header->flags |= HAS_REPLY;
+        *flags |= HAS_REPLY;
         at = put_bytes(at, event->reply);
     }
     if (event->argc > 0) {
-        header->flags |= HAS_ARGUMENTS;
+        *flags |= HAS_ARGUMENTS;
         at = put(at, &event->argc, sizeof(event->argc));
         for (size_t i = 0; i < event->argc; i++)
             at = put_bytes(at, get_truncated_argument(event, i));
@@ -167,46 +200,39 @@ static char *put_variable_size_fields(char *at, const struct log_event *event, s
     return at;
 }
 
+static unsigned pack_booleans(const struct log_event *event)
+{
+    return (event->is_crash ? IS_CRASH : 0) | (event->is_refused ? IS_REFUSED : 0) |
+           (event->is_injected ? IS_INJECTED : 0);
+}
+
 void log_store_append(struct log_store *store, const struct log_event *event)
 {
-    struct record_header header = {.kind = (uint16_t)event->kind};
-    struct bytes node = get_optional_string(event->node);
-    struct bytes from = get_optional_string(event->from);
-    struct bytes word = get_optional_string(event->word);
-    struct bytes by = get_optional_string(event->by);
-    struct bytes text = get_optional_string(event->text);
-    size_t size = node.size + from.size + word.size + by.size + text.size;
+    size_t variable_size = measure_variable_size_fields(event);
+    size_t size_max = RECORD_BASE_SIZE_MAX + variable_size;
+    unsigned flags = pack_booleans(event);
 
-    size += event->queue.size + event->reply.size;
-    for (size_t i = 0; i < event->argc; i++)
-        size += get_truncated_argument(event, i).size + BYTES_OVERHEAD;
+    if (store->last == NULL || store->last->capacity - store->last->size < size_max)
+        add_chunk(store, MAX(size_max, CHUNK_CAPACITY_MIN));
 
-    /* Apart from these strings and the job ID, no field takes more room in a record than in the struct. */
-    char *record = reserve_record(store, size + EVENT_JOB_SIZE + sizeof(*event));
-    char *at = record + sizeof(header);
+    struct log_chunk *chunk = store->last;
+    char *record = chunk->records + chunk->size;
+    char *names = record + sizeof(struct record_header);
+    char *at = names;
 
-    at = put_string(at, node);
-    at = put_string(at, from);
-    at = put_string(at, word);
-    at = put_string(at, by);
-    at = put_fixed_size_fields(at, event, &header, &store->end);
-    at = put_variable_size_fields(at, event, text, &header);
+    at = put_name(at, event->node);
+    at = put_name(at, event->from);
+    at = put_name(at, event->word);
+    at = put_name(at, event->by);
+    store->string_size += (size_t)(at - names) + variable_size + (is_empty(event->job) ? 0 : EVENT_JOB_SIZE);
 
-    if (event->is_crash)
-        header.flags |= IS_CRASH;
-    if (event->is_refused)
-        header.flags |= IS_REFUSED;
-    if (event->is_injected)
-        header.flags |= IS_INJECTED;
-    put(record, &header, sizeof(header));
+    at = put_fixed_size_fields(at, event, &flags, &store->end);
+    at = put_variable_size_fields(at, event, &flags);
+    put(record, &(struct record_header){(uint16_t)event->kind, (uint16_t)flags},
+        sizeof(struct record_header));
 
-    store->last->size += (size_t)(at - record);
-    store->end.chunk = store->last;
-    store->end.offset = store->last->size;
+    chunk->size = (size_t)(at - chunk->records);
     store->count++;
-    store->string_size += size;
-    if ((header.flags & (HAS_NEW_JOB | HAS_SAME_JOB)) != 0)
-        store->string_size += EVENT_JOB_SIZE;
 }
 
 /* ---- Reading ---- */
@@ -240,14 +266,14 @@ static struct bytes take_bytes(const char **at)
 }
 
 static void take_fixed_size_fields(const char **at, unsigned flags, struct log_event *event,
-                                   struct log_cursor *cursor)
+                                   struct log_context *context)
 {
     if ((flags & HAS_TIME) != 0) {
-        take(at, &cursor->at_us, sizeof(cursor->at_us));
-        take(at, &cursor->nth, sizeof(cursor->nth));
+        take(at, &context->at_us, sizeof(context->at_us));
+        context->nth = 0;
     }
-    event->at_us = cursor->at_us;
-    event->nth = cursor->nth++;
+    event->at_us = context->at_us;
+    event->nth = context->nth++;
 
     if ((flags & HAS_MESSAGE) != 0)
         take(at, &event->message, sizeof(event->message));
@@ -258,8 +284,8 @@ static void take_fixed_size_fields(const char **at, unsigned flags, struct log_e
     }
 
     if ((flags & HAS_NEW_JOB) != 0)
-        cursor->job = take_string(at, EVENT_JOB_SIZE);
-    event->job = (flags & (HAS_NEW_JOB | HAS_SAME_JOB)) != 0 ? cursor->job : "";
+        context->job = take_string(at, EVENT_JOB_SIZE);
+    event->job = (flags & (HAS_NEW_JOB | HAS_SAME_JOB)) != 0 ? context->job : "";
 }
 
 static void take_variable_size_fields(const char **at, unsigned flags, struct log_event *event,
@@ -289,10 +315,10 @@ void log_store_read(const struct log_store *store, struct log_cursor *cursor, st
     struct record_header header;
     const char *at;
 
-    if (cursor->chunk == NULL || cursor->offset == cursor->chunk->size) {
-        cursor->chunk = cursor->chunk != NULL ? cursor->chunk->next : store->first;
-        cursor->offset = 0;
-    }
+    if (cursor->chunk == NULL)
+        *cursor = (struct log_cursor){.chunk = store->first, .context = store->start};
+    else if (cursor->offset == cursor->chunk->size)
+        *cursor = (struct log_cursor){.chunk = cursor->chunk->next, .context = cursor->context};
     assert(cursor->chunk != NULL);
     at = cursor->chunk->records + cursor->offset;
 
@@ -305,7 +331,7 @@ void log_store_read(const struct log_store *store, struct log_cursor *cursor, st
     event->from = take_text(&at);
     event->word = take_text(&at);
     event->by = take_text(&at);
-    take_fixed_size_fields(&at, header.flags, event, cursor);
+    take_fixed_size_fields(&at, header.flags, event, &cursor->context);
     take_variable_size_fields(&at, header.flags, event, arguments);
 
     cursor->offset = (size_t)(at - cursor->chunk->records);

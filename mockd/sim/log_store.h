@@ -10,30 +10,40 @@
 
 struct log_event;
 
+/* What the records up to some point imply about the next one. */
+struct log_context {
+    int64_t at_us;
+    int nth;
+    const char *job; /* the most recent job ID, or NULL */
+};
+
 /* A position between two records. A zero-initialized cursor is at the start of a store. */
 struct log_cursor {
     const struct log_chunk *chunk;
     size_t offset;
-
-    /* What the next record implies unless it says otherwise. */
-    int64_t at_us;
-    int nth;
-    const char *job; /* the most recent job ID, or NULL */
+    struct log_context context;
 };
 
 /* A zero-initialized store is empty. */
 struct log_store {
     struct log_chunk *first;
     struct log_chunk *last;
-    struct log_cursor end;
+    struct log_context start;
+    struct log_context end;
     size_t count;       /* number of events */
     size_t string_size; /* total size of their strings, including the job IDs that were omitted */
 };
 
+/* Initializes an empty store whose events follow those of `previous`, so that their `nth` continues. */
+void log_store_init_after(struct log_store *store, const struct log_store *previous);
+
 void log_store_fini(struct log_store *store);
 
-/* Appends a copy of the event, without the facts that become known later. NULL strings are stored as "", and
- * arguments are truncated to EVENT_WORD_SIZE bytes. */
+/* Returns the position of the next event that will be appended. */
+struct log_cursor log_store_get_end(const struct log_store *store);
+
+/* Appends a copy of the event, without `nth`, which is implied, or the facts that become known later. NULL
+ * strings are stored as "", and long names and arguments are truncated. */
 void log_store_append(struct log_store *store, const struct log_event *event);
 
 /* Reads the event at the cursor, which must not be at the end, and advances the cursor. event->argv points
