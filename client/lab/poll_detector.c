@@ -24,6 +24,7 @@ static void check_for_novelty(struct poll_detector *detector, const char *bytes,
     uint64_t hash = UINT64_C(0xcbf29ce484222325); /* FNV-1a */
     size_t bit;
 
+#pragma GCC unroll 8
     for (size_t i = 0; i < size; i++)
         hash = (hash ^ (unsigned char)bytes[i]) * UINT64_C(0x100000001b3);
     bit = (size_t)((hash ^ (hash >> 32)) % SEEN_BITS);
@@ -47,8 +48,13 @@ static void check_for_novelty(struct poll_detector *detector, const char *bytes,
 static void check_for_new_jobs(struct poll_detector *detector, const char *bytes, size_t size)
 {
     for (size_t at = 0; at + DISQ_ID_LEN <= size; at++) {
-        if (is_job_id(bytes + at))
-            check_for_novelty(detector, bytes + at, DISQ_ID_LEN);
+        const char *candidate = memchr(bytes + at, 'D', size - DISQ_ID_LEN - at + 1);
+
+        if (candidate == NULL)
+            return;
+        if (is_job_id(candidate))
+            check_for_novelty(detector, candidate, DISQ_ID_LEN);
+        at = (size_t)(candidate - bytes);
     }
 }
 

@@ -4,8 +4,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define FNV_OFFSET_BASIS UINT64_C(0xcbf29ce484222325)
-#define FNV_PRIME        UINT64_C(0x100000001b3)
+#define HASH_MULTIPLIER UINT64_C(0x9e3779b97f4a7c15) /* 2^64 divided by the golden ratio */
+
+enum { ID_KEY_SIZE = 40 }; /* most keys are job IDs */
 
 void map_init(struct map *map, struct bytes (*key_of)(const void *entry), size_t link_offset)
 {
@@ -20,25 +21,44 @@ void map_fini(struct map *map)
     map->size = 0;
 }
 
-/* Returns the bucket for `key`. The hash is a variant of FNV-1a that processes eight bytes at a time, because
- * most keys are 40-byte job IDs. */
-static struct map_link **find_bucket(const struct map *map, struct bytes key)
+/* A multiplication carries each bit only upward, so the shift brings the high bits back down. */
+static uint64_t mix(uint64_t hash, uint64_t word)
 {
-    uint64_t hash = FNV_OFFSET_BASIS ^ key.size;
+    hash = (hash ^ word) * HASH_MULTIPLIER;
+    return hash ^ (hash >> 32);
+}
+
+static uint64_t read_word(const char *bytes)
+{
     uint64_t word;
 
-    for (; key.size >= sizeof(word); key.data += sizeof(word), key.size -= sizeof(word)) {
-        memcpy(&word, key.data, sizeof(word));
-        hash = (hash ^ word) * FNV_PRIME;
-        hash ^= hash >> 32;
-    }
-    for (; key.size > 0; key.data++, key.size--)
-        hash = (hash ^ (unsigned char)*key.data) * FNV_PRIME;
+    memcpy(&word, bytes, sizeof(word));
+    return word;
+}
 
-    /* Only the low bits select the bucket, so mix the high bits into them. */
-    hash = (hash ^ (hash >> 29)) * UINT64_C(0xbf58476d1ce4e5b9);
-    hash ^= hash >> 32;
-    return &map->buckets[hash & (map->size - 1)];
+static uint64_t hash_key(struct bytes key)
+{
+    uint64_t hash = key.size;
+    size_t at = 0;
+
+    /* With a constant size, the loop takes half as many instructions. */
+    if (key.size == ID_KEY_SIZE) {
+#pragma GCC unroll 5
+        for (; at < ID_KEY_SIZE; at += sizeof(uint64_t))
+            hash = mix(hash, read_word(key.data + at));
+        return mix(hash, 0);
+    }
+
+    for (; key.size - at >= sizeof(uint64_t); at += sizeof(uint64_t))
+        hash = mix(hash, read_word(key.data + at));
+    for (; at < key.size; at++)
+        hash = mix(hash, (unsigned char)key.data[at]);
+    return mix(hash, 0);
+}
+
+static struct map_link **find_bucket(const struct map *map, struct bytes key)
+{
+    return &map->buckets[hash_key(key) & (map->size - 1)];
 }
 
 static struct map_link *entry_to_link(const struct map *map, void *entry)

@@ -7,6 +7,14 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* Every message looks up its sender, and the first byte usually decides without a call to memcmp. */
+static bool is_id_less(const char *id, const char *other)
+{
+    if (id[0] != other[0])
+        return (unsigned char)id[0] < (unsigned char)other[0];
+    return memcmp(id, other, NODE_ID_SIZE) < 0;
+}
+
 /* Returns the index of `id` in node->known, or its insertion point if the ID is not present. */
 static size_t find_peer_index(const struct node *node, const char *id)
 {
@@ -16,7 +24,7 @@ static size_t find_peer_index(const struct node *node, const char *id)
     while (low < high) {
         size_t middle = (low + high) / 2;
 
-        if (memcmp(node->known[middle]->id.text, id, NODE_ID_SIZE) < 0)
+        if (is_id_less(node->known[middle]->id.text, id))
             low = middle + 1;
         else
             high = middle;

@@ -112,6 +112,10 @@ void wire_write_job(struct buffer *out, const struct job *job, uint32_t expires_
     fields.flags &= (uint8_t)~JOB_LOCAL_FLAGS;
     fields.etime_s = expires_s;
 
+    /* Allocate once, for the job's size and the lengths of its queue name, body and holders too. */
+    buffer_reserve(out, 4 * sizeof(uint32_t) + JOB_FIXED_SIZE + job->queue_size + job->body_size +
+                            (size_t)holder_count * NODE_ID_SIZE);
+
     LITTLE(&wire, 4, size);
     encode_or_decode_job_fields(&wire, &fields);
 
