@@ -305,6 +305,15 @@ TEST(virtual_clock_advances_only_when_idle, struct fixture *f)
     list_remove(&wait.task.in_loop);
 }
 
+/* Without a task, the clock cannot advance, so polling the sockets once more would be wasted. */
+TEST(finished_work_needs_no_further_call_without_tasks, struct fixture *f)
+{
+    clock_arm(f->clock, &f->timer, START_US);
+
+    assert_int_equal(loop_run_once(f->loop, 0), CLOCK_NEVER);
+    assert_int_equal(f->fire_count, 1);
+}
+
 /* Only tasks can advance a virtual clock. */
 TEST(clock_sync_does_not_move_virtual_clock, struct fixture *f)
 {
