@@ -60,7 +60,7 @@ void *libc_find(enum libc_function function)
 
 /* AddressSanitizer's allocator reads the clock, which can happen inside dlsym, before look_up_all has found
  * `syscall`. dlsym is not reentrant, so make the system call without libc. */
-int libc_read_clock(clockid_t id, struct timespec *now)
+static int read_clock_in_kernel(clockid_t id, struct timespec *now)
 {
 #if defined(__x86_64__) && defined(__LP64__)
     long result = SYSCALL_CLOCK_GETTIME;
@@ -81,4 +81,12 @@ int libc_read_clock(clockid_t id, struct timespec *now)
         return 0;
     errno = error;
     return -1;
+}
+
+int libc_read_clock(clockid_t id, struct timespec *now)
+{
+    /* libc's function reads the clock without a system call. */
+    if (addresses[LIBC_clock_gettime] != NULL)
+        return LIBC(clock_gettime)(id, now);
+    return read_clock_in_kernel(id, now);
 }

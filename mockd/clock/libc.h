@@ -29,6 +29,7 @@
     X(pthread_cond_broadcast)                                                                                \
     X(cnd_signal)                                                                                            \
     X(cnd_broadcast)                                                                                         \
+    TIMED(clock_gettime)                                                                                     \
     TIMED(timespec_get)                                                                                      \
     TIMED(pthread_cond_timedwait)                                                                            \
     TIMED(pthread_cond_clockwait)                                                                            \

@@ -22,6 +22,7 @@ struct socket_wait {
     short event;         /* POLLIN or POLLOUT */
     size_t wanted_bytes; /* amount of input that ends the wait */
     int64_t deadline_us; /* -1 if the socket has no timeout */
+    bool is_over;        /* the latest result of check_socket */
 };
 
 bool socket_io_is_blocking(int fd)
@@ -68,27 +69,33 @@ static struct socket_wait start_wait(int fd, short event)
     return wait;
 }
 
-static bool is_ready(void *ctx)
+static bool is_ready(const struct socket_wait *wait)
 {
-    const struct socket_wait *wait = ctx;
-
     if (connection_poll(wait->fd, wait->event, 0) == 0)
         return false;
     return wait->wanted_bytes <= 1 || has_enough_input(wait->fd, wait->wanted_bytes);
+}
+
+static bool check_socket(void *ctx)
+{
+    struct socket_wait *wait = ctx;
+
+    wait->is_over = is_ready(wait);
+    return wait->is_over;
 }
 
 /* Runs the cluster until the socket is ready. Returns false with errno set if its timeout expires first, or
  * if the cluster cannot run. */
 static bool wait_for_node(struct socket_wait *wait)
 {
-    struct blocking_call call = {.is_over = is_ready, .ctx = wait, .timeout_us = -1};
+    struct blocking_call call = {.is_over = check_socket, .ctx = wait, .timeout_us = -1};
 
     if (wait->deadline_us >= 0)
         call.timeout_us = timespec_get_left_us(wait->deadline_us);
 
     bool has_run = mockd_internal_block(&call);
 
-    if (is_ready(wait))
+    if (has_run ? wait->is_over : is_ready(wait))
         return true;
     errno = has_run ? EAGAIN : EDEADLK; /* a caller might retry forever after EAGAIN */
     return false;
@@ -188,7 +195,8 @@ ssize_t socket_io_receive(int fd, void *bytes, size_t size, int flags)
         return -1;
     }
 
-    if (may_wait(fd, flags))
+    /* Without MSG_TRUNC, socket_io_handles_receive has already asked the kernel. */
+    if ((flags & MSG_TRUNC) == 0 || may_wait(fd, flags))
         return receive_blocking(fd, bytes, size, flags);
     return receive_now(fd, bytes, size, 0, flags);
 }
@@ -245,18 +253,29 @@ static size_t get_message_size(const struct msghdr *message)
     return size;
 }
 
-static ssize_t send_blocking(int fd, const struct msghdr *message, int flags)
+/* The kernel checks the arguments, and usually accepts the whole message, even if the socket is blocking. */
+static ssize_t send_message(int fd, const struct msghdr *message, int flags)
 {
-    /* The kernel checks the arguments, and usually accepts the whole message. */
     ssize_t sent = LIBC(sendmsg)(fd, message, flags | MSG_DONTWAIT);
 
     if (sent >= 0 && (size_t)sent == get_message_size(message))
+        return sent;
+    if ((flags & MSG_DONTWAIT) != 0 || !socket_io_is_blocking(fd))
         return sent;
     if (sent >= 0 || errno == EAGAIN)
         return finish_message(fd, message, sent > 0 ? (size_t)sent : 0, flags);
 
     socket_io_yield();
     return -1;
+}
+
+bool socket_io_handles_send(int fd, int flags)
+{
+    if (!connection_any_exists())
+        return false;
+    if ((flags & MSG_DONTWAIT) != 0 && !mockd_internal_has_dropped_client())
+        return false;
+    return connection_find(fd) != NULL;
 }
 
 ssize_t socket_io_send(int fd, const struct msghdr *message, int flags)
@@ -268,19 +287,19 @@ ssize_t socket_io_send(int fd, const struct msghdr *message, int flags)
 
     /* TCP reports a reset to the next read or write. A Unix socket reports it only to a read, and answers a
      * write with SIGPIPE. Reading SO_ERROR clears the error. */
-    socket_options_get(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof(error)});
+    if (mockd_internal_has_dropped_client())
+        socket_options_get(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof(error)});
     if (error != 0) {
         errno = error;
         return -1;
     }
 
-    if ((flags & MSG_DONTWAIT) == 0 && socket_io_is_blocking(fd))
-        sent = send_blocking(fd, &data, flags);
-    else
-        sent = LIBC(sendmsg)(fd, &data, flags);
+    sent = send_message(fd, &data, flags);
+    if (sent <= 0 || !mockd_internal_has_dropped_client())
+        return sent;
 
     /* A closed TCP peer answers the first write with a reset, so the next one fails with EPIPE. */
-    if (sent > 0 && connection_get_state(fd) == CONNECTION_CLOSED_BY_NODE)
+    if (connection_get_state(fd) == CONNECTION_CLOSED_BY_NODE)
         shutdown(fd, SHUT_WR);
     return sent;
 }

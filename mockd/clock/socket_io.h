@@ -23,7 +23,10 @@ bool socket_io_is_below_low_water_mark(int fd);
 /* Returns true if `fd` is a connection, and the kernel alone cannot serve a read with these flags. */
 bool socket_io_handles_receive(int fd, int flags);
 
-/* Implement recv and sendmsg for a connection. */
+/* Likewise for a write without an address. */
+bool socket_io_handles_send(int fd, int flags);
+
+/* Implement recv and sendmsg for a connection. Call the first only if socket_io_handles_receive says so. */
 ssize_t socket_io_receive(int fd, void *bytes, size_t size, int flags);
 ssize_t socket_io_send(int fd, const struct msghdr *message, int flags);
 
