@@ -231,13 +231,29 @@ static void redact_url(struct redactor *redactor, struct bytes word)
     }
 }
 
+/* Also accepts a mistyped key, because its value is then quoted in an error. */
+static bool ends_with_password_key(struct bytes text)
+{
+    const char *start = get_end(text);
+
+    while (start > text.data && isalpha((unsigned char)start[-1]))
+        start--;
+
+    struct bytes key = get_range(start, get_end(text));
+
+    if (has_any_suffix(key, "pass password passwd auth requirepas"))
+        return true;
+    return bytes_differ_by_typo(key, bytes_of("password")) ||
+           bytes_differ_by_typo(key, bytes_of("requirepass"));
+}
+
 /* Redacts each KEY=VALUE in `word` whose key names a password. A quoted value can extend to `line_end`. */
 static void redact_options(struct redactor *redactor, struct bytes word, const char *line_end)
 {
     struct bytes key;
 
     while (bytes_split(&word, '=', &key)) {
-        if (word.size > 0 && has_any_suffix(key, "pass password passwd auth requirepas pasword"))
+        if (word.size > 0 && ends_with_password_key(key))
             redact_word(redactor, get_value(get_range(word.data, line_end)));
     }
 }
