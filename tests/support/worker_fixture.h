@@ -94,6 +94,9 @@ void start_worker_with(struct worker_fixture *f, struct disq_worker_options opti
 /* Starts a worker on a new client that is connected to the scripted server a. */
 #define start_connected_worker(f, ...) (create_connected_client(f), start_worker(f, __VA_ARGS__))
 
+/* Lets the worker ask for max_batch jobs at once, as if its COUNT had already grown. */
+void allow_full_batches(struct worker_fixture *f);
+
 void free_worker(struct worker_fixture *f);
 void free_worker_and_client(struct worker_fixture *f);
 

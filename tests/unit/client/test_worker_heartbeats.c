@@ -93,9 +93,11 @@ CLUSTER_TEST(max_pending_does_not_delay_heartbeats, struct worker_fixture *f)
     produce_jobs(f, 3, .retry_s = 10);
     f->handler.heartbeating_us = FIRST_HEARTBEAT_US + 100 * MILLISECONDS;
     start_worker(f);
+    allow_full_batches(f);
 
+    run_until_handled(f, 1);
+    assert_int_equal(disq_worker_get_counts(f->worker).heartbeats, 3);
     run_and_stop_after_jobs(f, 3);
-    assert_int_equal(disq_worker_get_counts(f->worker).heartbeats, 3); /* all sent during the first job */
     assert_int_equal(count_registered_jobs(f), 0);
 }
 
@@ -455,6 +457,38 @@ CLUSTER_TEST(unhandled_batch_does_not_end_expedited_heartbeats, struct worker_fi
 
     assert_int_equal(count_heartbeats_until_next_job(f), 2); /* for y and z */
     assert_string_equal(f->handler.bodies, "x|z|");
+}
+
+/* ---- Jobs that wait in a batch ---- */
+
+/* At the usual interval, the third job's heartbeat would be due only after the second has started. */
+CLUSTER_TEST(job_shorter_than_retry_does_not_expire_waiting_jobs, struct worker_fixture *f)
+{
+    static const int64_t durations_s[] = {1, 2, 59, 25, 40};
+
+    produce_jobs(f, ARRAY_LEN(durations_s) + 1, .retry_s = 60);
+    start_worker(f);
+    allow_full_batches(f);
+
+    FOR_EACH_ROW (i, durations_s) {
+        f->handler.blocking_us = durations_s[i] * SECONDS;
+        start_next_job(f);
+    }
+    assert_int_equal(f->retry_expiries, 0);
+}
+
+CLUSTER_TEST(waiting_job_gets_at_most_two_heartbeats_per_second, struct worker_fixture *f)
+{
+    enum { JOBS = 16 };
+
+    produce_jobs(f, JOBS, .retry_s = 60);
+    f->handler.blocking_us = 100 * MILLISECONDS;
+    start_worker(f);
+    allow_full_batches(f);
+    run_and_stop_after_jobs(f, JOBS);
+
+    /* These are the jobs that are still waiting after 0.5 s, 1 s and 1.5 s. */
+    assert_counts(f, .done = JOBS, .heartbeats = 11 + 6 + 1);
 }
 
 RUN_TESTS

@@ -8,6 +8,7 @@ CLUSTER_TEST(stop_between_steps_starts_no_further_job, struct worker_fixture *f)
 {
     produce_jobs(f, 3);
     start_worker(f);
+    allow_full_batches(f);
     run_until_handled(f, 1);
 
     stop_and_drain(f);
@@ -24,6 +25,7 @@ CLUSTER_TEST(stop_requeues_unstarted_jobs_that_can_return, struct worker_fixture
     produce_job(f, "unstarted");
     produce_job(f, "once", .at_most_once = true);
     start_worker(f, .max_deliveries = 2, .dead_queue = "dead");
+    allow_full_batches(f);
 
     run_and_stop_after_jobs(f, 1);
     assert_string_equal(f->handler.bodies, "current|last try|once|");
@@ -61,7 +63,7 @@ SCRIPTED_TEST(job_fetched_after_stop_is_requeued, struct worker_fixture *f)
 
     assert_int_equal(disq_worker_run(f->worker), 0);
     assert_int_equal(elapsed_us(f), getjob_us + nack_us);
-    assert_request_log(f->a, "GETJOB TIMEOUT 1000 COUNT 16 WITHCOUNTERS FROM mail", "NACK " JOB_ID(1));
+    assert_request_log(f->a, "GETJOB TIMEOUT 1000 COUNT 1 WITHCOUNTERS FROM mail", "NACK " JOB_ID(1));
     assert_int_equal(f->handler.calls, 0);
     assert_counts(f, .held = 0, .failed = 0);
 }
