@@ -29,6 +29,9 @@ void network_set_latency(struct network *network, int64_t latency_us);
 /* Limits the rate at which each connection receives data. */
 void network_set_bandwidth(struct network *network, int64_t bytes_per_s);
 
+/* Makes every read and write transfer all that it can. */
+void network_disable_partial_io(struct network *network);
+
 /* Changes the state of a proxy. The connections that a failure breaks stay broken when the proxy recovers. */
 void network_set_proxy_state(struct network *network, int proxy, enum host_state state);
 
