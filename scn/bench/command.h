@@ -8,13 +8,9 @@
  * exiting. A real process does not repeat exactly, so each run is repeated and every result is a range. A
  * limit gets a verdict only if it is clearly outside the range. */
 
-#include <stdbool.h>
-#include <stdint.h>
+#include "scn/bench/limits.h"
 
-struct limit_option {
-    bool is_set;
-    double per_job; /* in instructions; a negative limit requires --compare to show a saving */
-};
+#include <stdint.h>
 
 struct command_options {
     char *const *argv;
@@ -22,7 +18,9 @@ struct command_options {
     int64_t timeout_us;  /* real-time limit for each run */
     const char *compare; /* environment variable to compare, as NAME=VALUE, or NULL */
     const char *profile; /* output file for callgrind's profile */
-    struct limit_option limit;
+    const char *queue;   /* NULL selects the default, as for `body` */
+    const char *body;
+    struct limits limits;
 };
 
 /* Measures the command, prints the result or an error, and returns an exit_code. Modifies the environment. */

@@ -15,6 +15,10 @@ static bool is_counting;
 static int current_line;
 static long switches; /* number of on/off transitions since the last report */
 
+/* Calls of the environment that were made with counting on, since the last report. */
+static long clock_reads;
+static long system_calls;
+
 const char *meter_check_supported(void)
 {
 #if defined(SCN_INSTRUMENTED)
@@ -48,9 +52,12 @@ void meter_report(void)
 {
     if (switches == 0)
         return;
-    VALGRIND_PRINTF("line %d probes %ld\n", current_line, switches / 2);
+    VALGRIND_PRINTF("line %d probes %ld clock %ld system %ld\n", current_line, switches / 2, clock_reads,
+                    system_calls);
     (void)VALGRIND_MONITOR_COMMAND("status internal");
     switches = 0;
+    clock_reads = 0;
+    system_calls = 0;
 }
 
 void meter_set_line(int line)
@@ -61,42 +68,44 @@ void meter_set_line(int line)
     current_line = line;
 }
 
-#define FORWARD(function, ...)                                                                               \
-    UNCOUNTED(((struct disq_env *)ctx)->function(((struct disq_env *)ctx)->ctx, ##__VA_ARGS__))
+/* Adds the call to `counter` if the client is being counted. UNCOUNTED declares was_on. */
+#define FORWARD(counter, function, ...)                                                                      \
+    UNCOUNTED((counter += was_on ? 1 : 0,                                                                    \
+               ((struct disq_env *)ctx)->function(((struct disq_env *)ctx)->ctx, ##__VA_ARGS__)))
 
 static int64_t env_now_us(void *ctx)
 {
-    return FORWARD(now_us);
+    return FORWARD(clock_reads, now_us);
 }
 
 static uint64_t env_random(void *ctx)
 {
-    return FORWARD(random);
+    return FORWARD(system_calls, random);
 }
 
 static int env_connect(void *ctx, const char *address)
 {
-    return FORWARD(connect, address);
+    return FORWARD(system_calls, connect, address);
 }
 
 static ssize_t env_send(void *ctx, int handle, const void *bytes, size_t size)
 {
-    return FORWARD(send, handle, bytes, size);
+    return FORWARD(system_calls, send, handle, bytes, size);
 }
 
 static ssize_t env_recv(void *ctx, int handle, void *bytes, size_t size)
 {
-    return FORWARD(recv, handle, bytes, size);
+    return FORWARD(system_calls, recv, handle, bytes, size);
 }
 
 static void env_close(void *ctx, int handle)
 {
-    FORWARD(close, handle);
+    FORWARD(system_calls, close, handle);
 }
 
 static int env_wait(void *ctx, struct disq_ready *ready, size_t count, int64_t deadline_us)
 {
-    return FORWARD(wait, ready, count, deadline_us);
+    return FORWARD(system_calls, wait, ready, count, deadline_us);
 }
 
 struct disq_env meter_wrap_env(const struct disq_env *inner)

@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: MIT */
+#include "scn/bench/limits.h"
+
+#include "scn/base/command_line.h"
+
+#include <math.h>
+#include <stdio.h>
+
+/* System calls per job are printed and judged to two decimals, so that the few with which malloc grows the
+ * heap do not fail a build. */
+static double round_calls(double calls)
+{
+    double hundredths = (double)(long long)(100 * fabs(calls) + 0.5);
+
+    return calls < 0 && hundredths > 0 ? -hundredths / 100 : hundredths / 100;
+}
+
+static struct interval round_interval(struct interval calls)
+{
+    return (struct interval){round_calls(calls.low), round_calls(calls.high)};
+}
+
+bool limits_are_set(const struct limits *limits)
+{
+    return limits->instructions.is_set || limits->system_calls.is_set;
+}
+
+bool limits_changes_system_calls(struct interval difference)
+{
+    return round_calls(difference.low) > 0 || round_calls(difference.high) < 0;
+}
+
+void limits_print_system_calls(struct interval calls, bool is_comparison)
+{
+    struct interval rounded = round_interval(calls);
+
+    fputs("Kernel:  ", stdout);
+    if (rounded.low != rounded.high)
+        printf(is_comparison ? "%+.2f to " : "%.2f to ", rounded.low);
+    printf(is_comparison ? "%+.2f" : "%.2f", rounded.high);
+    puts(" system calls per job");
+}
+
+int limits_check_system_calls(const struct limits *limits, struct interval calls, bool is_comparison,
+                              const char *subject)
+{
+    bool has_default = is_comparison && limits->instructions.is_set;
+
+    if (!limits->system_calls.is_set && !has_default)
+        return EXIT_PASSED;
+
+    /* A few runs understate how much a noisy program varies, so widen the range by its width. */
+    double width = calls.high - calls.low;
+    struct interval likely = round_interval((struct interval){calls.low - width, calls.high + width});
+    double limit = limits->system_calls.per_job;
+
+    if (likely.high <= limit)
+        return EXIT_PASSED;
+
+    fputs("scn: ", stderr);
+    if (subject != NULL)
+        fprintf(stderr, "%s: ", subject);
+
+    if (likely.low > limit) {
+        fprintf(stderr,
+                "the result exceeds the limit of %.10g system calls per job; if that is intended, pass "
+                "--syscall-limit %.2f\n",
+                limit, likely.high);
+        return EXIT_FAILED;
+    }
+    fprintf(stderr,
+            "no verdict: the system calls vary too much for a limit of %.10g; choose a --syscall-limit of "
+            "%.2f or more. " INTERVAL_EXACT_ADVICE "\n",
+            limit, likely.high);
+    return EXIT_INVALID;
+}
+
+int limits_combine_verdicts(int a, int b)
+{
+    if (a == EXIT_FAILED || b == EXIT_FAILED)
+        return EXIT_FAILED;
+    return a != EXIT_PASSED ? a : b;
+}
