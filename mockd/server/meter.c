@@ -19,13 +19,13 @@
 #endif
 
 /* The state is global because callgrind's is, and the libc functions take no context argument. */
-static const char *report_path;
+static const char *_Atomic report_path;
 static const struct mockd *_Atomic latest_cluster;
 static _Atomic pid_t serving_pid;
 static _Thread_local bool is_paused;
 static _Thread_local unsigned resumes;
 
-__attribute__((constructor)) static void find_report(void)
+void meter_init(void)
 {
     report_path = getenv(METER_REPORT_VARIABLE);
 }
@@ -33,11 +33,6 @@ __attribute__((constructor)) static void find_report(void)
 bool meter_is_enabled(void)
 {
     return report_path != NULL;
-}
-
-bool meter_is_paused(void)
-{
-    return meter_is_enabled() && is_paused;
 }
 
 unsigned meter_count_resumes(void)
@@ -82,7 +77,7 @@ bool mockd_internal_meter_pause(enum meter_charge charge)
 
 bool mockd_internal_meter_resume(void)
 {
-    if (!meter_is_paused())
+    if (!meter_is_enabled() || !is_paused)
         return false;
 
     is_paused = false;

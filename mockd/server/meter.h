@@ -3,13 +3,13 @@
 #define MOCKD_SERVER_METER_H
 
 /* Hides a served cluster from `scn bench -- COMMAND`, which counts a program's instructions with callgrind.
- * Nothing here has any effect unless scn has set METER_REPORT_VARIABLE.
+ * Nothing here has any effect until meter_init finds that scn has set METER_REPORT_VARIABLE.
  *
  * - Every entry into the cluster pauses the calling thread's count, and every call of the program resumes it.
  *   scn subtracts the few instructions that libmockd and libmockd-clock execute before and after a pause.
  * - A function that libmockd-clock overrides pauses too, and leaves a charge for what libc would have cost.
  * - metered_loop.h keeps the cluster's iterations out of the program's event loop, and meter_heap.c keeps its
- *   allocations out of malloc's free lists. */
+ *   allocations out of the program's heap. */
 
 #include <stdbool.h>
 
@@ -32,8 +32,10 @@ enum meter_charge {
     __attribute__((cleanup(meter_end_resume), unused)) const bool meter_has_resumed =                        \
         mockd_internal_meter_resume()
 
+/* Call this only to serve a cluster, because scn expects no pauses in any other program. */
+void meter_init(void);
+
 bool meter_is_enabled(void);
-bool meter_is_paused(void);
 
 /* Returns how often the calling thread has resumed its count. */
 unsigned meter_count_resumes(void);

@@ -59,7 +59,12 @@ char *mockd_server_report(struct mockd_server *server)
     struct buffer report = {0};
 
     mockd_server_call(server, write_report, &report);
-    return report.data;
+
+    /* The caller frees the result, so libc has to allocate it; see meter_heap.c. */
+    char *copy = report.data != NULL ? strdup(report.data) : NULL;
+
+    buffer_fini(&report);
+    return copy;
 }
 
 int mockd_server_port(const struct mockd_server *server, int node)

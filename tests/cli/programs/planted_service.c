@@ -225,6 +225,11 @@ static const struct {
     {"disq", run_disq},
 };
 
+static void free_transcript(void *ctx, struct mockd *cluster)
+{
+    free(mockd_transcript(cluster));
+}
+
 int main(int argc, char **argv)
 {
     is_on = getenv("ON") != NULL;
@@ -248,9 +253,15 @@ int main(int argc, char **argv)
     if (mockd_server_step(server, extra_work, NULL) != 0)
         return 1;
 
+    int rc = -1;
+
     for (size_t i = 0; i < sizeof(workers) / sizeof(workers[0]); i++) {
         if (strcmp(workers[i].name, argv[1]) == 0)
-            return workers[i].run() != 0;
+            rc = workers[i].run();
     }
-    return 1;
+
+    /* These strings must not come from the cluster's heap. */
+    free(mockd_server_report(server));
+    mockd_server_call(server, free_transcript, NULL);
+    return rc != 0;
 }
