@@ -7,6 +7,7 @@
 struct multimap_group {
     struct map_link by_key;
     struct list_node entries;
+    size_t count;
     size_t key_size;
     char key[];
 };
@@ -23,6 +24,7 @@ static struct multimap_group *add_group(struct multimap *map, struct bytes key)
     struct multimap_group *group = xmalloc(sizeof(*group) + key.size);
 
     list_init(&group->entries);
+    group->count = 0;
     group->key_size = key.size;
     if (key.size > 0)
         memcpy(group->key, key.data, key.size);
@@ -40,6 +42,7 @@ void multimap_add(struct multimap *map, struct bytes key, struct multimap_link *
     if (link->group == NULL)
         link->group = add_group(map, key);
     list_append(&link->group->entries, &link->in_group);
+    link->group->count++;
 }
 
 void multimap_remove(struct multimap *map, struct multimap_link *link)
@@ -50,7 +53,8 @@ void multimap_remove(struct multimap *map, struct multimap_link *link)
         return;
     link->group = NULL;
     list_remove(&link->in_group);
-    if (!list_is_empty(&group->entries))
+    group->count--;
+    if (group->count > 0)
         return;
 
     map_remove(&map->groups, group);
@@ -64,4 +68,11 @@ struct list_node *multimap_find(const struct multimap *map, struct bytes key)
     struct multimap_group *group = map_get(&map->groups, key);
 
     return group != NULL ? &group->entries : NULL;
+}
+
+size_t multimap_count(const struct multimap *map, struct bytes key)
+{
+    const struct multimap_group *group = map_get(&map->groups, key);
+
+    return group != NULL ? group->count : 0;
 }

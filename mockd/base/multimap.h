@@ -26,6 +26,9 @@ void multimap_remove(struct multimap *map, struct multimap_link *link);
 /* Returns the list of the entries that have `key`, oldest first, or NULL if there are none. */
 struct list_node *multimap_find(const struct multimap *map, struct bytes key);
 
+/* Returns the number of entries that have `key`. */
+size_t multimap_count(const struct multimap *map, struct bytes key);
+
 static inline bool multimap_is_empty(const struct multimap *map)
 {
     return map->groups.count == 0;
