@@ -78,8 +78,7 @@ class CoverageGuide(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    for tool in "lcov", "gcovr":
-        if shutil.which(tool) is None:
-            print(f"skipped: {tool} is not installed")
-            sys.exit(SKIP_STATUS)
+    if shutil.which("genhtml") is None:
+        print("skipped: lcov is not installed")
+        sys.exit(SKIP_STATUS)
     unittest.main()

@@ -19,9 +19,7 @@ stub sudo 'echo PASSWORD PROMPT'
 export PATH="$dir:$PATH"
 
 set -x
-for tool in lcov gcovr; do
-    echo "$test_commands" | grep '^scripts/deps ' | grep -qw $tool
-done
+echo "$test_commands" | grep '^scripts/deps ' | grep -qw lcov
 
 INSTALL_DEPS=yes "$deps" absent-package >output 2>&1
 grep -q 'PASSWORD PROMPT' output
