@@ -3,6 +3,9 @@
 find_program(LCOV lcov REQUIRED)
 find_program(GENHTML genhtml REQUIRED)
 
+# This library avoids mockd_flags because of the sanitizers, but it must count too.
+target_link_libraries(mockd_clock PRIVATE mockd_coverage_flags)
+
 add_custom_target(reset_coverage ALL
     COMMAND ${CMAKE_COMMAND} -DBINARY=${PROJECT_BINARY_DIR} -P ${PROJECT_SOURCE_DIR}/coverage/reset.cmake
     VERBATIM)
