@@ -37,7 +37,7 @@ bool interference_has_link_fault(const struct job_history *history, const struct
     const struct log_event *creation = history_find(history, FILTER(EVENT_JOB));
 
     for (const struct log_event *fault = history->events; fault < before; fault++) {
-        if (!history_is_active_fault(fault, creation) || history_is_connection_fault(fault))
+        if (!history_is_active_fault(fault, creation) || log_event_is_connection_fault(fault))
             continue;
         if (!history_is_cited(history, fault))
             return true;
