@@ -105,6 +105,13 @@ int disq_writer_end(struct disq_writer *writer)
     return 0;
 }
 
+int disq_writer_append_option(struct disq_writer *writer, const char *name, int64_t number)
+{
+    writer->begin = HEADER_SIZE_MAX; /* discard the header, because the argument count changes */
+    disq_writer_add_option(writer, name, number);
+    return disq_writer_end(writer);
+}
+
 int disq_writer_set_number(struct disq_writer *writer, size_t at, int64_t number)
 {
     size_t tail_at = at;

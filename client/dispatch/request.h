@@ -2,13 +2,17 @@
 #ifndef DISQ_DISPATCH_REQUEST_H
 #define DISQ_DISPATCH_REQUEST_H
 
-/* Request completion and retry. If the connection is lost or the node is leaving, the request is resent,
- * unless the command is not idempotent and may already have been executed. */
+/* Request completion and retry. If the connection is lost, or the node is leaving or asks for the password,
+ * the request is resent, unless the command is not idempotent and may already have been executed. */
 
 #include "client/state/call.h"
 
 /* Starts the reply timeout. Call this when the node is able to start processing the request. */
 void disq_request_set_deadline(struct disq_request *request);
+
+/* Sets the next deadline of a request whose call allows a slow upload. `delivered` is the number of bytes
+ * that have reached the node, which may include those of later requests. */
+void disq_request_check_upload(struct disq_request *request, uint64_t delivered);
 
 /* Handles the reply to a request. Returns 0, or an error if the connection must be closed. */
 int disq_request_on_reply(struct disq_request *request, struct disq_conn *conn,

@@ -47,12 +47,20 @@ static struct disq_request *get_request(struct disq_call *call, struct disq_node
     return request;
 }
 
+/* Returns `node` if it can take an acknowledgment, or else NULL. */
+static struct disq_node *if_writable(struct disq_node *node)
+{
+    return node != NULL && node->cannot_write ? NULL : node;
+}
+
 /* Returns a healthy node other than `deliverer` and `creator`, or `creator` if there is none. */
 static struct disq_node *pick_alternate_node(const struct disq *client, const struct disq_node *deliverer,
                                              struct disq_node *creator)
 {
     for (struct disq_node *node = client->nodes; node != NULL; node = node->next) {
-        if (disq_node_is_healthy(node) && node != deliverer && node != creator)
+        if (node == deliverer || node == creator)
+            continue;
+        if (disq_node_is_healthy(node) && !node->cannot_write)
             return node;
     }
     return creator;
@@ -68,6 +76,12 @@ static struct disq_request *route_job_id(struct disq_call *call, const char *id)
 
     if (creator != NULL && !creator->is_listed)
         creator = NULL;
+
+    /* Any node can pass an acknowledgment on to one that would reject it from a client. */
+    if (is_ack) {
+        node = if_writable(node);
+        creator = if_writable(creator);
+    }
 
     /* If the delivering node is unknown, acknowledgments go to the reading node, since the creator gets a
      * copy anyway. Other commands go to the creator. */

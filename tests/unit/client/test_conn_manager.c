@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests connections that take time to establish, so that the step that opens one cannot write to it. */
+/* Tests the deadlines for slow connections, slow host name lookups and slow uploads. */
+#include "tests/support/cluster.h"
 #include "tests/support/worker_fixture.h"
+
+#include <stdio.h>
 
 #define ROUND_TRIP_US  (20 * MILLISECONDS)
 #define MAX_RENEWAL_US (1500 * MILLISECONDS)
@@ -171,6 +174,112 @@ SCRIPTED_TEST(dead_letter_survives_slow_next_job, struct worker_fixture *f)
 
     assert_int_equal(disq_worker_run(f->worker), 0);
     assert_counts(f, .dead = 1, .unacked = 1, .abandoned = 0);
+}
+
+/* ---- Slow lookups and uploads ---- */
+
+#define LOOKUP_US (5 * SECONDS) /* as long as the default connect timeout */
+
+enum { UPLOAD_SIZE = 400000 };
+
+/* A lab whose environment has a slow resolver and a send queue. */
+static struct {
+    struct mockd_lab *lab;
+    struct disq_env env;
+    struct disq *client;
+    int64_t started_at_us;
+    int64_t bytes_per_s; /* rate at which the send queue drains */
+} slow;
+
+static int64_t get_slow_elapsed_us(void)
+{
+    return mockd_now_us(slow.lab->cluster) - slow.started_at_us;
+}
+
+static int resolve_slowly(void *ctx, const char *address, char (*found)[DISQ_ADDRESS_SIZE], int size)
+{
+    mockd_advance(slow.lab->cluster, LOOKUP_US);
+    snprintf(found[0], DISQ_ADDRESS_SIZE, "%s", address);
+    return 1;
+}
+
+static size_t count_queued_bytes(void *ctx, int handle)
+{
+    int64_t drained = get_slow_elapsed_us() * slow.bytes_per_s / SECONDS;
+
+    return drained < UPLOAD_SIZE ? (size_t)(UPLOAD_SIZE - drained) : 0;
+}
+
+static void set_up_slow_lab(void **state)
+{
+    slow.lab = mockd_lab_new(&(struct mockd_options){.nodes = 3, .allow_unfinished = true});
+    slow.env = *slow.lab->env;
+    slow.client = NULL;
+    slow.started_at_us = mockd_now_us(slow.lab->cluster);
+}
+
+static void tear_down_slow_lab(void **state)
+{
+    disq_free(slow.client);
+    mockd_lab_free(slow.lab);
+}
+
+static int ping_with_slow_lookups(const char *steps)
+{
+    run_passing_steps(slow.lab->cluster, steps);
+    slow.env.resolve = resolve_slowly;
+    slow.client = disq_new(&(struct disq_options){.nodes = "A,B,C", .env = &slow.env});
+    return disq_ping(slow.client);
+}
+
+TEST_WITH(slow_lookups_leave_time_for_every_node, set_up_slow_lab, tear_down_slow_lab, void *unused)
+{
+    assert_int_equal(ping_with_slow_lookups("crash A\nfreeze B\nfault C on HELLO : delay 1s"), 0);
+}
+
+/* The first round makes three lookups, and the first lookup of the second round uses up the timeout. */
+TEST_WITH(slow_lookups_extend_only_first_round, set_up_slow_lab, tear_down_slow_lab, void *unused)
+{
+    assert_int_equal(ping_with_slow_lookups("crash A B C"), DISQ_CANNOT_CONNECT);
+    assert_int_equal(get_slow_elapsed_us() / LOOKUP_US, 4);
+}
+
+static int upload_job(const char *fault, int64_t bytes_per_s, int64_t timeout_ms)
+{
+    static const char body[UPLOAD_SIZE];
+    const struct disq_addjob_options options = {.replicate = 1, .timeout_ms = timeout_ms};
+
+    run_passing_steps(slow.lab->cluster, fault);
+    slow.bytes_per_s = bytes_per_s;
+    slow.env.count_undelivered = count_queued_bytes;
+    slow.client = disq_new(&(struct disq_options){.nodes = "A", .env = &slow.env});
+    return disq_addjob(slow.client, "q", body, sizeof(body), &options, NULL);
+}
+
+#define ADDJOB_TIMEOUT_US (6500 * MILLISECONDS) /* the default call timeout and the grace period */
+
+/* The upload takes 20 s, and the replication another 5 s. */
+TEST_WITH(slow_upload_renews_timeout, set_up_slow_lab, tear_down_slow_lab, void *unused)
+{
+    assert_int_equal(upload_job("fault A on ADDJOB : delay 25s", UPLOAD_SIZE / 20, 0), 0);
+}
+
+TEST_WITH(slow_upload_keeps_explicit_timeout, set_up_slow_lab, tear_down_slow_lab, void *unused)
+{
+    assert_int_equal(upload_job("fault A on ADDJOB : delay 25s", UPLOAD_SIZE / 20, 5000), DISQ_MAYBE_SENT);
+    assert_int_equal(get_slow_elapsed_us(), ADDJOB_TIMEOUT_US);
+}
+
+TEST_WITH(trickling_upload_times_out, set_up_slow_lab, tear_down_slow_lab, void *unused)
+{
+    assert_int_equal(upload_job("fault A on ADDJOB : hang", 1000, 0), DISQ_MAYBE_SENT);
+    assert_int_equal(get_slow_elapsed_us(), ADDJOB_TIMEOUT_US);
+}
+
+TEST_WITH(fast_upload_to_hung_node_gains_no_time, set_up_slow_lab, tear_down_slow_lab, void *unused)
+{
+    assert_int_equal(upload_job("fault A on ADDJOB : hang", UPLOAD_SIZE * INT64_C(100), 0), DISQ_MAYBE_SENT);
+    assert_int_equal(get_slow_elapsed_us(), ADDJOB_TIMEOUT_US);
 }
 
 /* ---- Stopping ---- */
