@@ -34,8 +34,9 @@ void resp_feed(struct resp *resp, const void *bytes, size_t size)
     buffer_add(in, bytes, size);
 }
 
-#define UNBALANCED_QUOTES   "ERR Protocol error: unbalanced quotes in request"
-#define INVALID_BULK_LENGTH "ERR Protocol error: invalid bulk length"
+#define UNBALANCED_QUOTES        "ERR Protocol error: unbalanced quotes in request"
+#define INVALID_BULK_LENGTH      "ERR Protocol error: invalid bulk length"
+#define INVALID_MULTIBULK_LENGTH "ERR Protocol error: invalid multibulk length"
 
 struct bytes resp_get_invalid_input(const struct resp *resp)
 {
@@ -43,6 +44,23 @@ struct bytes resp_get_invalid_input(const struct resp *resp)
     if (strcmp(resp->error, UNBALANCED_QUOTES) == 0)
         return bytes_of("\"\r\n");
     return bytes_skip_prefix(buffer_bytes(&resp->in), resp->start);
+}
+
+void resp_add_minimal_invalid_input(const struct resp *resp, struct buffer *out)
+{
+    assert(resp->error != NULL);
+    if (resp->error == resp->error_text) {
+        buffer_add_text(out, "*1\r\n");
+        buffer_add_char(out, resp->in.data[resp->start + resp->at]);
+    } else if (strcmp(resp->error, INVALID_BULK_LENGTH) == 0) {
+        buffer_add_text(out, "*1\r\n$-1\r\n");
+    } else if (strcmp(resp->error, INVALID_MULTIBULK_LENGTH) == 0) {
+        buffer_add_text(out, "*x\r\n");
+    } else if (strcmp(resp->error, UNBALANCED_QUOTES) == 0) {
+        buffer_add_text(out, "\"\r\n");
+    } else {
+        buffer_printf(out, "%0*d", RESP_LINE_MAX + 1, 0); /* an inline request that is too big */
+    }
 }
 
 static enum resp_result protocol_error(struct resp *resp, const char *error)
@@ -179,8 +197,7 @@ static enum resp_result parse_multibulk(struct resp *resp)
     }
 
     if (resp->at == 0) {
-        result = parse_length(resp, &rest, RESP_ARGS_MAX, &resp->args_left,
-                              "ERR Protocol error: invalid multibulk length");
+        result = parse_length(resp, &rest, RESP_ARGS_MAX, &resp->args_left, INVALID_MULTIBULK_LENGTH);
         if (result != RESP_REQUEST)
             return result;
     }

@@ -46,6 +46,9 @@ enum resp_result resp_next_request(struct resp *resp, const struct bytes **argv,
  * input, except for quoting errors, where in-place unescaping has overwritten the original. */
 struct bytes resp_get_invalid_input(const struct resp *resp);
 
+/* Like resp_get_invalid_input, but appends input that has at most one of the client's bytes. */
+void resp_add_minimal_invalid_input(const struct resp *resp, struct buffer *out);
+
 /* Returns the number of buffered bytes that have not been consumed yet. */
 static inline size_t resp_unread_size(const struct resp *resp)
 {

@@ -3,6 +3,7 @@
 
 #include "mockd/base/passwords.h"
 #include "mockd/base/reply.h"
+#include "mockd/base/resp.h"
 #include "mockd/base/words.h"
 #include "mockd/command/command.h"
 #include "mockd/command/handlers.h"
@@ -41,6 +42,23 @@ const struct bytes *redact_request(struct vars *names, const struct bytes *argv,
     for (size_t i = 0; i < argc; i++)
         copy[i] = i < first ? argv[i] : get_placeholder(names, argv[i], arena);
     return copy;
+}
+
+struct bytes redact_invalid_input(struct bytes input, struct arena *arena)
+{
+    struct resp reader = {0};
+    struct buffer substitute = {0};
+    const struct bytes *argv;
+    size_t argc;
+
+    if (!mentions_password(input))
+        return input;
+
+    resp_feed(&reader, input.data, input.size);
+    if (resp_next_request(&reader, &argv, &argc) == RESP_ERROR)
+        resp_add_minimal_invalid_input(&reader, &substitute);
+    resp_fini(&reader);
+    return arena_move_buffer(arena, &substitute);
 }
 
 bool reply_needs_redaction(const struct client *client)

@@ -14,6 +14,10 @@ struct client;
 const struct bytes *redact_request(struct vars *names, const struct bytes *argv, size_t argc,
                                    struct arena *arena);
 
+/* Returns `input`, which causes a protocol error. If it may have a password, returns other input in `arena`
+ * that causes the same error. */
+struct bytes redact_invalid_input(struct bytes input, struct arena *arena);
+
 /* Returns false if the client's latest output cannot contain a password, which is the usual case. */
 bool reply_needs_redaction(const struct client *client);
 

@@ -32,7 +32,7 @@ TEST_NO_FIXTURE(detects_password_arguments)
         while (rest.size > 0)
             args[count++] = bytes_next_token(&rest, ' ');
         for (size_t i = 0; i < count; i++)
-            assert_int_equal(is_password(args, i), bytes_has_prefix(args[i], "secret"));
+            assert_int_equal(i >= find_first_password(args, count), bytes_has_prefix(args[i], "secret"));
     }
 }
 

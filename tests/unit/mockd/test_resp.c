@@ -297,4 +297,27 @@ TEST_NO_FIXTURE(saved_invalid_input_reproduces_parse_error)
     }
 }
 
+TEST_NO_FIXTURE(minimal_invalid_input_reproduces_parse_error)
+{
+    const char *const inputs[] = {"*secret\r\n", "*2\r\n$6\r\nsecret\r\n:1\r\n", "*1\r\n$secret\r\n",
+                                  "AUTH \"secret\r\n", formatted("AUTH secret%*s", RESP_LINE_MAX, "")};
+
+    FOR_EACH_ROW (i, inputs) {
+        struct resp resp = {0};
+        struct buffer parsed = {0};
+        struct buffer minimal = {0};
+
+        feed_text(&resp, inputs[i]);
+        assert_int_equal(parse_all(&resp, &parsed), RESP_ERROR);
+        resp_add_minimal_invalid_input(&resp, &minimal);
+
+        assert_not_contains(minimal.data, "secret");
+        assert_parsed(parse_in_chunks(buffer_bytes(&minimal), whole_input, NULL),
+                      formatted("!%s", resp.error));
+        buffer_fini(&minimal);
+        buffer_fini(&parsed);
+        resp_fini(&resp);
+    }
+}
+
 RUN_TESTS
