@@ -186,6 +186,13 @@ static void redact_request_text(struct redactor *redactor, struct bytes text, bo
         redact_word(redactor, words[i]);
 }
 
+/* Returns true for a client's name and a colon. */
+static bool is_client_call(struct bytes subject)
+{
+    /* The colon ends the scan, so `subject` need not be NUL-terminated. */
+    return has_any_suffix(subject, ":") && scan_lowercase_name(subject.data) == subject.size - 1;
+}
+
 /* Redacts the request in a step such as `A> AUTH x`, `w: auth x`, `w: command AUTH x` or
  * `expect A AUTH x`, even if the step has been commented out. */
 static void redact_step(struct redactor *redactor, struct bytes line)
@@ -202,7 +209,7 @@ static void redact_step(struct redactor *redactor, struct bytes line)
         redact_request_text(redactor, line, true /* is_expect_step */);
     } else if (arrow != NULL && find_text(subject, ">>") == NULL) {
         redact_request_text(redactor, get_range(arrow + 1, get_end(line)), false /* is_expect_step */);
-    } else if (has_any_suffix(subject, ":") && islower((unsigned char)subject.data[0])) {
+    } else if (is_client_call(subject)) {
         struct bytes arguments = line;
         bool is_generic_call = bytes_equal_text(next_word(&arguments), "command");
 
@@ -280,7 +287,7 @@ static void redact_raw_requests(struct redactor *redactor, struct bytes word)
 /* Returns true if a password comes after `word`. */
 static bool precedes_password(struct bytes word, bool has_raw_requests)
 {
-    if (has_any_suffix(word, "--pass --password --requirepass \"requirepass\""))
+    if (has_any_suffix(word, "--pass --password --requirepass \"requirepass\","))
         return true;
     return has_raw_requests && (has_any_suffix(word, "auth requirepass") || bytes_equal_text(word, "-a"));
 }

@@ -1,0 +1,167 @@
+"""Tests that a password appears in no output of mockd or scn."""
+
+import json
+import socket
+import urllib.request
+from pathlib import Path
+
+import pytest
+
+PASSWORD = "hunter2"
+
+
+def assert_redacted(text, expected):
+    assert expected in text
+    assert PASSWORD not in text
+
+
+def assert_reports_redacted(output, *paths):
+    assert PASSWORD not in output
+    for path in paths:
+        assert_redacted(Path(path).read_text(), "password1")
+
+
+class Daemon:
+    """A mockd with one node, which has received AUTH."""
+
+    def __init__(self, process):
+        self.process = process
+        self.ready = json.loads(process.stdout.readline())
+        send(self.ready["nodes"][0]["port"], f"AUTH {PASSWORD}")
+
+    def control(self, command):
+        return send(self.ready["control"], command)
+
+
+def send(port, command):
+    with socket.create_connection(("127.0.0.1", port)) as connection:
+        connection.sendall(f"{command}\r\n".encode())
+        with connection.makefile() as stream:
+            first_line = stream.readline()
+            connection.shutdown(socket.SHUT_WR)
+            return first_line + stream.read()
+
+
+@pytest.fixture
+def daemon(program, scn):
+    mockd = program(scn.path.with_name("mockd"))
+    return Daemon(mockd.start("--port 0 --control 0 --web 0 --log events.log", stdout=-1))
+
+
+class TestDaemon:
+    def test_log_file(self, daemon):
+        daemon.process.terminate()
+        daemon.process.finish(status=0)
+        assert_redacted(Path("events.log").read_text(), '"AUTH" "password1"')
+
+    @pytest.mark.parametrize("command", ["log", "report"])
+    def test_control_command(self, daemon, command):
+        assert_redacted(daemon.control(command), "password1")
+
+    def test_web_ui(self, daemon):
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://127.0.0.1:{daemon.ready['web']}/events") as events:
+            request = next(line for line in events if b"AUTH" in line)
+        assert_redacted(request.decode(), "password1")
+
+    def test_expect_step_in_report(self, daemon):
+        assert daemon.control(f"expect A AUTH {PASSWORD}") == "+OK\n"
+        assert_redacted(daemon.control("report"), "step expect A AUTH password1")
+
+    def test_unknown_option(self, program, scn):
+        output = program(scn.path.with_name("mockd")).errors(f"--requirepass={PASSWORD}")
+        assert_redacted(output, "unknown option: --requirepass=(password)")
+
+    @pytest.mark.parametrize(
+        "line", ["requirepas {}", "requirepass={}", 'requirepass "{}', "requirepass a {}"]
+    )
+    def test_invalid_configuration(self, program, scn, line):
+        Path("disque.conf").write_text(line.format(PASSWORD))
+        output = program(scn.path.with_name("disque-server")).fails("disque.conf")
+        assert_redacted(output, "disque.conf:1: ")
+
+
+class TestRun:
+    @pytest.mark.parametrize(
+        "steps",
+        [
+            ["cluster 1 config.requirepass=other", "A> AUTH {}"],
+            ["cluster 1", "A> HELLO 3 AUTH default {}"],
+            ["cluster 1", "A> CONFIG SET requirepass {}", "  +WRONG"],
+            ["cluster 1 config.requirepass={}", "A> AUTH {}", "A> CONFIG GET require*", '  [_, "other"]'],
+            [
+                "cluster 1 config.requirepass={}",
+                "A> AUTH {}",
+                "A> CONFIG GET require*",
+                "  [_, $x]",
+                "A> AUTH me $x",
+            ],
+            ["cluster 1", 'A>> "*2\\r\\n\\$4\\r\\nAUTH\\r\\n\\$7\\r\\n{}\\r\\n"', "A<", "  +OK"],
+            ["cluster 1", "expect A AUTH {}"],
+            ["cluster 1 config.requirepass=other", "client w password={}", "w: ping"],
+            ["cluster 1 config.requirepass=other", "client w nodes=disque://:{}@A", "w: ping"],
+            ["cluster 1", "client w passwrd={}"],
+            ["cluster 1", "client w", "w: auth {}"],
+        ],
+        ids=lambda steps: steps[-1],
+    )
+    def test_failed_scenario(self, scn, steps):
+        Path("a.scn").write_text("\n".join(steps).replace("{}", PASSWORD))
+
+        output = scn.fails("run a.scn")
+        output += scn.fails("run --format junit --html a.html --log a.log a.scn")
+
+        assert_redacted(output + Path("a.log").read_text(), "password")
+        assert_reports_redacted(output, "a.html")
+
+    def test_failed_expect_step_keeps_its_message(self, scn):
+        Path("a.scn").write_text(f"cluster 1\nexpect A AUTH {PASSWORD}")
+        scn.fails("run a.scn").assert_lines("*expected: auth with these arguments x1 on A")
+
+    def test_invalid_scenario(self, scn):
+        Path("a.scn").write_text(f"cluster 1 config.requirepas={PASSWORD}")
+        assert_reports_redacted(scn.fails("run --html a.html a.scn"), "a.html")
+
+    def test_step_has_placeholder_of_its_event(self, scn):
+        Path("a.scn").write_text("cluster 1 config.requirepass=a\nA> AUTH b\n")
+        scn.fails("run a.scn").assert_lines("*a.scn:2: A> AUTH password2", '* > "AUTH" "password2"')
+
+
+class TestSweep:
+    """The client prints its first argument, and fails unless its ADDJOB gets a reply."""
+
+    CLIENT = r"""
+        echo "connecting to $1"
+        exec 3<>"/dev/tcp/${DISQUE_NODES/://}"
+        printf 'AUTH %s\r\nADDJOB q x 0\r\n' "$PW" >&3
+        read -r -u 3 && read -r -u 3
+    """
+    REPORTS = "--only ADDJOB,closed --html s.html --summary s.md"
+
+    @pytest.fixture(autouse=True)
+    def client(self, monkeypatch):
+        monkeypatch.setenv("PW", PASSWORD)
+        Path("client.sh").write_text(self.CLIENT)
+
+    @pytest.mark.parametrize("output_format", ["plain", "junit"])
+    def test_password_of_cluster(self, scn, output_format):
+        options = f"{self.REPORTS} --format {output_format} --cluster '1 config.requirepass={PASSWORD}'"
+        output = scn.fails(f"sweep {options} -- bash client.sh {PASSWORD}")
+
+        assert_redacted(output, "config.requirepass=password1")
+        assert_reports_redacted(output, "s.html", "s.md")
+
+    def test_password_in_url(self, scn):
+        output = scn.fails(f"sweep {self.REPORTS} --cluster 1 -- bash client.sh disque://:{PASSWORD}@host")
+
+        assert_redacted(output, "client.sh disque://:password1@host")
+        assert_reports_redacted(output, "s.html", "s.md")
+
+    def test_password_in_environment(self, scn, monkeypatch):
+        monkeypatch.setenv("DISQUE_PASSWORD", PASSWORD)
+        output = scn.errors("sweep -- sh -c 'echo rejected $DISQUE_PASSWORD; false'")
+        assert_redacted(output, "rejected password1")
+
+    def test_invalid_cluster_option(self, scn):
+        output = scn.errors(f"sweep {self.REPORTS} --cluster '1 config.requirepass={PASSWORD} x' -- true")
+        assert_reports_redacted(output, "s.html", "s.md")
