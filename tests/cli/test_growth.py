@@ -1,0 +1,100 @@
+"""Checks that ten times the input costs about ten times the instructions, which valgrind counts."""
+
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+pytestmark = pytest.mark.skipif(not shutil.which("valgrind"), reason="valgrind is not installed")
+
+GROWTH_MAX = 12  # linear growth gives at most 10, and sorting a little more
+INSTRUCTIONS = re.compile(r"I +refs: +(?P<count>[\d,]+)")
+
+
+def each(count, template):
+    return "".join(template.format(i=i) for i in range(1, count + 1))
+
+
+def variables(count):
+    return each(count, "A> ADDJOB q x 0\n  $job{i}\nA> ACKJOB $job{i}\n")
+
+
+def variables_used_once(count):
+    return each(count, "A> ADDJOB q x 0\n  $job{i}\n")
+
+
+def queues_of_one_step(count):
+    return (
+        each(count, "A> ADDJOB q{i} x 0 RETRY 0 REPLICATE 1\nA> GETJOB FROM q{i}\n")
+        + "drain"
+        + each(count, " q{i}")
+    )
+
+
+def closed_connections(count):
+    return each(count, "A.{i}> PING\nA.{i} close\n")
+
+
+def open_connections(count):
+    return each(count, "A.c{i}> PING\n")
+
+
+def blocked_connections(count):
+    return each(count, "A.{i}> GETJOB FROM q\n  blocked\n") + each(count, "A> ADDJOB q x 0\nA.{i}<\n  _\n")
+
+
+def consumers(count):
+    return each(count, "consume A queue=q takes=10ms\n") + f"produce A queue=q count={count}\ndrain\nsettle"
+
+
+def faults_by_queue(count):
+    faults = each(count, "fault f{i} = A on QLEN queue=q{i} : delay 1ms\n")
+    return faults + each(count, "A> QLEN q{i}\n")
+
+
+def faults_by_connection(count):
+    return each(count, "fault A.c{i} on PING : delay 1ms\n") + open_connections(count)
+
+
+def expect_after_each_request(count):
+    return each(count, "A> QLEN q\nexpect A QLEN q\nexpect A QLEN other x0\n")
+
+
+def expects_at_end(count):
+    return each(count, "A> QLEN q{i}\n") + each(count, "expect A QLEN q{i}\n")
+
+
+@pytest.fixture
+def count_instructions(program, pytestconfig):
+    def count(steps):
+        Path("test.scn").write_text(f"cluster 3\n{steps}\n")
+        output = program("valgrind").passes(
+            "--tool=cachegrind --cache-sim=no --cachegrind-out-file=/dev/null",
+            pytestconfig.getoption("release_scn"),
+            "run",
+            "test.scn",
+        )
+        return int(INSTRUCTIONS.search(output)["count"].replace(",", ""))
+
+    return count
+
+
+@pytest.mark.parametrize(
+    "write_steps, count",
+    [
+        (variables, 200),
+        (variables_used_once, 200),
+        (queues_of_one_step, 300),
+        (closed_connections, 200),
+        (open_connections, 200),
+        (blocked_connections, 200),
+        (consumers, 200),
+        (faults_by_queue, 200),
+        (faults_by_connection, 200),
+        (expect_after_each_request, 200),
+        (expects_at_end, 200),
+    ],
+)
+def test_cost_is_linear(count_instructions, write_steps, count):
+    assert count_instructions(write_steps(10 * count)) < GROWTH_MAX * count_instructions(write_steps(count))
