@@ -2,6 +2,7 @@
 /* Recursive descent parser for reply patterns. The first character of a pattern determines its kind. */
 #include "mockd/base/pattern.h"
 
+#include "mockd/base/regex_limits.h"
 #include "mockd/base/reply.h"
 
 #include <assert.h>
@@ -67,9 +68,13 @@ bool regex_matches(const struct word *regex, const struct vars *vars, struct byt
             add_literal(&expression, value);
     }
 
+    const char *exceeded_limit = regex_check_limits(buffer_bytes(&expression));
+
     /* regcomp and regexec stop at the first NUL, so a match would say nothing about the remaining bytes. */
     if (bytes_contain_nul(subject) || bytes_contain_nul(buffer_bytes(&expression)))
         snprintf(error, REGEX_ERROR_SIZE, "a regex cannot match a NUL byte");
+    else if (exceeded_limit != NULL)
+        snprintf(error, REGEX_ERROR_SIZE, "%s", exceeded_limit);
     else
         is_match = bytes_match(subject, buffer_bytes(&expression).data, error);
     buffer_fini(&expression);

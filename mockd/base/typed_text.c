@@ -70,15 +70,28 @@ static bool is_ascii(struct bytes word)
     return true;
 }
 
+static struct lookalike find_opening_quote(struct bytes word)
+{
+    for (size_t i = 0; i < ARRAY_LEN(quotes); i++) {
+        if (bytes_has_prefix(word, quotes[i].utf8) && !starts_with_lone_apostrophe(word))
+            return (struct lookalike){word.data, quotes[i].error};
+    }
+    return (struct lookalike){0};
+}
+
 struct lookalike typed_text_find_lookalike(struct bytes word)
 {
     if (is_ascii(word))
         return (struct lookalike){0};
 
-    for (size_t i = 0; i < ARRAY_LEN(quotes); i++) {
-        if (bytes_has_prefix(word, quotes[i].utf8) && !starts_with_lone_apostrophe(word))
-            return (struct lookalike){word.data, quotes[i].error};
-    }
+    struct lookalike quote = find_opening_quote(word);
+    struct bytes value = word;
+    struct bytes key;
+
+    if (quote.at == NULL && bytes_split(&value, '=', &key))
+        quote = find_opening_quote(value);
+    if (quote.at != NULL)
+        return quote;
 
     for (size_t i = 0; i < ARRAY_LEN(spaces); i++) {
         const char *at = find_text(word, spaces[i].utf8);

@@ -31,7 +31,8 @@ struct lookalike {
     const char *error; /* names the character and the correction */
 };
 
-/* Finds a typographic quote at the start of an unquoted word, or a non-breaking space anywhere in it. */
+/* Finds a typographic quote at the start of an unquoted word or of its value, as in KEY=VALUE, or a
+ * non-breaking space anywhere in it. */
 struct lookalike typed_text_find_lookalike(struct bytes word);
 
 #endif

@@ -55,6 +55,9 @@ struct bytes scan_variable_name(const char *at, const char *end);
  * match [a-z][a-z0-9_-]*. */
 size_t scan_lowercase_name(const char *text);
 
+/* Records an error and returns false if an unquoted word has a typographic quote or a non-breaking space. */
+bool cursor_check_no_lookalike(struct cursor *cursor, struct bytes word);
+
 /* Returns true if `name` is bound. Otherwise, records an error at `at` and returns false. */
 bool cursor_check_variable_defined(struct cursor *cursor, const char *at, struct bytes name);
 
@@ -132,6 +135,9 @@ bool words_contain_nul(const struct words *words, const struct vars *vars);
 
 #define WORDS_NUL_ERROR                                                                                      \
     "an argument of this step contains a NUL byte, which only commands and replies can hold"
+
+/* Returns an array, allocated in `arena`, that tells for each word whether it starts with a quote. */
+const bool *words_list_quoted(const struct words *words, struct arena *arena);
 
 /* Expands all words and returns a NULL-terminated array of strings allocated in `arena`. */
 const char *const *words_to_strings(const struct words *words, const struct vars *vars, struct arena *arena);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Implements mockd_server_command, which is declared in serve.h. */
+#include "mockd/base/printable.h"
 #include "mockd/base/reply.h"
 #include "mockd/base/value.h"
 #include "mockd/cluster/cluster.h"
@@ -180,7 +181,7 @@ const char *mockd_server_command(struct mockd_server *server, const char *node, 
         error = prepare_to_send(server, node);
 
     if (error != NULL)
-        fprintf(stderr, "mockd: invalid command: %s> %s: %s\n", node, command, error);
+        text_printf(stderr, "mockd: invalid command: %s> %s: %s\n", node, command, error);
     else if (!server->has_thread)
         run_call_in_event_loop(&call);
     else if (serve_run_task(server, resume_call, &call) == MOCKD_RESET)

@@ -12,17 +12,22 @@ struct args {
     int nodes; /* number of nodes in the cluster */
     int argc;
     const char *const *argv;
-    int index;                /* index of the next argument */
-    size_t value_offset;      /* offset of the value in a KEY=VALUE argument; set by args_consume_key */
+    const bool *is_quoted; /* for each argument; NULL if none is */
+    bool has_quoted_names; /* true if the quoted arguments are queues, although they may look like options */
+    int index;             /* index of the next argument */
+    size_t value_offset;   /* offset of the value in a KEY=VALUE argument; set by args_consume_key */
     const char *repeated_key; /* KEY of an option that was given twice, or NULL; see args_expect_end */
     struct step_outcome *outcome;
     struct arena *arena; /* owns strings that must outlive `argv` */
 };
 
-/* Splits a line into arguments, which are allocated in `arena`. Returns the argument count. If the quoting is
- * malformed, an argument contains a NUL or there is more than one line, stores an error message in
- * outcome->message and returns -1. */
-int args_split(const char *line, struct arena *arena, const char *const **argv, struct step_outcome *outcome);
+/* Splits a line into the arguments of `args`, which are allocated in `arena`. If the quoting is malformed, an
+ * argument contains a NUL or there is more than one line, stores an error message in args->outcome and
+ * returns false. */
+bool args_split(struct args *args, const char *line, struct arena *arena);
+
+/* Returns a cursor over the remaining arguments, which starts at index 0. */
+struct args args_get_rest(const struct args *args);
 
 /* ---- Generic arguments ---- */
 
@@ -31,6 +36,10 @@ const char *args_peek(const struct args *args);
 
 /* Like args_peek, but returns an empty string if there are no more arguments. */
 struct bytes args_peek_bytes(const struct args *args);
+
+/* Returns true if the next argument was quoted. Where a name can stand, such as a queue's, a quoted word is
+ * that name and never a keyword or an option. */
+bool args_next_is_quoted(const struct args *args);
 
 bool args_next_equals(const struct args *args, const char *word);
 
@@ -47,7 +56,8 @@ const char *args_next(struct args *args);
 /* Consumes the next argument, which must exist, and sets *text to a copy allocated in the arena. */
 bool args_parse_text(struct args *args, const char **text);
 
-/* Truncates *args at `word` and sets *rest to the arguments after it. Returns false if `word` is absent. */
+/* Truncates *args at an unquoted `word` and sets *rest to the arguments after it. Returns false if
+ * there is none. */
 bool args_split_at(struct args *args, const char *word, struct args *rest);
 
 /* Reports an error and returns false if any arguments remain, or if a KEY=VALUE option was repeated. */

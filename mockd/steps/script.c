@@ -3,6 +3,7 @@
 #include "mockd/steps/step.h"
 
 #include "mockd/base/password_text.h"
+#include "mockd/base/printable.h"
 
 #include <stdio.h>
 
@@ -62,7 +63,7 @@ static void print_failure(const char *script, int rc, const struct step_outcome 
     else
         buffer_add_text(&message, outcome->message);
 
-    fprintf(stderr, "mockd: %s\n", message.data);
+    text_printf(stderr, "mockd: %s\n", message.data);
     buffer_fini(&message);
     arena_fini(&arena);
 }

@@ -2,6 +2,7 @@
 #include "scn/bench/limits.h"
 
 #include "scn/base/command_line.h"
+#include "scn/base/text.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -59,7 +60,7 @@ int limits_check_system_calls(const struct limits *limits, struct interval calls
 
     fputs("scn: ", stderr);
     if (subject != NULL)
-        fprintf(stderr, "%s: ", subject);
+        text_printf(stderr, "%s: ", subject);
 
     if (likely.low > limit) {
         fprintf(stderr,

@@ -6,15 +6,15 @@
  *
  * An entry specifies a result, a fault and a command, such as `added-twice reply-lost at ADDJOB`. Each part
  * is optional, so `added-twice` and `hung at GETJOB` are also valid. The file contains one entry per line,
- * and lines that start with # are comments. */
+ * and lines that start with # are comments. Case is ignored. */
 
 #include "scn/sweep/plan.h"
 
-/* Marks each failed trial that matches an entry as allowed. Entries are delimited by `separator`. If an entry
- * is invalid, returns false and sets `error`, citing `source` (the option or file name). Can also be called
- * before any trial has run, to validate the entries. */
-bool allow_list_apply(const struct plan *plan, struct bytes entries, char separator, const char *source,
-                      struct buffer *error);
+/* These functions mark each failed trial that matches an entry as allowed. If an entry is invalid, they set
+ * `error` and return false. They can also be called before any trial has run, to validate the entries. */
+bool allow_list_apply_option(const struct plan *plan, struct bytes entries, struct buffer *error);
+bool allow_list_apply_file(const struct plan *plan, struct bytes contents, const char *path,
+                           struct buffer *error);
 
 /* Adds an entry for each new failure. Removes entries that match no failure, unless `keep_unused` is set. */
 void allow_list_update(const struct plan *plan, struct buffer *entries, bool keep_unused);

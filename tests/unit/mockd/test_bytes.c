@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/bytes.h"
 #include "mockd/base/duration.h"
+#include "mockd/base/printable.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/durations.h"
 

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_BASE_PRINTABLE_H
+#define MOCKD_BASE_PRINTABLE_H
+
+/* Output of users' text. Scenarios, paths, arguments and replies may contain terminal escape sequences, so
+ * print them only with these functions. */
+
+#include "mockd/base/bytes.h"
+
+#include <stdio.h>
+
+/* Appends `bytes` as valid UTF-8. Invalid bytes and control characters other than LF, tab and CRLF are
+ * escaped as \xHH. */
+void text_add_printable(struct buffer *text, struct bytes bytes);
+
+/* Like text_add_printable, but also escapes line breaks. */
+void text_add_printable_line(struct buffer *text, struct bytes bytes);
+
+/* These functions print with the same escaping as text_add_printable. */
+void text_print(struct bytes bytes, FILE *out);
+void text_printf(FILE *out, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Appends `word` as a single shell argument of printable characters, quoting it if necessary. */
+void buffer_add_shell_word(struct buffer *buffer, const char *word);
+
+#endif

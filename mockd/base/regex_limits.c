@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/base/regex_limits.h"
+
+#include <sys/param.h>
+
+enum {
+    DEPTH_MAX = 32,
+    STACKED_MAX = 2,
+    CHARACTERS_MAX = 200000,
+    OPERATORS_MAX = 2000,
+    ANCHORS_MAX = 100, /* regcomp copies everything that can follow an anchor */
+    LOOPED_ANCHORS_MAX = 4,
+};
+
+/* The size of part of a regex, with its repetitions written out. */
+struct size {
+    int64_t characters;
+    int64_t operators;
+    int64_t anchors;
+    int64_t looped_anchors; /* those under a quantifier without a maximum */
+};
+
+struct scanner {
+    struct bytes rest;
+    const char *error;
+};
+
+static char peek(const struct scanner *scanner)
+{
+    return scanner->rest.size > 0 ? scanner->rest.data[0] : '\0';
+}
+
+static void skip(struct scanner *scanner)
+{
+    scanner->rest = bytes_skip_prefix(scanner->rest, MIN(scanner->rest.size, 1));
+}
+
+static bool consume(struct scanner *scanner, char c)
+{
+    if (peek(scanner) != c)
+        return false;
+    skip(scanner);
+    return true;
+}
+
+/* Skips the rest of a bracket expression, in which the first character and a class may contain a ]. */
+static void skip_brackets(struct scanner *scanner)
+{
+    consume(scanner, '^');
+    consume(scanner, ']');
+    while (scanner->rest.size > 0 && !consume(scanner, ']')) {
+        bool is_bracket = peek(scanner) == '[';
+
+        skip(scanner);
+        if (is_bracket && is_char_in_set(peek(scanner), ":.="))
+            bytes_next_token(&scanner->rest, ']');
+    }
+}
+
+static int64_t scan_number(struct scanner *scanner)
+{
+    int64_t number = 0;
+
+    for (; is_digit(peek(scanner)); skip(scanner))
+        number = MIN(number * 10 + peek(scanner) - '0', INT32_MAX);
+    return number;
+}
+
+/* Returns the size of `required` copies of an item, followed by `optional` ones. */
+static struct size repeat(struct size item, int64_t required, int64_t optional)
+{
+    int64_t copies = MAX(required + optional, 1); /* even x{0} is compiled before it is dropped */
+
+    return (struct size){.characters = item.characters * copies,
+                         .operators = item.operators * copies + optional,
+                         .anchors = item.anchors * copies,
+                         .looped_anchors = item.looped_anchors * copies};
+}
+
+/* Returns the size of `required` copies of an item, followed by any number of them. */
+static struct size loop(struct size item, int64_t required)
+{
+    struct size size = repeat(item, required, 1);
+
+    size.looped_anchors += item.anchors;
+    return size;
+}
+
+/* Consumes a quantifier, and returns the size of the item with it. */
+static struct size scan_quantifier(struct scanner *scanner, struct size item)
+{
+    if (consume(scanner, '+'))
+        return loop(item, 1);
+    if (consume(scanner, '*'))
+        return loop(item, 0);
+    if (consume(scanner, '?'))
+        return repeat(item, 0, 1);
+
+    consume(scanner, '{');
+
+    int64_t min = scan_number(scanner);
+    bool has_comma = consume(scanner, ',');
+
+    if (has_comma && consume(scanner, '}'))
+        return loop(item, min);
+
+    int64_t max = scan_number(scanner);
+
+    consume(scanner, '}');
+    return repeat(item, min, MAX(max - min, 0));
+}
+
+static bool check_size(struct scanner *scanner, struct size size)
+{
+    if (size.operators > OPERATORS_MAX)
+        scanner->error =
+            "over 2000 groups, alternatives and optional repetitions; use * or + instead of a range";
+    else if (size.characters > CHARACTERS_MAX)
+        scanner->error = "over 200000 characters once its repetitions are written out";
+    else if (size.anchors > ANCHORS_MAX || size.looped_anchors > LOOPED_ANCHORS_MAX)
+        scanner->error = "over 100 of the anchors ^ and $, or over 4 inside * or +";
+    return scanner->error == NULL;
+}
+
+static struct size scan_sequence(struct scanner *scanner, int depth);
+
+static struct size scan_atom(struct scanner *scanner, int depth)
+{
+    char c = peek(scanner);
+
+    skip(scanner);
+    if (c == '(') {
+        struct size group = scan_sequence(scanner, depth + 1);
+
+        consume(scanner, ')');
+        group.operators++;
+        return group;
+    }
+
+    if (c == '|')
+        return (struct size){.operators = 1};
+    if (c == '^' || c == '$')
+        return (struct size){.anchors = 1};
+
+    if (c == '[')
+        skip_brackets(scanner);
+    else if (c == '\\')
+        skip(scanner);
+    return (struct size){.characters = 1};
+}
+
+/* Returns the size of an atom with its quantifiers. */
+static struct size scan_item(struct scanner *scanner, int depth)
+{
+    struct size item = scan_atom(scanner, depth);
+
+    for (int count = 1; is_char_in_set(peek(scanner), "*+?{") && check_size(scanner, item); count++) {
+        if (count > STACKED_MAX)
+            scanner->error = "over 2 quantifiers in a row";
+        item = scan_quantifier(scanner, item);
+    }
+    return item;
+}
+
+/* Returns the size of everything up to the end of the regex or of the enclosing group. */
+static struct size scan_sequence(struct scanner *scanner, int depth)
+{
+    struct size total = {0};
+
+    if (depth > DEPTH_MAX)
+        scanner->error = "groups are nested over 32 deep";
+
+    while (check_size(scanner, total) && scanner->rest.size > 0) {
+        if (depth > 0 && peek(scanner) == ')')
+            break;
+
+        struct size item = scan_item(scanner, depth);
+
+        total.characters += item.characters;
+        total.operators += item.operators;
+        total.anchors += item.anchors;
+        total.looped_anchors += item.looped_anchors;
+    }
+    return total;
+}
+
+const char *regex_check_limits(struct bytes regex)
+{
+    struct scanner scanner = {.rest = regex};
+
+    scan_sequence(&scanner, 0);
+    return scanner.error;
+}
