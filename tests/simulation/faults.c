@@ -164,3 +164,71 @@ void faults_change_host(struct simulation *sim)
         network_set_proxy_state(sim->network, proxy, pick_next_state(sim, sim->proxy_states[proxy]));
     }
 }
+
+/* ---- Immediate changes ---- */
+
+void faults_run_step(struct simulation *sim, const char *format, ...)
+{
+    struct buffer step = {0};
+    va_list args;
+
+    va_start(args, format);
+    buffer_vprintf(&step, format, args);
+    va_end(args);
+
+    schedule_step(sim, (struct episode){0}, "%s", step.data);
+    buffer_fini(&step);
+}
+
+void faults_run_command(struct simulation *sim, int node, const char *format, ...)
+{
+    const char *name = mockd_node_name(sim->lab->cluster, node);
+    struct disq *admin = disq_new(&(struct disq_options){.nodes = name, .env = sim->lab->env});
+    const struct disq_reply *reply;
+    struct buffer line = {0};
+    struct disq_bytes words[8];
+    size_t count = 0;
+    va_list args;
+
+    va_start(args, format);
+    buffer_vprintf(&line, format, args);
+    va_end(args);
+
+    for (struct bytes rest = buffer_bytes(&line); rest.size > 0 && count < ARRAY_LEN(words); count++) {
+        struct bytes word = bytes_next_token(&rest, ' ');
+
+        words[count] = (struct disq_bytes){word.data, word.size};
+    }
+
+    if (disq_command(admin, words, count, &reply) != 0 || reply->type == DISQ_REPLY_ERROR)
+        sim_fail(sim, "%s failed on %s", line.data, name);
+    buffer_fini(&line);
+    disq_free(admin);
+}
+
+void faults_join_nodes(struct simulation *sim, int node, int peer)
+{
+    const struct mockd *cluster = sim->lab->cluster;
+
+    faults_run_command(sim, node, "CLUSTER MEET %s %d", mockd_node_host(cluster, peer),
+                       mockd_node_port(cluster, peer));
+}
+
+void faults_change_node_ids(struct simulation *sim)
+{
+    bool changes_all = sim_chance(sim, 40);
+    bool rejoins = sim_chance(sim, 70);
+    int chosen = sim_pick_node(sim);
+
+    for (int node = 0; node < sim->node_count; node++) {
+        if (sim->node_states[node] == HOST_UP && (changes_all || node == chosen))
+            faults_run_command(sim, node, "CLUSTER RESET HARD");
+    }
+
+    if (!rejoins || sim->node_states[chosen] != HOST_UP)
+        return;
+    for (int peer = 0; peer < sim->node_count; peer++) {
+        if (peer != chosen)
+            faults_join_nodes(sim, chosen, peer);
+    }
+}

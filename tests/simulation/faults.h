@@ -14,4 +14,17 @@ void faults_schedule(struct simulation *sim);
  * sim->faults_end_at_us, and lasts until another call picks the same host. */
 void faults_change_host(struct simulation *sim);
 
+/* Gives one node or all of them a new ID, as a restart without nodes.conf does, and may join them again.
+ * Nodes that are not up are skipped. */
+void faults_change_node_ids(struct simulation *sim);
+
+/* Runs a step at once. */
+void faults_run_step(struct simulation *sim, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Has an administrator send a command, whose words are separated by spaces. Fails the run after an error. */
+void faults_run_command(struct simulation *sim, int node, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+void faults_join_nodes(struct simulation *sim, int node, int peer);
+
 #endif

@@ -29,6 +29,19 @@ void network_set_latency(struct network *network, int64_t latency_us);
 /* Limits the rate at which each connection receives data. */
 void network_set_bandwidth(struct network *network, int64_t bytes_per_s);
 
+/* Limits the rate at which each connection sends data. */
+void network_set_upload_rate(struct network *network, int64_t bytes_per_s);
+
+/* Makes the client resolve every address, and each lookup block for `lookup_us`. Call this before disq_new.
+ */
+void network_set_lookup_time(struct network *network, int64_t lookup_us);
+
+/* Makes new connections to any address of the node `from` reach the node `to`. */
+void network_reroute(struct network *network, int from, int to);
+
+/* Returns true if the client has a connection that it opened to an address of `node`. */
+bool network_is_connected(const struct network *network, int node);
+
 /* Makes every read and write transfer all that it can. */
 void network_disable_partial_io(struct network *network);
 
