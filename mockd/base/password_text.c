@@ -284,10 +284,12 @@ static void redact_raw_requests(struct redactor *redactor, struct bytes word)
     }
 }
 
-/* Returns true if a password comes after `word`. */
-static bool precedes_password(struct bytes word, bool has_raw_requests)
+/* Returns true if `rest`, which comes after `word`, starts with a password. */
+static bool precedes_password(struct bytes word, struct bytes rest, bool has_raw_requests)
 {
-    if (has_any_suffix(word, "--pass --password --requirepass \"requirepass\","))
+    if (has_any_suffix(word, "\"requirepass\",")) /* in the reply to CONFIG GET, or a pattern for it */
+        return is_quoted(bytes_trim(rest));
+    if (has_any_suffix(word, "--pass --password --requirepass"))
         return true;
     return has_raw_requests && (has_any_suffix(word, "auth requirepass") || bytes_equal_text(word, "-a"));
 }
@@ -304,7 +306,7 @@ static void redact_line(struct redactor *redactor, struct bytes line)
         redact_url(redactor, word);
         redact_options(redactor, word, get_end(line));
         redact_raw_requests(redactor, word);
-        if (precedes_password(word, has_raw_requests))
+        if (precedes_password(word, rest, has_raw_requests))
             redact_word(redactor, get_value(rest));
     }
 }

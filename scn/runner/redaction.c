@@ -9,6 +9,12 @@ void redaction_init(struct redaction *redaction, const struct scenario *scenario
 {
     *redaction = (struct redaction){0};
 
+    if (run != NULL && run->target->mock != NULL) {
+        const struct vars *logged = mockd_passwords(run->target->mock);
+
+        for (size_t i = 0; i < logged->count; i++)
+            password_add(&redaction->passwords, logged->entries[i]->name);
+    }
     if (scenario->source.size > 0)
         password_text_redact_marked(&redaction->passwords, scenario->source, &redaction->arena);
 }

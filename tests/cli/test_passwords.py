@@ -108,7 +108,7 @@ class TestRun:
     def test_failed_scenario(self, scn, steps):
         Path("a.scn").write_text("\n".join(steps).replace("{}", PASSWORD))
 
-        output = scn.fails("run a.scn")
+        output = scn.fails("run --steps a.scn")
         output += scn.fails("run --format junit --html a.html --log a.log a.scn")
 
         assert_redacted(output + Path("a.log").read_text(), "password")
@@ -123,8 +123,8 @@ class TestRun:
         assert_reports_redacted(scn.fails("run --html a.html a.scn"), "a.html")
 
     def test_step_has_placeholder_of_its_event(self, scn):
-        Path("a.scn").write_text("cluster 1 config.requirepass=a\nA> AUTH b\n")
-        scn.fails("run a.scn").assert_lines("*a.scn:2: A> AUTH password2", '* > "AUTH" "password2"')
+        Path("a.scn").write_text("cluster 1 config.requirepass=a\nclient idle password=c\nA> AUTH b\n")
+        scn.fails("run a.scn").assert_lines("*a.scn:3: A> AUTH password2", '* > "AUTH" "password2"')
 
 
 class TestSweep:

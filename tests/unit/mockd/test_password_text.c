@@ -52,6 +52,7 @@ TEST_NO_FIXTURE(other_text_is_kept)
         "A> CONFIG GET requirepass",
         "A> AUTH $secret",
         "A>",
+        "  [\"requirepass\", _]",
         "a.scn:2:4: auth takes one argument",
         "A> CONFIG SET requirepass \"\"",
         "fault A on AUTH : close",
