@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+#include "client/worker/held.h"
 #include "tests/simulation/network.h"
 #include "tests/simulation/tracker.h"
 #include "tests/simulation/workloads.h"
@@ -26,6 +27,7 @@ struct hazard_workload {
     size_t first_bad; /* the jobs from first_bad up to first_good crash the worker or are rejected */
     size_t first_good;
 
+    bool starts_with_full_batch; /* as if other jobs had kept each worker busy */
     jmp_buf crash;
     const struct disq_job *pending[JOBS_MAX];
     size_t pending_count;
@@ -59,6 +61,8 @@ static void start_worker(struct hazard_workload *workload, handler_fn *handler)
     workload->options.handler = handler;
     workload->client = disq_new(&workload->sim->options);
     workload->worker = disq_worker_new(workload->client, &workload->options);
+    if (workload->starts_with_full_batch)
+        workload->worker->batch_limit.count = workload->worker->options.max_batch;
 }
 
 static void free_worker(struct hazard_workload *workload)
@@ -180,6 +184,7 @@ static void run_poison_job(struct hazard_workload *workload, handler_fn *handler
     workload->first_bad = (size_t)sim_between(sim, 0, (int64_t)workload->job_count - 1);
     workload->first_good = workload->first_bad + 1;
     workload->options.max_deliveries = sim_between(sim, 8, 12);
+    workload->starts_with_full_batch = sim_chance(sim, 75); /* small batches separate most jobs anyway */
     add_jobs(workload, 8);
     supervise(workload, handler, restart_us,
               sim_now_us(sim) + (workload->options.max_deliveries + 1) * round_us);
@@ -319,6 +324,11 @@ static enum disq_outcome block_on_job(void *ctx, struct disq_worker *worker, con
 {
     struct hazard_workload *workload = ctx;
     struct simulation *sim = workload->sim;
+    struct disq_show_result show;
+
+    if (disq_show(workload->client, job->id, &show) != 0 || show.additional_deliveries > 0)
+        sim_fail(sim, "%s was requeued while it waited, although no job took as long as its retry time",
+                 job->id);
 
     /* The margin allows for the age of a heartbeat and for Disque's jitter. */
     sim_stall(sim, sim_between(sim, 600 * MILLISECONDS, workload->retry_s * SECONDS - 1500 * MILLISECONDS));
@@ -329,17 +339,16 @@ static void run_long_jobs(struct hazard_workload *workload)
 {
     struct simulation *sim = workload->sim;
 
+    /* The jobs form one batch, because the retry timer of a job from a backlog can expire at any moment. */
+    workload->job_count = 16;
+    workload->starts_with_full_batch = true;
     workload->retry_s = sim_between(sim, 5, 15);
-    workload->options.max_deliveries = 1; /* turns any redelivery into a dead letter */
     add_jobs(workload, 8);
 
     /* A real socket accepts a batch's heartbeats at once, so none stays unsent while the handler blocks. */
     network_disable_partial_io(sim->network);
     start_worker(workload, block_on_job);
     finish_good_jobs_within(workload, (int64_t)workload->job_count * workload->retry_s * SECONDS);
-    run_until(workload, sim_now_us(sim) + 2 * SECONDS);
-    if (disq_worker_get_counts(workload->worker).dead > 0)
-        sim_fail(sim, "a job was redelivered, although none took as long as its retry time");
     free_worker(workload);
     sim_cover(sim, COVERED_LONG_JOBS);
 }
