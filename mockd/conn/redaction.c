@@ -29,12 +29,33 @@ static bool is_misplaced_password(const struct vars *names, struct bytes name)
     return names->count > 0 && vars_get(names, name, NULL) && command_find(name) == NULL;
 }
 
+/* A quick test for AUTH, CONFIG and HELLO, which spares other commands the full comparisons. */
+static bool starts_like_password_command(struct bytes name)
+{
+    if (name.size < 2)
+        return false;
+
+    switch (ascii_tolower(name.data[0])) {
+    case 'a':
+        return ascii_tolower(name.data[1]) == 'u';
+    case 'c':
+    case 'h':
+        return true;
+    default:
+        return false;
+    }
+}
+
 const struct bytes *redact_request(struct vars *names, const struct bytes *argv, size_t argc,
                                    struct arena *arena)
 {
-    size_t first = is_misplaced_password(names, argv[0]) ? 0 : find_first_password(argv, argc);
+    size_t first;
     struct bytes *copy;
 
+    if (names->count == 0 && !starts_like_password_command(argv[0]))
+        return argv;
+
+    first = is_misplaced_password(names, argv[0]) ? 0 : find_first_password(argv, argc);
     if (first == argc)
         return argv;
 
