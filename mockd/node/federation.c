@@ -69,6 +69,7 @@ static void record_import_source(struct queue *queue, size_t peer_index)
 
     imports->sources[slot] = (struct source){.index = peer_index, .last_at_s = node_now_s(queue->node)};
     imports->requests = 0;
+    queue->node->clients_quiet_until_ms = 0;
 }
 
 static void forget_expired_sources(struct queue *queue)
@@ -143,6 +144,15 @@ void federation_request_jobs(struct queue *queue, enum federation_reason reason)
     request_backoff_ms = backoff_ms(imports->requests, REQUEST_MIN_MS, REQUEST_MAX_MS);
     if (reason == NEED_REACHED_ZERO || now_ms - imports->request_at_ms > request_backoff_ms)
         request_jobs_from_sources(queue, now_ms, rate);
+}
+
+int64_t federation_get_quiet_until_ms(const struct queue *queue)
+{
+    const struct imports *imports = &queue->imports;
+
+    if (imports->source_count > 0)
+        return 0;
+    return imports->broadcast_at_ms + backoff_ms(imports->broadcasts, BROADCAST_MIN_MS, BROADCAST_MAX_MS);
 }
 
 /* Handles NEEDJOBS by exporting the requested number of jobs, capped at half the queue (minimum one). */

@@ -36,6 +36,9 @@ enum federation_reason {
 /* Requests jobs from other nodes by sending NEEDJOBS, subject to exponential backoff (§10.1). */
 void federation_request_jobs(struct queue *queue, enum federation_reason reason);
 
+/* Returns the node time up to which federation_request_jobs does nothing, unless the queue imports a job. */
+int64_t federation_get_quiet_until_ms(const struct queue *queue);
+
 /* Returns the queue's recent import rate in jobs per second (§10.3). */
 uint32_t federation_import_rate(const struct queue *queue);
 
