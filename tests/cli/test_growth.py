@@ -57,6 +57,10 @@ def faults_by_connection(count):
     return each(count, "fault A.c{i} on PING : delay 1ms\n") + open_connections(count)
 
 
+def timed_faults(count):
+    return each(count, "fault A on QLEN queue=q{i} optional : close for 1s\n") + "wait 1s"
+
+
 def expect_after_each_request(count):
     return each(count, "A> QLEN q\nexpect A QLEN q\nexpect A QLEN other x0\n")
 
@@ -92,6 +96,7 @@ def count_instructions(program, pytestconfig):
         (consumers, 200),
         (faults_by_queue, 200),
         (faults_by_connection, 200),
+        (timed_faults, 200),
         (expect_after_each_request, 200),
         (expects_at_end, 200),
     ],
