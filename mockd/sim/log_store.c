@@ -10,41 +10,47 @@
 /* A record consists of a header, the four names as C strings, and the optional fields in the order of their
  * flags. Nothing is aligned. */
 struct record_header {
-    uint16_t kind;
-    uint16_t flags;
+    uint8_t kind;
+    uint8_t flags;
 };
 
 enum record_flag {
     HAS_TIME = 1 << 0, /* at_us; without it, the event has the time of the previous one */
     HAS_MESSAGE = 1 << 1,
-    HAS_JOB_TIMES = 1 << 2, /* retry_s, delay_s and etime_s */
-    HAS_NEW_JOB = 1 << 3,
-    HAS_TEXT = 1 << 4,
-    HAS_QUEUE = 1 << 5,
-    HAS_REPLY = 1 << 6,
-    HAS_ARGUMENTS = 1 << 7,
+    HAS_NEW_JOB = 1 << 2,
+    HAS_SAME_JOB = 1 << 3, /* has no field */
+    HAS_DETAILS = 1 << 4,  /* a byte of detail flags, followed by their fields in order */
+};
+
+/* The fields that most events lack. */
+enum detail_flag {
+    HAS_JOB_TIMES = 1 << 0, /* retry_s, delay_s and etime_s */
+    HAS_TEXT = 1 << 1,
+    HAS_QUEUE = 1 << 2,
+    HAS_REPLY = 1 << 3,
+    HAS_ARGUMENTS = 1 << 4,
 
     /* These flags have no field. */
-    HAS_SAME_JOB = 1 << 8,
-    IS_CRASH = 1 << 9,
-    IS_REFUSED = 1 << 10,
-    IS_INJECTED = 1 << 11,
+    IS_CRASH = 1 << 5,
+    IS_REFUSED = 1 << 6,
+    IS_INJECTED = 1 << 7,
 };
 
 enum {
     CHUNK_CAPACITY_MIN = 32768,
     NAME_COUNT = 4,
+    SHORT_NAME_SIZE = 10,
     BYTES_OVERHEAD = sizeof(uint32_t) + 1, /* the size before a byte string, and the NUL after it */
 
-    /* Enough for all of a record but its variable-size fields. No number takes more room than in the struct.
+    /* Enough for all of a record but the strings of its details. No number takes more room than in the
+     * struct.
      */
     RECORD_BASE_SIZE_MAX = NAME_COUNT * EVENT_NAME_SIZE + EVENT_JOB_SIZE + sizeof(struct log_event),
 };
 
 struct log_chunk {
     struct log_chunk *next;
-    size_t size;
-    size_t capacity;
+    char *end; /* of the last record */
     char records[];
 };
 
@@ -53,11 +59,6 @@ void log_store_init_after(struct log_store *store, const struct log_store *previ
     struct log_context context = {.at_us = previous->end.at_us, .nth = previous->end.nth};
 
     *store = (struct log_store){.start = context, .end = context};
-}
-
-struct log_cursor log_store_get_end(const struct log_store *store)
-{
-    return (struct log_cursor){store->last, store->last != NULL ? store->last->size : 0, store->end};
 }
 
 void log_store_fini(struct log_store *store)
@@ -77,7 +78,8 @@ static void add_chunk(struct log_store *store, size_t capacity)
 {
     struct log_chunk *chunk = xmalloc(sizeof(*chunk) + capacity);
 
-    *chunk = (struct log_chunk){.capacity = capacity};
+    *chunk = (struct log_chunk){.end = chunk->records};
+    store->room = capacity;
     if (store->last != NULL)
         store->last->next = chunk;
     else
@@ -92,21 +94,21 @@ static char *put(char *at, const void *value, size_t size)
     return at + size;
 }
 
-/* Names have a few bytes, so this loop takes half as many instructions as strlen and memcpy. */
+/* Most names have a few bytes, for which the loop takes half as many instructions as strlen and memcpy. */
 static inline char *put_name(char *at, const char *name)
 {
     if (name == NULL)
         return put(at, "", 1);
 
-#pragma GCC unroll 8
-    for (size_t i = 0; i < EVENT_NAME_SIZE; i++) {
+#pragma GCC unroll 10
+    for (size_t i = 0; i < SHORT_NAME_SIZE; i++) {
         char c = name[i];
 
         at[i] = c;
         if (c == '\0')
             return at + i + 1;
     }
-    return put(at + EVENT_NAME_SIZE - 1, "", 1);
+    return put(put(at, name, strnlen(name, EVENT_NAME_SIZE - 1)), "", 1);
 }
 
 static inline char *put_bytes(char *at, struct bytes bytes)
@@ -130,7 +132,18 @@ static struct bytes get_truncated_argument(const struct log_event *event, size_t
     return (struct bytes){event->argv[index].data, MIN(event->argv[index].size, EVENT_WORD_SIZE)};
 }
 
-static size_t measure_variable_size_fields(const struct log_event *event)
+/* May also return true for details that are empty. Combining the bits takes no branches. */
+static bool may_have_details(const struct log_event *event)
+{
+    uintptr_t pointers = (uintptr_t)event->text | (uintptr_t)event->queue.data | (uintptr_t)event->reply.data;
+    uint32_t job_times = event->retry_s | event->delay_s | event->etime_s;
+    bool has_boolean = event->is_crash | event->is_refused | event->is_injected;
+
+    return (pointers | event->argc | job_times | has_boolean) != 0;
+}
+
+/* Returns the size of the details' strings. */
+static size_t measure_details(const struct log_event *event)
 {
     size_t size = event->queue.size + event->reply.size;
 
@@ -141,10 +154,47 @@ static size_t measure_variable_size_fields(const struct log_event *event)
     return size;
 }
 
-/* Writes the fields from HAS_TIME to HAS_NEW_JOB that the event needs, and adds their flags. */
-static char *put_fixed_size_fields(char *at, const struct log_event *event, unsigned *flags,
-                                   struct log_context *context)
+static char *put_details(char *start, const struct log_event *event)
 {
+    unsigned flags = (event->is_crash ? IS_CRASH : 0) | (event->is_refused ? IS_REFUSED : 0) |
+                     (event->is_injected ? IS_INJECTED : 0);
+    char *at = start + sizeof(uint8_t);
+
+    if ((event->retry_s | event->delay_s | event->etime_s) != 0) {
+        flags |= HAS_JOB_TIMES;
+        at = put(at, &event->retry_s, sizeof(event->retry_s));
+        at = put(at, &event->delay_s, sizeof(event->delay_s));
+        at = put(at, &event->etime_s, sizeof(event->etime_s));
+    }
+    if (!is_empty(event->text)) {
+        flags |= HAS_TEXT;
+        at = put(at, event->text, strlen(event->text) + 1);
+    }
+    if (event->queue.data != NULL) {
+        flags |= HAS_QUEUE;
+        at = put_bytes(at, event->queue);
+    }
+    if (event->reply.data != NULL) {
+        flags |= HAS_REPLY;
+        at = put_bytes(at, event->reply);
+    }
+    if (event->argc > 0) {
+        flags |= HAS_ARGUMENTS;
+        at = put(at, &event->argc, sizeof(event->argc));
+        for (size_t i = 0; i < event->argc; i++)
+            at = put_bytes(at, get_truncated_argument(event, i));
+    }
+
+    put(start, &(uint8_t){(uint8_t)flags}, sizeof(uint8_t));
+    return at;
+}
+
+/* Writes the fields from HAS_TIME to HAS_SAME_JOB that the event needs, and adds their flags. */
+static char *put_common_fields(char *at, struct log_store *store, const struct log_event *event,
+                               unsigned *flags)
+{
+    struct log_context *context = &store->end;
+
     if (event->at_us != context->at_us) {
         *flags |= HAS_TIME;
         context->at_us = event->at_us;
@@ -157,66 +207,35 @@ static char *put_fixed_size_fields(char *at, const struct log_event *event, unsi
         *flags |= HAS_MESSAGE;
         at = put(at, &event->message, sizeof(event->message));
     }
-    if ((event->retry_s | event->delay_s | event->etime_s) != 0) {
-        *flags |= HAS_JOB_TIMES;
-        at = put(at, &event->retry_s, sizeof(event->retry_s));
-        at = put(at, &event->delay_s, sizeof(event->delay_s));
-        at = put(at, &event->etime_s, sizeof(event->etime_s));
-    }
 
     if (is_empty(event->job))
         return at;
+    store->string_size += EVENT_JOB_SIZE;
     if (context->job != NULL && memcmp(event->job, context->job, EVENT_JOB_SIZE) == 0) {
         *flags |= HAS_SAME_JOB;
         return at;
     }
     *flags |= HAS_NEW_JOB;
     context->job = at;
-    at = put(at, event->job, EVENT_JOB_SIZE);
-    return put(at, "", 1);
-}
-
-/* Likewise for the fields from HAS_TEXT to HAS_ARGUMENTS. */
-static char *put_variable_size_fields(char *at, const struct log_event *event, unsigned *flags)
-{
-    if (!is_empty(event->text)) {
-        *flags |= HAS_TEXT;
-        at = put(at, event->text, strlen(event->text) + 1);
-    }
-    if (event->queue.data != NULL) {
-        *flags |= HAS_QUEUE;
-        at = put_bytes(at, event->queue);
-    }
-    if (event->reply.data != NULL) {
-        *flags |= HAS_REPLY;
-        at = put_bytes(at, event->reply);
-    }
-    if (event->argc > 0) {
-        *flags |= HAS_ARGUMENTS;
-        at = put(at, &event->argc, sizeof(event->argc));
-        for (size_t i = 0; i < event->argc; i++)
-            at = put_bytes(at, get_truncated_argument(event, i));
-    }
-    return at;
-}
-
-static unsigned pack_booleans(const struct log_event *event)
-{
-    return (event->is_crash ? IS_CRASH : 0) | (event->is_refused ? IS_REFUSED : 0) |
-           (event->is_injected ? IS_INJECTED : 0);
+    return put(put(at, event->job, EVENT_JOB_SIZE), "", 1);
 }
 
 void log_store_append(struct log_store *store, const struct log_event *event)
 {
-    size_t variable_size = measure_variable_size_fields(event);
-    size_t size_max = RECORD_BASE_SIZE_MAX + variable_size;
-    unsigned flags = pack_booleans(event);
+    unsigned flags = 0;
+    size_t size_max = RECORD_BASE_SIZE_MAX;
 
-    if (store->last == NULL || store->last->capacity - store->last->size < size_max)
+    if (may_have_details(event)) {
+        size_t size = measure_details(event);
+
+        flags = HAS_DETAILS;
+        size_max += size;
+        store->string_size += size;
+    }
+    if (store->room < size_max)
         add_chunk(store, MAX(size_max, CHUNK_CAPACITY_MIN));
 
-    struct log_chunk *chunk = store->last;
-    char *record = chunk->records + chunk->size;
+    char *record = store->last->end;
     char *names = record + sizeof(struct record_header);
     char *at = names;
 
@@ -224,14 +243,15 @@ void log_store_append(struct log_store *store, const struct log_event *event)
     at = put_name(at, event->from);
     at = put_name(at, event->word);
     at = put_name(at, event->by);
-    store->string_size += (size_t)(at - names) + variable_size + (is_empty(event->job) ? 0 : EVENT_JOB_SIZE);
+    store->string_size += (size_t)(at - names);
 
-    at = put_fixed_size_fields(at, event, &flags, &store->end);
-    at = put_variable_size_fields(at, event, &flags);
-    put(record, &(struct record_header){(uint16_t)event->kind, (uint16_t)flags},
-        sizeof(struct record_header));
+    at = put_common_fields(at, store, event, &flags);
+    put(record, &(struct record_header){(uint8_t)event->kind, (uint8_t)flags}, sizeof(struct record_header));
+    if ((flags & HAS_DETAILS) != 0)
+        at = put_details(at, event);
 
-    chunk->size = (size_t)(at - chunk->records);
+    store->last->end = at;
+    store->room -= (size_t)(at - record);
     store->count++;
 }
 
@@ -265,8 +285,8 @@ static struct bytes take_bytes(const char **at)
     return (struct bytes){take_string(at, size), size};
 }
 
-static void take_fixed_size_fields(const char **at, unsigned flags, struct log_event *event,
-                                   struct log_context *context)
+static void take_common_fields(const char **at, unsigned flags, struct log_event *event,
+                               struct log_context *context)
 {
     if ((flags & HAS_TIME) != 0) {
         take(at, &context->at_us, sizeof(context->at_us));
@@ -277,21 +297,28 @@ static void take_fixed_size_fields(const char **at, unsigned flags, struct log_e
 
     if ((flags & HAS_MESSAGE) != 0)
         take(at, &event->message, sizeof(event->message));
-    if ((flags & HAS_JOB_TIMES) != 0) {
-        take(at, &event->retry_s, sizeof(event->retry_s));
-        take(at, &event->delay_s, sizeof(event->delay_s));
-        take(at, &event->etime_s, sizeof(event->etime_s));
-    }
 
     if ((flags & HAS_NEW_JOB) != 0)
         context->job = take_string(at, EVENT_JOB_SIZE);
     event->job = (flags & (HAS_NEW_JOB | HAS_SAME_JOB)) != 0 ? context->job : "";
 }
 
-static void take_variable_size_fields(const char **at, unsigned flags, struct log_event *event,
-                                      struct buffer *arguments)
+static void take_details(const char **at, struct log_event *event, struct buffer *arguments)
 {
-    event->text = (flags & HAS_TEXT) != 0 ? take_text(at) : "";
+    uint8_t flags;
+
+    take(at, &flags, sizeof(flags));
+    event->is_crash = (flags & IS_CRASH) != 0;
+    event->is_refused = (flags & IS_REFUSED) != 0;
+    event->is_injected = (flags & IS_INJECTED) != 0;
+
+    if ((flags & HAS_JOB_TIMES) != 0) {
+        take(at, &event->retry_s, sizeof(event->retry_s));
+        take(at, &event->delay_s, sizeof(event->delay_s));
+        take(at, &event->etime_s, sizeof(event->etime_s));
+    }
+    if ((flags & HAS_TEXT) != 0)
+        event->text = take_text(at);
     if ((flags & HAS_QUEUE) != 0)
         event->queue = take_bytes(at);
     if ((flags & HAS_REPLY) != 0)
@@ -313,26 +340,20 @@ void log_store_read(const struct log_store *store, struct log_cursor *cursor, st
                     struct buffer *arguments)
 {
     struct record_header header;
-    const char *at;
+    const char **at = &cursor->at;
 
     if (cursor->chunk == NULL)
-        *cursor = (struct log_cursor){.chunk = store->first, .context = store->start};
-    else if (cursor->offset == cursor->chunk->size)
-        *cursor = (struct log_cursor){.chunk = cursor->chunk->next, .context = cursor->context};
-    assert(cursor->chunk != NULL);
-    at = cursor->chunk->records + cursor->offset;
+        *cursor = (struct log_cursor){store->first, store->first->records, store->start};
+    else if (cursor->at == cursor->chunk->end)
+        *cursor = (struct log_cursor){cursor->chunk->next, cursor->chunk->next->records, cursor->context};
 
-    take(&at, &header, sizeof(header));
-    *event = (struct log_event){.kind = (enum log_event_kind)header.kind,
-                                .is_crash = (header.flags & IS_CRASH) != 0,
-                                .is_refused = (header.flags & IS_REFUSED) != 0,
-                                .is_injected = (header.flags & IS_INJECTED) != 0};
-    event->node = take_text(&at);
-    event->from = take_text(&at);
-    event->word = take_text(&at);
-    event->by = take_text(&at);
-    take_fixed_size_fields(&at, header.flags, event, &cursor->context);
-    take_variable_size_fields(&at, header.flags, event, arguments);
-
-    cursor->offset = (size_t)(at - cursor->chunk->records);
+    take(at, &header, sizeof(header));
+    *event = (struct log_event){.kind = (enum log_event_kind)header.kind, .text = ""};
+    event->node = take_text(at);
+    event->from = take_text(at);
+    event->word = take_text(at);
+    event->by = take_text(at);
+    take_common_fields(at, header.flags, event, &cursor->context);
+    if ((header.flags & HAS_DETAILS) != 0)
+        take_details(at, event, arguments);
 }

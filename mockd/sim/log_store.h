@@ -20,7 +20,7 @@ struct log_context {
 /* A position between two records. A zero-initialized cursor is at the start of a store. */
 struct log_cursor {
     const struct log_chunk *chunk;
-    size_t offset;
+    const char *at;
     struct log_context context;
 };
 
@@ -28,6 +28,7 @@ struct log_cursor {
 struct log_store {
     struct log_chunk *first;
     struct log_chunk *last;
+    size_t room; /* unused bytes in the last chunk */
     struct log_context start;
     struct log_context end;
     size_t count;       /* number of events */
@@ -38,9 +39,6 @@ struct log_store {
 void log_store_init_after(struct log_store *store, const struct log_store *previous);
 
 void log_store_fini(struct log_store *store);
-
-/* Returns the position of the next event that will be appended. */
-struct log_cursor log_store_get_end(const struct log_store *store);
 
 /* Appends a copy of the event, without `nth`, which is implied, or the facts that become known later. NULL
  * strings are stored as "", and long names and arguments are truncated. */
