@@ -69,7 +69,7 @@ static enum resp_result protocol_error(struct resp *resp, const char *error)
     return RESP_ERROR;
 }
 
-static void add_arg(struct resp *resp, struct bytes arg)
+static inline void add_arg(struct resp *resp, struct bytes arg)
 {
     if (resp->argc == resp->capacity) {
         resp->capacity = resp->capacity < 16 ? 16 : resp->capacity * 2;
@@ -109,7 +109,7 @@ static enum resp_result parse_inline_request(struct resp *resp)
 
 /* The fast path of parse_length, which takes a third as many instructions. Returns false without consuming
  * anything unless the header is short, complete and valid. */
-static bool parse_short_length(struct bytes *rest, int64_t max, int64_t *length)
+static inline bool parse_short_length(struct bytes *rest, int64_t max, int64_t *length)
 {
     int64_t number = 0;
     size_t i = 1; /* skip the type byte */
@@ -118,7 +118,7 @@ static bool parse_short_length(struct bytes *rest, int64_t max, int64_t *length)
         number = number * 10 + rest->data[i] - '0';
     if (i == 1 || number > max)
         return false;
-    if (i + 1 >= rest->size || rest->data[i] != '\r')
+    if (i + 1 >= rest->size || memcmp(rest->data + i, "\r\n", CRLF_SIZE) != 0)
         return false;
 
     *length = number;
@@ -126,17 +126,13 @@ static bool parse_short_length(struct bytes *rest, int64_t max, int64_t *length)
     return true;
 }
 
-/* Consumes an array or bulk length header, such as "*3\r\n", from *rest. Returns RESP_REQUEST once the header
- * is complete. Fails with `error` if the length is not an integer or exceeds `max`. */
-static enum resp_result parse_length(struct resp *resp, struct bytes *rest, int64_t max, int64_t *length,
-                                     const char *error)
+/* The rest of parse_length. Like Disque, it does not check that a line feed follows the carriage return. */
+static enum resp_result parse_any_length(struct resp *resp, struct bytes *rest, int64_t max, int64_t *length,
+                                         const char *error)
 {
     const char *line_end;
     struct bytes digits;
     size_t header_size;
-
-    if (parse_short_length(rest, max, length))
-        return RESP_REQUEST;
 
     line_end = memchr(rest->data, '\r', rest->size < HEADER_MAX ? rest->size : HEADER_MAX);
     if (line_end == NULL) {
@@ -152,8 +148,19 @@ static enum resp_result parse_length(struct resp *resp, struct bytes *rest, int6
     if (digits.size == 0 || !bytes_to_integer(digits, length) || *length > max)
         return protocol_error(resp, error);
 
+    resp->is_regular = false;
     *rest = bytes_skip_prefix(*rest, header_size);
     return RESP_REQUEST;
+}
+
+/* Consumes an array or bulk length header, such as "*3\r\n", from *rest. Returns RESP_REQUEST once the header
+ * is complete. Fails with `error` if the length is not an integer or exceeds `max`. */
+static inline enum resp_result parse_length(struct resp *resp, struct bytes *rest, int64_t max,
+                                            int64_t *length, const char *error)
+{
+    if (parse_short_length(rest, max, length))
+        return RESP_REQUEST;
+    return parse_any_length(resp, rest, max, length, error);
 }
 
 /* Consumes one bulk string from *rest and adds it to argv. Returns RESP_REQUEST once it is complete. */
@@ -197,6 +204,7 @@ static enum resp_result parse_multibulk(struct resp *resp)
     }
 
     if (resp->at == 0) {
+        resp->is_regular = true;
         result = parse_length(resp, &rest, RESP_ARGS_MAX, &resp->args_left, INVALID_MULTIBULK_LENGTH);
         if (result != RESP_REQUEST)
             return result;
@@ -224,6 +232,7 @@ static void reset_request(struct resp *resp)
         resp->capacity = 0;
     }
     resp->argc = 0;
+    resp->is_regular = false;
 
     /* Keep the input if it holds the start of another request. */
     if (resp->start < resp->in.size)

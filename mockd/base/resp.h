@@ -12,6 +12,7 @@ struct resp {
     size_t at;           /* offset of the next argument from `start`, or 0 if not inside an array */
     int64_t args_left;   /* number of arguments left to parse */
     const char *request; /* last known address of the request, used to detect that `in` has moved */
+    bool is_regular;     /* true if it is an array, and every header so far had the usual form */
 
     struct bytes *argv; /* arguments of the current request */
     size_t argc;
@@ -41,6 +42,15 @@ void resp_feed(struct resp *resp, const void *bytes, size_t size);
 /* Parses the next request. Empty requests are skipped, so *argc is at least 1. The arguments remain valid
  * until the next call on this parser. */
 enum resp_result resp_next_request(struct resp *resp, const struct bytes **argv, size_t *argc);
+
+/* After RESP_REQUEST, returns the request as the client encoded it, if token_parse can read that. Otherwise,
+ * as for an inline request, returns no bytes. */
+static inline struct bytes resp_get_encoded_request(const struct resp *resp)
+{
+    if (!resp->is_regular)
+        return (struct bytes){0};
+    return (struct bytes){resp->request, (size_t)(resp->in.data + resp->start - resp->request)};
+}
 
 /* After RESP_ERROR, returns input that reproduces the error on a new connection. This is the client's own
  * input, except for quoting errors, where in-place unescaping has overwritten the original. */

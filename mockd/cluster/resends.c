@@ -144,6 +144,12 @@ void resends_record_addjob(struct resends *resends, const struct ledger_job *job
 
 void resends_record_delivery(struct resends *resends, const struct ledger_job *job)
 {
+    /* Usually, there is no other job to match, and the new sequence would be freed at once. */
+    bool is_alone = resends->sequences_by_key.count == 0 && !has_node_with_backlog(resends->cluster);
+
+    if (is_alone && has_id_reached_producer(job))
+        return;
+
     struct sequence *sequence = acquire_sequence(resends, job);
 
     if (is_before(job->arrival, sequence->latest_arrival)) {
