@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: MIT
+"""Prints the instructions and system calls that a job costs in the daemon and in the C fixtures.
+
+Each figure is the difference between a large and a small run, which leaves out the cost of starting.
+
+usage: count_mockd.py BUILD_DIR
+"""
+
+import re
+import subprocess
+import sys
+import tempfile
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from clusters import FIXTURE_OPTIONS, Load, start_mockd
+
+SMALL_JOBS = 320
+LARGE_JOBS = 1600
+
+TOTAL = re.compile(r"^totals: (?P<count>\d+)", re.MULTILINE)
+
+# The line on which a call blocks is followed by another for its result, which does not match.
+SYSTEM_CALL = re.compile(r"^SYSCALL\[[\d,]+\]\(\d+\) (?:sys_)?(?P<name>\w+)", re.MULTILINE)
+
+# Only under valgrind does reading the clock enter the kernel.
+CLOCK_CALLS = {"clock_gettime", "gettimeofday", "time"}
+
+
+@dataclass
+class Counts:
+    instructions: int
+    system_calls: int
+
+
+def run_daemon(options, pipeline, build, valgrind, jobs):
+    # With several connections, the number of iterations would depend on the scheduler.
+    load = Load(connections=1, pipeline=pipeline, jobs=jobs)
+    with start_mockd([*valgrind, build / "bin/mockd", *options]) as cluster:
+        load.run(build, "add", cluster.port)
+        load.run(build, "work", cluster.port)
+
+
+def run_fixture(test, build, valgrind, jobs):
+    command = [*valgrind, build / "tests/bench-fixture", test, str(jobs)]
+    result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    if result.returncode != 0:
+        sys.exit(f"bench: bench-fixture {test} failed:\n{result.stdout}")
+
+
+WORKLOADS = {
+    "one_node_64": partial(run_daemon, "--nodes 1 --port 0 --control 0".split(), 64),
+    "fixture_1": partial(run_daemon, FIXTURE_OPTIONS, 1),
+    "fixture_64": partial(run_daemon, FIXTURE_OPTIONS, 64),
+    "cmocka_libevent": partial(run_fixture, "libevent"),
+    "cmocka_hiredis": partial(run_fixture, "hiredis"),
+    "lab": partial(run_fixture, "lab"),
+}
+
+
+def count(workload, build, jobs):
+    with tempfile.TemporaryDirectory() as directory:
+        profile = Path(directory, "profile")
+        log = Path(directory, "log")
+        files = [f"--callgrind-out-file={profile}", f"--log-file={log}"]
+        workload(build, ["valgrind", "--tool=callgrind", "--trace-syscalls=yes", *files], jobs)
+
+        calls = [
+            name for name in SYSTEM_CALL.findall(log.read_text(errors="replace")) if name not in CLOCK_CALLS
+        ]
+        if not calls:
+            sys.exit("bench: valgrind reported no system calls")
+        return Counts(int(TOTAL.search(profile.read_text())["count"]), len(calls))
+
+
+def main():
+    if len(sys.argv) != 2:
+        sys.exit(__doc__)
+    build = Path(sys.argv[1])
+    jobs = LARGE_JOBS - SMALL_JOBS
+
+    for name, workload in WORKLOADS.items():
+        small = count(workload, build, SMALL_JOBS)
+        large = count(workload, build, LARGE_JOBS)
+        print(f"{'mockd/' + name:28} {(large.instructions - small.instructions) / jobs:8.1f}")
+        print(f"{'syscalls/' + name:28} {(large.system_calls - small.system_calls) / jobs:8.2f}", flush=True)
+
+
+if __name__ == "__main__":
+    main()
