@@ -36,7 +36,7 @@ static uint64_t read_word(const char *bytes)
     return word;
 }
 
-static uint64_t hash_key(struct bytes key)
+static inline uint64_t hash_key(struct bytes key)
 {
     uint64_t hash = key.size;
     size_t at = 0;
@@ -56,7 +56,7 @@ static uint64_t hash_key(struct bytes key)
     return mix(hash, 0);
 }
 
-static struct map_link **find_bucket(const struct map *map, struct bytes key)
+static inline struct map_link **find_bucket(const struct map *map, struct bytes key)
 {
     return &map->buckets[hash_key(key) & (map->size - 1)];
 }
