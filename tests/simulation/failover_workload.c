@@ -197,6 +197,7 @@ static void run_new_password(struct failover_workload *workload)
     int64_t length;
 
     sim->options.password = "secret";
+    sim->options.call_timeout_ms = 30000; /* outlasts the pauses below */
     connect_client(workload);
     for (int node = 0; node < sim->node_count; node++)
         faults_run_command(sim, node, "CONFIG SET requirepass secret");
@@ -283,6 +284,8 @@ static void run_slow_lookups(struct failover_workload *workload)
     network_set_lookup_time(sim->network,
                             sim_between(sim, 1, 3) * sim->options.connect_timeout_ms * MILLISECONDS);
 
+    /* Without latency, the reply to HELLO would arrive before the client noticed an expired deadline. */
+    network_set_latency(sim->network, 10 * MILLISECONDS);
     connect_client(workload);
     sim_cover(sim, COVERED_SLOW_LOOKUP);
 }
