@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: MIT
 """Compares mockd, started as the fixtures start it, with three nodes of Disque, and prints a Markdown table.
 
-Every round runs each load on a new cluster of each kind in turn. A figure is the median of the rounds' ratios,
-so a change in the machine's speed affects both sides alike. Disque listens on PORT (default 7811) and the next
-two ports, and on those plus 10000.
+Every round runs each load on a new cluster of each kind in turn. A figure is the median of the rounds'
+ratios, so a change in the machine's speed affects both sides alike. Disque listens on PORT and the next two
+ports, and on those plus 10000.
 
 usage: [PORT=7811] [ROUNDS=7] compare_with_disque.py BUILD_DIR PACKAGED_MOCKD DISQUE_SERVER
 """
