@@ -42,9 +42,7 @@ enum {
     SHORT_NAME_SIZE = 10,
     BYTES_OVERHEAD = sizeof(uint32_t) + 1, /* the size before a byte string, and the NUL after it */
 
-    /* Enough for all of a record but the strings of its details. No number takes more room than in the
-     * struct.
-     */
+    /* Enough for a record without its details' strings. No number takes more room than in the struct. */
     RECORD_BASE_SIZE_MAX = NAME_COUNT * EVENT_NAME_SIZE + EVENT_JOB_SIZE + sizeof(struct log_event),
 };
 
