@@ -37,7 +37,9 @@ class Counts:
 def run_daemon(options, pipeline, build, valgrind, jobs):
     # With several connections, the number of iterations would depend on the scheduler.
     load = Load(connections=1, pipeline=pipeline, jobs=jobs)
-    with start_mockd([*valgrind, build / "bin/mockd", *options]) as cluster:
+
+    # The seed fixes the job IDs, and with them the collisions in hash tables.
+    with start_mockd([*valgrind, build / "bin/mockd", *options, "--seed", "1"]) as cluster:
         load.run(build, "add", cluster.port)
         load.run(build, "work", cluster.port)
 
