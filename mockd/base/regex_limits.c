@@ -7,9 +7,9 @@ enum {
     DEPTH_MAX = 32,
     STACKED_MAX = 2,
     CHARACTERS_MAX = 200000,
-    OPERATORS_MAX = 2000,
-    ANCHORS_MAX = 100, /* regcomp copies everything that can follow an anchor */
-    LOOPED_ANCHORS_MAX = 4,
+    OPERATORS_MAX = 4500,
+    ANCHORS_MAX = 100,   /* regcomp copies everything that can follow an anchor */
+    EMPTY_LOOPS_MAX = 8, /* each can double the time that regcomp takes */
 };
 
 /* The size of part of a regex, with its repetitions written out. */
@@ -17,7 +17,8 @@ struct size {
     int64_t characters;
     int64_t operators;
     int64_t anchors;
-    int64_t looped_anchors; /* those under a quantifier without a maximum */
+    int64_t empty_loops; /* unbounded repetitions of something that can match nothing */
+    bool can_be_empty;
 };
 
 struct scanner {
@@ -74,7 +75,8 @@ static struct size repeat(struct size item, int64_t required, int64_t optional)
     return (struct size){.characters = item.characters * copies,
                          .operators = item.operators * copies + optional,
                          .anchors = item.anchors * copies,
-                         .looped_anchors = item.looped_anchors * copies};
+                         .empty_loops = item.empty_loops * copies,
+                         .can_be_empty = item.can_be_empty || required == 0};
 }
 
 /* Returns the size of `required` copies of an item, followed by any number of them. */
@@ -82,7 +84,8 @@ static struct size loop(struct size item, int64_t required)
 {
     struct size size = repeat(item, required, 1);
 
-    size.looped_anchors += item.anchors;
+    if (item.can_be_empty)
+        size.empty_loops += 1 + item.anchors;
     return size;
 }
 
@@ -114,11 +117,13 @@ static bool check_size(struct scanner *scanner, struct size size)
 {
     if (size.operators > OPERATORS_MAX)
         scanner->error =
-            "over 2000 groups, alternatives and optional repetitions; use * or + instead of a range";
+            "over 4500 groups, alternatives and optional repetitions; use * or + instead of a range";
     else if (size.characters > CHARACTERS_MAX)
         scanner->error = "over 200000 characters once its repetitions are written out";
-    else if (size.anchors > ANCHORS_MAX || size.looped_anchors > LOOPED_ANCHORS_MAX)
-        scanner->error = "over 100 of the anchors ^ and $, or over 4 inside * or +";
+    else if (size.anchors > ANCHORS_MAX)
+        scanner->error = "over 100 of the anchors ^ and $";
+    else if (size.empty_loops > EMPTY_LOOPS_MAX)
+        scanner->error = "over 8 uses of * or + on a group that can match nothing";
     return scanner->error == NULL;
 }
 
@@ -137,10 +142,8 @@ static struct size scan_atom(struct scanner *scanner, int depth)
         return group;
     }
 
-    if (c == '|')
-        return (struct size){.operators = 1};
     if (c == '^' || c == '$')
-        return (struct size){.anchors = 1};
+        return (struct size){.anchors = 1, .can_be_empty = true};
 
     if (c == '[')
         skip_brackets(scanner);
@@ -166,6 +169,7 @@ static struct size scan_item(struct scanner *scanner, int depth)
 static struct size scan_sequence(struct scanner *scanner, int depth)
 {
     struct size total = {0};
+    bool is_branch_empty = true;
 
     if (depth > DEPTH_MAX)
         scanner->error = "groups are nested over 32 deep";
@@ -174,13 +178,23 @@ static struct size scan_sequence(struct scanner *scanner, int depth)
         if (depth > 0 && peek(scanner) == ')')
             break;
 
+        if (consume(scanner, '|')) {
+            total.operators++;
+            total.can_be_empty = total.can_be_empty || is_branch_empty;
+            is_branch_empty = true;
+            continue;
+        }
+
         struct size item = scan_item(scanner, depth);
 
         total.characters += item.characters;
         total.operators += item.operators;
         total.anchors += item.anchors;
-        total.looped_anchors += item.looped_anchors;
+        total.empty_loops += item.empty_loops;
+        is_branch_empty = is_branch_empty && item.can_be_empty;
     }
+
+    total.can_be_empty = total.can_be_empty || is_branch_empty;
     return total;
 }
 

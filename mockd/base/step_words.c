@@ -144,6 +144,21 @@ static bool is_pattern_expected(const struct words *words, bool has_colon, char 
     return has_colon && word_equals_nocase(&words->list[words->count - 1], "reply");
 }
 
+/* Parses an ordinary word. An option stays one word, but its value must not have typographic quotes either.
+ */
+static bool parse_plain_word(struct words *words, struct cursor *cursor)
+{
+    struct cursor ahead = *cursor;
+    struct bytes value = cursor_next_word(&ahead);
+    struct bytes key;
+    bool is_option = bytes_split(&value, '=', &key) && scan_lowercase_name(key.data) == key.size;
+    bool is_quoted = value.size > 0 && is_char_in_set(value.data[0], "\"'");
+
+    if (is_option && !is_quoted && !cursor_check_no_lookalike(cursor, value))
+        return false;
+    return words_parse_next(words, cursor, false);
+}
+
 bool step_words_parse(struct words *words, struct cursor *cursor)
 {
     bool has_colon = false;
@@ -155,7 +170,7 @@ bool step_words_parse(struct words *words, struct cursor *cursor)
         if (is_pattern_expected(words, has_colon, *cursor->at))
             ok = parse_pattern_word(words, cursor);
         else
-            ok = words_parse_next(words, cursor, false);
+            ok = parse_plain_word(words, cursor);
         if (!ok)
             return false;
 

@@ -13,6 +13,11 @@ struct line_reader line_reader_start(struct bytes file)
     return (struct line_reader){.rest = file};
 }
 
+bool line_reader_has_lone_cr(const struct line_reader *reader)
+{
+    return reader->text.size > 0 && memchr(reader->text.data, '\r', reader->text.size) != NULL;
+}
+
 bool line_reader_next(struct line_reader *reader)
 {
     if (reader->rest.size == 0)
@@ -48,6 +53,24 @@ static const struct character spaces[] = {
     {UTF8_BYTE_ORDER_MARK, "invisible byte order mark (U+FEFF); delete it"},
 };
 
+#define INVISIBLE(code)                                                                                      \
+    "invisible character or unusual space (U+" code "); delete it, or put the word in quotes"
+
+static const struct character unusual_characters[] = {
+    {"\xe2\x80\xa6", "ellipsis (U+2026); write three dots, or put the word in quotes"},
+    {"\xe2\x80\x91", "non-breaking hyphen (U+2011); write -, or put the word in quotes"},
+    {"\xef\xbc\x82", QUOTE("FF02")},
+    {"\xe2\x80\x9d", QUOTE("201D")},
+    {"\xc2\xad", INVISIBLE("00AD")},
+    {"\xe2\x80\x82", INVISIBLE("2002")},
+    {"\xe2\x80\x83", INVISIBLE("2003")},
+    {"\xe2\x80\x89", INVISIBLE("2009")},
+    {"\xe2\x80\x8e", INVISIBLE("200E")},
+    {"\xe2\x80\x8f", INVISIBLE("200F")},
+    {"\xe2\x81\xa0", INVISIBLE("2060")},
+    {"\xe3\x80\x80", INVISIBLE("3000")},
+};
+
 static const char *find_text(struct bytes bytes, const char *text)
 {
     return bytes.size > 0 ? memmem(bytes.data, bytes.size, text, strlen(text)) : NULL;
@@ -79,25 +102,47 @@ static struct lookalike find_opening_quote(struct bytes word)
     return (struct lookalike){0};
 }
 
+static struct lookalike find_any(struct bytes word, const struct character *characters, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const char *at = find_text(word, characters[i].utf8);
+
+        if (at != NULL)
+            return (struct lookalike){at, characters[i].error};
+    }
+    return (struct lookalike){0};
+}
+
+/* In the single-byte encodings, typographic quotes and the non-breaking space are bytes that UTF-8 allows
+ * only within a character. Accented letters are not, so they stay valid. */
+static struct lookalike find_stray_byte(struct bytes word)
+{
+    for (size_t i = 0; i < word.size; i++) {
+        unsigned char c = (unsigned char)word.data[i];
+        bool is_stray_start = i == 0 && (c & 0xc0) == 0x80;
+        bool is_stray_space = i > 0 && c == 0xa0 && (unsigned char)word.data[i - 1] <= SCHAR_MAX;
+
+        if (is_stray_start || is_stray_space)
+            return (struct lookalike){word.data + i, "invalid UTF-8; save the file as UTF-8"};
+    }
+    return (struct lookalike){0};
+}
+
 struct lookalike typed_text_find_lookalike(struct bytes word)
 {
     if (is_ascii(word))
         return (struct lookalike){0};
 
-    struct lookalike quote = find_opening_quote(word);
-    struct bytes value = word;
-    struct bytes key;
+    struct lookalike found = find_opening_quote(word);
 
-    if (quote.at == NULL && bytes_split(&value, '=', &key))
-        quote = find_opening_quote(value);
-    if (quote.at != NULL)
-        return quote;
+    if (found.at == NULL)
+        found = find_any(word, spaces, ARRAY_LEN(spaces));
+    if (found.at == NULL)
+        found = find_stray_byte(word);
+    return found;
+}
 
-    for (size_t i = 0; i < ARRAY_LEN(spaces); i++) {
-        const char *at = find_text(word, spaces[i].utf8);
-
-        if (at != NULL)
-            return (struct lookalike){at, spaces[i].error};
-    }
-    return (struct lookalike){0};
+struct lookalike typed_text_find_unusual(struct bytes word)
+{
+    return find_any(word, unusual_characters, ARRAY_LEN(unusual_characters));
 }

@@ -8,6 +8,7 @@
 
 #define UTF8_BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define UTF16_ERROR          "the file is encoded in UTF-16; save it as UTF-8"
+#define LONE_CR_ERROR        "a line ends with CR alone; save the file with LF or CRLF"
 
 /* Returns true if `file` starts with one of the byte order marks of UTF-16. */
 bool typed_text_is_utf16(struct bytes file);
@@ -25,14 +26,20 @@ struct line_reader line_reader_start(struct bytes file);
 /* Advances to the next line. Returns false at the end of the file. */
 bool line_reader_next(struct line_reader *reader);
 
+/* Returns true if the current line seems to be several, which end with CR alone. */
+bool line_reader_has_lone_cr(const struct line_reader *reader);
+
 /* A character that looks like a quote or a space, but does not act as one. */
 struct lookalike {
     const char *at;    /* NULL if none was found */
     const char *error; /* names the character and the correction */
 };
 
-/* Finds a typographic quote at the start of an unquoted word or of its value, as in KEY=VALUE, or a
- * non-breaking space anywhere in it. */
+/* Finds a typographic quote at the start of an unquoted word, or a non-breaking space anywhere in it. */
 struct lookalike typed_text_find_lookalike(struct bytes word);
+
+/* Finds any of the other characters that word processors insert. They are valid in data, so check for them
+ * only where a mistake would go unnoticed. */
+struct lookalike typed_text_find_unusual(struct bytes word);
 
 #endif

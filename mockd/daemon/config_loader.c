@@ -87,9 +87,9 @@ static bool use_path(struct config *config, const struct directive *directive, s
     bool is_directory = is_named(directive, "dir");
     int rc = is_directory ? enter_directory(config, path) : check_log_file(path);
 
-    /* A rewritten file still opens after it has been moved, if a later setting replaces the paths that it
-     * saved. Otherwise, the server fails when it uses them. */
-    bool is_saved_path = directive->has_saved_form && path[0] == '/';
+    /* A rewritten file may have been moved since, and may name its log before the directory that holds it.
+     * The server still fails if the final path is unusable. */
+    bool is_saved_path = directive->has_saved_form && (!is_directory || path[0] == '/');
 
     if (rc == 0 || is_saved_path)
         return true;

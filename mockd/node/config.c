@@ -229,6 +229,8 @@ enum config_result config_set(struct config *config, struct bytes word, struct b
 
     if (name < 0 || name >= CONFIG_FIRST_FIXED)
         return CONFIG_UNSUPPORTED;
+    if (name == CONFIG_REQUIREPASS && value.size > CONFIG_PASSWORD_SIZE_MAX)
+        return CONFIG_INVALID;
     return set_config_value(config, (enum config_name)name, value) ? CONFIG_OK : CONFIG_INVALID;
 }
 

@@ -57,6 +57,8 @@ enum config_name {
     CONFIG_COUNT,
 };
 
+enum { CONFIG_PASSWORD_SIZE_MAX = 512 };
+
 enum eviction_policy { EVICT_ACKS, EVICT_NOTHING };
 
 enum config_type {
@@ -88,6 +90,8 @@ struct config {
 
     /* CONFIG SET removes the password if it is empty, whereas a file can demand an empty one. */
     bool needs_password;
+
+    bool has_saved_appendonly; /* while a file is read: its `appendonly` has the form that mockd saves */
 };
 
 enum config_result {

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { PASSWORD_SIZE_MAX = 512, SHOWN_SIZE_MAX = 60 };
+enum { SHOWN_SIZE_MAX = 60 };
 
 __attribute__((format(printf, 2, 3))) static bool fail(struct buffer *error, const char *format, ...)
 {
@@ -91,6 +91,16 @@ bool directive_check_count(const struct directive *directive, size_t count, stru
         return fail(error, "%s takes %zu values", directive->name, count);
     if (directive->value_count == 0)
         return fail(error, "%s needs a value", directive->name);
+
+    const char *first = directive->values[0];
+    struct lookalike lookalike = typed_text_find_lookalike(bytes_of(first));
+
+    if (lookalike.at != NULL)
+        return fail(error, "%s", lookalike.error);
+    if (strcmp(first, "=") == 0)
+        return fail(error, "%s takes one value; remove the =", directive->name);
+    if (config_get_unit(bytes_of(directive->values[1])) > 1)
+        return fail(error, "%s takes one value; write a unit without a space, as in 64mb", directive->name);
     return fail(error, "%s takes one value; put it in quotes if it contains a space", directive->name);
 }
 
@@ -116,10 +126,10 @@ static int64_t read_number(const struct config_parameter *parameter, const char 
     return (int64_t)((uint64_t)number * (uint64_t)MAX(unit, 1));
 }
 
-/* Disque accepts this zero from CONFIG SET and saves it, but refuses it in a file. */
-static bool is_runtime_zero(enum config_name name, int64_t number)
+/* Returns true if Disque accepts a zero from CONFIG SET and saves it, but refuses it in a file. */
+static bool has_runtime_zero(enum config_name name)
 {
-    return number == 0 && (name == CONFIG_MAXMEMORY || name == CONFIG_CLUSTER_NODE_TIMEOUT);
+    return name == CONFIG_MAXMEMORY || name == CONFIG_CLUSTER_NODE_TIMEOUT;
 }
 
 static bool apply_number(const struct directive *directive, enum config_name name, struct config *config,
@@ -131,7 +141,7 @@ static bool apply_number(const struct directive *directive, enum config_name nam
     int64_t min = parameter->min;
     bool is_saved_zero = directive->has_saved_form && strcmp(value, "0") == 0;
 
-    if (is_runtime_zero(name, 0) && !is_saved_zero)
+    if (has_runtime_zero(name) && !is_saved_zero)
         min = 1;
 
     if (name == CONFIG_MAXCLIENTS && number < 0) /* Disque stores it as an unsigned number */
@@ -178,14 +188,27 @@ static bool apply_keyword(const char *value, enum config_name name, struct confi
     return true;
 }
 
-static bool apply_text(const char *value, enum config_name name, struct config *config, struct buffer *error)
+static bool is_path(struct bytes name)
 {
-    if (name == CONFIG_REQUIREPASS && strlen(value) > PASSWORD_SIZE_MAX)
-        return fail(error, "requirepass must be at most %d bytes long", PASSWORD_SIZE_MAX);
-    if (name == CONFIG_APPENDFILENAME && strpbrk(value, "/\\") != NULL)
+    return strpbrk(name.data, "/\\") != NULL;
+}
+
+static bool apply_text(const struct directive *directive, enum config_name name, struct config *config,
+                       struct buffer *error)
+{
+    const char *value = directive->values[0];
+    bool is_too_long = strlen(value) > CONFIG_PASSWORD_SIZE_MAX && !directive->has_saved_form;
+    bool is_file_name = name == CONFIG_APPENDFILENAME || name == CONFIG_CLUSTER_CONFIG_FILE;
+
+    /* People quote this value too, so only a quoted `appendonly` shows that mockd has saved the path. */
+    bool is_stray_path = is_path(bytes_of(value)) && !config->has_saved_appendonly;
+
+    if (name == CONFIG_REQUIREPASS && is_too_long)
+        return fail(error, "requirepass must be at most %d bytes long", CONFIG_PASSWORD_SIZE_MAX);
+    if (name == CONFIG_APPENDFILENAME && is_stray_path)
         return fail(error, "appendfilename must be a file name, not a path; choose its directory with dir");
-    if (name == CONFIG_CLUSTER_CONFIG_FILE && value[0] == '\0')
-        return fail(error, "cluster-config-file must name a file, such as nodes.conf");
+    if (is_file_name && value[0] == '\0')
+        return fail(error, "%s must name a file", config_parameter_name(name));
 
     if (name == CONFIG_REQUIREPASS)
         config->needs_password = true;
@@ -219,6 +242,12 @@ static bool apply_bind(const struct directive *directive, struct config *config,
     config_store_text(config, CONFIG_BIND, bytes_of(directive->values[0]));
     for (size_t i = 1; i < directive->value_count; i++)
         buffer_printf(&config->texts[CONFIG_BIND], " %s", directive->values[i]);
+
+    /* CONFIG REWRITE must write the list as Disque reads it. */
+    for (char *at = config->texts[CONFIG_BIND].data; *at != '\0'; at++) {
+        if (*at == ',')
+            *at = ' ';
+    }
     return true;
 }
 
@@ -288,8 +317,10 @@ bool directive_apply(const struct directive *directive, struct config *config, s
 
     if (!directive_check_count(directive, 1, error))
         return false;
+    if (name == CONFIG_APPENDONLY)
+        config->has_saved_appendonly = directive->has_saved_form;
     if (config_parameters[name].type == CONFIG_TYPE_TEXT)
-        return apply_text(directive->values[0], name, config, error);
+        return apply_text(directive, name, config, error);
     if (config_parameters[name].type == CONFIG_TYPE_KEYWORD)
         return apply_keyword(directive->values[0], name, config, error);
     return apply_number(directive, name, config, error);
@@ -307,12 +338,14 @@ static bool needs_quotes(const struct config *config, enum config_name name)
 {
     const char *text = config_get_text(config, name).data;
 
-    /* Only the saved form can hold a list in the syntax of mockd's --bind. */
+    /* Only the saved form can hold the optional addresses of mockd's --bind. */
     if (name == CONFIG_BIND)
-        return text[0] == '-' || strstr(text, " -") != NULL || strchr(text, ',') != NULL;
+        return text[0] == '-' || strstr(text, " -") != NULL;
+    if (name == CONFIG_APPENDONLY) /* see apply_text */
+        return is_path(config_get_text(config, CONFIG_APPENDFILENAME));
     if (config_parameters[name].type == CONFIG_TYPE_TEXT)
         return true;
-    return is_runtime_zero(name, config_get_number(config, name));
+    return has_runtime_zero(name) && config_get_number(config, name) == 0;
 }
 
 static void add_setting(const struct config *config, enum config_name name, struct buffer *out)

@@ -5,7 +5,7 @@
 /* The lines of disque.conf, which are accepted and refused as by Disque's parser (§3.1).
  *
  * There is one exception, because a file that CONFIG REWRITE wrote must open again. A line in exactly the
- * form NAME "VALUE" may hold a list of addresses, or a zero that Disque accepts only from CONFIG SET. */
+ * form NAME "VALUE" may hold a list of addresses, or a value that CONFIG SET has accepted. */
 
 #include "mockd/node/disk.h"
 

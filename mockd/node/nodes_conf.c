@@ -163,8 +163,9 @@ static const char *parse_node_line(struct line_words *text, struct node_line *li
 static bool is_blank_or_variables(struct bytes line)
 {
     struct bytes rest = bytes_trim(line);
+    struct bytes before_space = bytes_next_token(&rest, ' ');
 
-    return rest.size == 0 || bytes_equal_text_nocase(bytes_next_token(&rest, ' '), "vars");
+    return before_space.size == 0 || bytes_equal_text_nocase(bytes_next_token(&before_space, '\t'), "vars");
 }
 
 struct node_lines {

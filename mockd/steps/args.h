@@ -65,6 +65,9 @@ bool args_expect_end(const struct args *args);
 
 /* ---- Error reporting ---- */
 
+/* Reports an error and returns false if the next arguments are `NAME = VALUE` or `NAME =VALUE`. */
+bool args_check_not_spaced(const struct args *args);
+
 /* Reports the error `expected WHAT, got "ARG"` for the next argument and returns false. */
 bool args_fail_expected(const struct args *args, const char *what);
 
@@ -113,6 +116,9 @@ bool args_parse_label(struct args *args, const char **name);
 
 bool args_parse_number(struct args *args, uint64_t *number);
 bool args_convert_number(const struct args *args, struct bytes text, uint64_t *number);
+
+/* Returns true if `word` starts like a repeat count. */
+bool args_is_repeat_count(struct bytes word);
 
 /* Parses an optional repeat count such as "x2", which must be at least `min`. The default is 1. */
 bool args_parse_repeat(struct args *args, uint64_t min, uint64_t *times);

@@ -111,6 +111,10 @@ REFUSED_LINES = {
     "appendfsync always # note": "a comment cannot follow the value of appendfsync",
     "requirepass sesame # note": "a comment cannot follow the value of requirepass",
     "requirepass open sesame": "requirepass takes one value; put it in quotes",
+    "requirepass “open sesame”": "typographic quote (U+201C)",
+    "appendonly = yes": "appendonly takes one value; remove the =",
+    "maxmemory 64 MB": "maxmemory takes one value; write a unit without a space",
+    'appendfilename "data/jobs.aof"': "appendfilename must be a file name",
     'requirepass "sesame': "unbalanced quotes",
     "requirepass": "requirepass needs a value",
     "requirepass=sesame": "expected the name of a directive, a space and a value",
@@ -156,6 +160,11 @@ class TestAgreement:
         server.start()
 
         assert server.get(name) == value
+
+    def test_config_set_refuses_long_password(self, server):
+        server.start("")
+
+        assert server.call(f"CONFIG SET requirepass {'x' * 513}")[0].startswith("-ERR Invalid argument")
 
     def test_empty_password_is_demanded(self, server):
         server.start('requirepass ""')
@@ -300,6 +309,26 @@ def test_line_that_mockd_saved_opens_and_is_saved_again(server, name, value):
     server.restart()
 
     assert server.get(name) == value
+
+
+def test_paths_that_mockd_saved_open_and_are_saved_again(server):
+    """Earlier builds accepted a path in appendfilename, and saved these lines in this order."""
+    Path("data/logs").mkdir(parents=True)
+    data = Path("data").resolve()
+    server.start(f'appendonly "yes"\nlogfile "logs/log"\ndir "{data}"\nappendfilename "logs/jobs.aof"')
+    server.call("ADDJOB mail hello 0")
+    server.call("CONFIG REWRITE")
+    server.restart()
+
+    assert "registered_jobs:1" in server.call("INFO jobs")
+    assert Path("data/logs/log").exists()
+
+
+def test_rewrite_separates_addresses_of_option_by_spaces(server):
+    server.start("", "--bind 127.0.0.1,127.0.0.2")
+    server.call("CONFIG REWRITE")
+
+    assert "bind 127.0.0.1 127.0.0.2" in Path("disque.conf").read_text().splitlines()
 
 
 def count_tcp_listeners(pid):

@@ -28,6 +28,15 @@ def write(text, name="t.scn"):
         (FETCH + f"{NBSP}{NBSP}nil[]", "3:1: non-breaking space"),
         (FETCH + "  [[“mail”, _, _]]", "3:5: typographic quote (U+201C)"),
         (FETCH + f"A> PING\n  +PONG{NBSP}", "4:8: non-breaking space"),
+        ((FETCH + "expect A GETJOB ... FROM “mail” x0").encode("cp1252"), "3:26: invalid UTF-8"),
+        ((FETCH + f"expect A GETJOB ... FROM mail{NBSP} x0").encode("cp1252"), "3:30: invalid UTF-8"),
+        (FETCH + "expect A GETJOB … x0", "3:17: ellipsis (U+2026)"),
+        (
+            FETCH + "expect A GETJOB ... FROM mail\u200e x0",
+            "3:26: invisible character or unusual space (U+200E)",
+        ),
+        (FETCH + "# a comment\rexpect A GETJOB x0", "3:1: a line ends with CR alone"),
+        (FETCH + "drain within", "3:13: expected a duration after within; if that is a name"),
         (FETCH.encode("utf-16"), "1:1: the file is encoded in UTF-16"),
         (
             "cluster 2\nfault b on PING : close\nB> PING",
@@ -55,6 +64,10 @@ def test_mistyped_scenario_names_cause(scn, text, message):
         "cluster 2\nclient b\nfault b on PING : delay 1ms\nb: ping",
         "cluster 2\nfault b on PING : close\nA.b> PING\n  closed",
         "cluster 2\nafter 1s link slow = A->B delay=1ms for 1s\nwait 3s",
+        "cluster 1\nA> PING café".encode("cp1252"),
+        "cluster 1\nA> PING a=“b”\nA> ADDJOB a x 0\nA> ADDJOB =b x 0\nconsume A queue=a\nconsume A queue==b\nsettle a =b",
+        "cluster 1\nclient w\nrepeat 2\nw: addjob q TTL=1\nend\nw: getjob q Count=2\n  [_, _]",
+        "cluster 2\nfault b on PING : close\nA> CLIENT SETNAME b\nA> PING\n  closed",
         "cluster 1\nclient w\nw: addjob retry =\nA> PING =\nexpect A PING =",
     ],
 )
@@ -78,14 +91,16 @@ def test_extension_is_found_in_any_case(scn):
 @pytest.mark.parametrize(
     "regex, message",
     [
-        ("(a)" * 20000, "over 2000 groups"),
-        ("^x{1,10000}$", "over 2000 groups"),
-        ("(x{1,50}){1,50}", "over 2000 groups"),
+        ("(a)" * 20000, "over 4500 groups"),
+        ("^x{1,10000}$", "over 4500 groups"),
+        ("(x{1,80}){1,80}", "over 4500 groups"),
         ("(" * 60000 + "a" + ")" * 60000, "groups are nested over 32 deep"),
         ("a" + "*" * 100000, "over 2 quantifiers in a row"),
         ("(x{1000,}){1000}", "over 200000 characters"),
         ("^" * 1000, "over 100 of the anchors"),
-        ("(^)*" * 30, "over 100 of the anchors"),
+        ("(^)*" * 30, "over 8 uses of * or +"),
+        ("^((a*)*){30}$", "over 8 uses of * or +"),
+        ("^((b|a?c*)+){30}$", "over 8 uses of * or +"),
     ],
     ids=lambda value: value[:20],
 )
@@ -98,7 +113,8 @@ def test_regex_past_limit_is_refused(scn, regex, message):
 @pytest.mark.parametrize(
     "regex, text",
     [
-        ("^x{1,255}$", "x" * 255),
+        ("^.{1,4096}$", "x" * 255),
+        ("^((a+|b)*,){30}$", "ab," * 30),
         ("^([0-9]+(,|$))+$", "1,22,333"),
         (r"^[]({*+?[:digit:]]{7}\(\*\*\*$", "]({*+?1(***"),
         ("^(" + "|".join(f"job{i}" for i in range(1000)) + ")$", "job999"),
