@@ -15,7 +15,7 @@ target_link_options(mockd_coverage_flags INTERFACE LINKER:--gc-sections)
 set(script ${PROJECT_SOURCE_DIR}/docs/ci/coverage.sh)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${script})
 file(READ ${script} text)
-if(NOT text MATCHES "save_counters.c\" <<'END'\n(.*\n})\nEND\n")
+if(NOT text MATCHES "save_counters.c\" <<'END'\n(.*\n#endif)\nEND\n")
     message(FATAL_ERROR "cannot find save_counters.c in ${script}")
 endif()
 file(CONFIGURE OUTPUT save_counters.c CONTENT "@CMAKE_MATCH_1@\n" @ONLY)
@@ -25,3 +25,5 @@ set_target_properties(mockd_save_counters PROPERTIES POSITION_INDEPENDENT_CODE O
 target_sources(mockd_coverage_flags INTERFACE
                "$<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:$<TARGET_OBJECTS:mockd_save_counters>>")
 target_link_libraries(mockd_coverage_flags INTERFACE ${CMAKE_DL_LIBS})
+target_link_options(mockd_coverage_flags INTERFACE
+                    "$<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:LINKER:--wrap=__gcov_dump,--wrap=__gcov_reset>")

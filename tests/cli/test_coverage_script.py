@@ -1,5 +1,6 @@
 """Tests the settings of docs/ci/coverage.sh, and what it counts in projects that could mislead it."""
 
+import os
 import re
 import shutil
 from pathlib import Path
@@ -8,8 +9,9 @@ from xml.etree import ElementTree
 import pytest
 from inputs import write_shell_script
 
-SCRIPT = Path(__file__).parents[2] / "docs/ci/coverage.sh"
-GUIDE = Path(__file__).parents[2] / "docs/coverage.md"
+ROOT = Path(__file__).parents[2]
+SCRIPT = ROOT / "docs/ci/coverage.sh"
+GUIDE = ROOT / "docs/coverage.md"
 
 PROJECT = """
 cmake_minimum_required(VERSION 3.25)
@@ -70,6 +72,67 @@ int run(void)
 EXITED = "WIFEXITED(status) && WEXITSTATUS(status) == 7"
 TERMINATED = "WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM"
 
+# Stops workers at varying moments, and fails unless each ends as expected and without a stall.
+SUPERVISOR = """#include <signal.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+void work(int fd);
+int main(void)
+{{
+    int fds[2], status = pipe(fds);
+    for (int i = 0; i < {workers}; i++) {{
+        int pid = fork();
+        if (pid == 0) work(fds[1]);
+        read(fds[0], &status, 1);
+        usleep({delay_us});
+        time_t start = time(0);
+        kill(pid, SIGTERM);
+        waitpid(pid, &status, 0);
+        if (!({is_expected}) || time(0) - start > 8) return 1;
+    }}
+    return 0;
+}}
+"""
+
+WORKER_HEADERS = """#include <pthread.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+"""
+
+ALLOCATOR = """static void on_signal(int number) {{ _exit(7); }}
+static void *idle(void *arg) {{ pause(); return arg; }}
+void work(int fd)
+{{
+    void *blocks[64] = {{0}};
+    pthread_t thread;
+    {set_up};
+    write(fd, "x", 1);
+    for (unsigned i = 0;; i++) {{
+        free(blocks[i % 64]);
+        blocks[i % 64] = malloc(2000 + i * 977 % 6000);
+    }}
+}}
+"""
+
+# The loop never ends, and errors stays 0.
+SPINNER = """int stop, errors, sum;
+static void on_signal(int number) {{ _exit(7); }}
+static void *spin(void *arg)
+{{
+    while (!stop) {{
+        sum = sum * 31 + 7;
+        if (errors)
+            errors--; /* never */
+    }}
+    sum = 0; /* never */
+    return arg; /* never */
+}}
+void work(int fd) {{ pthread_t thread; {start}; }}
+"""
+
 
 @pytest.fixture(autouse=True)
 def toolchain(monkeypatch):
@@ -93,6 +156,15 @@ def write_project(source, suffix="c", before_project="", before_target="", after
     write("CMakeLists.txt", PROJECT.format(**locals()))
     write(f"tests/main.{suffix}", MAIN)
     write(f"shop.{suffix}", source)
+
+
+def write_supervised_project(source, workers, delay_us, is_expected=TERMINATED):
+    write_project(WORKER_HEADERS + source, after_target="target_link_libraries(shop pthread)")
+    write("tests/main.c", SUPERVISOR.format(**locals()))
+
+
+def write_embedded_file(name):
+    write(name, re.search(rf"{name}\" <<'END'\n(.*?\n)END\n", SCRIPT.read_text(), re.DOTALL)[1])
 
 
 def assert_total(output, kind, covered, valid):
@@ -292,7 +364,7 @@ def test_child_that_skips_exit_handlers_counts(program, fork, end):
     ids=["default", "restored", "raised_again", "own_handler", "own_handler_if_default"],
 )
 def test_terminated_child_counts_and_ends_as_usual(program, set_up, is_expected):
-    stop = "kill(pid, SIGTERM)"
+    stop = "usleep(200000); kill(pid, SIGTERM)"  # the child's own handler must interrupt a system call
     write_project(
         WORKER.format(fork="fork", set_up=set_up, end="pause()", stop=stop, is_expected=is_expected)
     )
@@ -300,6 +372,105 @@ def test_terminated_child_counts_and_ends_as_usual(program, set_up, is_expected)
     program(SCRIPT).passes("")
     hits = read_hits("shop.c")
     assert (hits[6], hits[7]) == (1, 1)
+
+
+@pytest.mark.parametrize(
+    "set_up, workers, is_expected",
+    [("pthread_create(&thread, 0, idle, 0)", 20, TERMINATED), ("signal(SIGTERM, on_signal)", 300, EXITED)],
+    ids=["default", "own_handler"],
+)
+def test_child_terminated_in_malloc_ends_as_usual(program, set_up, workers, is_expected):
+    write_supervised_project(ALLOCATOR.format(set_up=set_up), workers, 2000, is_expected)
+
+    program(SCRIPT).passes("")
+
+
+def test_child_terminated_around_exec_ends_as_usual(program):
+    source = 'void work(int fd) { write(fd, "x", 1); execlp("sleep", "sleep", "20", NULL); }'
+    write_supervised_project(source, 100, "i % 20 * 20")
+
+    program(SCRIPT).passes("")
+
+
+@pytest.mark.parametrize(
+    "start, is_expected",
+    [
+        ('write(fd, "x", 1); spin(0)', TERMINATED),
+        ('signal(SIGTERM, on_signal); write(fd, "x", 1); spin(0)', EXITED),
+        ('pthread_create(&thread, 0, spin, 0); write(fd, "x", 1); pause()', TERMINATED),
+    ],
+    ids=["default", "own_handler", "other_thread"],
+)
+def test_terminated_busy_child_covers_no_untested_line(program, start, is_expected):
+    write_supervised_project(SPINNER.format(start=start), 3, 50000, is_expected)
+
+    program(SCRIPT).passes("")
+    hits = read_hits("shop.c")
+    lines = Path("shop.c").read_text().splitlines()
+    assert [hits[number] for number, text in enumerate(lines, 1) if "never" in text] == [0, 0, 0]
+
+
+@pytest.mark.parametrize("end", ["pause()", "exit(0)", "_exit(0)", "signal(SIGTERM, SIG_IGN); pause()"])
+def test_briefly_busy_child_counts_and_is_terminated(program, end):
+    # The child computes until SIGTERM has arrived, which it can tell because the script's handler forks.
+    source = f"""#include <sys/resource.h>
+    void work(int fd)
+    {{
+        struct rusage usage = {{0}};
+        write(fd, "x", 1);
+        while (!usage.ru_minflt) {{ for (int i = 0; i < 99999; i++); getrusage(RUSAGE_CHILDREN, &usage); }}
+        {end};
+    }}
+    """
+    write_supervised_project(source, 1, 20000)
+
+    program(SCRIPT).passes("")
+    assert read_hits("shop.c")[10] == 1
+
+
+def test_terminated_child_with_idle_thread_counts(program):
+    source = """static void *idle(void *arg) { pause(); return arg; }
+    void work(int fd) { pthread_t thread; pthread_create(&thread, 0, idle, 0); write(fd, "x", 1); pause(); }
+    """
+    write_supervised_project(source, 1, 200000)
+
+    assert_total(program(SCRIPT).passes(""), "lines", 2, 2)
+
+
+@pytest.mark.parametrize(
+    "option", ["--exclude-libs,ALL", "--version-script=${PROJECT_SOURCE_DIR}/refund.map"]
+)
+def test_library_with_hidden_symbols_counts_after_exit_without_handlers(program, option):
+    library = f"""add_library(refund SHARED refund.c)
+    target_link_options(refund PRIVATE LINKER:{option},--no-undefined)
+    target_link_libraries(shop refund)
+    """
+    write_project(
+        "#include <unistd.h>\nint refund(void);\nint run(void) { _exit(refund() - 1); }", after_target=library
+    )
+    write("refund.c", UNTESTED)
+    write("refund.map", "{ global: refund; local: *; };")
+
+    program(SCRIPT).passes("")
+    assert read_hits("refund.c") == {1: 1}
+
+
+def test_unloaded_library_counts_once(program):
+    source = """#include <dlfcn.h>
+    #include <unistd.h>
+    int run(void)
+    {
+        void *library = dlopen("./librefund.so", RTLD_NOW);
+        ((int (*)(void))dlsym(library, "refund"))();
+        _exit(dlclose(library));
+    }
+    """
+    write_project(source, after_target="add_library(refund MODULE refund.c)\ntarget_link_libraries(shop dl)")
+    write("refund.c", UNTESTED)
+
+    program(SCRIPT).passes("")
+    assert read_hits("refund.c") == {1: 1}
+    assert read_hits("shop.c")[7] == 1
 
 
 def test_loaded_library_counts_after_exit_without_handlers(program):
@@ -365,11 +536,22 @@ def test_branches_for_exceptions_can_be_excluded(program, setting, branches):
     assert_total(program(SCRIPT).passes(""), "branches", 1, branches)
 
 
-def test_unknown_setting_fails(program):
+@pytest.mark.parametrize(
+    "setting",
+    [
+        "fail-under-lines = 90",
+        "fail-under-line = 90 percent",
+        "fail-under-branch = 101",
+        "exclude-throw-branches = true",
+        "exclude = vendor(",
+    ],
+)
+def test_invalid_setting_fails_before_build(program, setting):
     write_project(RUN)
-    write("gcovr.cfg", "# minimum\nfail-under-lines = 90\n")
+    write("gcovr.cfg", f"# minimum\n{setting}\n")
 
-    program(SCRIPT).fails("").assert_lines('gcovr.cfg:2: *"fail-under-lines = 90"')
+    program(SCRIPT).fails("").assert_lines(f'gcovr.cfg:2: expected *"{setting}"')
+    assert not Path("build/coverage/CMakeCache.txt").exists()
 
 
 def test_branch_minimum_has_own_status(program):
@@ -448,3 +630,121 @@ def test_running_from_parent_directory_includes_sibling_sources(program):
     write("coverage.sh", SCRIPT.read_text().replace("-S .", "-S shop"))
 
     assert_total(program("sh").passes("coverage.sh"), "lines", 1, 2)
+
+
+def test_brace_that_only_exception_reaches_does_not_count(program):
+    source = """#include <string>
+    std::string greet()
+    {
+        std::string text = "hello";
+        text += "!";
+        return text;
+    } // greet
+    int run() { return greet().empty(); }
+    """
+    write_project(source, "cpp")
+
+    assert_total(program(SCRIPT).passes(""), "lines", 5, 5)
+
+
+def test_constexpr_function_counts_only_if_called_at_run_time(program):
+    source = """constexpr int twice(int n) { return 2 * n; }
+    constexpr int half(int n) { return n / 2; }
+    static_assert(twice(1) == 2, "");
+    int refund(int n) { return half(n); }
+    int run() { return 0; }
+    """
+    write_project(source, "cpp")
+
+    program(SCRIPT).passes("")
+    assert read_hits("shop.cpp") == {2: 0, 4: 0, 5: 1}
+
+
+def test_functions_from_one_macro_count_separately(program):
+    source = """#define SIGN(name) int name(int n) { if (n < 0) return -1; return 1; }
+    SIGN(tested) SIGN(untested)
+    int run(void) { return tested(-1) + tested(1); }
+    """
+    write_project(source)
+
+    output = program(SCRIPT).passes("")
+    assert_total(output, "branches", 2, 4)
+    output.assert_lines("functions: 66.7% (2 out of 3)")
+
+
+@pytest.mark.parametrize(
+    "markers",
+    ["LCOV_EXCL_START", "LCOV_EXCL_BR_START", "LCOV_EXCL_START\n// LCOV_EXCL_START\n// LCOV_EXCL_STOP"],
+)
+def test_unterminated_section_fails(program, markers):
+    write_project(f"{RUN}// {markers}\n{UNTESTED}")
+
+    program(SCRIPT).fails("").assert_lines("shop.c:2: *_STOP")
+
+
+@pytest.mark.parametrize("name", ["src/refund.c", "refund.c"])
+def test_source_with_relative_line_directive_counts(program, name):
+    write_project(RUN, after_target="add_library(refund src/refund.c)")
+    write("src/refund.c", f'#line 2 "{name}"\n{UNTESTED}')
+
+    program(SCRIPT).passes("")
+    assert read_hits("src/refund.c") == {2: 0}
+
+
+def test_source_behind_link_out_of_project_counts(program, tmp_path_factory):
+    write_project(RUN, after_target="add_library(refund common/refund.c)")
+    Path("common").symlink_to(tmp_path_factory.mktemp("common"))
+    write("common/refund.c", UNTESTED)
+
+    assert_total(program(SCRIPT).passes(""), "lines", 1, 2)
+    assert read_hits("common/refund.c") == {1: 0}
+
+
+def test_missing_compiler_is_not_replaced_by_wrapper(program, monkeypatch, tmp_path_factory):
+    programs = tmp_path_factory.mktemp("bin")
+    for directory in os.get_exec_path():
+        for path in Path(directory).glob("*"):
+            if path.name != "c++" and not (programs / path.name).is_symlink():
+                (programs / path.name).symlink_to(path)
+    monkeypatch.setenv("PATH", str(programs))
+    monkeypatch.delenv("CXX")
+    write_project(RUN, "cpp")
+
+    program(SCRIPT).fails("").assert_lines("*c++: not found*")
+
+
+@pytest.mark.skipif(not shutil.which("clang"), reason="clang is not installed")
+def test_clang_fails_before_build(program, monkeypatch):
+    write_project(RUN)
+    monkeypatch.setenv("CC", "clang")
+
+    program(SCRIPT).fails("").assert_lines("coverage.sh: *CC=gcc*")
+    assert not Path("build/coverage/shop").exists()
+
+
+def test_build_directory_can_be_rebuilt_without_script(program):
+    write_project(RUN)
+    program(SCRIPT).passes("")
+
+    program("cmake").passes("--build build/coverage --clean-first")
+
+
+@pytest.mark.parametrize(
+    "name, tool, arguments",
+    [
+        ("coverage-wrap", "shellcheck", ""),
+        ("report.py", "flake8", "--max-line-length=120"),
+        ("report.py", "mypy", "--strict"),
+        ("save_counters.c", "gcc", "-fsyntax-only -Wall -Wextra -Werror"),
+        ("save_counters.c", "gcc", "-fsyntax-only -Wall -Wextra -Werror -DSHARED_LIBRARY"),
+        ("save_counters.c", "clang-tidy", "--"),
+        ("save_counters.c", "clang-tidy", "-- -DSHARED_LIBRARY"),
+    ],
+)
+def test_embedded_file_passes_linter(program, name, tool, arguments):
+    if not shutil.which(tool):
+        pytest.skip(f"{tool} is not installed")
+    write_embedded_file(name)
+    shutil.copy(ROOT / ".clang-tidy", ".")
+
+    program(tool).passes(f"{name} {arguments}")
