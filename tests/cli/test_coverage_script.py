@@ -455,6 +455,15 @@ def test_library_with_hidden_symbols_counts_after_exit_without_handlers(program,
     assert read_hits("refund.c") == {1: 1}
 
 
+@pytest.mark.skipif(not shutil.which("valgrind"), reason="valgrind is not installed")
+def test_saving_counters_under_valgrind_does_not_repeat_output(program):
+    write_project('#include <stdio.h>\n#include <unistd.h>\nint run(void) { puts("sold"); _exit(0); }')
+    program(SCRIPT).passes("")
+
+    program("sh").passes("-c 'valgrind -q build/coverage/shop >output'")
+    assert Path("output").read_text().count("sold") <= 1
+
+
 def test_unloaded_library_counts_once(program):
     source = """#include <dlfcn.h>
     #include <unistd.h>
