@@ -3,8 +3,11 @@
 
 #include "mockd/base/password_text.h"
 #include "mockd/base/passwords.h"
+#include "mockd/base/words.h"
 
+#include <ctype.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 static struct bytes quote_command(char *const *argv, struct arena *arena)
 {
@@ -58,6 +61,76 @@ void sweep_redact_text(const struct sweep *sweep, struct buffer *text)
     struct vars names = find_passwords(sweep, &arena);
 
     replace_contents(text, password_text_redact(&names, buffer_bytes(text), &arena));
+    vars_fini(&names);
+    arena_fini(&arena);
+}
+
+/* Returns the name of an environment variable that holds the password behind `placeholder`, or "". */
+static struct bytes find_variable(const struct vars *names, struct bytes placeholder)
+{
+    const struct var *password = vars_find_by_value(names, placeholder);
+
+    if (password == NULL)
+        return bytes_of("");
+
+    for (char **variable = environ; *variable != NULL; variable++) {
+        struct bytes value = bytes_of(*variable);
+        struct bytes name = bytes_next_token(&value, '=');
+        bool is_shell_name = scan_variable_name(name.data, name.data + name.size).size == name.size;
+
+        /* Naming a variable such as USER would reveal a password that happens to equal it. */
+        if (is_shell_name && mentions_password(name) && bytes_equal(value, password->name))
+            return name;
+    }
+    return bytes_of("");
+}
+
+/* Returns the shell quote that is still open after the first `size` bytes of `command`: ', $' or "". */
+static const char *find_open_quote(struct bytes command, size_t size)
+{
+    const char *quote = "";
+
+    for (size_t i = 0; i < size; i++) {
+        if (command.data[i] == '\\' && quote[0] != '\'')
+            i++;
+        else if (command.data[i] == '\'' && quote[0] != '\0')
+            quote = "";
+        else if (command.data[i] == '\'')
+            quote = i > 0 && command.data[i - 1] == '$' ? "$'" : "'";
+    }
+    return quote;
+}
+
+void sweep_add_runnable_command(const struct sweep *sweep, struct bytes command, struct buffer *out)
+{
+    struct arena arena = {0};
+    struct vars names = find_passwords(sweep, &arena);
+
+    for (size_t i = 0; i < command.size;) {
+        struct bytes word = {command.data + i, 1};
+
+        while (isalnum((unsigned char)word.data[0]) && isalnum((unsigned char)word.data[word.size]))
+            word.size++;
+        i += word.size;
+
+        struct bytes variable = find_variable(&names, word);
+
+        if (variable.size == 0) {
+            buffer_add_bytes(out, word);
+            continue;
+        }
+
+        /* The shell expands a variable only outside single quotes. */
+        const char *quote = find_open_quote(command, i);
+        bool is_quoted = quote[0] != '\0';
+
+        buffer_printf(out, "%s\"$%.*s\"", is_quoted ? "'" : "", (int)variable.size, variable.data);
+        if (is_quoted && command.data[i] == '\'')
+            i++;
+        else
+            buffer_add_text(out, quote);
+    }
+
     vars_fini(&names);
     arena_fini(&arena);
 }

@@ -13,6 +13,10 @@ void sweep_add_redacted_command(const struct sweep *sweep, struct buffer *out);
 /* Redacts text that quotes a command line or cluster options, in place. */
 void sweep_redact_text(const struct sweep *sweep, struct buffer *text);
 
+/* Appends a redacted, NUL-terminated shell command. Where an environment variable such as DISQUE_PASSWORD
+ * holds a password, a reference to it replaces the placeholder, so that the command runs as printed. */
+void sweep_add_runnable_command(const struct sweep *sweep, struct bytes command, struct buffer *out);
+
 void sweep_redact_error(struct sweep *sweep);
 
 /* Redacts the test's output in place. Its syntax is unknown, so only known passwords are replaced. */
