@@ -161,8 +161,20 @@ static bool is_expect_option(struct bytes word)
     return ascii_tolower(word.data[0]) == 'x' && bytes_to_integer(bytes_skip_prefix(word, 1), &count);
 }
 
-/* Redacts the request that takes up the rest of a step. */
-static void redact_request_text(struct redactor *redactor, struct bytes text, bool is_expect_step)
+/* Returns true for a word that may follow `on COMMAND` in a `fault` step. */
+static bool is_fault_condition(struct bytes word)
+{
+    if (bytes_has_prefix(word, "conn=") || bytes_has_prefix(word, "queue="))
+        return true;
+    if (bytes_equal_text_nocase(word, "after") || bytes_equal_text_nocase(word, "always"))
+        return true;
+    if (bytes_equal_text_nocase(word, "optional") || is_expect_option(word))
+        return true;
+    return isdigit((unsigned char)word.data[0]) && has_any_suffix(word, "%");
+}
+
+/* Redacts the request that takes up the rest of a step, or that ends where `is_option`, if any, is true. */
+static void redact_request_text(struct redactor *redactor, struct bytes text, bool (*is_option)(struct bytes))
 {
     enum { ARGS_MAX = 16 }; /* more than any request with a password has */
     struct bytes words[ARGS_MAX];
@@ -172,7 +184,7 @@ static void redact_request_text(struct redactor *redactor, struct bytes text, bo
     while (argc < ARGS_MAX) {
         struct bytes word = next_argument(&text);
 
-        if (word.size == 0 || (is_expect_step && is_expect_option(word)))
+        if (word.size == 0 || (is_option != NULL && is_option(word)))
             break;
         words[argc] = word;
         argv[argc++] = unquote(redactor, word);
@@ -206,14 +218,29 @@ static void redact_step(struct redactor *redactor, struct bytes line)
 
     if (bytes_equal_text_nocase(subject, "expect")) {
         next_word(&line); /* the node */
-        redact_request_text(redactor, line, true /* is_expect_step */);
+        redact_request_text(redactor, line, is_expect_option);
     } else if (arrow != NULL && find_text(subject, ">>") == NULL) {
-        redact_request_text(redactor, get_range(arrow + 1, get_end(line)), false /* is_expect_step */);
+        redact_request_text(redactor, get_range(arrow + 1, get_end(line)), NULL);
     } else if (is_client_call(subject)) {
         struct bytes arguments = line;
         bool is_generic_call = bytes_equal_text(next_word(&arguments), "command");
 
-        redact_request_text(redactor, is_generic_call ? arguments : line, false /* is_expect_step */);
+        redact_request_text(redactor, is_generic_call ? arguments : line, NULL);
+    }
+}
+
+/* Redacts the mistaken arguments in a step such as `fault A on AUTH x : close`. */
+static void redact_fault(struct redactor *redactor, struct bytes line)
+{
+    const char *start = find_text(line, "fault ");
+    const char *colon = find_text(line, " : ");
+
+    if (start == NULL || colon == NULL || colon < start)
+        return;
+
+    for (struct bytes rest = get_range(start, colon); rest.size > 0;) {
+        if (bytes_equal_text_nocase(next_word(&rest), "on"))
+            redact_request_text(redactor, rest, is_fault_condition);
     }
 }
 
@@ -299,6 +326,7 @@ static void redact_line(struct redactor *redactor, struct bytes line)
     bool has_raw_requests = find_text(line, ">>") != NULL || find_text(line, "redis-cli") != NULL;
 
     redact_step(redactor, line);
+    redact_fault(redactor, line);
 
     for (struct bytes rest = line; rest.size > 0;) {
         struct bytes word = next_word(&rest);

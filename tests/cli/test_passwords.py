@@ -68,6 +68,11 @@ class TestDaemon:
         assert daemon.control(f"expect A AUTH {PASSWORD}") == "+OK\n"
         assert_redacted(daemon.control("report"), "step expect A AUTH password1")
 
+    @pytest.mark.parametrize("request_start", ["AUTH ", "AUTH 1", "AUTH x", "HELLO 3 AUTH me "])
+    def test_fault_with_arguments(self, daemon, request_start):
+        reply = daemon.control(f"fault any on {request_start}{PASSWORD} : close")
+        assert_redacted(reply + daemon.control("report"), "takes only a command's name")
+
     def test_unknown_option(self, program, scn):
         output = program(scn.path.with_name("mockd")).errors(f"--requirepass={PASSWORD}")
         assert_redacted(output, "unknown option: --requirepass=(password)")
@@ -118,8 +123,9 @@ class TestRun:
         Path("a.scn").write_text(f"cluster 1\nexpect A AUTH {PASSWORD}")
         scn.fails("run a.scn").assert_lines("*expected: auth with these arguments x1 on A")
 
-    def test_invalid_scenario(self, scn):
-        Path("a.scn").write_text(f"cluster 1 config.requirepas={PASSWORD}")
+    @pytest.mark.parametrize("text", ["cluster 1 config.requirepas={}", "fault A on AUTH {} : close"])
+    def test_invalid_scenario(self, scn, text):
+        Path("a.scn").write_text(text.format(PASSWORD))
         assert_reports_redacted(scn.fails("run --html a.html a.scn"), "a.html")
 
     def test_step_has_placeholder_of_its_event(self, scn):
@@ -161,6 +167,20 @@ class TestSweep:
         monkeypatch.setenv("DISQUE_PASSWORD", PASSWORD)
         output = scn.errors("sweep -- sh -c 'echo rejected $DISQUE_PASSWORD; false'")
         assert_redacted(output, "rejected password1")
+
+    @pytest.mark.parametrize("argument", [PASSWORD, f"it's {PASSWORD} too", f"\x01 {PASSWORD} \x01"])
+    def test_command_reproduces_failure(self, scn, program, monkeypatch, argument):
+        monkeypatch.setenv("DISQUE_PASSWORD", PASSWORD)
+        monkeypatch.setenv("ARGUMENT", argument)
+        monkeypatch.setenv("PATH", str(scn.path.parent), prepend=":")
+        Path("client.sh").write_text(f'[[ $1 == "$ARGUMENT" ]] && {self.CLIENT}')
+        options = f"--only ADDJOB,closed --cluster '1 config.requirepass={PASSWORD}'"
+
+        output = scn.fails(f"sweep {options} -- bash -e client.sh", argument)
+        command = next(line for line in output.splitlines() if "scn sweep --cluster" in line)
+
+        assert_redacted(command, """--cluster '1 config.requirepass='"$DISQUE_PASSWORD" --fault""")
+        assert "connecting to" in program(Path("/bin/bash")).fails("-c", command)
 
     def test_invalid_cluster_option(self, scn):
         output = scn.errors(f"sweep {self.REPORTS} --cluster '1 config.requirepass={PASSWORD} x' -- true")
