@@ -48,7 +48,7 @@ static struct disq_request *get_request(struct disq_call *call, struct disq_node
 }
 
 /* Returns `node` if it can take an acknowledgment, or else NULL. */
-static struct disq_node *if_writable(struct disq_node *node)
+static struct disq_node *filter_writable_node(struct disq_node *node)
 {
     return node != NULL && node->cannot_write ? NULL : node;
 }
@@ -79,8 +79,8 @@ static struct disq_request *route_job_id(struct disq_call *call, const char *id)
 
     /* Any node can pass an acknowledgment on to one that would reject it from a client. */
     if (is_ack) {
-        node = if_writable(node);
-        creator = if_writable(creator);
+        node = filter_writable_node(node);
+        creator = filter_writable_node(creator);
     }
 
     /* If the delivering node is unknown, acknowledgments go to the reading node, since the creator gets a

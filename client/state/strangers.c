@@ -2,6 +2,10 @@
 #include "client/state/strangers.h"
 #include "client/state/pool.h"
 
+#define SURVEY_INTERVAL_MIN_US                                                                               \
+    (2 * DISQ_GRACE_US) /* so that the request which waited is sent before the next */
+#define SURVEY_INTERVAL_MAX_US INT64_C(300000000)
+
 static bool lists_id(const struct disq_hello_result *hello, const char *id)
 {
     if (strcmp(hello->id, id) == 0)
@@ -9,6 +13,15 @@ static bool lists_id(const struct disq_hello_result *hello, const char *id)
 
     for (size_t i = 0; i < hello->node_count; i++) {
         if (strcmp(hello->nodes[i].id, id) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool lists_address(const struct disq_hello_result *hello, const char *address)
+{
+    for (size_t i = 0; i < hello->node_count; i++) {
+        if (strcmp(hello->nodes[i].address, address) == 0)
             return true;
     }
     return false;
@@ -37,6 +50,78 @@ static bool has_met_peers(const struct disq *client)
     return false;
 }
 
+/* ---- Doubt ---- */
+
+bool disq_is_outside_cluster(const struct disq *client, const struct disq_node *node)
+{
+    if (node->configured_address[0] == '\0' || node->is_listed)
+        return false;
+
+    for (const struct disq_node *peer = client->nodes; peer != NULL; peer = peer->next) {
+        if (!peer->is_listed)
+            continue;
+        if (strcmp(peer->id, node->answered_id) == 0)
+            return false;
+        if (strcmp(peer->listed_address, node->configured_address) == 0)
+            return false;
+    }
+    return true;
+}
+
+static bool is_majority_outside(const struct disq *client)
+{
+    size_t configured = 0;
+    size_t outside = 0;
+
+    for (const struct disq_node *node = client->nodes; node != NULL; node = node->next) {
+        if (node->configured_address[0] != '\0')
+            configured++;
+        if (disq_is_outside_cluster(client, node))
+            outside++;
+    }
+    return outside > configured / 2;
+}
+
+static void start_doubt(struct disq *client, int64_t survey_at_us)
+{
+    client->doubt =
+        (struct disq_doubt){.is_active = true, .since_us = client->now_us, .survey_at_us = survey_at_us};
+}
+
+void disq_strangers_check_doubt(struct disq *client, struct disq_node *node)
+{
+    struct disq_doubt *doubt = &client->doubt;
+    struct disq_suspicion *suspicion = &client->suspicion;
+    int64_t interval_us;
+
+    if (client->now_us < doubt->survey_at_us || suspicion->node == node)
+        return;
+
+    doubt->is_active = is_majority_outside(client);
+    if (!doubt->is_active)
+        return;
+
+    /* The other addresses may be gone for good, and a silent one delays a request by DISQ_GRACE_US. */
+    interval_us = disq_min((client->now_us - doubt->since_us) / 2, SURVEY_INTERVAL_MAX_US);
+    doubt->survey_at_us = client->now_us + disq_max(interval_us, SURVEY_INTERVAL_MIN_US);
+    *suspicion = (struct disq_suspicion){.node = node, .job_at_us = suspicion->job_at_us, .is_survey = true};
+}
+
+/* ---- Admission ---- */
+
+/* Returns true if `hello` lists the node that last answered at the configured address of `node`. */
+static bool holds_address(const struct disq *client, const struct disq_hello_result *hello,
+                          const struct disq_node *node)
+{
+    if (node->answered_id[0] != '\0')
+        return lists_id(hello, node->answered_id);
+
+    /* The right cluster may have a node down. Take its word for an address that nobody else claims. */
+    if (!client->doubt.is_active || !disq_is_outside_cluster(client, node))
+        return false;
+    return lists_address(hello, node->configured_address);
+}
+
 /* Returns true if `hello` lists the nodes that last answered at more than half of the configured addresses.
  */
 static bool holds_majority(const struct disq *client, const struct disq_hello_result *hello)
@@ -49,7 +134,7 @@ static bool holds_majority(const struct disq *client, const struct disq_hello_re
             continue;
 
         configured++;
-        if (lists_id(hello, node->answered_id))
+        if (holds_address(client, hello, node))
             held++;
     }
     return held > configured / 2;
@@ -58,6 +143,16 @@ static bool holds_majority(const struct disq *client, const struct disq_hello_re
 static bool is_last_resort(const struct disq_discovery *discovery, const struct disq_node *node)
 {
     return discovery->is_active && discovery->node == node && discovery->accepts_stranger;
+}
+
+/* Stops using the known cluster's nodes, so that discovery reports a move to another cluster. */
+static void leave_cluster(struct disq *client)
+{
+    if (client->home != NULL)
+        disq_pool_deselect_node(client, client->home, DISQ_OTHER_CLUSTER);
+    if (client->reading_node != NULL)
+        disq_pool_deselect_node(client, client->reading_node, DISQ_OTHER_CLUSTER);
+    client->discovery.reason = DISQ_OTHER_CLUSTER;
 }
 
 bool disq_strangers_admit(struct disq *client, const struct disq_conn *conn,
@@ -69,16 +164,29 @@ bool disq_strangers_admit(struct disq *client, const struct disq_conn *conn,
     if (configured != NULL)
         memcpy(configured->answered_id, hello->id, sizeof(configured->answered_id));
 
+    /* If the first cluster lists the dialed address, it should list the other configured ones too. Host names
+     * and proxies are never listed, so they cause no survey. */
+    if (!has_met_peers(client) && hello->node_count > 1 && lists_address(hello, conn->address))
+        start_doubt(client, client->now_us);
+
     /* The home node's connection is already open, so it still leads to the same process. */
     if (node == client->home || !disq_is_stranger(client, hello))
         return true;
 
     if (configured == NULL)
         return false;
-    if (!has_met_peers(client) || holds_majority(client, hello))
+    if (!has_met_peers(client))
         return true;
-    if (is_last_resort(&client->discovery, node))
+
+    if (holds_majority(client, hello)) {
+        leave_cluster(client);
         return true;
+    }
+    if (is_last_resort(&client->discovery, node)) {
+        leave_cluster(client);
+        start_doubt(client, client->now_us + SURVEY_INTERVAL_MIN_US);
+        return true;
+    }
 
     /* Make discovery return to this address after all the others, even in the current round. */
     if (node == configured && node->priority != DISQ_PRIORITY_STRANGER) {

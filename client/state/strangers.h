@@ -12,13 +12,24 @@
  *
  * - The client has never met a node with peers.
  * - The stranger lists the nodes that last answered at more than half of the configured addresses.
- * - Discovery has just tried every other node in vain. */
+ * - A search is about to end, and no other node has answered it, even with an error. This is the last resort.
+ *
+ * The last resort may be wrong, and so may the first cluster, so the client is then "in doubt" while most of
+ * the configured addresses are outside its cluster. At growing intervals, it delays a request to "survey"
+ * those addresses with HELLO, which lets the second rule take it to the cluster that holds them. */
 
 #include "client/base/conn.h"
 #include "client/state/client.h"
 
 /* Returns true if the client knows a cluster, and `hello` shares no ID with it. */
 bool disq_is_stranger(const struct disq *client, const struct disq_hello_result *hello);
+
+/* Returns true if the node has a configured address that no listed node has, or has answered at. */
+bool disq_is_outside_cluster(const struct disq *client, const struct disq_node *node);
+
+/* Ends the client's doubt, or marks `node` as suspect if a survey is due; see isolation.h. Call this while in
+ * doubt, before sending the node a request that could go to another. */
+void disq_strangers_check_doubt(struct disq *client, struct disq_node *node);
 
 /* Records which node answered on `conn`, and returns false if it is a stranger that must be rejected. */
 bool disq_strangers_admit(struct disq *client, const struct disq_conn *conn,

@@ -114,6 +114,27 @@ static void run_reused_address(struct failover_workload *workload)
     sim_cover(sim, COVERED_REUSED_ADDRESS);
 }
 
+static void run_outage_beside_other_cluster(struct failover_workload *workload)
+{
+    struct simulation *sim = workload->sim;
+
+    sim->options.nodes = "A,B,C";
+    connect_client(workload);
+    for (int node = NODE_A; node <= NODE_C; node++)
+        faults_run_step(sim, "crash %s", get_name(workload, node));
+    network_reroute(sim->network, NODE_A, FOREIGN_NODE);
+
+    expect_result(workload, "PING during the outage", disq_ping(workload->client), 0);
+    faults_run_step(sim, "restart B");
+    faults_run_step(sim, "restart C");
+    sim_stall(sim, 3 * SECONDS); /* the first interval between surveys */
+
+    expect_result(workload, "PING after the outage", disq_ping(workload->client), 0);
+    if (find_home_node(workload) >= FOREIGN_NODE)
+        sim_fail(sim, "the client stayed in the other cluster after its own had returned");
+    sim_cover(sim, COVERED_REUSED_ADDRESS);
+}
+
 static void run_start_in_other_cluster(struct failover_workload *workload)
 {
     struct simulation *sim = workload->sim;
@@ -294,9 +315,17 @@ void failover_workload_run(struct simulation *sim)
 {
     typedef void run_case_fn(struct failover_workload * workload);
     static run_case_fn *const cases[] = {
-        run_reused_address, run_start_in_other_cluster, run_removed_node,         run_full_memory,
-        run_full_disk,      run_new_password,           run_partitioned_consumer, run_missing_replica,
-        run_slow_upload,    run_slow_lookups,
+        run_reused_address,
+        run_start_in_other_cluster,
+        run_removed_node,
+        run_full_memory,
+        run_full_disk,
+        run_new_password,
+        run_partitioned_consumer,
+        run_missing_replica,
+        run_slow_upload,
+        run_slow_lookups,
+        run_outage_beside_other_cluster,
     };
     struct failover_workload workload = {.sim = sim};
 
