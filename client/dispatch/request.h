@@ -30,9 +30,9 @@ int disq_request_get_abort_error(const struct disq_request *request, int reason)
 /* Completes the request. Also completes its call if no other requests are outstanding. */
 void disq_request_complete(struct disq_request *request, int rc);
 
-/* Notes that the first `received` bytes of the reply have arrived. If the call allows a slow reply, its
- * timeout starts over, and is at least call_timeout_ms. That happens only once, unless the call renews on
- * progress. */
-void disq_request_on_partial_reply(struct disq_request *request, size_t received);
+/* Notes that `reader` holds part of the reply. If the call allows a slow reply, its timeout starts over, and
+ * is at least call_timeout_ms. That happens again after every DISQ_PROGRESS_BYTES while a larger string is
+ * arriving, or throughout the reply if the call renews on progress. */
+void disq_request_on_partial_reply(struct disq_request *request, const struct disq_reader *reader);
 
 #endif

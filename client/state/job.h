@@ -19,9 +19,9 @@ struct disq_delivery *disq_job_get_delivery(struct disq_job *job);
 /* Returns another delivery of a job from GETJOB, or NULL if every other one has been freed. */
 struct disq_job *disq_job_find_duplicate(struct disq_job *job);
 
-/* Frees the job's body and replaces it with an empty one, unless it takes at most 1 KiB. Returns true if it
- * did so. The job keeps its address. */
-bool disq_job_drop_body(struct disq *client, struct disq_job *job);
+/* Frees the job's body and replaces it with an empty one, unless it takes at most 1 KiB. The job keeps its
+ * address. */
+void disq_job_drop_body(struct disq *client, struct disq_job *job);
 
 /* Returns true if `text` has the format of a job ID. Like Disque, performs only a superficial check. */
 bool disq_is_job_id(const char *text, size_t size);

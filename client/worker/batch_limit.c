@@ -4,20 +4,27 @@
 /* Batches that are cut off further apart than this are unrelated. It is twice the default RETRY. */
 #define MAX_CUT_OFF_INTERVAL_US INT64_C(600000000)
 
-/* Returns true if a reply of twice the size would still have arrived well within the timeout. */
-static bool was_fast(const struct disq_call *getjob)
+/* Returns true if the reply arrived within 1/`divisor` of the timeout. */
+static bool arrived_within(const struct disq_call *getjob, int64_t divisor)
 {
     int64_t took_ms = (getjob->client->now_us - getjob->started_at_us) / 1000;
 
     /* The time that a reply in one piece takes says nothing about the bandwidth. */
     if (!getjob->had_partial_reply || getjob->timeout_ms == DISQ_NO_TIMEOUT)
         return true;
-    return took_ms <= getjob->timeout_ms / 3;
+    return took_ms <= getjob->timeout_ms / divisor;
 }
 
 void disq_batch_limit_on_reply(struct batch_limit *limit, const struct disq_call *getjob, int64_t received)
 {
-    if (2 * received <= limit->count || !was_fast(getjob))
+    /* Jobs get no heartbeats until their whole batch has arrived, so avoid another long download. */
+    if (!arrived_within(getjob, 1)) {
+        limit->count = received > 1 ? received / 2 : 1;
+        return;
+    }
+
+    /* Grow only if a reply of twice the size would still arrive well within the timeout. */
+    if (2 * received <= limit->count || !arrived_within(getjob, 3))
         return;
 
     limit->count = 2 * received;

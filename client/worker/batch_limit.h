@@ -7,7 +7,7 @@
  *
  * - The limit is 1 at first, and after a failed GETJOB.
  * - It grows to twice the size of any batch that arrives quickly.
- * - It is halved if a batch times out partly received. */
+ * - It is halved if a batch times out partly received, or if its large jobs make it outlast the timeout. */
 
 #include "client/state/call.h"
 

@@ -122,4 +122,46 @@ CLUSTER_TEST(single_job_may_outlast_call_timeout, struct worker_fixture *f)
     assert_int_equal(f->handler.calls, 1);
 }
 
+CLUSTER_TEST(large_job_among_small_ones_may_outlast_call_timeout, struct worker_fixture *f)
+{
+    produce_jobs(f, 3);
+    produce_job(f, repeated("x", (size_t)20 * LARGE_SIZE)); /* takes 10 s */
+    produce_jobs(f, 3);
+    run_passing_steps(f->cluster, SLOW_LINK);
+    start_worker(f);
+    allow_full_batches(f);
+    run_until(f, 11 * SECONDS);
+
+    assert_int_equal(f->handler.calls, 3 + 1 + 3);
+}
+
+CLUSTER_TEST(large_job_does_not_delay_stop, struct worker_fixture *f)
+{
+    enum { POLL_MS = 1000, GRACE_MS = 1500 };
+
+    produce_job(f, repeated("x", (size_t)20 * LARGE_SIZE)); /* takes 10 s */
+    run_passing_steps(f->cluster, SLOW_LINK);
+    start_worker(f, .poll_ms = POLL_MS, .stop_grace_ms = GRACE_MS);
+    allow_full_batches(f);
+    run_until(f, 1 * SECONDS);
+    disq_worker_stop(f->worker);
+
+    assert_int_equal(disq_worker_run(f->worker), 0);
+    assert_in_range(elapsed_us(f), 1 * SECONDS, 1 * SECONDS + (POLL_MS + GRACE_MS) * MILLISECONDS);
+}
+
+/* Each job takes 2 s. */
+CLUSTER_TEST(count_is_halved_if_batch_outlasts_call_timeout, struct worker_fixture *f)
+{
+    produce_jobs_with(f, 16 + 8, repeated("x", (size_t)4 * LARGE_SIZE), (struct disq_addjob_options){0});
+    run_passing_steps(f->cluster, SLOW_LINK);
+    start_worker(f);
+    allow_full_batches(f);
+    run_until(f, 47 * SECONDS);
+
+    assert_int_equal(f->handler.calls, 16);
+    expect_count(f, 16, "x1");
+    expect_count(f, 8, "x1");
+}
+
 RUN_TESTS

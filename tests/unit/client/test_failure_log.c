@@ -3,6 +3,8 @@
 #include "tests/support/capture.h"
 #include "tests/support/worker_fixture.h"
 
+#include <signal.h>
+
 /* Runs the worker until `end_us`, and returns what it wrote to stderr. */
 static struct capture capture_until(struct worker_fixture *f, int64_t end_us)
 {
@@ -26,9 +28,9 @@ CLUSTER_TEST(unreachable_cluster_is_reported_after_five_seconds, struct worker_f
     start_worker(f);
 
     assert_int_equal(capture_until(f, 4 * SECONDS).lines, 0);
-    assert_string_equal(
-        capture_until(f, 6 * SECONDS).text,
-        formatted("disq worker: fetching jobs has been failing for 5 s: %s\n", disq_strerror(DISQ_REFUSED)));
+    assert_string_equal(capture_until(f, 6 * SECONDS).text,
+                        formatted("disq worker: fetching jobs has been failing for 5 s: A: %s\n",
+                                  disq_strerror(DISQ_REFUSED)));
 }
 
 CLUSTER_TEST(unreachable_cluster_is_reported_without_connect_timeout, struct worker_fixture *f)
@@ -76,7 +78,7 @@ CLUSTER_TEST(failing_dead_letters_are_reported_while_fetches_succeed, struct wor
     struct capture capture = capture_until(f, 30 * SECONDS);
 
     assert_contains(capture.text, "adding dead letters");
-    assert_contains(capture.text, "MAXLEN Queue is too long");
+    assert_contains(capture.text, "A: MAXLEN Queue is too long");
     assert_int_equal(capture.lines, 1);
 }
 
@@ -87,6 +89,45 @@ CLUSTER_TEST(failing_acknowledgments_are_reported, struct worker_fixture *f)
     start_worker(f);
 
     assert_contains(capture_until(f, 30 * SECONDS).text, "acknowledging jobs");
+}
+
+CLUSTER_TEST(report_gives_latest_cause, struct worker_fixture *f)
+{
+    produce_job(f, "x");
+    run_passing_steps(f->cluster, "fault A on ACKJOB : close");
+    f->handler.outcome = DISQ_JOB_PENDING;
+    start_worker(f);
+    const struct disq_job *job = start_next_job(f);
+
+    run_passing_steps(f->cluster, "refuse A\ncrash B");
+    disq_worker_done(f->worker, job, DISQ_JOB_DONE);
+    const char *report = strstr(capture_until(f, 30 * SECONDS).text, "acknowledging jobs");
+
+    assert_non_null(report);
+    assert_contains(report, disq_strerror(DISQ_REFUSED));
+    assert_null(strstr(report, disq_strerror(DISQ_CLOSED)));
+}
+
+CLUSTER_TEST(report_to_closed_pipe_raises_no_signal, struct worker_fixture *f)
+{
+    void (*old_handler)(int) = signal(SIGPIPE, SIG_DFL);
+    int saved_stderr = dup(STDERR_FILENO);
+    int ends[2];
+
+    run_passing_steps(f->cluster, "refuse A");
+    start_worker(f);
+    assert_int_equal(pipe(ends), 0);
+    close(ends[0]);
+
+    dup2(ends[1], STDERR_FILENO);
+    run_until(f, 6 * SECONDS);
+    dup2(saved_stderr, STDERR_FILENO);
+    close(saved_stderr);
+    close(ends[1]);
+    signal(SIGPIPE, old_handler);
+
+    assert_true(ferror(stderr));
+    clearerr(stderr);
 }
 
 CLUSTER_TEST(on_event_replaces_reports, struct worker_fixture *f)
