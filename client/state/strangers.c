@@ -193,5 +193,12 @@ bool disq_strangers_admit(struct disq *client, const struct disq_conn *conn,
         node->priority = DISQ_PRIORITY_STRANGER;
         node->tried_round = 0;
     }
+
+    /* The node's other address may hang, which must not use up the time for the last resort. */
+    if (client->discovery.is_active && client->discovery.node == node) {
+        int64_t limit_us = disq_max(client->now_us, client->discovery.last_resort_at_us);
+
+        node->connect_deadline_us = disq_min(node->connect_deadline_us, limit_us);
+    }
     return false;
 }
