@@ -15,8 +15,9 @@
  * outgoing traffic stays unconnected, and its messages are lost if the node closes it.
  *
  * Nodes repeat some messages for as long as a fault lasts. To bound its memory, a bus that stores more than
- * BUS_BACKLOG_MAX_BYTES keeps only the first and the latest copy of any further message that a fault holds
- * up.
+ * BUS_BACKLOG_MAX_BYTES keeps only the first and the latest of any further copies that a node would read all
+ * at once, because they are held or the node is frozen. Delayed copies arrive one by one, so they are merged
+ * only if they are BUS_REPEAT_REDUNDANT.
  *
  * Remote nodes run in other processes. They are numbered after the local nodes and are reached through a
  * bus_transport. */
@@ -29,6 +30,12 @@ struct message_delay {
     int64_t us;
 };
 
+enum bus_repeat {
+    BUS_REPEAT_NONE,      /* every message must arrive */
+    BUS_REPEAT_TIMED,     /* it matters when each copy arrives, for example because it resets a timer */
+    BUS_REPEAT_REDUNDANT, /* a copy adds nothing to the previous one */
+};
+
 /* Message header used by the bus, embedded in the sender's message struct. */
 struct bus_message {
     int from;             /* index of the sending node */
@@ -38,9 +45,8 @@ struct bus_message {
     size_t payload_bytes; /* size of the variable part, such as a job */
     void (*free)(struct bus_message *message);
 
-    /* Appends a key that is the same for all copies of a repeated message, or nothing if every message of its
-     * kind must arrive. May be NULL. */
-    void (*get_repeat_key)(const struct bus_message *message, struct buffer *key);
+    /* Unless it returns BUS_REPEAT_NONE, appends a key that is the same for all copies. May be NULL. */
+    enum bus_repeat (*get_repeat_key)(const struct bus_message *message, struct buffer *key);
 
     /* The bus sets the remaining fields. */
     uint32_t merged_count; /* number of earlier copies that this message stands for */

@@ -91,6 +91,37 @@ TEST(messages_for_frozen_node_are_bounded, struct fixture *f)
     assert_no_growth_in_one_minute(f);
 }
 
+TEST(every_delayed_working_postpones_requeue, struct fixture *f)
+{
+    struct mockd_conn *worker = connect_client(f->cluster, "B.worker");
+    struct mockd_conn *observer = connect_client(f->cluster, "C");
+
+    run_passing_steps(f->cluster, "hold A->C only=REPLJOB");
+    fill_bus(f);
+
+    const char *id = run_command(f->cluster, worker, "ADDJOB mail hello 0 RETRY 2") + strlen("+");
+
+    /* The delay grows slowly beyond RETRY, so that the gaps between arrivals stay shorter than RETRY. */
+    run_command(f->cluster, worker, "GETJOB FROM mail");
+    for (int delay_ms = 100; delay_ms < 6000; delay_ms += 100) {
+        run_passing_steps(f->cluster, formatted("link B->C delay=%dms", delay_ms));
+        run_command(f->cluster, worker, formatted("WORKING %s", id));
+        advance(f->cluster, 500 * MILLISECONDS);
+        assert_string_equal(run_command(f->cluster, observer, "QLEN mail"), "0");
+    }
+}
+
+TEST(delayed_messages_for_frozen_node_are_bounded, struct fixture *f)
+{
+    run_command(f->cluster, f->producer, "ADDJOB mail hello 0 RETRY 1");
+    run_passing_steps(f->cluster, "hold A->C only=REPLJOB");
+    fill_bus(f);
+    run_passing_steps(f->cluster, "link A->B delay=5s\nfreeze B");
+
+    advance(f->cluster, 10 * MINUTES);
+    assert_no_growth_in_one_minute(f);
+}
+
 TEST(merged_messages_count_every_nack, struct fixture *f)
 {
     enum { NACKS = 5 };
