@@ -327,4 +327,15 @@ TEST(string_parse_requires_exactly_one_string, struct fixture *f)
     assert_false(string_parse("\"a", &f->arena, &text));
 }
 
+TEST(escapes_do_not_split_quoted_text, struct fixture *f)
+{
+    enum { PARTS = 4 }; /* the text before the first escape, the text up to the variable, ${x} and the rest */
+
+    start_line(f, "\"a\\\"b\\n$3\\${x}c${x}\\td\\\\\"");
+    assert_true(words_parse(&f->words, &f->cursor, false));
+
+    assert_string_equal(word_to_string(f->words.list, &f->names, &f->arena).data, "a\"b\n$3${x}c2\td\\");
+    assert_int_equal(f->words.list[0].count, PARTS);
+}
+
 RUN_TESTS
