@@ -9,6 +9,7 @@
 struct word_entry {
     struct multimap_link link;
     struct recorded_event *request;
+    uint64_t listed_at; /* the recording's event count at the time, by which each list is ordered */
 };
 
 struct indexed_request {
@@ -16,21 +17,25 @@ struct indexed_request {
     struct word_entry words[]; /* one for each word, including the command's name */
 };
 
+enum request_state { REQUEST_UNCONSUMED, REQUEST_CONSUMED };
+
 /* Hashed as bytes, so it must have no padding. */
 struct word_key {
     uint32_t word_hash; /* unlike the word itself, which can be a job's body, this is small */
     uint16_t command;
-    uint16_t is_consumed;
+    uint16_t node;
+    enum request_state state;
 };
 
 /* Uses FNV-1a, and ignores case as Disque does for keywords. */
-static struct word_key make_word_key(const struct command *command, struct bytes word)
+static struct word_key make_word_key(int node, const struct command *command, struct bytes word)
 {
     uint32_t hash = UINT32_C(0x811c9dc5);
 
     for (size_t i = 0; i < word.size; i++)
         hash = (hash ^ (unsigned char)ascii_tolower(word.data[i])) * UINT32_C(0x01000193);
-    return (struct word_key){.word_hash = hash, .command = (uint16_t)(command - command_table)};
+    return (struct word_key){
+        .word_hash = hash, .command = (uint16_t)(command - command_table), .node = (uint16_t)node};
 }
 
 static struct bytes get_word_key_bytes(const struct word_key *key)
@@ -43,7 +48,8 @@ static struct bytes get_event_key_bytes(const struct recorded_event *event)
     return (struct bytes){(const char *)&event->sequence_number, sizeof(event->sequence_number)};
 }
 
-static void add_request(struct request_index *index, struct recorded_event *request, bool is_consumed)
+static void add_request(struct request_index *index, struct recorded_event *request, enum request_state state,
+                        uint64_t event_count)
 {
     const struct command *command = command_find(request->words[0]);
 
@@ -55,9 +61,10 @@ static void add_request(struct request_index *index, struct recorded_event *requ
 
     multimap_add(&index->by_event, get_event_key_bytes(request), &indexed->by_event);
     for (size_t i = 0; i < request->word_count; i++) {
-        struct word_key key = make_word_key(command, request->words[i]);
+        struct word_key key = make_word_key(request->conn->node, command, request->words[i]);
 
-        key.is_consumed = is_consumed;
+        key.state = state;
+        indexed->words[i].listed_at = event_count;
         indexed->words[i].request = request;
         multimap_add(&index->by_word, get_word_key_bytes(&key), &indexed->words[i].link);
     }
@@ -65,7 +72,7 @@ static void add_request(struct request_index *index, struct recorded_event *requ
 
 void request_index_add(struct request_index *index, struct recorded_event *request)
 {
-    add_request(index, request, false /* is_consumed */);
+    add_request(index, request, REQUEST_UNCONSUMED, request->sequence_number);
 }
 
 void request_index_remove(struct request_index *index, const struct recorded_event *event)
@@ -83,10 +90,11 @@ void request_index_remove(struct request_index *index, const struct recorded_eve
     free(indexed);
 }
 
-void request_index_mark_consumed(struct request_index *index, struct recorded_event *request)
+void request_index_mark_consumed(struct request_index *index, struct recorded_event *request,
+                                 uint64_t event_count)
 {
     request_index_remove(index, request);
-    add_request(index, request, true /* is_consumed */);
+    add_request(index, request, REQUEST_CONSUMED, event_count);
 }
 
 static size_t count_entries(const struct request_index *index, const struct request_query *query,
@@ -97,16 +105,16 @@ static size_t count_entries(const struct request_index *index, const struct requ
     if (!query->includes_consumed)
         return count;
 
-    key.is_consumed = true;
+    key.state = REQUEST_CONSUMED;
     return count + multimap_count(&index->by_word, get_word_key_bytes(&key));
 }
 
 static struct word_key find_rarest_word(const struct request_index *index, const struct request_query *query)
 {
-    struct word_key rarest = make_word_key(query->command, bytes_of(query->command->name));
+    struct word_key rarest = make_word_key(query->node, query->command, bytes_of(query->command->name));
 
     for (size_t i = 0; i < query->word_count; i++) {
-        struct word_key key = make_word_key(query->command, query->words[i]);
+        struct word_key key = make_word_key(query->node, query->command, query->words[i]);
 
         if (count_entries(index, query, key) < count_entries(index, query, rarest))
             rarest = key;
@@ -114,7 +122,7 @@ static struct word_key find_rarest_word(const struct request_index *index, const
     return rarest;
 }
 
-/* Appends the requests that are listed under `key`, newest first, down to `first_sequence`. */
+/* Appends the requests that are listed under `key`, from the latest back to event count `first_sequence`. */
 static void collect_requests(const struct request_index *index, struct word_key key, uint64_t first_sequence,
                              struct buffer *events)
 {
@@ -125,9 +133,10 @@ static void collect_requests(const struct request_index *index, struct word_key 
         return;
 
     for (const struct list_node *node = entries->prev; node != entries; node = node->prev) {
-        struct recorded_event *request = container_of(node, const struct word_entry, link.in_group)->request;
+        const struct word_entry *entry = container_of(node, const struct word_entry, link.in_group);
+        struct recorded_event *request = entry->request;
 
-        if (request->sequence_number < first_sequence)
+        if (entry->listed_at < first_sequence)
             break;
 
         /* A request that repeats the word has several adjacent entries. */
@@ -137,15 +146,14 @@ static void collect_requests(const struct request_index *index, struct word_key 
     }
 }
 
-struct request_list request_index_find(const struct request_index *index, const struct request_query *query)
+void request_index_find(const struct request_index *index, const struct request_query *query,
+                        struct buffer *events)
 {
     struct word_key key = find_rarest_word(index, query);
-    struct buffer events = {0};
 
-    collect_requests(index, key, query->first_sequence, &events);
+    collect_requests(index, key, query->first_sequence, events);
     if (query->includes_consumed) {
-        key.is_consumed = true;
-        collect_requests(index, key, 0 /* this list is not in order */, &events);
+        key.state = REQUEST_CONSUMED;
+        collect_requests(index, key, query->first_sequence, events);
     }
-    return (struct request_list){(void *)events.data, events.size / sizeof(struct recorded_event *)};
 }

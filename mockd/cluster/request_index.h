@@ -17,17 +17,12 @@ struct request_index {
 };
 
 struct request_query {
+    int node;
     const struct command *command;
     const struct bytes *words; /* words that a request must contain, in any order or case */
     size_t word_count;
     bool includes_consumed;  /* see request_index_mark_consumed */
     uint64_t first_sequence; /* 0, or an earlier event count of the recording, to find only what followed */
-};
-
-/* The caller frees `events`. */
-struct request_list {
-    struct recorded_event **events;
-    size_t count;
 };
 
 /* Adds a request, whose words must have been parsed. Ignores an unknown command. */
@@ -36,11 +31,14 @@ void request_index_add(struct request_index *index, struct recorded_event *reque
 /* Does nothing if the event is not in the index. */
 void request_index_remove(struct request_index *index, const struct recorded_event *event);
 
-/* Omits the request from later searches, except those with includes_consumed. */
-void request_index_mark_consumed(struct request_index *index, struct recorded_event *request);
+/* Omits the request from later searches, except those with includes_consumed. `event_count` is the
+ * recording's current one. */
+void request_index_mark_consumed(struct request_index *index, struct recorded_event *request,
+                                 uint64_t event_count);
 
-/* Returns the requests that satisfy the query, and possibly others with its command, in no particular order.
- */
-struct request_list request_index_find(const struct request_index *index, const struct request_query *query);
+/* Appends a pointer to each request that satisfies the query, and possibly to others with its node and
+ * command, in no particular order. */
+void request_index_find(const struct request_index *index, const struct request_query *query,
+                        struct buffer *events);
 
 #endif

@@ -69,10 +69,22 @@ def expects_at_end(count):
     return each(count, "A> QLEN q{i}\n") + each(count, "expect A QLEN q{i}\n")
 
 
+def expect_x0_with_common_words(count):
+    return each(count, "A> ADDJOB q x 0 RETRY 50\nexpect any ADDJOB RETRY 0 x0\n")
+
+
+def expect_x0_with_consumed_requests(count):
+    return each(count, "A> ADDJOB q x 0 RETRY 50\nexpect A ADDJOB q ...\nexpect A ADDJOB RETRY 0 x0\n")
+
+
+def expect_on_one_of_two_nodes(count):
+    return each(count, "B> QLEN q\nA> QLEN q\nexpect A QLEN q\n")
+
+
 @pytest.fixture
 def count_instructions(program, pytestconfig):
-    def count(steps):
-        Path("test.scn").write_text(f"cluster 3\n{steps}\n")
+    def count(steps, title=""):
+        Path("test.scn").write_text(f"{title}\ncluster 3\n{steps}\n")
         output = program("valgrind").passes(
             "--tool=cachegrind --cache-sim=no --cachegrind-out-file=/dev/null",
             pytestconfig.getoption("release_scn"),
@@ -99,7 +111,16 @@ def count_instructions(program, pytestconfig):
         (timed_faults, 200),
         (expect_after_each_request, 200),
         (expects_at_end, 200),
+        (expect_x0_with_common_words, 200),
+        (expect_x0_with_consumed_requests, 200),
+        (expect_on_one_of_two_nodes, 200),
     ],
 )
 def test_cost_is_linear(count_instructions, write_steps, count):
     assert count_instructions(write_steps(10 * count)) < GROWTH_MAX * count_instructions(write_steps(count))
+
+
+def test_passing_replay_is_not_searched_for_passwords(count_instructions):
+    steps = 'A> ADDJOB q "' + "some words " * 10_000 + '" 0'
+    with_own_title = count_instructions(steps, "# A title may contain a password.")
+    assert count_instructions(steps, "# Recorded by mockd: 1 request in 0ms (format 2)") < with_own_title / 2
