@@ -92,6 +92,13 @@ static char *put(char *at, const void *value, size_t size)
     return at + size;
 }
 
+static char *put_string(char *at, const char *string, size_t size)
+{
+    at = put(at, string, size);
+    *at = '\0';
+    return at + 1;
+}
+
 /* Most names have a few bytes, for which the loop takes half as many instructions as strlen and memcpy. */
 static inline char *put_name(char *at, const char *name)
 {
@@ -106,7 +113,7 @@ static inline char *put_name(char *at, const char *name)
         if (c == '\0')
             return at + i + 1;
     }
-    return put(put(at, name, strnlen(name, EVENT_NAME_SIZE - 1)), "", 1);
+    return put_string(at, name, strnlen(name, EVENT_NAME_SIZE - 1));
 }
 
 static inline char *put_bytes(char *at, struct bytes bytes)
@@ -130,14 +137,16 @@ static struct bytes get_truncated_argument(const struct log_event *event, size_t
     return (struct bytes){event->argv[index].data, MIN(event->argv[index].size, EVENT_WORD_SIZE)};
 }
 
-/* May also return true for details that are empty. Combining the bits takes no branches. */
+/* May also return true for details that are empty. */
 static bool may_have_details(const struct log_event *event)
 {
-    uintptr_t pointers = (uintptr_t)event->text | (uintptr_t)event->queue.data | (uintptr_t)event->reply.data;
-    uint32_t job_times = event->retry_s | event->delay_s | event->etime_s;
-    bool has_boolean = event->is_crash | event->is_refused | event->is_injected;
-
-    return (pointers | event->argc | job_times | has_boolean) != 0;
+    if (event->text != NULL || event->argc > 0)
+        return true;
+    if (event->queue.data != NULL || event->reply.data != NULL)
+        return true;
+    if (event->retry_s != 0 || event->delay_s != 0 || event->etime_s != 0)
+        return true;
+    return event->is_crash || event->is_refused || event->is_injected;
 }
 
 /* Returns the size of the details' strings. */
@@ -215,7 +224,7 @@ static char *put_common_fields(char *at, struct log_store *store, const struct l
     }
     *flags |= HAS_NEW_JOB;
     context->job = at;
-    return put(put(at, event->job, EVENT_JOB_SIZE), "", 1);
+    return put_string(at, event->job, EVENT_JOB_SIZE);
 }
 
 void log_store_append(struct log_store *store, const struct log_event *event)
