@@ -5,7 +5,7 @@
 #include "mockd/base/passwords.h"
 #include "scn/runner/run.h"
 
-void redaction_init(struct redaction *redaction, const struct scenario *scenario, const struct run *run)
+void redaction_init_from_run(struct redaction *redaction, const struct run *run)
 {
     *redaction = (struct redaction){0};
 
@@ -15,6 +15,11 @@ void redaction_init(struct redaction *redaction, const struct scenario *scenario
         for (size_t i = 0; i < logged->count; i++)
             password_add(&redaction->passwords, logged->entries[i]->name);
     }
+}
+
+void redaction_init(struct redaction *redaction, const struct scenario *scenario, const struct run *run)
+{
+    redaction_init_from_run(redaction, run);
     if (scenario->source.size > 0)
         password_text_redact_marked(&redaction->passwords, scenario->source, &redaction->arena);
 }

@@ -18,6 +18,10 @@ struct redaction {
 
 /* Collects the passwords in the scenario's source, and those that `run`, which may be NULL, has sent. */
 void redaction_init(struct redaction *redaction, const struct scenario *scenario, const struct run *run);
+
+/* Like redaction_init, but skips the source. This suffices if none of the steps will be shown. */
+void redaction_init_from_run(struct redaction *redaction, const struct run *run);
+
 void redaction_fini(struct redaction *redaction);
 
 /* These functions return a copy without passwords. Its text is NUL-terminated. redaction_apply takes text in
