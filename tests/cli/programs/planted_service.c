@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -136,6 +137,39 @@ static int run_own_dispatch(void)
                                     NULL);
 }
 
+static void set_flag(void *flag)
+{
+    *(bool *)flag = true;
+}
+
+/* Aborts if the clock skips during an iteration that must not block. */
+static void poll_event_loop(void *ctx)
+{
+    enum { TICK_US = 10000 };
+    const bool *is_stopping = ctx;
+
+    while (!*is_stopping) {
+        struct timeval start;
+        struct timeval end;
+
+        gettimeofday(&start, NULL);
+        event_base_loop(base, EVLOOP_ONCE | EVLOOP_NONBLOCK);
+        gettimeofday(&end, NULL);
+        if (timercmp(&start, &end, <))
+            abort();
+        usleep(TICK_US);
+    }
+}
+
+static int run_polling(void)
+{
+    bool is_stopping = false;
+    const struct mockd_program program = {poll_event_loop, set_flag, &is_stopping};
+
+    start_async_client();
+    return mockd_server_step_during(server, workload, &program, NULL);
+}
+
 static void fetch_with_hiredis(void *ctx)
 {
     const bool *is_stopping = ctx;
@@ -151,11 +185,6 @@ static void fetch_with_hiredis(void *ctx)
         freeReplyObject(reply);
     }
     redisFree(client);
-}
-
-static void set_flag(void *flag)
-{
-    *(bool *)flag = true;
 }
 
 static int run_hiredis(void)
@@ -219,9 +248,8 @@ static const struct {
     const char *name;
     int (*run)(void);
 } workers[] = {
-    {"libevent", run_libevent},
-    {"dispatch", run_own_dispatch},
-    {"hiredis", run_hiredis},
+    {"libevent", run_libevent}, {"dispatch", run_own_dispatch},
+    {"polling", run_polling},   {"hiredis", run_hiredis},
     {"disq", run_disq},
 };
 
