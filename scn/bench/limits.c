@@ -42,6 +42,21 @@ void limits_print_system_calls(struct interval calls, bool is_comparison)
     puts(" system calls per job");
 }
 
+/* Returns the range in which the result of another measurement is likely to fall. */
+static struct interval get_likely_range(struct interval calls)
+{
+    struct interval printed = round_interval(calls);
+
+    /* Threads vary by a few calls per run. That must not affect the verdict if it is too little to print. */
+    if (printed.low == printed.high)
+        return printed;
+
+    /* A few runs understate how much a noisy program varies, so widen the range by its width. */
+    double width = calls.high - calls.low;
+
+    return round_interval((struct interval){calls.low - width, calls.high + width});
+}
+
 int limits_check_system_calls(const struct limits *limits, struct interval calls, bool is_comparison,
                               const char *subject)
 {
@@ -50,9 +65,7 @@ int limits_check_system_calls(const struct limits *limits, struct interval calls
     if (!limits->system_calls.is_set && !has_default)
         return EXIT_PASSED;
 
-    /* A few runs understate how much a noisy program varies, so widen the range by its width. */
-    double width = calls.high - calls.low;
-    struct interval likely = round_interval((struct interval){calls.low - width, calls.high + width});
+    struct interval likely = get_likely_range(calls);
     double limit = limits->system_calls.per_job;
 
     if (likely.high <= limit)
@@ -69,10 +82,11 @@ int limits_check_system_calls(const struct limits *limits, struct interval calls
                 limit, likely.high);
         return EXIT_FAILED;
     }
-    fprintf(stderr,
-            "no verdict: the system calls vary too much for a limit of %.10g; choose a --syscall-limit of "
-            "%.2f or more. " INTERVAL_EXACT_ADVICE "\n",
-            limit, likely.high);
+    fprintf(
+        stderr,
+        "no verdict: the system calls per job may be anywhere from %.2f to %.2f, which includes the limit "
+        "of %.10g; try a higher --count, or a --syscall-limit of %.2f. " INTERVAL_EXACT_ADVICE "\n",
+        likely.low, likely.high, limit, likely.high);
     return EXIT_INVALID;
 }
 
