@@ -5,8 +5,8 @@
 /* How a program that serves its own cluster reports to `scn bench`; see mockd/server/meter.h.
  *
  * The variable names a file. A process appends a line with METER_SERVING or METER_UNSUPPORTED for each
- * cluster that it serves, and later a line "queue CREATED COMPLETED" with the numbers of jobs in each of its
- * queues. */
+ * cluster that it serves, and later a line "queue CREATED RECEIVED COMPLETED" with the numbers of jobs in
+ * each of its queues. */
 
 #define METER_REPORT_VARIABLE "SCN_BENCH_REPORT"
 #define METER_SERVING         "serving"

@@ -127,8 +127,8 @@ void meter_end_serving(const struct mockd *cluster)
     FILE *report = open_report();
 
     LIST_FOR_EACH (const struct ledger_queue, queue, &cluster->ledger->queues, in_list) {
-        fprintf(report, "queue %" PRIu64 " %" PRIu64 "\n", queue->totals.created,
-                queue->totals.in_state[LEDGER_COMPLETED]);
+        fprintf(report, "queue %" PRIu64 " %" PRIu64 " %" PRIu64 "\n", queue->totals.created,
+                queue->totals.reached_client, queue->totals.in_state[LEDGER_COMPLETED]);
     }
     fclose(report);
     if (latest_cluster == cluster)

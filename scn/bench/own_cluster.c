@@ -7,6 +7,7 @@
 
 struct job_counts {
     int64_t created;
+    int64_t received;
     int64_t completed;
 };
 
@@ -25,6 +26,8 @@ static bool parse_queue(struct bytes line, struct job_counts *counts)
         return false;
     if (!bytes_to_integer(bytes_next_token(&line, ' '), &counts->created))
         return false;
+    if (!bytes_to_integer(bytes_next_token(&line, ' '), &counts->received))
+        return false;
     return bytes_to_integer(line, &counts->completed);
 }
 
@@ -42,18 +45,23 @@ bool own_cluster_check_jobs(struct bytes report, int64_t jobs, struct buffer *er
         if (queue.completed == jobs)
             return true;
         total.created += queue.created;
+        total.received += queue.received;
         total.completed += queue.completed;
     }
 
-    bool is_producer = total.completed == 0;
+    bool is_producer = total.received == 0 && total.completed == 0;
 
     if (jobs == (is_producer ? total.created : total.completed))
         return true;
 
     buffer_printf(error,
-                  "the command's own cluster reported %" PRId64 " jobs added and %" PRId64
-                  " completed, but {jobs} is %" PRId64
-                  "; the command must handle that many, and then call exit or mockd_server_free",
-                  total.created, total.completed, jobs);
+                  "the command's own cluster reported %" PRId64 " jobs added, %" PRId64
+                  " received and %" PRId64 " completed, but {jobs} is %" PRId64
+                  "; the command must handle that many",
+                  total.created, total.received, total.completed, jobs);
+
+    /* A process that ends in any other way reports no queues. */
+    if (total.created == 0)
+        buffer_add_text(error, ", and then call exit or mockd_server_free");
     return false;
 }
