@@ -60,8 +60,13 @@ static bool try_operation(void *ctx)
 /* Repeats `attempt` until the deadline, and returns its last result. */
 static int wait_until(int64_t deadline_us, attempt_fn *attempt, void *object)
 {
-    METER_PAUSE(METER_SYSTEM_CALL);
     struct wait wait = {.attempt = attempt, .object = object};
+
+    /* libc makes no system call unless it has to wait. */
+    if (try_operation(&wait))
+        return wait.result;
+
+    METER_PAUSE(METER_SYSTEM_CALL);
     const struct blocking_call call = {.awaits = AWAITS_THREAD,
                                        .is_over = try_operation,
                                        .ctx = &wait,

@@ -12,4 +12,6 @@ enum { PRICE_CLOCK_READ = 51, PRICE_TIME_CALL = PRICE_CLOCK_READ, PRICE_SYSTEM_C
 enum { PRICE_CLOCK_READ = 84, PRICE_TIME_CALL = 8, PRICE_SYSTEM_CALL = 8 };
 #endif
 
+enum { PRICE_GETCPU = 14 }; /* glibc's sched_getcpu, which reads the thread's rseq area */
+
 #endif

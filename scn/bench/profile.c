@@ -13,8 +13,9 @@ struct priced_function {
     int system_calls;
 };
 
-/* valgrind has no vDSO, so these functions make a system call instead. Leading underscores are omitted. */
-static const struct priced_function clock_functions[] = {
+/* valgrind has neither a vDSO nor rseq, so these functions make a system call instead. Leading underscores
+ * are omitted. */
+static const struct priced_function vdso_functions[] = {
     {"clock_gettime", PRICE_CLOCK_READ, 0},
     {"clock_gettime64", PRICE_CLOCK_READ, 0},
     {"gettimeofday", PRICE_CLOCK_READ, 0},
@@ -24,6 +25,7 @@ static const struct priced_function clock_functions[] = {
     {"runtime.nanotime1.abi0", PRICE_CLOCK_READ, 0},
     {"runtime.walltime.abi0", PRICE_CLOCK_READ, 0},
     {"time.now", PRICE_CLOCK_READ, 0},
+    {"sched_getcpu", PRICE_GETCPU, 0},
     {0},
 };
 
@@ -39,7 +41,7 @@ struct parser {
     struct profile_cost *cost;
     bool has_pauses;
     bool is_in_libmockd;
-    const struct priced_function *clock; /* the current function if it reads a clock, otherwise NULL */
+    const struct priced_function *vdso; /* the current function if it is in vdso_functions, otherwise NULL */
     struct bytes callee;
     bool is_call_cost_next;
     struct bytes address; /* of the latest instruction */
@@ -124,10 +126,10 @@ static void parse_cost(struct parser *parser, struct bytes line)
         system_calls = parser->executions;
     }
 
-    if (parser->clock != NULL) {
+    if (parser->vdso != NULL) {
         cost->instructions -= executions;
         cost->system_calls -= system_calls;
-        add_charge(cost, parser->clock, system_calls);
+        add_charge(cost, parser->vdso, system_calls);
     }
 }
 
@@ -149,7 +151,7 @@ static void parse_assignment(struct parser *parser, struct bytes line)
         if (parser->is_in_libmockd)
             parser->cost->has_libmockd = true;
     } else if (bytes_equal_text(key, "fn")) {
-        parser->clock = find_function(clock_functions, get_plain_name(line));
+        parser->vdso = find_function(vdso_functions, get_plain_name(line));
     } else if (bytes_equal_text(key, "cfn")) {
         parser->callee = get_plain_name(line);
     } else if (bytes_equal_text(key, "calls")) {

@@ -73,7 +73,12 @@ def test_clock_read_has_native_cost_and_is_no_system_call(scn, service):
     assert get_overhead(output) == NATIVE_CLOCK_READ
 
 
-@pytest.mark.parametrize("call", ["write", "getppid"])
+def test_uncontended_timed_lock_is_no_system_call(scn, service):
+    output = scn.passes(f"{COMPARE} --limit 200 -- ./service hiredis lock {{jobs}}")
+    output.assert_lines("Kernel:  +0.00 system calls per job")
+
+
+@pytest.mark.parametrize("call", ["write", "getppid", "cputime"])
 def test_added_system_call_exceeds_limit(scn, service, call):
     output = scn.fails(f"{COMPARE} --limit 100 -- ./service libevent {call} {{jobs}}")
     output.assert_lines("Kernel:  +1.00 system calls per job")

@@ -8,6 +8,7 @@
 #include <mockd/clock.h>
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,6 +43,21 @@ static void read_clock(void)
     struct timespec now;
 
     clock_gettime(CLOCK_MONOTONIC, &now);
+}
+
+static void read_cpu_time(void)
+{
+    struct timespec used;
+
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+}
+
+static void take_free_lock(void)
+{
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+
+    pthread_mutex_timedlock(&mutex, &(struct timespec){.tv_sec = INT32_MAX});
+    pthread_mutex_unlock(&mutex);
 }
 
 static void write_metric(void)
@@ -237,6 +253,8 @@ static const struct {
 } features[] = {
     {"direct", run_1000_instructions, do_nothing},
     {"clock", read_clock, do_nothing},
+    {"cputime", read_cpu_time, do_nothing},
+    {"lock", take_free_lock, do_nothing},
     {"write", write_metric, do_nothing},
     {"getppid", get_parent, do_nothing},
     {"signal", plant_in_signal_handler, plant_in_signal_handler},

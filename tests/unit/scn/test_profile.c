@@ -22,6 +22,15 @@ TEST_NO_FIXTURE(clock_read_has_its_price_and_is_no_system_call)
     assert_int_equal(cost.system_calls, 0);
 }
 
+TEST_NO_FIXTURE(sched_getcpu_is_no_system_call)
+{
+    struct profile_cost cost =
+        parse(LINES("ob=/lib/libc.so.6", "fn=sched_getcpu@@GLIBC_2.6", "0x10 1 3 3", "totals: 3 3"), false);
+
+    assert_int_equal(cost.instructions, 3 * PRICE_GETCPU);
+    assert_int_equal(cost.system_calls, 0);
+}
+
 TEST_NO_FIXTURE(system_calls_during_pause_are_not_counted)
 {
     struct profile_cost cost = parse(
