@@ -70,8 +70,13 @@ void meter_set_line(int line)
 
 /* Adds the call to `counter` if the client is being counted. UNCOUNTED declares was_on. */
 #define FORWARD(counter, function, ...)                                                                      \
-    UNCOUNTED((counter += was_on ? 1 : 0,                                                                    \
-               ((struct disq_env *)ctx)->function(((struct disq_env *)ctx)->ctx, ##__VA_ARGS__)))
+    UNCOUNTED(({                                                                                             \
+        const struct disq_env *inner = ctx;                                                                  \
+                                                                                                             \
+        if (was_on)                                                                                          \
+            (counter)++;                                                                                     \
+        inner->function(inner->ctx, ##__VA_ARGS__);                                                          \
+    }))
 
 static int64_t env_now_us(void *ctx)
 {
