@@ -200,8 +200,8 @@ static bool apply_text(const struct directive *directive, enum config_name name,
     bool is_too_long = strlen(value) > CONFIG_PASSWORD_SIZE_MAX && !directive->has_saved_form;
     bool is_file_name = name == CONFIG_APPENDFILENAME || name == CONFIG_CLUSTER_CONFIG_FILE;
 
-    /* People quote this value too, so only a quoted `appendonly` shows that mockd has saved the path. */
-    bool is_stray_path = is_path(bytes_of(value)) && !config->has_saved_appendonly;
+    /* People quote this value too, so only a quoted number or keyword shows that mockd has saved the path. */
+    bool is_stray_path = is_path(bytes_of(value)) && !config->has_quoted_number;
 
     if (name == CONFIG_REQUIREPASS && is_too_long)
         return fail(error, "requirepass must be at most %d bytes long", CONFIG_PASSWORD_SIZE_MAX);
@@ -317,10 +317,11 @@ bool directive_apply(const struct directive *directive, struct config *config, s
 
     if (!directive_check_count(directive, 1, error))
         return false;
-    if (name == CONFIG_APPENDONLY)
-        config->has_saved_appendonly = directive->has_saved_form;
     if (config_parameters[name].type == CONFIG_TYPE_TEXT)
         return apply_text(directive, name, config, error);
+
+    if (directive->has_saved_form)
+        config->has_quoted_number = true;
     if (config_parameters[name].type == CONFIG_TYPE_KEYWORD)
         return apply_keyword(directive->values[0], name, config, error);
     return apply_number(directive, name, config, error);
@@ -341,8 +342,10 @@ static bool needs_quotes(const struct config *config, enum config_name name)
     /* Only the saved form can hold the optional addresses of mockd's --bind. */
     if (name == CONFIG_BIND)
         return text[0] == '-' || strstr(text, " -") != NULL;
-    if (name == CONFIG_APPENDONLY) /* see apply_text */
-        return is_path(config_get_text(config, CONFIG_APPENDFILENAME));
+    if (config_parameters[name].type == CONFIG_TYPE_WORDS)
+        return false;
+    if (is_path(config_get_text(config, CONFIG_APPENDFILENAME))) /* see apply_text */
+        return true;
     if (config_parameters[name].type == CONFIG_TYPE_TEXT)
         return true;
     return has_runtime_zero(name) && config_get_number(config, name) == 0;

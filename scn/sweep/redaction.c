@@ -124,7 +124,8 @@ void sweep_add_runnable_command(const struct sweep *sweep, struct bytes command,
         const char *quote = find_open_quote(command, i);
         bool is_quoted = quote[0] != '\0';
 
-        buffer_printf(out, "%s\"$%.*s\"", is_quoted ? "'" : "", (int)variable.size, variable.data);
+        /* With :? the shell names the variable if it is not set where the command is pasted. */
+        buffer_printf(out, "%s\"${%.*s:?}\"", is_quoted ? "'" : "", (int)variable.size, variable.data);
         if (is_quoted && command.data[i] == '\'')
             i++;
         else

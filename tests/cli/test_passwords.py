@@ -179,7 +179,7 @@ class TestSweep:
         output = scn.fails(f"sweep {options} -- bash -e client.sh", argument)
         command = next(line for line in output.splitlines() if "scn sweep --cluster" in line)
 
-        assert_redacted(command, """--cluster '1 config.requirepass='"$DISQUE_PASSWORD" --fault""")
+        assert_redacted(command, """--cluster '1 config.requirepass='"${DISQUE_PASSWORD:?}" --fault""")
         assert "connecting to" in program(Path("/bin/bash")).fails("-c", command)
 
     def test_invalid_cluster_option(self, scn):

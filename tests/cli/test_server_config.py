@@ -324,6 +324,14 @@ def test_paths_that_mockd_saved_open_and_are_saved_again(server):
     assert Path("data/logs/log").exists()
 
 
+def test_saved_path_opens_while_append_only_file_is_off(server):
+    server.start('timeout "5"\nappendfilename "data/jobs.aof"')
+    server.call("CONFIG REWRITE")
+    server.restart()
+
+    assert server.get("appendfilename") == "data/jobs.aof"
+
+
 def test_rewrite_separates_addresses_of_option_by_spaces(server):
     server.start("", "--bind 127.0.0.1,127.0.0.2")
     server.call("CONFIG REWRITE")

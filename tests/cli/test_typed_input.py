@@ -65,7 +65,7 @@ def test_mistyped_scenario_names_cause(scn, text, message):
         "cluster 2\nfault b on PING : close\nA.b> PING\n  closed",
         "cluster 2\nafter 1s link slow = A->B delay=1ms for 1s\nwait 3s",
         "cluster 1\nA> PING café".encode("cp1252"),
-        "cluster 1\nA> PING a=“b”",
+        "cluster 1\nA> PING a=“b”\nA> PING wait…\nexpect A PING wait…",
         "cluster 1\nA> ADDJOB a x 0\nA> ADDJOB =b x 0\nconsume A queue=a\nconsume A queue==b\nsettle a =b",
         "cluster 1\nclient w\nrepeat 2\nw: addjob q TTL=1\nend\nw: getjob q Count=2\n  [_, _]",
         "cluster 2\nfault b on PING : close\nA> CLIENT SETNAME b\nA> PING\n  closed",

@@ -1,7 +1,7 @@
 # Checks that the core library uses only libc's memory, string and numeric functions. It must not open files or sockets,
 # start threads, or read the system's clock or random source. It may write to stderr to report mistakes in a test.
 set(pure "abort|calloc|free|malloc|realloc|qsort|str[a-z]+|mem[a-z]+|v?snprintf|reg(comp|error|exec|free)|\
-inet_(ntop|pton)|fnmatch|fprintf|stderr|__[a-z0-9_]+|_GLOBAL_OFFSET_TABLE_|__popcountdi2|mockd_[a-z_]+")
+inet_(ntop|pton)|fnmatch|fprintf|fwrite|stderr|__[a-z0-9_]+|_GLOBAL_OFFSET_TABLE_|__popcountdi2|mockd_[a-z_]+")
 
 execute_process(COMMAND ${NM} --undefined-only ${LIBRARY} OUTPUT_VARIABLE undefined COMMAND_ERROR_IS_FATAL ANY)
 execute_process(COMMAND ${NM} --defined-only ${LIBRARY} OUTPUT_VARIABLE defined COMMAND_ERROR_IS_FATAL ANY)
