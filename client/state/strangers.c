@@ -2,8 +2,8 @@
 #include "client/state/strangers.h"
 #include "client/state/pool.h"
 
-#define SURVEY_INTERVAL_MIN_US                                                                               \
-    (2 * DISQ_GRACE_US) /* so that the request which waited is sent before the next */
+#define SURVEY_WAIT_US         INT64_C(100000)
+#define SURVEY_INTERVAL_MIN_US INT64_C(3000000)
 #define SURVEY_INTERVAL_MAX_US INT64_C(300000000)
 
 static bool lists_id(const struct disq_hello_result *hello, const char *id)
@@ -82,45 +82,31 @@ static bool is_majority_outside(const struct disq *client)
     return outside > configured / 2;
 }
 
-static void start_doubt(struct disq *client, int64_t survey_at_us)
-{
-    client->doubt =
-        (struct disq_doubt){.is_active = true, .since_us = client->now_us, .survey_at_us = survey_at_us};
-}
-
-void disq_strangers_check_doubt(struct disq *client, struct disq_node *node)
+bool disq_strangers_start_survey(struct disq *client)
 {
     struct disq_doubt *doubt = &client->doubt;
-    struct disq_suspicion *suspicion = &client->suspicion;
     int64_t interval_us;
 
-    if (client->now_us < doubt->survey_at_us || suspicion->node == node)
-        return;
+    if (doubt->cause == DISQ_DOUBT_NONE || client->now_us < doubt->survey_at_us)
+        return false;
+    if (!is_majority_outside(client)) {
+        doubt->cause = DISQ_DOUBT_NONE;
+        return false;
+    }
 
-    doubt->is_active = is_majority_outside(client);
-    if (!doubt->is_active)
-        return;
+    /* The cluster is probably the right one, and the other addresses stale, so ask only once. */
+    if (doubt->cause == DISQ_DOUBT_FIRST_CLUSTER) {
+        doubt->cause = DISQ_DOUBT_NONE;
+        doubt->wait_until_us = client->now_us + SURVEY_WAIT_US;
+        return true;
+    }
 
-    /* The other addresses may be gone for good, and a silent one delays a request by DISQ_GRACE_US. */
     interval_us = disq_min((client->now_us - doubt->since_us) / 2, SURVEY_INTERVAL_MAX_US);
     doubt->survey_at_us = client->now_us + disq_max(interval_us, SURVEY_INTERVAL_MIN_US);
-    *suspicion = (struct disq_suspicion){.node = node, .job_at_us = suspicion->job_at_us, .is_survey = true};
+    return true;
 }
 
 /* ---- Admission ---- */
-
-/* Returns true if `hello` lists the node that last answered at the configured address of `node`. */
-static bool holds_address(const struct disq *client, const struct disq_hello_result *hello,
-                          const struct disq_node *node)
-{
-    if (node->answered_id[0] != '\0')
-        return lists_id(hello, node->answered_id);
-
-    /* The right cluster may have a node down. Take its word for an address that nobody else claims. */
-    if (!client->doubt.is_active || !disq_is_outside_cluster(client, node))
-        return false;
-    return lists_address(hello, node->configured_address);
-}
 
 /* Returns true if `hello` lists the nodes that last answered at more than half of the configured addresses.
  */
@@ -134,7 +120,7 @@ static bool holds_majority(const struct disq *client, const struct disq_hello_re
             continue;
 
         configured++;
-        if (holds_address(client, hello, node))
+        if (lists_id(hello, node->answered_id))
             held++;
     }
     return held > configured / 2;
@@ -167,7 +153,7 @@ bool disq_strangers_admit(struct disq *client, const struct disq_conn *conn,
     /* If the first cluster lists the dialed address, it should list the other configured ones too. Host names
      * and proxies are never listed, so they cause no survey. */
     if (!has_met_peers(client) && hello->node_count > 1 && lists_address(hello, conn->address))
-        start_doubt(client, client->now_us);
+        client->doubt = (struct disq_doubt){.cause = DISQ_DOUBT_FIRST_CLUSTER};
 
     /* The home node's connection is already open, so it still leads to the same process. */
     if (node == client->home || !disq_is_stranger(client, hello))
@@ -184,9 +170,13 @@ bool disq_strangers_admit(struct disq *client, const struct disq_conn *conn,
     }
     if (is_last_resort(&client->discovery, node)) {
         leave_cluster(client);
-        start_doubt(client, client->now_us + SURVEY_INTERVAL_MIN_US);
+        client->doubt = (struct disq_doubt){.cause = DISQ_DOUBT_LAST_RESORT,
+                                            .since_us = client->now_us,
+                                            .survey_at_us = client->now_us + SURVEY_INTERVAL_MIN_US};
         return true;
     }
+
+    client->discovery.met_stranger = true;
 
     /* Make discovery return to this address after all the others, even in the current round. */
     if (node == configured && node->priority != DISQ_PRIORITY_STRANGER) {

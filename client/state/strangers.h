@@ -12,11 +12,12 @@
  *
  * - The client has never met a node with peers.
  * - The stranger lists the nodes that last answered at more than half of the configured addresses.
- * - A search is about to end, and no other node has answered it, even with an error. This is the last resort.
+ * - A search is about to end, and no known node has answered it, even with an error. This is the last resort.
  *
  * The last resort may be wrong, and so may the first cluster, so the client is then "in doubt" while most of
- * the configured addresses are outside its cluster. At growing intervals, it delays a request to "survey"
- * those addresses with HELLO, which lets the second rule take it to the cluster that holds them. */
+ * the configured addresses are outside its cluster. It "surveys" those addresses with HELLO, which lets the
+ * second rule take it to the cluster that holds them. Its first cluster causes one survey, for which requests
+ * wait briefly. The last resort causes surveys at growing intervals, for which they do not wait. */
 
 #include "client/base/conn.h"
 #include "client/state/client.h"
@@ -27,9 +28,8 @@ bool disq_is_stranger(const struct disq *client, const struct disq_hello_result 
 /* Returns true if the node has a configured address that no listed node has, or has answered at. */
 bool disq_is_outside_cluster(const struct disq *client, const struct disq_node *node);
 
-/* Ends the client's doubt, or marks `node` as suspect if a survey is due; see isolation.h. Call this while in
- * doubt, before sending the node a request that could go to another. */
-void disq_strangers_check_doubt(struct disq *client, struct disq_node *node);
+/* Returns true if a survey is due, which the caller must then send. Schedules the next, or ends the doubt. */
+bool disq_strangers_start_survey(struct disq *client);
 
 /* Records which node answered on `conn`, and returns false if it is a stranger that must be rejected. */
 bool disq_strangers_admit(struct disq *client, const struct disq_conn *conn,
