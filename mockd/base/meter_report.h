@@ -11,9 +11,5 @@
 #define METER_REPORT_VARIABLE "SCN_BENCH_REPORT"
 #define METER_SERVING         "serving"
 #define METER_UNSUPPORTED     "unsupported" /* libmockd was built without valgrind's headers */
-#define METER_IN_MEMORY       "in-memory" /* the process has called mockd_new, whose cluster cannot be hidden */
-
-/* Appends a line with METER_IN_MEMORY if the variable is set. */
-void meter_report_in_memory_cluster(void);
 
 #endif

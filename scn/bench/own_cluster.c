@@ -13,12 +13,6 @@ struct job_counts {
 
 bool own_cluster_check_supported(struct bytes report, struct buffer *error)
 {
-    if (bytes_list_contains(report, '\n', METER_IN_MEMORY)) {
-        buffer_add_text(error,
-                        "the command uses mockd_lab_new or mockd_new, whose work cannot be told from the "
-                        "command's; create the cluster with mockd_serve (see docs/benchmarking.md)");
-        return false;
-    }
     if (!bytes_list_contains(report, '\n', METER_UNSUPPORTED))
         return true;
     buffer_add_text(error, "libmockd was built without valgrind's headers; install valgrind, and then "

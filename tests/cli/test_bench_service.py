@@ -89,12 +89,6 @@ def test_job_count_is_checked_in_ledger(scn, service):
     output.assert_lines("*19 completed, but {jobs} is 20*")
 
 
-def test_lab_is_refused(scn, program, service):
-    shutil.copy(SOURCE.with_name("lab_program.c"), "lab.c")
-    program("cc").passes("-o lab lab.c -lmockd-lab -lmockd -ldisq")
-    scn.errors("bench -- ./lab").assert_lines("*uses mockd_lab_new*mockd_serve*")
-
-
 def test_static_libmockd_is_refused(scn, build_service):
     build_service(mockd="-l:libmockd_clock.a -l:libmockd.a")
     scn.errors("bench --count 2 -- ./service hiredis direct {jobs}").assert_lines("*shared libraries*")
