@@ -13,9 +13,11 @@ const NULL_REPLY = " < *-1";
 const ERROR_REPLY = " < -";
 
 /* Assigns events to rows. Repeated messages and repeated empty GETJOB polls are merged into one row with a
- * count. Consecutive folded events share one row, which is omitted if there are fewer than FOLDED_MIN. */
+ * count. Consecutive folded events share one row, which is omitted if there are fewer than FOLDED_MIN. An
+ * event in the set `pinned` always gets a row of its own. */
 class Rows {
-    constructor(events, isFolded = () => false) {
+    constructor(events, pinned, isFolded = () => false) {
+        this.pinned = pinned;
         this.events = [];
         this.folds = new Map(); // maps the first event of a folded row to all events in that row
         this.counts = new Map(); // maps a row's event to its number of occurrences, if greater than one
@@ -23,7 +25,7 @@ class Rows {
         this.isRepeating = false;
 
         for (const event of events) {
-            if (isFolded(event)) {
+            if (isFolded(event) && !pinned.has(event)) {
                 this.fold(event);
             } else {
                 this.add(event);
@@ -49,7 +51,7 @@ class Rows {
     }
 
     add(event) {
-        const canRepeat = event.message !== undefined || isPoll(event);
+        const canRepeat = !this.pinned.has(event) && (event.message !== undefined || isPoll(event));
         const original = canRepeat ? this.candidates.find((each) => isRepeat(each, event)) : undefined;
 
         if (original !== undefined) {
@@ -189,8 +191,12 @@ class Placement {
 
 /* Computes the vertical position of every event in one or two logs. When two logs are compared, equal
  * timestamps are aligned. Returns {height, idlePeriods: [{top, us}], placements}. */
-function layOut(logs, isShown, isFolded) {
-    const placements = logs.map((log) => new Placement(log, new Rows(log.events.filter(isShown), isFolded)));
+function layOut(logs, { isShown, isFolded }, pinned) {
+    const placements = logs.map((log) => {
+        const events = log.events.filter((event) => pinned.has(event) || isShown(log, event));
+
+        return new Placement(log, new Rows(events, pinned, isFolded));
+    });
     const findNextUs = () => Math.min(...placements.map((placement) => placement.nextUs()));
     const idlePeriods = [];
     let height = 0;

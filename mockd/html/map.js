@@ -104,8 +104,16 @@ function drawCollapsedRows(group, columnCount) {
     }
 
     setExpanded(false);
+    for (const row of rows) {
+        row.addEventListener("reveal", () => setExpanded(true));
+    }
     toggle.onclick = () => setExpanded(toggle.ariaExpanded === "false");
     return [element("tr", { className: "folded" }, cell), ...rows];
+}
+
+/* Expands the collapsed rows that include a cell's link, if any. */
+function revealCell(link) {
+    link.closest("tr").dispatchEvent(new Event("reveal"));
 }
 
 /* Moves the focus to the nearest nonempty cell in the direction of the arrow key. */
