@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the automatic clock of a server thread with the pool in docs/c-threads.md, at a RETRY of 300 s. The
+/* Tests the automatic clock of a server thread with the threads of mailer.c, at a RETRY of 300 s. The
  * limit of `drain` is in real time, so a redelivery arrives in time only if the clock skips. */
 #include "mockd/cmocka.h"
 
@@ -7,30 +7,50 @@
 #include <stdatomic.h>
 
 static atomic_int attempts;
+static atomic_bool is_sent;
 
-/* Stands in for the work of the guide's handler. Returns the number of the mail, or 0 if it has failed. */
+/* Stands in for the work of the service's handler. Returns the number of the mail, or 0 if it has failed. */
 static int do_work(const char *body)
 {
     int attempt = ++attempts;
 
     if (strcmp(body, "slow") == 0)
         sleep(7);
-    return strcmp(body, "flaky") == 0 && attempt == 1 ? 0 : 1;
+    if (strcmp(body, "flaky") == 0 && attempt == 1)
+        return 0;
+
+    is_sent = true;
+    return 1;
 }
 
-int run_guide(void);
+int run_mailer(int argc, char **argv);
 
 #define atoi do_work
-#define main run_guide
-#include "guides/pool.h"
+#define main run_mailer
+#include "client/examples/mailer.c"
 #undef main
+
+static int start_threads(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    is_sent = false;
+    start_pool(f->nodes);
+    return 0;
+}
+
+static int stop_threads(void **state)
+{
+    stop_pool();
+    return 0;
+}
 
 static void run_job(struct mockd_fixture *f, const char *script)
 {
     attempts = 0;
     mockd_assert_step(f, script);
     mockd_assert_step(f, "drain mail added=1 within 30s");
-    assert_true(is_sent[1]);
+    assert_true(is_sent);
 }
 
 static void slow_job_runs_once(void **state)
@@ -58,12 +78,17 @@ static void crash_during_ack_is_survived(void **state)
     run_job(*state, "fault A on ACKJOB : crash A\nproduce A queue=mail retry=300s");
 }
 
-/* This is the way that docs/reference/c-harness.md gives for a pool in another process. */
-static void hits_count_redials(void **state)
+static void outage_causes_few_redials(void **state)
 {
-    mockd_assert_step(*state, "fault outage = any always : close for 3s\nwait 3s\nhits outage 1..100");
+    struct mockd_fixture *f = *state;
+    int64_t before = mockd_count_connects(f->server);
+
+    mockd_assert_step(f, "crash A B C for 3s\nwait 4s");
+    run_job(f, "produce A queue=mail");
+    assert_in_range(mockd_count_connects(f->server) - before, 1, 1000);
 }
 
+#define WITH_POOL    .server_thread = true, .setup = start_threads, .teardown = stop_threads
 #define WITH_TIMEOUT WITH_POOL, .cluster.handler_timeout_us = 1000000
 
 int main(void)
@@ -73,7 +98,7 @@ int main(void)
         mockd_unit_test(failed_job_is_retried, WITH_TIMEOUT),
         mockd_unit_test(job_with_lost_ack_is_redelivered, WITH_TIMEOUT),
         mockd_unit_test(crash_during_ack_is_survived, WITH_TIMEOUT),
-        mockd_unit_test(hits_count_redials, WITH_POOL),
+        mockd_unit_test(outage_causes_few_redials, WITH_POOL),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL) != 0;

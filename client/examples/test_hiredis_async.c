@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Runs a hiredis async client and a cluster on the same event loop. Node A accepts a job and crashes, and
- * node B delivers the job one virtual hour later. */
+ * node B delivers the job one virtual hour later. To build the file:
+ *
+ *     cc test_hiredis_async.c $(pkg-config --cflags --libs hiredis mockd-clock libevent_core) */
 #include <mockd/clock.h>
 
-#include <event2/event.h>
 #include <hiredis/adapters/libevent.h>
 #include <hiredis/async.h>
 #include <stdio.h>
