@@ -1,46 +1,62 @@
 /* SPDX-License-Identifier: MIT */
-/* Chooses a second run to show beside the current one, and finds where the two diverge. */
+/* Compares the logs of two runs, and marks the first difference in both. */
 
-/* Fills the "Compare with…" dropdown, which calls onChoose(log), or onChoose(undefined) to stop comparing. */
-function initCompareMenu(select, runs, onChoose) {
-    const runOptions = runs.slice(0, OPTIONS_MAX).map((run, i) => option(i, runName(run)));
-
-    select.append(option("", "Compare with…"), option("file", "Another log file…"), ...runOptions);
-    select.onchange = () => {
-        if (select.value === "") {
-            onChoose(undefined);
-        } else if (select.value === "file") {
-            chooseLogFile(onChoose);
-        } else {
-            onChoose(parseLog(runs[Number(select.value)]));
-        }
-    };
-}
-
-function chooseLogFile(onChoose) {
-    const input = element("input", { type: "file" });
-
-    input.onchange = async () => {
-        const [firstRun = {}] = splitLog(await input.files[0].text());
-
-        onChoose(parseLog(firstRun));
-    };
-    input.click();
-}
-
-/* Compares two logs, and marks the first difference in both. */
 class Comparison {
-    constructor(log, other) {
-        this.logs = [log, other];
-        this.commonCount = countCommonEvents(log, other);
-        this.isIdentical = this.logs.every(({ events }) => events.length === this.commonCount);
+    constructor(run, log, otherRun) {
+        this.otherRun = otherRun;
+        this.logs = [log, parseLog(otherRun)];
+        this.names = [run, otherRun].map(describeOrigin);
+        this.commonCount = 0; // the number of events before the first one that differs, other than in its time
+        this.simultaneousCount = 0; // how many of those precede the first difference in timing
+        this.mark = undefined; // the first difference, if any
+        this.update();
+    }
 
-        if (!this.isIdentical) {
-            const mark = { index: this.commonCount, text: "The runs diverge here", className: "difference" };
+    update() {
+        this.removeMarks();
+        this.commonCount = countCommonEvents(...this.logs);
+        this.simultaneousCount = countSimultaneousEvents(...this.logs, this.commonCount);
+        this.mark = this.findDifference();
 
-            log.marks.push(mark);
-            other.marks.push(mark);
+        if (this.mark !== undefined) {
+            for (const log of this.logs) {
+                log.marks.push(this.mark);
+            }
         }
+    }
+
+    /* Timing is secondary, because no two runs on the wall clock have the same. */
+    findDifference() {
+        if (this.endsAtGap()) {
+            return undefined;
+        }
+        if (!this.hasSameEvents()) {
+            return { index: this.commonCount, text: "The runs diverge here", className: "difference" };
+        }
+        if (this.simultaneousCount < this.commonCount) {
+            return {
+                index: this.simultaneousCount,
+                text: "The timing differs here",
+                className: "difference",
+            };
+        }
+        return undefined;
+    }
+
+    hasSameEvents() {
+        return this.logs.every(({ events }) => events.length === this.commonCount);
+    }
+
+    /* Returns true if the logs stop matching at a point where one of them omits events. */
+    endsAtGap() {
+        return this.logs.some(({ marks }) =>
+            marks.some((mark) => mark.isGap && mark.index === this.commonCount),
+        );
+    }
+
+    /* Returns the first event of each log that the other log lacks. */
+    listDivergingEvents() {
+        return this.logs.map(({ events }) => events[this.commonCount]).filter(Boolean);
     }
 
     removeMarks() {
@@ -50,10 +66,31 @@ class Comparison {
     }
 
     describe() {
-        return this.isIdentical
-            ? "The runs are identical."
-            : `The runs diverge after ${count(this.commonCount, "event")}.`;
+        const common = count(this.commonCount, "event");
+
+        if (this.endsAtGap()) {
+            return `The runs cannot be compared after ${common}, because a log omits the events that follow.`;
+        }
+        if (!this.hasSameEvents()) {
+            const hasEnded = this.listDivergingEvents().length === 1;
+
+            return `The runs diverge after ${common}${hasEnded ? ", where one log ends" : ""}.`;
+        }
+        if (this.simultaneousCount < this.commonCount) {
+            return "The runs have the same events, and differ only in timing.";
+        }
+        return "The runs are identical.";
     }
+}
+
+/* Returns the heading of a run's pane, e.g. "jobs/crash.scn, seed 2" or "run.log: jobs/crash.scn". */
+function describeOrigin(run) {
+    const { fileName, path, seed } = run;
+
+    if (fileName === undefined) {
+        return seed === undefined ? path || runName(run) : `${path}, seed ${seed}`;
+    }
+    return path === fileName ? runName(run) : `${fileName}: ${runName(run)}`;
 }
 
 /* Counts the events before the first difference. Jobs are compared by name, as their IDs are random. */
@@ -61,10 +98,17 @@ function countCommonEvents(log, other) {
     const length = Math.min(log.events.length, other.events.length);
 
     for (let i = 0; i < length; i++) {
-        const ours = log.events[i];
-        const theirs = other.events[i];
+        if (log.shorten(log.events[i].text) !== other.shorten(other.events[i].text)) {
+            return i;
+        }
+    }
+    return length;
+}
 
-        if (ours.us !== theirs.us || log.shorten(ours.text) !== other.shorten(theirs.text)) {
+/* Counts how many of the first `length` events happen equally long after the start of their logs. */
+function countSimultaneousEvents(log, other, length) {
+    for (let i = 0; i < length; i++) {
+        if (log.events[i].us - log.startUs !== other.events[i].us - other.startUs) {
             return i;
         }
     }

@@ -5,6 +5,7 @@
 const EXPORT_MARGIN = { top: 32, bottom: 16 }; // the column headings are in the top margin
 const DESCRIPTION = { width: 570, charsMax: 84 };
 const HEADING_BASELINE = -12;
+const PANE_NAME = { height: 22, baseline: -34 }; // above the column headings, in a comparison
 const TIME_PADDING = 12;
 
 /* Returns the markup of the panes side by side, cut off at `height`. */
@@ -20,8 +21,9 @@ function exportSvg(panes, height) {
         width += diagram.width + DESCRIPTION.width;
     }
 
-    const top = -EXPORT_MARGIN.top;
-    const fullHeight = EXPORT_MARGIN.top + height + EXPORT_MARGIN.bottom;
+    const topMargin = EXPORT_MARGIN.top + (panes.length > 1 ? PANE_NAME.height : 0);
+    const top = -topMargin;
+    const fullHeight = topMargin + height + EXPORT_MARGIN.bottom;
     const viewBox = `0 ${top} ${width} ${fullHeight}`;
     const root = svg("svg", { class: "diagram", width, height: fullHeight, viewBox });
     const paper = svg("rect", { class: "paper", x: 0, y: top, width, height: fullHeight });
@@ -49,10 +51,14 @@ function exportPane(pane, diagram, height) {
     }
 
     const marks = pane.log.marks.filter((mark) => pane.placement.markTop(mark) <= height);
+    const headings = diagram.columns.all().map(exportColumnHead);
 
+    if (pane.name !== undefined) {
+        headings.push(drawText("node-name", COLUMN_PADDING, PANE_NAME.baseline, pane.name));
+    }
     return [
-        ...diagram.columns.all().map(exportColumnHead),
-        ...diagram.draw(0, height, pane.layout.idlePeriods),
+        ...headings,
+        ...diagram.draw(0, height, pane.placement.idlePeriods),
         ...times,
         ...descriptions,
         ...marks.flatMap((mark) => exportMark(diagram, mark)),

@@ -3,6 +3,7 @@
  * height, and a long idle period becomes one labeled band. */
 
 const ROW = 20; // row height
+const COMPARED_ROW = 34; // two lines, because a description beside a second run has less room
 const IDLE_ROW = 26;
 const IDLE_US = 100000; // shortest pause that counts as an idle period
 const INSTANT_GAP = 4; // separates rows with different timestamps
@@ -114,17 +115,21 @@ function isEquivalentMessage(a, b) {
     return a.text === b.text && hasSameRoute && hasSameFate;
 }
 
-/* The vertical positions of one log's events. `isRow` and `tops` are indexed by event, and the extra entry
- * in `tops` is the bottom of the diagram. */
+/* The vertical positions of one log's events. `timesUs` (see alignTimes), `isRow` and `tops` are indexed by
+ * event, and the extra entry in `tops` is the bottom of the diagram. */
 class Placement {
-    constructor(log, rows) {
+    constructor(log, rows, timesUs, rowHeight) {
         this.log = log;
+        this.timesUs = timesUs;
+        this.rowHeight = rowHeight;
         this.rows = rows.events;
         this.folds = rows.folds;
         this.repeatPrefix = (event) => rows.repeatPrefix(event);
         this.isRow = new Uint8Array(log.events.length);
         this.tops = new Float64Array(log.events.length + 1);
+        this.idlePeriods = []; // {top, us}
         this.next = 0; // index of the first event that has not been placed
+        this.lastRow = undefined; // the last event that was placed in a row
 
         for (const event of this.rows) {
             this.isRow[event.index] = 1;
@@ -132,17 +137,32 @@ class Placement {
     }
 
     nextUs() {
-        return this.log.events[this.next]?.us ?? Infinity;
+        return this.timesUs[this.next] ?? Infinity;
     }
 
-    /* Returns true if placeInstant would add a row for this timestamp. */
-    hasRowAt(us) {
-        for (let i = this.next; this.log.events[i]?.us === us; i++) {
+    /* Returns the first event that placeInstant would give a row for this timestamp, if any. */
+    findRowAt(us) {
+        for (let i = this.next; this.timesUs[i] === us; i++) {
             if (this.isRow[i]) {
-                return true;
+                return this.log.events[i];
             }
         }
-        return false;
+        return undefined;
+    }
+
+    /* Records an idle period at `top` if one precedes the rows for this timestamp. Returns the space that
+     * those rows need above them. */
+    placePause(us, top) {
+        const row = this.findRowAt(us);
+
+        if (row === undefined || this.lastRow === undefined) {
+            return 0;
+        }
+        if (row.us - this.lastRow.us < IDLE_US) {
+            return INSTANT_GAP;
+        }
+        this.idlePeriods.push({ top, us: row.us - this.lastRow.us });
+        return IDLE_ROW;
     }
 
     /* Stacks the next events with timestamp `us` downward from `top`. Returns their bottom edge. */
@@ -155,7 +175,8 @@ class Placement {
             }
             this.tops[this.next] = y;
             if (this.isRow[this.next]) {
-                y += ROW;
+                this.lastRow = this.log.events[this.next];
+                y += this.rowHeight;
             }
             this.next++;
         }
@@ -170,7 +191,7 @@ class Placement {
         while (low < high) {
             const middle = Math.floor((low + high) / 2);
 
-            if (this.tops[this.rows[middle].index] + ROW > y) {
+            if (this.tops[this.rows[middle].index] + this.rowHeight > y) {
                 high = middle;
             } else {
                 low = middle + 1;
@@ -189,39 +210,45 @@ class Placement {
     }
 }
 
-/* Computes the vertical position of every event in one or two logs. When two logs are compared, equal
- * timestamps are aligned. Returns {height, idlePeriods: [{top, us}], placements}. */
-function layOut(logs, { isShown, isFolded }, pinned) {
-    const placements = logs.map((log) => {
+/* Returns, for each log, the time by which each event is placed. The first `commonCount` events are level
+ * with their counterparts whatever their timestamps, and the rest follow by the time since the last of those. */
+function alignTimes(logs, commonCount) {
+    const pauseBefore = ({ events }, i) => (i === 0 ? 0 : events[i].us - events[i - 1].us);
+
+    return logs.map((log) => {
+        const timesUs = new Float64Array(log.events.length);
+        let us = 0;
+
+        for (let i = 0; i < timesUs.length; i++) {
+            us +=
+                i < commonCount ? Math.max(...logs.map((each) => pauseBefore(each, i))) : pauseBefore(log, i);
+            timesUs[i] = us;
+        }
+        return timesUs;
+    });
+}
+
+/* Computes the vertical position of every event in one log, or in two that start with `commonCount` matching
+ * events. Returns {height, rowHeight, placements}. */
+function layOut(logs, { isShown, isFolded }, pinned, commonCount) {
+    const rowHeight = logs.length > 1 ? COMPARED_ROW : ROW;
+    const times = alignTimes(logs, commonCount);
+    const placements = logs.map((log, i) => {
         const events = log.events.filter((event) => pinned.has(event) || isShown(log, event));
 
-        return new Placement(log, new Rows(events, pinned, isFolded));
+        return new Placement(log, new Rows(events, pinned, isFolded), times[i], rowHeight);
     });
     const findNextUs = () => Math.min(...placements.map((placement) => placement.nextUs()));
-    const idlePeriods = [];
     let height = 0;
-    let lastRowUs = null;
 
     for (let us = findNextUs(); us !== Infinity; us = findNextUs()) {
-        if (placements.some((placement) => placement.hasRowAt(us))) {
-            if (lastRowUs !== null && us - lastRowUs >= IDLE_US) {
-                idlePeriods.push({ top: height, us: us - lastRowUs });
-                height += IDLE_ROW;
-            } else if (lastRowUs !== null) {
-                height += INSTANT_GAP;
-            }
-            lastRowUs = us;
-        }
+        const top = height + Math.max(...placements.map((placement) => placement.placePause(us, height)));
 
-        const top = height;
-
-        for (const placement of placements) {
-            height = Math.max(height, placement.placeInstant(us, top));
-        }
+        height = Math.max(...placements.map((placement) => placement.placeInstant(us, top)));
     }
 
     for (const { log, tops } of placements) {
         tops[log.events.length] = height;
     }
-    return { height, idlePeriods, placements };
+    return { height, rowHeight, placements };
 }

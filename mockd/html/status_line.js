@@ -6,7 +6,7 @@
  * @param {RunView} view
  */
 function drawStatusLine(root, view) {
-    const { chart, comparison } = view;
+    const { chart } = view;
     const focus = view.currentFocus();
     const job = chart.followed;
 
@@ -16,9 +16,6 @@ function drawStatusLine(root, view) {
     }
     root.append(...listOmissions(view).map((sentence) => `${sentence} `));
 
-    if (comparison !== undefined) {
-        root.append(`${comparison.describe()} `);
-    }
     if (focus.trace !== undefined && job !== undefined) {
         const showJob = link(`Show all events for ${job.name}`, () => chart.follow(job));
 
@@ -38,6 +35,9 @@ function listFindings(view) {
     const hasRows = view.chart.panes.some((pane) => pane.placement.rows.length > 0);
     const sentences = [];
 
+    if (view.comparison !== undefined) {
+        sentences.push(view.comparison.describe());
+    }
     if (view.isLinkBroken) {
         sentences.push("The linked event is not in this log.");
     }
@@ -69,12 +69,13 @@ function explainEmptyChart({ chart, filterBar }) {
  * @param {RunView} view
  * @returns {string[]}
  */
-function listOmissions({ chart, log, run }) {
+function listOmissions({ chart, log, run, comparison }) {
     const { panes, layout } = chart;
     const eventCount = log.events.length;
     const rowCount = panes[0].placement.rows.length;
     const overflows = panes.flatMap((pane) => pane.diagram.overflows);
     const hiddenBarCount = overflows.reduce((sum, overflow) => sum + overflow.count, 0);
+    const skippedCount = panes.reduce((sum, pane) => sum + pane.log.skipped, 0);
     const sentences = [];
 
     if (eventCount === 0) {
@@ -86,11 +87,16 @@ function listOmissions({ chart, log, run }) {
         sentences.push(`Not enough room for ${count(hiddenBarCount, "job bar")}.`);
         sentences.push("Filter by job or queue to see more.");
     }
-    if (layout.height > PRINTED_MAX) {
-        sentences.push(`Saved and printed diagrams are limited to ${PRINTED_MAX / ROW} rows.`);
+    if (layout.height > chart.printedHeight()) {
+        sentences.push(`Saved and printed diagrams are limited to ${PRINTED_ROWS_MAX} rows.`);
     }
-    if (log.skipped > 0) {
-        sentences.push(`${count(log.skipped, "line")} could not be parsed.`);
+    if (skippedCount > 0) {
+        sentences.push(`${count(skippedCount, "line")} could not be parsed.`);
+    }
+    for (const { fileName } of [run, comparison?.otherRun].filter((each) => each?.isCut)) {
+        sentences.push(
+            `1 line could not be used: ${fileName} ends without a line ending, and may be truncated.`,
+        );
     }
     return sentences;
 }

@@ -8,11 +8,14 @@ import unittest
 from collections import Counter
 from pathlib import Path
 
-from test_page import JOB, PARTITION, REQUEUE, START_S, PageTest
+from browser import query, query_all
+from test_page import JOB, PARTITION, REQUEUE, START_S, STORED, PageTest
 
 LOSSES = "scenarios/losses"
 CRASH_LOSS = "scenarios/losses/crash-loses-replicate-1-job.scn"
 SEARCH = ".picture .find"
+WHOLE_CHARS_MIN = 70  # a comparison must show the whole of a description of this length
+IS_CUT = "(each) => each.scrollWidth > each.clientWidth || each.scrollHeight > each.clientHeight"
 
 # Follows each link, starting from the list, and returns the log line of the row that is then highlighted.
 FOLLOW_LINKS = """async (links) => {
@@ -120,8 +123,8 @@ class LinkTest(ReportTest):
 
 
 class SearchTest(ReportTest):
-    def search(self, query):
-        self.set_value(SEARCH, query)
+    def search(self, typed):
+        self.set_value(SEARCH, typed)
         return self.descriptions()
 
     def test_every_description_finds_its_row(self):
@@ -138,8 +141,8 @@ class SearchTest(ReportTest):
     def test_request_is_found_as_shown_and_as_logged(self):
         self.open_scenario("cluster 1", "A> ADDJOB mail tea 0", "A> ADDJOB news cups 0")
 
-        for query in ("ADDJOB mail", " addjob   MAIL ", '"ADDJOB" "mail"'):
-            self.assertEqual(self.search(query), ["A.1 sent: ADDJOB mail tea 0"], query)
+        for typed in ("ADDJOB mail", " addjob   MAIL ", '"ADDJOB" "mail"'):
+            self.assertEqual(self.search(typed), ["A.1 sent: ADDJOB mail tea 0"], typed)
 
     def test_label_is_found(self):
         self.show_log(f"A job {JOB} wait-repl by A.1 ADDJOB", f"A job {JOB} gone by maxmemory")
@@ -158,8 +161,8 @@ class SearchTest(ReportTest):
         }
         self.show_log(*(f'A.1 > "QLEN" "{name}"' for name in queries))
 
-        for name, query in queries.items():
-            self.assertEqual(self.search(query), [f"A.1 sent: QLEN {name}"])
+        for name, typed in queries.items():
+            self.assertEqual(self.search(typed), [f"A.1 sent: QLEN {name}"])
 
     def test_job_name_does_not_find_longer_number(self):
         self.open_scenario("cluster 1", "A> ADDJOB q x 0\n" * 12)
@@ -189,9 +192,9 @@ class ListSearchTest(ReportTest):
         failing = self.write_scenario("# Straße.", "cluster 1", "A> PING\n  +PANG")
         self.open_report(REQUEUE, failing)
 
-        for query in ("expected +pang", "✗ failed", "STRASSE"):
-            self.set_value(".find", query)
-            self.assertEqual(self.listed(), ["Straße."], query)
+        for typed in ("expected +pang", "✗ failed", "STRASSE"):
+            self.set_value(".find", typed)
+            self.assertEqual(self.listed(), ["Straße."], typed)
 
     def test_search_survives_visit_to_run(self):
         self.open_report(REQUEUE, PARTITION)
@@ -210,6 +213,205 @@ class ListSearchTest(ReportTest):
         self.set_value(".find", "teapot")
 
         self.assertIn('No scenarios match "teapot"', self.text(".suite"))
+
+
+class FileTest(ReportTest):
+    def write_log(self, name, *lines, start_s=START_S, pause_s=1):
+        """Writes a log with the given events, evenly spaced. Returns its path."""
+        path = self.directory / name
+        text = "".join(f"{start_s + i * pause_s:.6f} {line}\n" for i, line in enumerate(lines))
+        path.write_text(text, encoding="utf-8")
+        return path
+
+    def choose_file(self, selector, path):
+        """Gives a file to the input, and waits until the page has read it and reset the input."""
+        file_input = self.browser.call("Runtime.evaluate", expression=query(selector))["result"]
+        self.browser.run(f"window.fileInput = {query(selector)}; undefined")
+        self.browser.call("DOM.setFileInputFiles", files=[str(path)], objectId=file_input["objectId"])
+        self.browser.wait("fileInput.value === ''")
+
+    def open_log(self, path):
+        self.choose_file("#file", path)
+
+    def compare_with_log(self, path):
+        self.choose_file(".compare-file", path)
+
+
+class OpenLogTest(FileTest):
+    def open_bytes(self, contents):
+        path = self.directory / "saved.log"
+        path.write_bytes(contents)
+        self.open_log(path)
+
+    def test_log_replaces_report(self):
+        self.open_report(REQUEUE, PARTITION)
+        self.go_to_run(2)
+        self.select("ADDJOB")
+        self.open_log(self.write_log("run.log", "cluster 1", "A down"))
+
+        self.assertEqual(self.text("#summary"), "run.log")
+        self.assertEqual(self.browser.run("location.hash"), "")
+        self.assertFalse(self.get(".back", "checkVisibility()"))
+        self.assertEqual(self.get(".compare", "options.length"), 2)  # none of the report's runs
+
+    def test_back_button_restores_report(self):
+        self.open_report(REQUEUE, PARTITION)
+        self.open_log(self.write_log("run.log", "cluster 1", "A down"))
+        self.browser.run("history.back()")
+        self.wait_for_element(".list")
+
+        self.assertEqual(self.text("#summary"), "2 scenarios, 2 passed")
+
+    def test_link_into_log_asks_for_that_log(self):
+        log = self.write_log("run #1.log", "cluster 1", "A down")
+        self.open_report(REQUEUE)
+        self.open_log(log)
+        self.select("A down")
+        url = self.browser.run("location.href")
+        self.browser.open_url("about:blank")
+        self.browser.open_url(url)
+
+        self.assertIn("refers to run #1.log", self.text("#summary"))
+        self.assertEqual(self.count(".chart"), 0)
+
+        self.open_log(log)
+        self.assertIn("A went down", self.text(".row.selected"))
+
+    def test_each_cluster_is_a_run(self):
+        self.open_report(REQUEUE)
+        self.open_log(self.write_log("d.log", "cluster 3", "C down", "cluster 2", "B down"))
+
+        self.assertEqual(self.texts(".list a"), ["d.log, cluster 1 of 2", "d.log, cluster 2 of 2"])
+        self.go_to_run(2)
+        self.assertEqual(self.texts(".heads .node-name"), ["A", "B"])
+
+    def test_gap_does_not_start_a_run(self):
+        self.open_report(REQUEUE)
+        self.open_bytes(b"1.000000 cluster 1\n# 12 events are missing here\n2.000000 A down\n")
+
+        self.assertIn("12 events are missing", self.text(".mark"))
+
+    def test_saved_forms_give_same_result(self):
+        text = (STORED / "scn.log").read_text(encoding="utf-8")
+        windows_text = "\ufeff" + text.replace("\n", "\r\n")
+        self.open_report(REQUEUE)
+
+        def show(contents):
+            self.open_bytes(contents)
+            names = self.texts(".list a")
+            self.go_to_run(2)
+            return names, self.text(".picture")
+
+        expected = show(text.encode())
+        for encoding in ("utf-8", "utf-16-le", "utf-16-be"):
+            self.assertEqual(show(windows_text.encode(encoding)), expected, encoding)
+
+    def test_cut_line_is_not_drawn_as_another_event(self):
+        self.open_report(REQUEUE)
+        self.open_bytes(b"1.000000 cluster 2\n2.000000 A node B fail")  # the rest of the line is "?"
+
+        self.assertEqual(self.descriptions(), ["The cluster started with 2 nodes."])
+        self.assertIn("may be truncated", self.text(".note"))
+
+    def test_other_files_are_refused(self):
+        report = self.open_report(REQUEUE, PARTITION)
+        monitor_output = b'1700000000.123456 [0 127.0.0.1:50000] "PING"\n'
+
+        for contents in (Path(REQUEUE).read_bytes(), report.read_bytes(), bytes(range(256)), monitor_output):
+            self.open_bytes(contents)
+            self.assertIn("saved.log is not an event log", self.text("#summary .problem"))
+            self.assertEqual(self.count(".list tbody tr"), 2)
+
+        self.go_to_run(1)
+        self.assertEqual(self.text("#summary"), "2 scenarios, 2 passed")
+
+
+class CompareTest(FileTest):
+    EVENTS = ["cluster 2", "A down", "A up", "B down"]
+
+    def compare_logs(self, left, right):
+        self.open_report(REQUEUE)
+        self.open_log(left)
+        self.compare_with_log(right)
+
+    def test_run_with_same_name_is_chosen(self):
+        log = self.directory / "losses.log"
+        self.open_report("--log", log, LOSSES)
+        self.go_to_run(7)
+        path = self.browser.probe("getRun")["path"]
+        self.compare_with_log(log)
+
+        self.assertIn("identical", self.text(".note"))
+        self.assertEqual(self.texts(".run-name"), [f"{path}, seed 1", f"losses.log: {path}"])
+        self.assertIn(f"losses.log: {path}", self.browser.probe("exportSvg"))
+
+    def test_run_from_other_directory_is_chosen(self):
+        log = self.directory / "run.log"
+        self.open_report("--log", log, Path(PARTITION).absolute(), Path(REQUEUE).absolute())
+        self.open_report(REQUEUE)
+        self.compare_with_log(log)
+
+        self.assertIn("identical", self.text(".note"))
+
+    def test_user_chooses_among_other_runs(self):
+        self.open_report(REQUEUE)
+        self.compare_with_log(STORED / "scn.log")
+
+        self.assertIn("scn.log has 2 runs", self.text(".compare-message"))
+        self.assertEqual(self.count(".pane"), 1)
+
+        self.set_value(".compare", self.get(".compare optgroup option:last-child", "value"))
+        self.assertEqual(self.texts(".run-name")[1], "scn.log: settle-with-lost-jobs.scn")
+        self.assertEqual(self.text(".compare-message"), "")
+
+    def test_other_file_is_refused(self):
+        self.open_report(REQUEUE)
+        self.compare_with_log(Path(REQUEUE).absolute())
+
+        self.assertIn("is not an event log", self.text(".compare-message"))
+        self.assertEqual(self.count(".pane"), 1)
+
+    def test_start_time_is_no_difference(self):
+        self.compare_logs(
+            self.write_log("a", *self.EVENTS), self.write_log("b", *self.EVENTS, start_s=START_S + 99)
+        )
+
+        self.assertIn("identical", self.text(".note"))
+
+    def test_same_events_are_level_despite_timing(self):
+        self.compare_logs(self.write_log("a", *self.EVENTS), self.write_log("b", *self.EVENTS, pause_s=1.5))
+        tops = self.get_all(".row", "offsetTop")
+
+        self.assertIn("differ only in timing", self.text(".note"))
+        self.assertEqual(tops[:4], tops[4:])
+        self.assertEqual(self.get_all(".idle text", "textContent"), ["1 s later"] * 3 + ["1.5 s later"] * 3)
+
+    def test_divergence_is_found_despite_timing(self):
+        self.compare_logs(
+            self.write_log("a", *self.EVENTS, "A.1 connected"),
+            self.write_log("b", *self.EVENTS, "A.2 connected", pause_s=1.5),
+        )
+
+        self.assertIn("diverge after 4 events", self.text(".note"))
+        self.assertIn("A.2 connected.", self.descriptions())  # although connections are hidden
+
+    def test_gap_is_no_divergence(self):
+        with_gap = self.directory / "gap.log"
+        with_gap.write_text("1.000000 cluster 2\n# 2 events are missing here\n4.000000 B down\n")
+        self.compare_logs(self.write_log("a", *self.EVENTS), with_gap)
+
+        self.assertIn("cannot be compared after 1 event", self.text(".note"))
+
+    def test_descriptions_are_whole_and_on_screen(self):
+        clients = [f"{node}.worker> PING" for node in "ABCDEFGHI"]
+        wide = self.write_scenario("cluster 9", "A> ADDJOB mail hello 0", *clients, "A.w> GETJOB FROM mail")
+
+        for other in (REQUEUE, wide):
+            self.open_comparison(PARTITION, other)
+            cut = self.browser.run(f"{query_all('.row .what')}.filter({IS_CUT}).map((each) => each.title)")
+
+            self.assertEqual([each for each in cut if len(each) <= WHOLE_CHARS_MIN], [])
+            self.assertEqual(self.get(".chart", "scrollWidth"), self.get(".chart", "clientWidth"))
 
 
 if __name__ == "__main__":
