@@ -16,10 +16,12 @@ import unittest
 from pathlib import Path
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
+EXAMPLES = DOCS.parent / "client/examples"
 PAGE = (DOCS / "coverage.md").read_text("utf-8")
 BUILD = sys.argv.pop(1)
 CODE_BLOCK = re.compile(r"^```\w*\n(.*?)^```", re.MULTILINE | re.DOTALL)
 NEW_TEST_ENTRY = re.compile(r"`(mockd_unit_test\(.*?\))`")
+NUMBER = re.compile(r"[\d.]+")
 SKIP_STATUS = 77
 
 
@@ -27,11 +29,12 @@ def find_blocks(start):
     return [block for block in CODE_BLOCK.findall(PAGE) if block.startswith(start)]
 
 
-[SOURCE] = find_blocks("/* mail.c */")
-[FIRST_TEST] = find_blocks("/* tests/test_outbox.c */")
+SOURCE = (EXAMPLES / "mailer.c").read_text()
+TESTS = (EXAMPLES / "test_mailer.c").read_text()
 [CMAKE_LISTS] = find_blocks("# CMakeLists.txt")
-[FAULT_TEST] = find_blocks("static void counts_rejected_mail")
-[FIRST_SESSION, SECOND_SESSION] = find_blocks("$ ")
+[MINIMUM] = find_blocks("fail-under-line")
+[FAULT_TEST] = find_blocks("static void keeps_job")
+[SESSION] = find_blocks("$ ")
 
 
 class CoverageGuide(unittest.TestCase):
@@ -40,41 +43,46 @@ class CoverageGuide(unittest.TestCase):
         prefix = cls.enterClassContext(tempfile.TemporaryDirectory())
         subprocess.check_output(["cmake", "--install", BUILD, "--prefix", prefix])
         os.environ["CMAKE_PREFIX_PATH"] = prefix
+        os.environ["CTEST_PARALLEL_LEVEL"] = "8"  # the tests mostly wait
 
     def setUp(self):
         self.project = Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copy(DOCS / "ci/coverage.sh", self.project)
-        (self.project / "mail.c").write_text(SOURCE)
+        (self.project / "mailer.c").write_text(SOURCE)
         (self.project / "CMakeLists.txt").write_text(CMAKE_LISTS)
+        (self.project / "gcovr.cfg").write_text(MINIMUM)
         (self.project / "tests").mkdir()
 
-    def measure(self, test_source, session):
-        """Runs the session's command, and checks that it prints each line that the session quotes."""
-        (self.project / "tests/test_outbox.c").write_text(test_source)
-        command, *quoted_lines = session.removeprefix("$ ").splitlines()
+    def measure(self, test_source):
+        """Runs the session's command, and checks that it meets the minimum and prints the quoted lines."""
+        (self.project / "tests/test_mailer.c").write_text(test_source)
+        command, *quoted_lines = SESSION.removeprefix("$ ").splitlines()
 
         output = subprocess.check_output(command, shell=True, cwd=self.project, text=True)
+        # The totals depend on what each thread is doing when the service stops.
         for line in quoted_lines:
             if line != "...":
-                self.assertIn(line, output.splitlines())
+                self.assertIn(NUMBER.sub("N", line), NUMBER.sub("N", output).splitlines())
         self.assertTrue((self.project / "build/coverage/html/index.html").exists())
 
-    def assert_error_line_count(self, count):
-        line_number = SOURCE.count("\n", 0, SOURCE.index("failed_mails++")) + 1
+    def read_error_line_count(self):
+        """Returns how often the line after the call to add_dead_letter ran."""
+        call_line_number = SOURCE.count("\n", 0, SOURCE.index("if (!add_dead_letter(")) + 1
         tracefile = (self.project / "build/coverage/coverage.info").read_text()
-        self.assertIn(f"DA:{line_number},{count}", tracefile.splitlines())
+        [count] = re.findall(rf"^DA:{call_line_number + 1},(\d+)", tracefile, re.MULTILINE)
+        return int(count)
 
     def test_error_line_is_uncovered_without_fault(self):
-        self.measure(FIRST_TEST, FIRST_SESSION)
-        self.assert_error_line_count(0)
+        self.measure(TESTS)
+        self.assertEqual(self.read_error_line_count(), 0)
 
     def test_fault_covers_error_line(self):
         [entry] = NEW_TEST_ENTRY.findall(PAGE)
-        both_tests = FIRST_TEST.replace("int main", f"{FAULT_TEST}\nint main")
-        both_tests = both_tests.replace("tests[] = {", "tests[] = {" + entry + ",")
+        all_tests = TESTS.replace("int main", f"{FAULT_TEST}\nint main")
+        all_tests = all_tests.replace("tests[] = {", "tests[] = {" + entry + ",")
 
-        self.measure(both_tests, SECOND_SESSION)
-        self.assert_error_line_count(1)
+        self.measure(all_tests)
+        self.assertGreater(self.read_error_line_count(), 0)
 
 
 if __name__ == "__main__":
