@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/regex_limits.h"
 
+#include <limits.h>
 #include <sys/param.h>
 
 enum {
@@ -58,12 +59,15 @@ static void skip_brackets(struct scanner *scanner)
     }
 }
 
-static int64_t scan_number(struct scanner *scanner)
+static int64_t scan_repetition_count(struct scanner *scanner)
 {
     int64_t number = 0;
 
     for (; is_digit(peek(scanner)); skip(scanner))
         number = MIN(number * 10 + peek(scanner) - '0', INT32_MAX);
+
+    if (number > RE_DUP_MAX)
+        scanner->error = "a repetition count is over 32767, or 255 in the static binaries";
     return number;
 }
 
@@ -101,13 +105,13 @@ static struct size scan_quantifier(struct scanner *scanner, struct size item)
 
     consume(scanner, '{');
 
-    int64_t min = scan_number(scanner);
+    int64_t min = scan_repetition_count(scanner);
     bool has_comma = consume(scanner, ',');
 
     if (has_comma && consume(scanner, '}'))
         return loop(item, min);
 
-    int64_t max = scan_number(scanner);
+    int64_t max = scan_repetition_count(scanner);
 
     consume(scanner, '}');
     return repeat(item, min, MAX(max - min, 0));

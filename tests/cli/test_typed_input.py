@@ -98,6 +98,7 @@ def test_extension_is_found_in_any_case(scn):
         ("(" * 60000 + "a" + ")" * 60000, "groups are nested over 32 deep"),
         ("a" + "*" * 100000, "over 2 quantifiers in a row"),
         ("(x{1000,}){1000}", "over 200000 characters"),
+        ("a{32768}", "a repetition count is over 32767"),
         ("^" * 1000, "over 100 of the anchors"),
         ("(^)*" * 30, "over 8 uses of * or +"),
         ("^((a*)*){30}$", "over 8 uses of * or +"),
@@ -126,6 +127,19 @@ def test_regex_within_limits_matches(scn, regex, text):
     write(f'cluster 1\nA> PING "{text}"\n  /{regex}/')
 
     scn.passes("run t.scn")
+
+
+@pytest.mark.parametrize(
+    "step, limit",
+    [
+        ("wait 36501d", "up to 36500d"),
+        ("crash A for 36501d", "up to 36500d"),
+    ],
+)
+def test_refusal_names_limit(scn, step, limit):
+    write(f"cluster 2\n{step}")
+
+    assert limit in scn.fails("run t.scn")
 
 
 def test_timeout_covers_parsing(scn):
