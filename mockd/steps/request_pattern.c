@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/steps/request_pattern.h"
 
+#include "mockd/base/passwords.h"
 #include "mockd/command/command.h"
 
 #include <stdio.h>
@@ -394,11 +395,42 @@ static const struct argument_pattern *find_mistake_in_item(const struct syntax *
     return is_keyword(syntax, first->text) || can_be_number(first) ? NULL : first;
 }
 
+/* Returns a bare word that was probably meant to be quoted, or NULL. Either it starts with a backtick, or the
+ * command has no room for it, as in `QLEN my queue`. */
+static const struct argument_pattern *find_misquoted_word(const struct request_pattern *pattern,
+                                                          const struct command *command)
+{
+    bool has_fixed_arity = command->arity > 0;
+    int word_count = 1; /* the arity includes the command's name */
+
+    for (size_t i = 0; i < pattern->count; i++) {
+        const struct argument_pattern *argument = &pattern->arguments[i];
+
+        if (argument->kind != ARGUMENT_ELLIPSIS)
+            word_count++;
+        if (argument->kind != ARGUMENT_BARE)
+            continue;
+
+        if (bytes_has_prefix(argument->text, "`"))
+            return argument;
+        if (has_fixed_arity && word_count > command->arity)
+            return argument;
+    }
+    return NULL;
+}
+
 const struct argument_pattern *request_pattern_find_mistake(const struct request_pattern *pattern,
                                                             const char *command)
 {
+    /* The caller prints the word. */
+    if (is_password_command(bytes_of(command)))
+        return NULL;
+
+    const struct argument_pattern *misquoted = find_misquoted_word(pattern, command_find(bytes_of(command)));
     const struct syntax *syntax = find_syntax(bytes_of(command));
 
+    if (misquoted != NULL)
+        return misquoted;
     if (syntax == NULL || syntax->flags[0] == '\0')
         return NULL;
 
