@@ -395,15 +395,19 @@ struct bytes password_text_redact_known(const struct vars *names, struct bytes t
         struct bytes password = names->entries[i]->name;
         struct bytes placeholder = names->entries[i]->value;
         struct buffer quoted = {0};
+        struct buffer ascii = {0};
 
         if (password.size < KNOWN_SIZE_MIN || password_is_placeholder(password))
             continue;
 
-        /* A reply is printed with escapes. */
+        /* A reply is printed with escapes. MONITOR and users' programs also escape non-ASCII bytes. */
         string_print(password, &quoted);
+        buffer_add_quoted_ascii(&ascii, password);
+        text = replace_word(text, (struct bytes){ascii.data + 1, ascii.size - 2}, placeholder, arena);
         text = replace_word(text, (struct bytes){quoted.data + 1, quoted.size - 2}, placeholder, arena);
         text = replace_word(text, password, placeholder, arena);
         buffer_fini(&quoted);
+        buffer_fini(&ascii);
     }
     return arena_copy(arena, text);
 }

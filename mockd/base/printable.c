@@ -1,62 +1,14 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/printable.h"
 
-/* Decodes the UTF-8 sequence at the start of `text` into `code`. Returns its size in bytes, or 0 if it is
- * truncated, malformed or overlong. */
-static size_t decode_utf8(struct bytes text, uint32_t *code)
-{
-    /* The smallest code point that needs a sequence of each size. */
-    static const uint32_t min_code[] = {[1] = 0, [2] = 0x80, [3] = 0x800, [4] = 0x10000};
-    const unsigned char *bytes = (const unsigned char *)text.data;
-    size_t size;
+#include "mockd/base/utf8.h"
 
-    if (bytes[0] < 0x80) { /* 0xxxxxxx */
-        size = 1;
-        *code = bytes[0];
-    } else if ((bytes[0] & 0xe0) == 0xc0) { /* 110xxxxx */
-        size = 2;
-        *code = bytes[0] & 0x1f;
-    } else if ((bytes[0] & 0xf0) == 0xe0) { /* 1110xxxx */
-        size = 3;
-        *code = bytes[0] & 0x0f;
-    } else if ((bytes[0] & 0xf8) == 0xf0) { /* 11110xxx */
-        size = 4;
-        *code = bytes[0] & 0x07;
-    } else {
-        return 0;
-    }
-    if (size > text.size)
-        return 0;
-
-    for (size_t i = 1; i < size; i++) {
-        if ((bytes[i] & 0xc0) != 0x80) /* a continuation byte is 10xxxxxx */
-            return 0;
-        *code = *code << 6 | (bytes[i] & 0x3f);
-    }
-    return *code >= min_code[size] ? size : 0;
-}
-
-/* Returns the size of the UTF-8 character at the start of `text`, or 0 if it is invalid, unprintable or
- * illegal in XML. */
+/* Like utf8_visible_size, but also accepts tabs and line breaks. */
 static size_t printable_char_size(struct bytes text)
 {
-    uint32_t code;
-    size_t size = decode_utf8(text, &code);
-
-    if (size == 0)
-        return 0;
-    if (code == '\n' || code == '\t' || bytes_has_prefix(text, "\r\n"))
+    if (text.data[0] == '\n' || text.data[0] == '\t' || bytes_has_prefix(text, "\r\n"))
         return 1;
-
-    if (code < ' ' || (code >= 0x7f && code < 0xa0)) /* control characters */
-        return 0;
-    if (code >= 0xd800 && code <= 0xdfff) /* UTF-16 surrogates */
-        return 0;
-    if (code == 0xfffe || code == 0xffff) /* noncharacters that XML forbids */
-        return 0;
-    if (code > 0x10ffff) /* beyond Unicode */
-        return 0;
-    return size;
+    return utf8_visible_size(text);
 }
 
 void text_add_printable(struct buffer *text, struct bytes bytes)

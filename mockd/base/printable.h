@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-/* Appends `bytes` as valid UTF-8. Invalid bytes and control characters other than LF, tab and CRLF are
+/* Appends `bytes` as valid UTF-8. Whatever utf8_visible_size rejects, other than LF, tab and CRLF, is
  * escaped as \xHH. */
 void text_add_printable(struct buffer *text, struct bytes bytes);
 

@@ -121,7 +121,7 @@ static void add_monitor_line(struct vars *names, struct bytes line, struct arena
     for (size_t i = 0; i < argc; i++) {
         if (i > 0)
             buffer_add_char(out, ' ');
-        buffer_add_quoted(out, redacted[i], SIZE_MAX);
+        buffer_add_quoted_ascii(out, redacted[i]);
     }
     buffer_add_text(out, "\r\n");
 }

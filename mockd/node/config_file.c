@@ -361,7 +361,7 @@ static void add_setting(const struct config *config, enum config_name name, stru
     config_format(config, name, &value);
     buffer_printf(out, "%s ", config_parameter_name(name));
     if (needs_quotes(config, name))
-        buffer_add_quoted(out, buffer_bytes(&value), SIZE_MAX);
+        buffer_add_quoted_ascii(out, buffer_bytes(&value));
     else
         buffer_add_bytes(out, buffer_bytes(&value));
     buffer_add_char(out, '\n');

@@ -2,10 +2,10 @@
 #include "mockd/sim/log_format.h"
 
 #include "mockd/base/node_name.h"
+#include "mockd/base/utf8.h"
 #include "mockd/sim/log.h"
 
 #include <assert.h>
-#include <ctype.h>
 
 enum {
     LINE_MAX_SIZE = 1023, /* maximum line length, excluding the timestamp */
@@ -32,32 +32,74 @@ static void add_request(const struct log_event *event, struct buffer *out)
     }
 }
 
-/* Appends the start of the reply, with its lines joined by spaces. */
+/* Appends `line` until `out` has REPLY_SIZE_MAX bytes. Returns false if some of it is left out. */
+static bool add_reply_line(struct bytes line, struct buffer *out)
+{
+    while (line.size > 0 && out->size < REPLY_SIZE_MAX) {
+        size_t visible_size = line.data[0] == '\\' ? 0 : utf8_visible_size(line);
+
+        if (visible_size == 0)
+            buffer_printf(out, "\\x%02x", (unsigned char)line.data[0]);
+        else if (visible_size == 1)
+            buffer_add_char(out, line.data[0]); /* much faster than buffer_add */
+        else
+            buffer_add(out, line.data, visible_size);
+        line = bytes_skip_prefix(line, visible_size > 0 ? visible_size : 1);
+    }
+    return line.size == 0;
+}
+
+/* Returns the start of `reply`, up to the first CRLF at or after offset `size_min`. */
+static struct bytes get_reply_line(struct bytes reply, size_t size_min)
+{
+    for (size_t i = size_min; i + 1 < reply.size; i++) {
+        if (reply.data[i] == '\r' && reply.data[i + 1] == '\n')
+            return (struct bytes){reply.data, i};
+    }
+    return reply;
+}
+
+/* Returns N for a line "$N", which precedes a string of that size, and 0 for any other line. */
+static size_t parse_string_size(struct bytes line)
+{
+    int64_t size;
+
+    if (!bytes_has_prefix(line, "$") || !bytes_to_integer(bytes_skip_prefix(line, 1), &size))
+        return 0;
+    return size > 0 && size <= INT32_MAX ? (size_t)size : 0;
+}
+
+/* Appends the start of the reply, with its lines joined by spaces. A line break inside a string is escaped
+ * instead, so that a reader can still find the end of the string from its size. */
 static void add_reply(struct bytes reply, struct buffer *out)
 {
+    size_t string_size = 0; /* as announced by the previous line */
+
     if (reply.size >= CRLF_SIZE && memcmp(reply.data + reply.size - CRLF_SIZE, "\r\n", CRLF_SIZE) == 0)
         reply.size -= CRLF_SIZE;
 
-    while (reply.size > 0 && out->size < REPLY_SIZE_MAX) {
-        unsigned char c = (unsigned char)reply.data[0];
-        bool is_crlf = bytes_has_prefix(reply, "\r\n");
+    while (reply.size > 0) {
+        struct bytes line = get_reply_line(reply, string_size);
+        bool is_whole = add_reply_line(line, out);
 
-        if (is_crlf)
-            buffer_add_char(out, ' ');
-        else if (c < ' ' || c > '~' || c == '\\')
-            buffer_printf(out, "\\x%02x", c);
-        else
-            buffer_add_char(out, (char)c);
-        reply = bytes_skip_prefix(reply, is_crlf ? CRLF_SIZE : 1);
+        if (is_whole && line.size == reply.size)
+            return;
+        if (out->size >= REPLY_SIZE_MAX) {
+            buffer_add_text(out, "...");
+            return;
+        }
+
+        buffer_add_char(out, ' ');
+        reply = bytes_skip_prefix(reply, line.size + CRLF_SIZE);
+        string_size = string_size > 0 ? 0 : parse_string_size(line);
     }
-    if (reply.size > 0)
-        buffer_add_text(out, "...");
 }
 
 struct bytes log_shorten_reply(struct bytes reply)
 {
-    /* add_reply must find another byte after those that it shows, even if it removes a final CRLF. */
-    size_t size = REPLY_SIZE_MAX + 1 + CRLF_SIZE;
+    /* add_reply must find another byte after the last character that it shows, even if it removes a final
+     * CRLF. */
+    size_t size = REPLY_SIZE_MAX + UTF8_VISIBLE_SIZE_MAX + CRLF_SIZE;
     const char *next = reply.data;
 
     /* Each line break takes one byte less in the text than in the reply. */
@@ -92,7 +134,7 @@ static void substitute_port_names(const struct log *log, const char *text, struc
         int node;
 
         /* Take a whole alphanumeric word, so that digits inside an ID are not mistaken for a port. */
-        while (isalnum((unsigned char)text[word.size]))
+        while (is_letter(text[word.size]) || is_digit(text[word.size]))
             word.size++;
         text += word.size;
 
@@ -274,7 +316,7 @@ void log_print_event(const struct log_event *event, struct buffer *out)
     print_event_text(event, out);
 
     if (out->size > start + LINE_MAX_SIZE)
-        out->size = start + LINE_MAX_SIZE;
+        out->size = start + utf8_head(bytes_skip_prefix(buffer_bytes(out), start), LINE_MAX_SIZE).size;
 
     end = out->data + out->size;
     for (char *c = out->data + start; c < end; c++)

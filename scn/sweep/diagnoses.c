@@ -3,7 +3,7 @@
 
 #include "mockd/base/diagnosis.h"
 
-enum { BODY_MAX = 40 }; /* maximum number of characters of a job body to show */
+enum { BODY_MAX = 40 }; /* maximum number of bytes of a job body to show */
 
 /* Returns true if two diagnoses differ at most in their subjects. */
 static bool is_same_diagnosis(const struct diagnosis *a, const struct diagnosis *b)

@@ -2,6 +2,7 @@
 #include "scn/sweep/transcript.h"
 
 #include "mockd/base/duration.h"
+#include "mockd/base/utf8.h"
 
 #define SHORT_WAIT_US 500000
 #define WAIT          "wait "
@@ -112,7 +113,7 @@ static void add_transcript_line(struct buffer *out, const struct value *transcri
         line = bytes_of("  no reply");
 
     if (line.size > max) {
-        buffer_add(out, line.data, max);
+        buffer_add_bytes(out, utf8_head(line, max));
         buffer_add_text(out, "...\n");
         return;
     }

@@ -198,6 +198,20 @@ TEST_NO_FIXTURE(print_quotes_word_when_needed)
     assert_string_equal(print("#b"), "\"#b\"");
 }
 
+TEST_NO_FIXTURE(print_leaves_visible_text_unescaped)
+{
+    assert_string_equal(print("café"), "café");
+    assert_string_equal(print("Zoë 😀 ${é}"), "\"Zoë 😀 \\${é}\"");
+    assert_string_equal(print("a\u00a0é"), "\"a\\xc2\\xa0é\"");
+}
+
+TEST_NO_FIXTURE(print_quotes_word_that_resembles_typing_mistake)
+{
+    assert_string_equal(print("«mail»"), "\"«mail»\"");
+    assert_string_equal(print("queue=«mail»"), "\"queue=«mail»\"");
+    assert_string_equal(print("mail…"), "\"mail…\"");
+}
+
 TEST(reply_value_is_one_word_that_keeps_its_double_quotes, struct fixture *f)
 {
     assert_step_words(f, "fault A : reply [1, \"two words\"]", "fault|A|:|reply|[1, \"two words\"]");

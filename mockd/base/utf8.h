@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_BASE_UTF8_H
+#define MOCKD_BASE_UTF8_H
+
+/* Decides which of a user's bytes can be shown as text, and where they can be cut. Nothing here depends on
+ * the locale or on the C library's version of Unicode, so every host produces the same output. */
+
+#include "mockd/base/bytes.h"
+
+/* The largest result of utf8_visible_size, which is that of a flag with seven tags. */
+enum { UTF8_VISIBLE_SIZE_MAX = 32 };
+
+/* Returns the size of the character at the start of `text`, which must not be empty, together with any
+ * variation selector, joiner or tags that determine how it is drawn. Returns 0 if the first byte has to be
+ * escaped: it is invalid, or starts a control character, an invisible character or a space other than ' '.
+ * mockd/html/text.js has the same rule. */
+size_t utf8_visible_size(struct bytes text);
+
+/* Returns true if no byte of `text` has to be escaped. */
+bool utf8_is_visible(struct bytes text);
+
+/* Returns the number of code points in `text`. */
+size_t utf8_count(struct bytes text);
+
+/* These return the start or the end of `text`, in at most `limit` bytes. They do not split a character or a
+ * joined emoji, or separate a letter from its accent. */
+struct bytes utf8_head(struct bytes text, size_t limit);
+struct bytes utf8_tail(struct bytes text, size_t limit);
+
+/* Like vsnprintf, but truncates the result as utf8_head does. `size` must not be 0. */
+void utf8_vformat(char *text, size_t size, const char *format, va_list args)
+    __attribute__((format(printf, 3, 0)));
+
+#endif
