@@ -41,6 +41,22 @@ const QUOTED_ARGUMENT = /"((?:[^"\\]|\\.)*)"/g;
 const QUOTED_JOB_ID = new RegExp(`"(${JOB_ID.source})"`, "g");
 const BARE_WORD = /^[^\s\\]+$/;
 
+const ELLIPSIS = "...";
+const TRUNCATION_DOTS = /\.{3}$/;
+const CUT = "\n"; // marks the end of a truncated reply, because no line of a log can contain it
+const REPLY_CHAR = /\\x[0-9a-f]{2}|./gsu;
+
+/* The log spells these characters differently in a reply and in a request. */
+const REQUEST_ESCAPES = new Map([
+    ['"', '\\"'],
+    ["\\x5c", "\\\\"],
+    ["\\x07", "\\a"],
+    ["\\x08", "\\b"],
+    ["\\x09", "\\t"],
+    ["\\x0a", "\\n"],
+    ["\\x0d", "\\r"],
+]);
+
 const textAfter = (text, separator) => text.slice(text.indexOf(separator) + separator.length);
 
 /* Formats a request, quoting only the arguments that require it. */
@@ -65,17 +81,25 @@ function formatResp(resp) {
     if (resp.startsWith("-")) {
         return resp;
     }
-    return parseResp(resp, 0)?.text ?? resp;
+
+    /* A complete reply can end with three dots too, so they mean truncation only if it does not parse. */
+    const value = parseResp(resp, 0) ?? parseResp(resp.replace(TRUNCATION_DOTS, CUT), 0);
+
+    return value?.text ?? resp;
 }
 
-/* Parses the RESP value at offset `begin`. The event log writes each CRLF in a reply as a space. Returns the
- * formatted `text` and the `end` offset, or undefined if the value is truncated or of an unsupported type. */
+/* Parses the RESP value at offset `begin`. The event log writes each CRLF between lines as a space. Returns
+ * the formatted `text` and the `end` offset, or undefined if the value is malformed or of an unsupported type.
+ * If `resp` ends with CUT, the text has an ellipsis for whatever is missing. */
 function parseResp(resp, begin) {
     const space = resp.indexOf(" ", begin);
     const lineEnd = space < 0 ? resp.length : space;
     const type = resp[begin];
     const line = resp.slice(begin + 1, lineEnd);
 
+    if (space < 0 && resp.endsWith(CUT)) {
+        return { text: ELLIPSIS, end: lineEnd };
+    }
     if (["+", "-", ":"].includes(type)) {
         return { text: line, end: lineEnd };
     }
@@ -89,22 +113,31 @@ function parseResp(resp, begin) {
 }
 
 function parseBulk(resp, headerEnd, sizeBytes) {
-    const begin = headerEnd + 1;
-    let end = begin;
+    let end = headerEnd + 1;
+    let contents = "";
+    let readBytes = 0;
 
-    for (let i = 0; i < sizeBytes; i++) {
-        end += resp.startsWith("\\x", end) ? "\\xHH".length : 1; // unprintable bytes are escaped
+    for (const [char] of resp.slice(end).matchAll(REPLY_CHAR)) {
+        if (readBytes >= sizeBytes) {
+            break;
+        }
+        if (char === CUT) {
+            return { text: `"${contents}"${ELLIPSIS}`, end };
+        }
+        contents += REQUEST_ESCAPES.get(char) ?? char;
+        readBytes += ASCII_TEXT.test(char) ? 1 : toUtf8(char).length; // an escape stands for one byte
+        end += char.length;
     }
-    const isComplete = end === resp.length || resp[end] === " ";
+    const isComplete = readBytes === sizeBytes && [" ", CUT, undefined].includes(resp[end]);
 
-    return isComplete ? { text: `"${resp.slice(begin, end)}"`, end } : undefined;
+    return isComplete ? { text: `"${contents}"`, end } : undefined;
 }
 
 function parseArray(resp, headerEnd, length) {
     const texts = [];
     let end = headerEnd;
 
-    for (let i = 0; i < length; i++) {
+    while (texts.length < length && last(texts) !== ELLIPSIS) {
         const value = parseResp(resp, end + 1);
 
         if (value === undefined) {
