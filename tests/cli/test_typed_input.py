@@ -134,6 +134,10 @@ def test_regex_within_limits_matches(scn, regex, text):
     [
         ("wait 36501d", "up to 36500d"),
         ("crash A for 36501d", "up to 36500d"),
+        ("produce A queue=mail count=1234567890123456", "up to 15 digits"),
+        ("expect A PING x1234567890123456", "up to 15 digits"),
+        ("drain lost=1..1234567890123456", "up to 15 digits"),
+        ("link A->B loss=1.12345%", "up to 4 decimals"),
     ],
 )
 def test_refusal_names_limit(scn, step, limit):
