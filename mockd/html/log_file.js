@@ -31,6 +31,9 @@ async function readLogFile(file) {
     const lines = text.split(LINE_ENDING);
     const unterminated = lines.pop();
 
+    if (startsInsideTimestamp(lines)) {
+        lines.shift();
+    }
     if (lines.some(isEventLine)) {
         const runs = splitIntoRuns(file.name, lines);
 
@@ -41,6 +44,18 @@ async function readLogFile(file) {
         return { problem: `${file.name} may be truncated: its only event has no line ending.` };
     }
     return { problem: `${file.name} is not an event log. Write one with scn run --log or mockd --log.` };
+}
+
+/**
+ * Returns true if the start of the file was cut off so that its first event seems to be decades old.
+ * @param {string[]} lines
+ * @returns {boolean}
+ */
+function startsInsideTimestamp([first = "", second = ""]) {
+    if (CLUSTER_START.test(first) || !isEventLine(first) || !isEventLine(second)) {
+        return false;
+    }
+    return firstWord(first).length < firstWord(second).length;
 }
 
 /**

@@ -7,6 +7,7 @@ const IRREGULAR_SPACE = /\s{2,}|[^\S ]/g;
 const REGEXP_SYNTAX = /[\\^$.*+?()[\]{}|]/g;
 const REPEAT_PREFIX = /^\d+ × /; // describes a row, and is not part of any event's text
 const TRAILING_JOB_NAME = /\bJOB \d+$/;
+const SEARCH_BATCH_EVENTS = 10000;
 const FIELD_SEPARATOR = "\0"; // cannot be typed, so no match spans two fields
 
 /**
@@ -61,8 +62,60 @@ function collectEventText(log, event) {
 /* Remembers the text of events, because describing a long log again for each keystroke would be slow. */
 class EventSearch {
     constructor() {
-        /** @type {WeakMap<Log, {lastEvent: LogEvent, texts: string[]}>} the texts are indexed by event */
+        /** @type {WeakMap<Log, {lastEvent: LogEvent, length: number, texts: string[]}>} the texts are indexed by event */
         this.caches = new WeakMap();
+        this.timer = undefined; // set while prepare() is pausing
+    }
+
+    /**
+     * Returns the texts of the log's first events, which the caller may extend.
+     * @param {Log} log
+     * @returns {string[]}
+     */
+    cachedTexts(log) {
+        const lastEvent = last(log.events);
+        const { length } = log.events;
+        const cache = this.caches.get(log);
+
+        /* New events in a live log can renumber the earlier ones and change their descriptions. */
+        if (cache?.length !== length || cache.lastEvent !== lastEvent) {
+            this.caches.set(log, { lastEvent, length, texts: [] });
+        }
+        return this.caches.get(log).texts;
+    }
+
+    /**
+     * Returns the texts of at least the first `length` events.
+     * @param {Log} log
+     * @param {number} length
+     * @returns {string[]}
+     */
+    collectTexts(log, length) {
+        const texts = this.cachedTexts(log);
+
+        while (texts.length < Math.min(length, log.events.length)) {
+            texts.push(collectEventText(log, log.events[texts.length]));
+        }
+        return texts;
+    }
+
+    /**
+     * Collects the texts of the logs in batches, between which the user can keep typing, and then calls
+     * onReady. That happens at once if one batch is enough. Cancels the previous call.
+     * @param {Log[]} logs
+     * @param {() => void} onReady
+     */
+    prepare(logs, onReady) {
+        clearTimeout(this.timer);
+        for (const log of logs) {
+            const texts = this.collectTexts(log, this.cachedTexts(log).length + SEARCH_BATCH_EVENTS);
+
+            if (texts.length < log.events.length) {
+                this.timer = setTimeout(() => this.prepare(logs, onReady));
+                return;
+            }
+        }
+        onReady();
     }
 
     /**
@@ -71,16 +124,7 @@ class EventSearch {
      * @param {LogEvent} event
      * @returns {boolean}
      */
-    matches(pattern, log, event) {
-        const lastEvent = last(log.events);
-
-        /* New events in a live log can renumber the earlier ones and change their descriptions. */
-        if (this.caches.get(log)?.lastEvent !== lastEvent) {
-            this.caches.set(log, { lastEvent, texts: new Array(log.events.length) });
-        }
-        const { texts } = this.caches.get(log);
-
-        texts[event.index] ??= collectEventText(log, event);
-        return pattern.test(texts[event.index]);
+    matches(pattern, log, { index }) {
+        return pattern.test(this.collectTexts(log, index + 1)[index]);
     }
 }

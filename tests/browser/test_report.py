@@ -171,6 +171,24 @@ class SearchTest(ReportTest):
         self.assertIn("A queued job 1.", rows)
         self.assertNotIn("job 12", " ".join(rows))
 
+    def test_long_log_is_searched_without_blocking_input(self):
+        self.show_log(*(f'A.1 > "QLEN" "q{i}"' for i in range(25_000)))  # more than SEARCH_BATCH_EVENTS
+        rows_after_input = self.browser.run(
+            f"""{query(SEARCH)}.value = "QLEN q24999";
+            {query(SEARCH)}.dispatchEvent(new Event("input"));
+            probes.countRows()"""
+        )
+
+        self.assertEqual(rows_after_input, 25_000)
+        self.browser.wait("probes.countRows() === 1")
+        self.assertEqual(self.descriptions(), ["A.1 sent: QLEN q24999"])
+
+    def test_bars_of_jobs_without_matches_are_not_drawn(self):
+        self.show_log(f"A job {JOB} queued by A.1 ADDJOB", f"A job {JOB} gone by TTL", 'A.1 > "PING"')
+
+        self.assertEqual(self.search("PING"), ["A.1 sent: PING"])
+        self.assertEqual(self.count(".replica"), 0)
+
     def test_empty_result_is_explained(self):
         self.open_report(REQUEUE)
 
@@ -312,6 +330,12 @@ class OpenLogTest(FileTest):
 
         self.assertEqual(self.descriptions(), ["The cluster started with 2 nodes."])
         self.assertIn("may be truncated", self.text(".note"))
+
+    def test_cut_timestamp_does_not_shift_times(self):
+        self.open_report(REQUEUE)
+        self.open_bytes(b"001.000000 A down\n1700000002.000000 A up\n1700000003.000000 B down\n")
+
+        self.assertEqual(self.texts(".row .time"), ["0.000", "1.000"])
 
     def test_other_files_are_refused(self):
         report = self.open_report(REQUEUE, PARTITION)
