@@ -82,10 +82,30 @@ static bool is_majority_outside(const struct disq *client)
     return outside > configured / 2;
 }
 
+static int64_t get_next_survey_time(const struct disq *client)
+{
+    int64_t interval_us = disq_min((client->now_us - client->doubt.since_us) / 2, SURVEY_INTERVAL_MAX_US);
+
+    return client->now_us + disq_max(interval_us, SURVEY_INTERVAL_MIN_US);
+}
+
+void disq_strangers_before_new_job(struct disq *client)
+{
+    struct disq_doubt *doubt = &client->doubt;
+
+    if (doubt->cause != DISQ_DOUBT_LAST_RESORT || client->now_us < doubt->job_survey_at_us)
+        return;
+    if (!is_majority_outside(client))
+        return;
+
+    doubt->survey_at_us = client->now_us;
+    doubt->wait_until_us = client->now_us + SURVEY_WAIT_US;
+    doubt->job_survey_at_us = get_next_survey_time(client);
+}
+
 bool disq_strangers_start_survey(struct disq *client)
 {
     struct disq_doubt *doubt = &client->doubt;
-    int64_t interval_us;
 
     if (doubt->cause == DISQ_DOUBT_NONE || client->now_us < doubt->survey_at_us)
         return false;
@@ -101,8 +121,7 @@ bool disq_strangers_start_survey(struct disq *client)
         return true;
     }
 
-    interval_us = disq_min((client->now_us - doubt->since_us) / 2, SURVEY_INTERVAL_MAX_US);
-    doubt->survey_at_us = client->now_us + disq_max(interval_us, SURVEY_INTERVAL_MIN_US);
+    doubt->survey_at_us = get_next_survey_time(client);
     return true;
 }
 
@@ -173,6 +192,7 @@ bool disq_strangers_admit(struct disq *client, const struct disq_conn *conn,
         client->doubt = (struct disq_doubt){.cause = DISQ_DOUBT_LAST_RESORT,
                                             .since_us = client->now_us,
                                             .survey_at_us = client->now_us + SURVEY_INTERVAL_MIN_US};
+        client->doubt.job_survey_at_us = client->doubt.survey_at_us;
         return true;
     }
 

@@ -17,7 +17,7 @@
  * The last resort may be wrong, and so may the first cluster, so the client is then "in doubt" while most of
  * the configured addresses are outside its cluster. It "surveys" those addresses with HELLO, which lets the
  * second rule take it to the cluster that holds them. Its first cluster causes one survey, for which requests
- * wait briefly. The last resort causes surveys at growing intervals, for which they do not wait. */
+ * wait briefly. The last resort causes surveys at growing intervals, and only a new job makes them wait. */
 
 #include "client/base/conn.h"
 #include "client/state/client.h"
@@ -27,6 +27,10 @@ bool disq_is_stranger(const struct disq *client, const struct disq_hello_result 
 
 /* Returns true if the node has a configured address that no listed node has, or has answered at. */
 bool disq_is_outside_cluster(const struct disq *client, const struct disq_node *node);
+
+/* Starts the wait for a survey, if the last resort requires one before a job is added. Jobs have their own
+ * schedule, because another call may end before the replies to its survey have been read. */
+void disq_strangers_before_new_job(struct disq *client);
 
 /* Returns true if a survey is due, which the caller must then send. Schedules the next, or ends the doubt. */
 bool disq_strangers_start_survey(struct disq *client);

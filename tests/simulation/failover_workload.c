@@ -129,9 +129,10 @@ static void run_outage_beside_other_cluster(struct failover_workload *workload)
     faults_run_step(sim, "restart C");
     sim_stall(sim, 3 * SECONDS); /* the first interval between surveys */
 
-    /* This call starts a survey, and lasts long enough for the replies. */
-    disq_getjob(workload->client, "idle", &(struct disq_getjob_options){.timeout_ms = 2000}, NULL);
-    expect_result(workload, "PING after the outage", disq_ping(workload->client), 0);
+    /* A consumer returns during its GETJOB, and a producer before its ADDJOB. */
+    if (sim_chance(sim, 50))
+        disq_getjob(workload->client, "idle", &(struct disq_getjob_options){.timeout_ms = 2000}, NULL);
+    expect_result(workload, "ADDJOB after the outage", add_job(workload), 0);
     if (find_home_node(workload) >= FOREIGN_NODE)
         sim_fail(sim, "the client stayed in the other cluster after its own had returned");
     sim_cover(sim, COVERED_REUSED_ADDRESS);
