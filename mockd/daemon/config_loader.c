@@ -109,7 +109,8 @@ static bool run_directive(struct config_loader *loader, const struct directive *
     return !is_path || !loader->is_server || use_path(loader->config, directive, error);
 }
 
-static bool load_line(struct config_loader *loader, struct bytes line, struct buffer *error)
+static bool load_line(struct config_loader *loader, struct bytes line, bool is_in_saved_file,
+                      struct buffer *error)
 {
     struct directive directive;
 
@@ -121,6 +122,7 @@ static bool load_line(struct config_loader *loader, struct bytes line, struct bu
 
     bool is_valid = directive_parse(&directive, line, error);
 
+    directive.is_in_saved_file = is_in_saved_file;
     if (is_valid && directive.name != NULL)
         is_valid = run_directive(loader, &directive, error);
     directive_fini(&directive);
@@ -153,9 +155,11 @@ static bool load_lines(struct config_loader *loader, const char *name, struct by
     while (text.size > 0 && text.data[text.size - 1] == '\0')
         text.size--;
 
+    bool looks_saved = config_file_looks_saved(text);
+
     for (struct line_reader lines = line_reader_start(text); line_reader_next(&lines);) {
         buffer_printf(error, "%s:%d: ", name, lines.number);
-        if (!load_line(loader, lines.text, error))
+        if (!load_line(loader, lines.text, looks_saved, error))
             return false;
         error->size = start;
     }

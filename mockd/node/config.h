@@ -90,8 +90,6 @@ struct config {
 
     /* CONFIG SET removes the password if it is empty, whereas a file can demand an empty one. */
     bool needs_password;
-
-    bool has_quoted_number; /* while a file is read: a number or keyword has the form that mockd saves */
 };
 
 enum config_result {

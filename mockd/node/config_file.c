@@ -199,9 +199,8 @@ static bool apply_text(const struct directive *directive, enum config_name name,
     const char *value = directive->values[0];
     bool is_too_long = strlen(value) > CONFIG_PASSWORD_SIZE_MAX && !directive->has_saved_form;
     bool is_file_name = name == CONFIG_APPENDFILENAME || name == CONFIG_CLUSTER_CONFIG_FILE;
-
-    /* People quote this value too, so only a quoted number or keyword shows that mockd has saved the path. */
-    bool is_stray_path = is_path(bytes_of(value)) && !config->has_quoted_number;
+    bool was_saved = directive->has_saved_form && directive->is_in_saved_file;
+    bool is_stray_path = is_path(bytes_of(value)) && !was_saved;
 
     if (name == CONFIG_REQUIREPASS && is_too_long)
         return fail(error, "requirepass must be at most %d bytes long", CONFIG_PASSWORD_SIZE_MAX);
@@ -319,15 +318,51 @@ bool directive_apply(const struct directive *directive, struct config *config, s
         return false;
     if (config_parameters[name].type == CONFIG_TYPE_TEXT)
         return apply_text(directive, name, config, error);
-
-    if (directive->has_saved_form)
-        config->has_quoted_number = true;
     if (config_parameters[name].type == CONFIG_TYPE_KEYWORD)
         return apply_keyword(directive->values[0], name, config, error);
     return apply_number(directive, name, config, error);
 }
 
-/* ---- Writing the file ---- */
+/* ---- Saved files ---- */
+
+struct setting_line {
+    int name; /* the parameter that the line sets, or -1 */
+    bool has_saved_form;
+};
+
+static struct setting_line classify_line(struct bytes text)
+{
+    struct setting_line line = {.name = -1};
+    struct directive directive;
+    struct buffer error = {0};
+
+    if (directive_parse(&directive, text, &error) && directive.name != NULL) {
+        line.name = config_find(bytes_of(directive.name));
+        line.has_saved_form = directive.has_saved_form;
+    }
+    directive_fini(&directive);
+    buffer_fini(&error);
+    return line;
+}
+
+bool config_file_looks_saved(struct bytes text)
+{
+    bool has_unquoted_value = false;
+
+    while (text.size > 0) {
+        struct setting_line line = classify_line(bytes_next_token(&text, '\n'));
+
+        /* Earlier builds kept the lines of the other parameters as they were. */
+        if (line.name < 0 || line.name >= CONFIG_VISIBLE_COUNT)
+            continue;
+
+        if (!line.has_saved_form)
+            has_unquoted_value = true;
+        else if (config_parameters[line.name].text == NULL) /* a number or keyword */
+            return true;
+    }
+    return !has_unquoted_value;
+}
 
 void config_file_create(struct disk *disk, const char *lines)
 {
@@ -339,13 +374,12 @@ static bool needs_quotes(const struct config *config, enum config_name name)
 {
     const char *text = config_get_text(config, name).data;
 
+    if (name < CONFIG_VISIBLE_COUNT && is_path(config_get_text(config, CONFIG_APPENDFILENAME)))
+        return true; /* see config_file_looks_saved */
+
     /* Only the saved form can hold the optional addresses of mockd's --bind. */
     if (name == CONFIG_BIND)
         return text[0] == '-' || strstr(text, " -") != NULL;
-    if (config_parameters[name].type == CONFIG_TYPE_WORDS)
-        return false;
-    if (is_path(config_get_text(config, CONFIG_APPENDFILENAME))) /* see apply_text */
-        return true;
     if (config_parameters[name].type == CONFIG_TYPE_TEXT)
         return true;
     return has_runtime_zero(name) && config_get_number(config, name) == 0;
@@ -368,20 +402,6 @@ static void add_setting(const struct config *config, enum config_name name, stru
     buffer_fini(&value);
 }
 
-/* Returns the parameter that a line sets, or -1. */
-static int find_parameter(struct bytes line)
-{
-    struct directive directive;
-    struct buffer error = {0};
-    int name = -1;
-
-    if (directive_parse(&directive, line, &error) && directive.name != NULL)
-        name = config_find(bytes_of(directive.name));
-    directive_fini(&directive);
-    buffer_fini(&error);
-    return name;
-}
-
 int config_file_save(const struct config *config, struct disk *disk)
 {
     struct bytes old_text = disk_get_contents(disk, DISK_CONFIG);
@@ -393,7 +413,7 @@ int config_file_save(const struct config *config, struct disk *disk)
     /* As in Disque, a setting replaces its first line, and comments and `include` stay where they are. */
     while (old_text.size > 0) {
         struct bytes line = bytes_next_token(&old_text, '\n');
-        int name = find_parameter(line);
+        int name = classify_line(line).name;
 
         if (name < 0) {
             buffer_printf(&text, "%.*s\n", BYTES_ARG(line));

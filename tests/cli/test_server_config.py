@@ -332,6 +332,31 @@ def test_saved_path_opens_while_append_only_file_is_off(server):
     assert server.get("appendfilename") == "data/jobs.aof"
 
 
+def test_saved_path_opens_if_no_number_was_saved(server):
+    """Earlier builds saved only the settings that differed from their defaults, and kept unknown lines."""
+    saved = (
+        f'appendfsync always\nbind "127.0.0.1"\nunixsocket "{server.socket_path}"\nappendfilename "data/a"\n'
+    )
+    Path("disque.conf").write_text(saved)
+    server.start(arguments=f"--port {server.port}")
+    server.call("CONFIG REWRITE")
+    server.restart()
+
+    assert server.get("appendfilename") == "data/a"
+    assert 'bind "127.0.0.1"' in Path("disque.conf").read_text().splitlines()
+
+
+@pytest.mark.parametrize(
+    "text", ['appendfilename "data/a"\nappendonly yes', 'appendonly "yes"\nappendfilename data/a']
+)
+def test_path_that_mockd_cannot_have_saved_is_refused(server, text):
+    Path("disque.conf").write_text(text)
+
+    output = server.program.fails(f"disque.conf --bind 127.0.0.1 --port {server.port}")
+
+    assert "appendfilename must be a file name" in output
+
+
 def test_rewrite_separates_addresses_of_option_by_spaces(server):
     server.start("", "--bind 127.0.0.1,127.0.0.2")
     server.call("CONFIG REWRITE")
