@@ -89,7 +89,7 @@ function formatResp(resp) {
 }
 
 /* Parses the RESP value at offset `begin`. The event log writes each CRLF between lines as a space. Returns
- * the formatted `text` and the `end` offset, or undefined if the value is malformed or of an unsupported type.
+ * the formatted `text` and the `end` offset, or undefined if the value is malformed or of an unknown type.
  * If `resp` ends with CUT, the text has an ellipsis for whatever is missing. */
 function parseResp(resp, begin) {
     const space = resp.indexOf(" ", begin);

@@ -32,19 +32,34 @@ static void add_request(const struct log_event *event, struct buffer *out)
     }
 }
 
+/* Returns the size of the start of `line` that needs no escapes. Only its last character can pass `limit`. */
+static size_t measure_plain_text(struct bytes line, size_t limit)
+{
+    size_t size = 0;
+
+    while (size < line.size && size < limit && line.data[size] != '\\') {
+        size_t char_size = utf8_visible_size(bytes_skip_prefix(line, size));
+
+        if (char_size == 0)
+            break;
+        size += char_size;
+    }
+    return size;
+}
+
 /* Appends `line` until `out` has REPLY_SIZE_MAX bytes. Returns false if some of it is left out. */
 static bool add_reply_line(struct bytes line, struct buffer *out)
 {
     while (line.size > 0 && out->size < REPLY_SIZE_MAX) {
-        size_t visible_size = line.data[0] == '\\' ? 0 : utf8_visible_size(line);
+        size_t size = measure_plain_text(line, REPLY_SIZE_MAX - out->size);
 
-        if (visible_size == 0)
+        if (size > 0) {
+            buffer_add(out, line.data, size);
+            line = bytes_skip_prefix(line, size);
+        } else {
             buffer_printf(out, "\\x%02x", (unsigned char)line.data[0]);
-        else if (visible_size == 1)
-            buffer_add_char(out, line.data[0]); /* much faster than buffer_add */
-        else
-            buffer_add(out, line.data, visible_size);
-        line = bytes_skip_prefix(line, visible_size > 0 ? visible_size : 1);
+            line = bytes_skip_prefix(line, 1);
+        }
     }
     return line.size == 0;
 }
