@@ -1,186 +1,30 @@
 /* SPDX-License-Identifier: MIT */
-/* The web UI served by `mockd --web`. It streams the running cluster's event log to page.js for rendering
- * and adds buttons for common steps. Each of those buttons sends a step that the user could also type. */
+/* The web UI served by `mockd --web`. It streams the running cluster's event log to page.js for rendering.
+ * That log may lack its older events, so the node panels and diagnoses come from mockd instead. */
 
 const EVENTS_MAX = 20000; // maximum number of events kept, because longer logs render slowly
 const RECONNECT_DELAY_MS = 500;
-const DIAGNOSIS_INTERVAL_MS = 1000; // minimum interval between `why` queries
+const STATE_DELAY_MS = 20; // time from new events to the request for the state
+const DIAGNOSIS_DELAY_MS = 1000;
 const NODES_MAX = 50; // maximum number of nodes that get a control panel
 
-/* Sends a step and returns the reply in scenario notation, e.g. +OK, -ERR …, 3, "text" or [1, 2]. */
-async function sendStep(step) {
-    const response = await fetch("step", {
-        method: "POST",
-        headers: { "Content-Type": "application/x-mockd-step" },
-        body: step,
-    });
+/* Returns a function that schedules a call of the asynchronous refresh(). Calls never overlap, and requests
+ * are merged if no call has begun between them. */
+function throttle(refresh, delayMs) {
+    let isRequested = false;
+    let lastCall = Promise.resolve();
 
-    return response.text();
-}
-
-const isStepError = (reply) => reply.startsWith("-");
-
-/* Parses an array reply as JSON, which matches scenario notation except for rare escapes. Returns
- * undefined if parsing fails. */
-function parseList(reply) {
-    try {
-        return reply.startsWith("[") ? JSON.parse(reply) : undefined;
-    } catch {
-        return undefined;
-    }
-}
-
-/* Converts a list such as ["name", "A", "port", 7711] to {name: "A", port: 7711}. */
-function pairsToObject(list) {
-    const object = {};
-
-    for (let i = 0; i < list.length; i += 2) {
-        object[list[i]] = list[i + 1];
-    }
-    return object;
-}
-
-/* Formats a reply for display. Arrays are shown with one element per line. */
-function formatStepReply(reply) {
-    const list = parseList(reply);
-
-    if (list === undefined) {
-        return reply.replace(/^\+/, "");
-    }
-    const lines = list.map((item) => (Array.isArray(item) ? item.join(" ") : item));
-
-    return lines.map((line) => `\n${line}`).join("");
-}
-
-/* The controls in web.html, which run a step and show its reply. */
-class StepBar {
-    constructor(root) {
-        const find = (selector) => root.querySelector(selector);
-        const route = () => `${this.fromSelect.value}->${this.toSelect.value}`;
-
-        this.fromSelect = find(".from");
-        this.toSelect = find(".to");
-        this.usages = find("#usages");
-        this.clock = find(".clock");
-        this.output = find("output");
-
-        find("form").onsubmit = (event) => {
-            event.preventDefault();
-            this.run(find(".step").value);
-        };
-        find(".links").append(
-            button("Hold", () => this.run(`hold ${route()}`)),
-            button("Release", () => this.run(`release ${route()}`)),
-            button("Drop", () => this.run(`link ${route()} loss=100%`)),
-            button("Heal all", () => this.run("heal")),
-        );
-        this.clock.append(button("Advance clock", () => this.run(`advance ${find(".duration").value}`)));
-        this.output.onclick = () => this.showOutput("");
-    }
-
-    /* Adapts the controls to a new cluster. */
-    async reset(nodeNames) {
-        for (const select of [this.fromSelect, this.toSelect]) {
-            select.replaceChildren(option("*", "any node"), ...nodeNames.map((name) => option(name, name)));
+    return () => {
+        if (isRequested) {
+            return;
         }
-        const usages = parseList(await sendStep("help"));
-
-        this.usages.replaceChildren(...usages.map((usage) => option(usage)));
-
-        /* A cluster that runs on the wall clock rejects this step. */
-        this.clock.hidden = isStepError(await sendStep("advance 0s"));
-    }
-
-    async run(step) {
-        const selection = document.getSelection();
-
-        /* Clicking a button leaves text selected, which can suspend updates and hide the step's effect. */
-        if (!selection.isCollapsed) {
-            selection.removeAllRanges();
-        }
-
-        this.showOutput(`${step} …`);
-        try {
-            const reply = await sendStep(step);
-
-            if (isStepError(reply)) {
-                this.showOutput(reply.replace(/^-(ERR|FAILED) /, ""), "failed");
-            } else {
-                this.showOutput(`${step}: ${formatStepReply(reply)}`);
-            }
-        } catch {
-            this.showOutput("Cannot connect to mockd.", "failed");
-        }
-    }
-
-    showOutput(text, className = "") {
-        this.output.textContent = text;
-        this.output.className = `${className} ${text.includes("\n") ? "long" : ""}`;
-    }
-}
-
-/* A node's address, buttons and current state. The buttons call run(step). */
-class NodePanel {
-    constructor({ name, host, port, state }, allNames, run) {
-        this.name = name;
-        this.initialState = state; // when the page connected
-        this.isDown = false;
-        this.isFrozen = false;
-
-        this.crashButton = button("Crash", () => run(`${this.isDown ? "restart" : "crash"} ${name}`));
-        this.freezeButton = button("Freeze", () => run(`${this.isFrozen ? "thaw" : "freeze"} ${name}`));
-        this.upOnlyButtons = [
-            button("Add job", () => run(`produce ${name} queue=mail count=1`)),
-            button("Get job", () => run(`consume ${name} queue=mail count=1`)),
-            this.freezeButton,
-        ];
-        this.stateBox = element("div", { className: "node-state" });
-        this.root = element(
-            "li",
-            {},
-            element("b", {}, name),
-            element("span", { className: "facts" }, ` ${host}:${port}`),
-            this.drawButtons(allNames, run),
-            this.stateBox,
-        );
-    }
-
-    drawButtons(allNames, run) {
-        const row = element("p", { className: "steps" }, ...this.upOnlyButtons, this.crashButton);
-        const others = allNames.filter((name) => name !== this.name);
-
-        if (others.length > 0) {
-            row.append(button("Isolate", () => run(`partition ${this.name} | ${others.join(" ")}`)));
-        }
-        return row;
-    }
-
-    /* Shows the node's state after the latest event. */
-    update(view) {
-        const { log } = view;
-        const node = log.node(this.name);
-
-        /* The node may have gone down or frozen before the oldest event that mockd retains. */
-        if (this.initialState !== "up") {
-            log.assumeOutage(node, this.initialState);
-        }
-        this.isDown = log.hasOngoingOutage(node, "down");
-        this.isFrozen = log.hasOngoingOutage(node, "frozen");
-
-        this.crashButton.textContent = this.isDown ? "Restart" : "Crash";
-        this.freezeButton.textContent = this.isFrozen ? "Thaw" : "Freeze";
-        for (const each of this.upOnlyButtons) {
-            each.disabled = this.isDown;
-        }
-
-        const paragraphs = drawNodeState(log, node, log.events.length - 1, (job) => view.follow(job));
-        const text = paragraphs.map((paragraph) => paragraph.textContent).join("");
-
-        /* Skip needless redraws, which could replace a button mid-click. */
-        if (text !== this.stateBox.textContent) {
-            this.stateBox.replaceChildren(...paragraphs);
-        }
-    }
+        isRequested = true;
+        lastCall = lastCall.then(async () => {
+            await sleep(delayMs);
+            isRequested = false;
+            await refresh();
+        });
+    };
 }
 
 /* Keeps the page up to date with the running cluster. */
@@ -189,8 +33,10 @@ class LiveCluster {
         this.stepBar = new StepBar(document.getElementById("steps"));
         this.pauseButton = button("Pause", () => this.togglePause());
         this.panels = [];
-        this.diagnosisTimer = undefined; // set while a `why` query is scheduled or in progress
+        this.isConnected = false;
         this.shownDiagnosesKey = undefined;
+        this.requestState = throttle(() => this.refreshState(), STATE_DELAY_MS);
+        this.requestDiagnoses = throttle(() => this.refreshDiagnoses(), DIAGNOSIS_DELAY_MS);
 
         document.querySelector(".top").append(this.pauseButton);
         document.ondrop = (event) => event.preventDefault(); // a dropped file must not replace the live log
@@ -198,56 +44,65 @@ class LiveCluster {
 
     async streamForever() {
         for (;;) {
-            try {
-                await this.streamEvents();
-            } catch {
-                page.setSummary("Lost the connection to mockd. Reconnecting…");
-            }
+            const controller = new AbortController();
 
-            /* Clear the URL fragment, which refers to an event in the old cluster. */
-            history.replaceState(null, "", location.pathname);
-            await new Promise((resolve) => setTimeout(resolve, RECONNECT_DELAY_MS));
+            try {
+                await this.streamEvents(controller.signal);
+            } catch {
+                controller.abort(); // the stream is still open if another request failed
+                this.isConnected = false;
+                this.showStatus();
+            }
+            await sleep(RECONNECT_DELAY_MS);
         }
     }
 
     /* Streams events to the page until the cluster is replaced or the connection is lost. */
-    async streamEvents() {
-        const response = await fetch("events");
+    async streamEvents(signal) {
+        const response = await fetchResource("events", { signal });
         const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
 
-        await this.reset();
+        this.reset(await fetchState(), await sendStep("help"));
         for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
             page.append(chunk.value);
         }
     }
 
     /* Resets the view to an empty log and builds the controls for the current cluster. */
-    async reset() {
-        const nodes = parseList(await sendStep("nodes")).map(pairsToObject);
-        const names = nodes.map(({ name }) => name);
-        const run = (step) => this.stepBar.run(step);
+    reset(state, help) {
         const hint = "Connect a client to any address below, for example: ";
-        const example = `redis-cli -p ${nodes[0].port} ADDJOB mail hello 0`;
+        const example = `redis-cli -p ${state.nodes[0].port} ADDJOB mail hello 0`;
 
-        await this.stepBar.reset(names);
-        this.panels = nodes.slice(0, NODES_MAX).map((node) => new NodePanel(node, names, run));
-        this.shownDiagnosesKey = undefined;
-
+        /* Clear the URL fragment if it refers to an event in the old cluster. */
+        if (page.view !== undefined) {
+            history.replaceState(null, "", location.pathname);
+        }
         page.showRun({ title: "Nodes", log: "" });
-        page.view.addToSummary(
+
+        const { view } = page;
+
+        view.log.usesClusterNumbers = true;
+        for (const { name } of state.nodes) {
+            view.log.node(name);
+        }
+        this.stepBar.reset(state, help);
+        this.panels = state.nodes.slice(0, NODES_MAX).map((node) => new NodePanel(node, view, this.stepBar));
+        this.shownDiagnosesKey = undefined;
+        this.isConnected = true;
+
+        view.addToSummary(
             element("p", { className: "facts" }, hint, element("code", {}, example)),
             element("ul", { className: "nodes" }, ...this.panels.map((panel) => panel.root)),
         );
-        page.view.feed.limitEvents(EVENTS_MAX);
-        page.view.feed.addFlushListener(() => this.onNewEvents());
-        this.showPauseState();
+        view.feed.limitEvents(EVENTS_MAX);
+        view.feed.addFlushListener(() => this.onNewEvents());
+        this.showState(state);
+        this.showStatus();
     }
 
     onNewEvents() {
-        for (const panel of this.panels) {
-            panel.update(page.view);
-        }
-        this.diagnosisTimer ??= setTimeout(() => this.refreshDiagnoses(), DIAGNOSIS_INTERVAL_MS);
+        this.requestState();
+        this.requestDiagnoses();
 
         /* The event that the URL refers to may have just arrived. */
         if (!page.view.hasSelection()) {
@@ -255,46 +110,82 @@ class LiveCluster {
         }
     }
 
-    /* Lists the duplicate and lost jobs. Leftover jobs are omitted because a client may still fetch them. */
-    async refreshDiagnoses() {
+    /* Returns the result of request(), or undefined if the page should keep what it shows. */
+    async fetchUpdate(request) {
         const { view } = page;
-        const reply = await sendStep("why events").catch(() => ""); // streamForever reports a lost connection
-        const wasReset = view !== page.view;
+        const result = await request().catch(() => undefined); // streamForever reports a lost connection
 
-        this.diagnosisTimer = undefined;
+        return view === page.view && !view.feed.isPaused ? result : undefined;
+    }
 
-        if (wasReset) {
+    async refreshState() {
+        const state = await this.fetchUpdate(fetchState);
+
+        if (state !== undefined) {
+            this.showState(state);
+        }
+    }
+
+    showState({ nodes, activities }) {
+        const { log } = page.view;
+        const faults = activities.map(({ step }) => ({ step, affected: parseAffected(log, step) })).reverse();
+
+        /* The state may belong to a smaller cluster that has just replaced this one. */
+        for (const [i, panel] of this.panels.slice(0, nodes.length).entries()) {
+            const own = faults.filter(({ affected }) => affected.includes(log.node(panel.name)));
+            const steps = own.map(({ step }) => step);
+
+            panel.update(nodes[i], steps);
+        }
+    }
+
+    async refreshDiagnoses() {
+        const lines = await this.fetchUpdate(fetchDiagnosisLines);
+
+        if (lines === undefined) {
             return;
         }
+        const { log } = page.view;
         const diagnoses = [];
 
-        for (const line of parseList(reply) ?? []) {
-            parseWhyLine(view.log, diagnoses, line);
+        for (const line of lines) {
+            if (FACT_LINE.test(line)) {
+                parseFact(log, line);
+            } else {
+                parseWhyLine(log, diagnoses, line);
+            }
         }
 
-        /* Skip needless redraws, which could replace a link mid-click. Comparing the whole reply would not
-         * work, because its notes include an age that changes as time passes. */
-        const shown = diagnoses.filter(isDuplicateOrLost);
-        const key = JSON.stringify(shown.map(({ kind, job, text }) => [kind, job.id, text]));
+        /* Skip needless redraws, which could replace a link mid-click. */
+        const key = JSON.stringify([lines, diagnoses.map((diagnosis) => lacksEvents(log, diagnosis))]);
 
         if (key !== this.shownDiagnosesKey) {
-            view.replaceDiagnoses(shown);
+            page.view.replaceDiagnoses(diagnoses);
             this.shownDiagnosesKey = key;
         }
     }
 
     /* Events that arrive while the display is paused are buffered and shown on resume. */
     togglePause() {
-        page.view.feed.togglePause();
-        this.showPauseState();
+        page.view?.feed.togglePause();
+        this.showStatus();
+
+        /* The pause may have discarded an update. */
+        if (this.isConnected) {
+            this.requestState();
+            this.requestDiagnoses();
+        }
     }
 
-    showPauseState() {
-        if (page.view.feed.isPaused) {
-            this.pauseButton.textContent = "Resume";
+    showStatus() {
+        const isPaused = page.view?.feed.isPaused;
+
+        this.pauseButton.textContent = isPaused ? "Resume" : "Pause";
+        if (!this.isConnected) {
+            page.setSummary("Lost the connection to mockd. Reconnecting…");
+        } else if (isPaused) {
             page.setSummary("Paused. The cluster is still running.");
         } else {
-            this.pauseButton.textContent = "Pause";
             page.setSummary("Live. Add a job or crash a node to see how the cluster responds.");
         }
     }

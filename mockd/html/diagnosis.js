@@ -28,6 +28,28 @@ function findEvent(log, ref) {
     return log.events.find((event) => event.us === us && event.nth === Number(nth));
 }
 
+/* Returns true if the log has lost events that are behind the diagnosis. */
+function lacksEvents(log, { job, eventRefs }) {
+    const isTruncated = log.missingUntilUs > -Infinity;
+
+    /* If mockd has discarded a job's first events too, it cites none. */
+    if (eventRefs.length === 0) {
+        return isTruncated && job !== undefined && !log.history(job).some(isAddjobEvent);
+    }
+
+    return eventRefs.some((ref) => isLostEvent(log, ref));
+}
+
+/* An event after the missing ones is not lost, although a live log may not have received it yet. */
+function isLostEvent(log, ref) {
+    const [seconds, micros] = ref.split(/[.+]/);
+    const us = parseTimestamp(seconds, micros);
+
+    return us === log.missingUntilUs ? findEvent(log, ref) === undefined : us < log.missingUntilUs;
+}
+
+const isAddjobEvent = (event) => event.trigger?.verb === "ADDJOB";
+
 /* Returns true if the event indicates a fault or an error. */
 function isAnomaly(event) {
     if (event.message !== undefined) {

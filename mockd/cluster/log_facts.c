@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/cluster/log_facts.h"
+
+#include "mockd/cluster/cluster.h"
+#include "mockd/cluster/ledger.h"
+#include "mockd/node/node.h"
+
+#include <inttypes.h>
+
+void log_facts_print_jobs(const struct mockd *cluster, struct bytes text, struct buffer *out)
+{
+    for (size_t i = 0; i + JOB_ID_SIZE <= text.size; i++) {
+        struct job_id id;
+
+        if (text.data[i] != 'D' || !job_id_parse((struct bytes){text.data + i, JOB_ID_SIZE}, &id))
+            continue;
+
+        const struct ledger_job *job = ledger_find_job(cluster->ledger, &id);
+
+        if (job != NULL)
+            buffer_printf(out, "#job %.*s %" PRIu64 " %" PRIu32 "\n", JOB_ID_SIZE, id.text, job->number,
+                          job->retry_s);
+    }
+}
+
+int log_facts_get_outages(const struct mockd *cluster, int index, const char *names[LOG_FACTS_OUTAGES_MAX])
+{
+    const struct node *node = cluster->processes[index].node;
+    int count = 0;
+
+    if (node == NULL) {
+        names[count++] = "down";
+        return count;
+    }
+
+    if (node->is_frozen)
+        names[count++] = "frozen";
+    if (node->is_refusing)
+        names[count++] = node->is_ignoring ? "ignoring" : "refusing";
+    return count;
+}
+
+void log_facts_print_ongoing(const struct mockd *cluster, struct buffer *out)
+{
+    const struct list_node *entries = &cluster->activities.entries;
+
+    for (const struct list_node *link = entries->prev; link != entries; link = link->prev) {
+        const struct activity *entry = container_of(link, struct activity, in_list);
+
+        if (entry->done)
+            continue;
+
+        /* A step that was sent as separate words can contain a line break. */
+        buffer_printf(out, "#ongoing fault %" PRIu64 " begins %.*s\n", entry->number,
+                      (int)strcspn(entry->text, "\r\n"), entry->text);
+    }
+
+    for (int node = 0; node < mockd_node_count(cluster); node++) {
+        const char *outages[LOG_FACTS_OUTAGES_MAX];
+        int count = log_facts_get_outages(cluster, node, outages);
+
+        for (int i = 0; i < count; i++)
+            buffer_printf(out, "#ongoing %s %s\n", mockd_node_name(cluster, node), outages[i]);
+    }
+}
+
+struct mockd_bytes mockd_events_for_page(struct mockd *cluster)
+{
+    struct buffer *lines = &cluster->event_lines;
+    size_t count;
+    const struct log_event *events = log_events(&cluster->log, &count);
+
+    lines->size = 0;
+    log_print_with_header(&cluster->log, SIZE_MAX, '\n', lines);
+    if (log_is_truncated(&cluster->log))
+        log_facts_print_ongoing(cluster, lines);
+
+    /* A report numbers the jobs itself, and shows a job's RETRY only where it has elapsed. */
+    for (size_t i = 0; i < count; i++) {
+        if (events[i].kind == EVENT_JOB && strcmp(events[i].by, "RETRY") == 0)
+            log_facts_print_jobs(cluster, (struct bytes){events[i].job, EVENT_JOB_SIZE}, lines);
+    }
+    return (struct mockd_bytes){buffer_bytes(lines).data, lines->size};
+}

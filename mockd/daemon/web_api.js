@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: MIT */
+/* The requests that the web UI sends to mockd. Each one rejects if mockd cannot be reached. */
+
+/**
+ * @typedef {object} ClusterState
+ * @prop {boolean} canAdvance the clock accepts the `advance` step
+ * @prop {ClusterNode[]} nodes
+ * @prop {Activity[]} activities the faults and background clients that are active, newest first
+ * @prop {number} activityCount the number of the latest activity, even if it has ended
+ * @prop {Activity[]} failedProducers the latest `produce` steps that ended without adding all of their jobs
+ */
+
+/**
+ * @typedef {object} ClusterNode
+ * @prop {string} name
+ * @prop {string} host
+ * @prop {number} port
+ * @prop {string[]} outages any of "down", "frozen", "refusing" and "ignoring"
+ * @prop {{name: string, length: number}[]} queues the oldest few, with their names in quotes
+ * @prop {number} queueCount
+ * @prop {{id: string, number?: number, state: string}[]} jobs the oldest few
+ * @prop {number} jobCount
+ */
+
+/**
+ * @typedef {object} Activity
+ * @prop {number} number as in the event "fault 3 begins"
+ * @prop {string} step the step that started it
+ * @prop {number} hits the number of jobs that a background client has added or received
+ * @prop {string} error the latest error reply to a background client, or ""
+ */
+
+/**
+ * @param {string} path
+ * @param {RequestInit} [options]
+ * @returns {Promise<Response>}
+ */
+async function fetchResource(path, options) {
+    const response = await fetch(path, options);
+
+    /* A proxy answers with an error page while mockd is down. */
+    if (!response.ok) {
+        throw new Error(`${path}: HTTP status ${response.status}`);
+    }
+    return response;
+}
+
+/** @returns {Promise<ClusterState>} */
+async function fetchState() {
+    return (await fetchResource("state")).json();
+}
+
+/** @returns {Promise<string[]>} the diagnoses of lost and redelivered jobs, as in the event log */
+async function fetchDiagnosisLines() {
+    const text = await (await fetchResource("diagnoses")).text();
+
+    return text.split("\n");
+}
+
+/**
+ * @param {string} step
+ * @returns {Promise<string>} the reply in scenario notation, e.g. +OK, -ERR …, 3, "text" or [1, 2]
+ */
+async function sendStep(step) {
+    const headers = { "Content-Type": "application/x-mockd-step" };
+
+    return (await fetchResource("step", { method: "POST", headers, body: step })).text();
+}
+
+/** @param {number} ms */
+const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));

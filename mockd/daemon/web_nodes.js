@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: MIT */
+/* The web UI's panel for one node, with its address, its buttons and the state that mockd reports for it. */
+
+class NodePanel {
+    /**
+     * @param {ClusterNode} node
+     * @param {RunView} view whose log has all of the cluster's nodes
+     * @param {StepBar} stepBar
+     */
+    constructor({ name, host, port }, view, stepBar) {
+        this.name = name;
+        this.view = view;
+        this.otherNames = view.log.nodes.map((node) => node.name).filter((each) => each !== name);
+        this.isDown = false;
+        this.isFrozen = false;
+
+        this.crashButton = button("Crash", () => stepBar.run(`${this.isDown ? "restart" : "crash"} ${name}`));
+        this.freezeButton = button("Freeze", () =>
+            stepBar.run(`${this.isFrozen ? "thaw" : "freeze"} ${name}`),
+        );
+        this.upOnlyButtons = [
+            button("Add job", () => stepBar.addJob(name)),
+            button("Get job", () => stepBar.getJob(name)),
+            this.freezeButton,
+        ];
+        this.stateBox = element("div", { className: "node-state" });
+        this.root = element(
+            "li",
+            {},
+            element("b", {}, name),
+            element("span", { className: "facts" }, ` ${host}:${port}`),
+            this.drawButtons(stepBar),
+            this.stateBox,
+        );
+    }
+
+    /** @param {StepBar} stepBar */
+    drawButtons(stepBar) {
+        const row = element("p", { className: "steps" }, ...this.upOnlyButtons, this.crashButton);
+        const step = `partition ${this.name} | ${this.otherNames.join(" ")}`;
+
+        if (this.otherNames.length > 0) {
+            row.append(button("Isolate", () => stepBar.startFault(step, (each) => this.isIsolatedBy(each))));
+        }
+        return row;
+    }
+
+    /**
+     * Returns true if the step is a partition that separates this node from all others until it is healed.
+     * @param {string} step
+     */
+    isIsolatedBy(step) {
+        if (!step.startsWith("partition ") || step.includes(" for ")) {
+            return false;
+        }
+        const sides = parseSides(this.view.log, step);
+        const isAlone = sides.some((side) => side.length === 1 && side[0].name === this.name);
+
+        return isAlone && sides.flat().length > this.otherNames.length;
+    }
+
+    /**
+     * @param {ClusterNode} node
+     * @param {string[]} faultSteps the active faults that affect the node
+     */
+    update(node, faultSteps) {
+        this.isDown = node.outages.includes("down");
+        this.isFrozen = node.outages.includes("frozen");
+
+        this.crashButton.textContent = this.isDown ? "Restart" : "Crash";
+        this.freezeButton.textContent = this.isFrozen ? "Thaw" : "Freeze";
+        for (const each of this.upOnlyButtons) {
+            each.disabled = this.isDown;
+        }
+
+        const { log } = this.view;
+        const incidents = [...node.outages, ...faultSteps];
+        const jobs = node.jobs.map(({ id, number, state }) => ({ job: log.numberJob(id, number), state }));
+
+        /* Look the job up again, because the log forgets the jobs that have no events in it. */
+        const follow = ({ id, number }) => this.view.follow(log.numberJob(id, number));
+        const paragraphs = drawNodeState({ ...node, incidents, jobs }, follow, "no jobs");
+        const text = paragraphs.map((paragraph) => paragraph.textContent).join("");
+
+        /* Skip needless redraws, which could replace a button mid-click. */
+        if (text !== this.stateBox.textContent) {
+            this.stateBox.replaceChildren(...paragraphs);
+        }
+    }
+}

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/daemon/web_state.h"
+
+#include "mockd/cluster/cluster.h"
+#include "mockd/cluster/ledger.h"
+#include "mockd/cluster/log_facts.h"
+#include "mockd/node/job.h"
+#include "mockd/node/node.h"
+#include "mockd/node/queue.h"
+
+#include <inttypes.h>
+
+enum {
+    LISTED_MAX = 12,    /* limit for the jobs and queues of a node, and for the failed producers */
+    NAME_SIZE_MAX = 64, /* a longer queue name is truncated, as in the event log */
+};
+
+/* Appends the comma that every element of an array needs, except for the first. */
+static void begin_element(struct buffer *out)
+{
+    if (out->data[out->size - 1] != '[')
+        buffer_add_char(out, ',');
+}
+
+static void print_text_member(struct buffer *out, const char *name, struct bytes text)
+{
+    buffer_printf(out, ",\"%s\":", name);
+    buffer_add_json(out, text);
+}
+
+/* ---- Nodes ---- */
+
+static void print_queues(const struct node *node, struct buffer *out)
+{
+    int count = 0;
+
+    buffer_printf(out, "\"queueCount\":%zu,\"queues\":[", node->queues.count);
+    AGE_LIST_FOR_EACH (const struct queue, queue, &node->queues_by_age, by_age) {
+        struct buffer name = {0};
+
+        if (count == LISTED_MAX)
+            break;
+        count++;
+
+        buffer_add_quoted(&name, queue_name(queue), NAME_SIZE_MAX);
+        begin_element(out);
+        buffer_printf(out, "{\"length\":%zu", (size_t)queue->jobs.count);
+        print_text_member(out, "name", buffer_bytes(&name));
+        buffer_add_char(out, '}');
+        buffer_fini(&name);
+    }
+    buffer_add_char(out, ']');
+}
+
+static void print_jobs(const struct ledger *ledger, const struct node *node, struct buffer *out)
+{
+    int count = 0;
+
+    buffer_printf(out, "\"jobCount\":%zu,\"jobs\":[", node->jobs.count);
+    AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age) {
+        if (count == LISTED_MAX)
+            break;
+        count++;
+
+        const struct ledger_job *record = ledger_find_job(ledger, &job->id);
+
+        begin_element(out);
+        buffer_printf(out, "{\"state\":\"%s\"", job_state_name(job->state));
+        print_text_member(out, "id", job_id_bytes(&job->id));
+        if (record != NULL)
+            buffer_printf(out, ",\"number\":%" PRIu64, record->number);
+        buffer_add_char(out, '}');
+    }
+    buffer_add_char(out, ']');
+}
+
+static void print_address(const struct mockd *cluster, int index, struct buffer *out)
+{
+    const struct address *announced = &cluster->announced[index];
+    bool is_announced = announced->port != 0;
+
+    print_text_member(out, "host",
+                      bytes_of(is_announced ? announced->host : mockd_node_host(cluster, index)));
+    buffer_printf(out, ",\"port\":%d", is_announced ? announced->port : mockd_node_port(cluster, index));
+}
+
+static void print_node(const struct mockd *cluster, int index, struct buffer *out)
+{
+    const struct node *node = cluster->processes[index].node;
+    const char *outages[LOG_FACTS_OUTAGES_MAX];
+    int outage_count = log_facts_get_outages(cluster, index, outages);
+
+    buffer_printf(out, "{\"name\":\"%s\"", mockd_node_name(cluster, index));
+    print_address(cluster, index, out);
+
+    buffer_add_text(out, ",\"outages\":[");
+    for (int i = 0; i < outage_count; i++) {
+        begin_element(out);
+        buffer_add_json(out, bytes_of(outages[i]));
+    }
+    buffer_add_text(out, "],");
+
+    if (node == NULL) {
+        buffer_add_text(out, "\"queueCount\":0,\"queues\":[],\"jobCount\":0,\"jobs\":[]}");
+        return;
+    }
+    print_queues(node, out);
+    buffer_add_char(out, ',');
+    print_jobs(cluster->ledger, node, out);
+    buffer_add_char(out, '}');
+}
+
+/* ---- Faults and background clients ---- */
+
+static void print_activity(const struct activity *entry, struct buffer *out)
+{
+    begin_element(out);
+    buffer_printf(out, "{\"number\":%" PRIu64 ",\"hits\":%" PRIu64, entry->number, entry->hits);
+    print_text_member(out, "step", bytes_of(entry->text));
+    print_text_member(out, "error", buffer_bytes(&entry->last_error));
+    buffer_add_char(out, '}');
+}
+
+/* Lists the latest of them, newest first. */
+static void print_failed_producers(const struct mockd *cluster, struct buffer *out)
+{
+    const struct list_node *head = &cluster->unconfirmed_producers;
+    const struct list_node *link = head->prev;
+
+    buffer_add_text(out, "\"failedProducers\":[");
+    for (int i = 0; i < LISTED_MAX && link != head; i++, link = link->prev) {
+        const struct unconfirmed_producer *producer =
+            container_of(link, struct unconfirmed_producer, in_list);
+
+        print_activity(&(struct activity){.number = producer->activity,
+                                          .hits = producer->confirmed,
+                                          .text = producer->text.data,
+                                          .last_error = producer->last_error},
+                       out);
+    }
+    buffer_add_char(out, ']');
+}
+
+void web_state_print(const struct mockd *cluster, struct buffer *out)
+{
+    bool can_advance = cluster->options.clock != MOCKD_CLOCK_WALL;
+
+    buffer_printf(out, "{\"canAdvance\":%s,\"nodes\":[", can_advance ? "true" : "false");
+    for (int i = 0; i < mockd_node_count(cluster); i++) {
+        begin_element(out);
+        print_node(cluster, i, out);
+    }
+
+    buffer_printf(out, "],\"activityCount\":%" PRIu64 ",\"activities\":[", cluster->activities.count);
+    LIST_FOR_EACH (const struct activity, entry, &cluster->activities.entries, in_list) {
+        if (!entry->done)
+            print_activity(entry, out);
+    }
+    buffer_add_text(out, "],");
+
+    print_failed_producers(cluster, out);
+    buffer_add_text(out, "}\n");
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT */
+/* Parses the facts that mockd adds to a log for these pages. See mockd/cluster/log_facts.h for the lines. */
+
+const FACT_LINE = /^#(job|ongoing) /;
+const JOB_FACT = /^#job (?<id>\S+) (?<number>\d+) (?<retry>\d+)$/;
+const ONGOING_FAULT = /^#ongoing fault (?<number>\d+) begins (?<step>.*)$/;
+const ONGOING_OUTAGE = /^#ongoing (?<name>[A-Z]+) (?<what>\w+)$/;
+
+/**
+ * @param {Log} log
+ * @param {string} line
+ */
+function parseFact(log, line) {
+    const job = matchGroups(JOB_FACT, line);
+    const fault = matchGroups(ONGOING_FAULT, line);
+    const outage = matchGroups(ONGOING_OUTAGE, line);
+
+    if (job.id !== undefined) {
+        log.numberJob(job.id, Number(job.number)).retrySeconds = job.retry;
+    } else if (fault.number !== undefined && !log.faults.has(fault.number)) {
+        startFault(log, fault.number, fault.step, log.indexAfterGap());
+    } else if (outage.name !== undefined) {
+        log.assumeOutage(log.node(outage.name), outage.what);
+    }
+}

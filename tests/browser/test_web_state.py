@@ -1,0 +1,280 @@
+# SPDX-License-Identifier: MIT
+"""Tests that the web UI shows what the cluster knows. Usage: test_web_state.py MOCKD"""
+import http.client
+import json
+import socket
+import unittest
+from contextlib import closing
+
+from browser import TIMEOUT_S
+from live_page import NODE_A, NODE_B, NODE_C, LivePageTest
+
+# About 11,000 events, of which a page that is loaded afterward receives the last 10,000.
+FLOOD = "produce A queue=flood count=1100 replicate=2 then advance 2s"
+GONE = "no longer in the log"
+
+
+class StateTest(LivePageTest):
+    def request(self, path, body=None, **headers):
+        """Sends an HTTP request to mockd, bypassing the page. Returns the status and the body."""
+        with closing(http.client.HTTPConnection("127.0.0.1", self.web_port, timeout=TIMEOUT_S)) as connection:
+            connection.request("GET" if body is None else "POST", path, body, headers)
+            response = connection.getresponse()
+            return response.status, response.read().decode()
+
+    def send_step(self, step):
+        _, reply = self.request("/step", step.encode(), **{"Content-Type": "application/x-mockd-step"})
+        self.assertFalse(reply.startswith("-"), reply)
+        return reply
+
+    def send_command(self, command):
+        """Sends an inline command to node A."""
+        with socket.create_connection(("127.0.0.1", self.ports[0]), TIMEOUT_S) as client:
+            client.sendall(f"{command}\r\n".encode())
+            return client.recv(1000).decode()
+
+    def start_and_flood(self, *steps):
+        """Runs the steps, and opens the page only once their events have scrolled out of its reach."""
+        self.start_mockd("--clock", "manual")
+        for step in (*steps, FLOOD):
+            self.send_step(step)
+        self.browser.open_url(self.url)
+        self.wait_for_text(".rows", "A.produce received")
+
+    def list_faults(self):
+        return [step for _, _, _, step, _, _ in json.loads(self.send_step("faults"))]
+
+
+class ReloadTest(StateTest):
+    def test_panel_shows_old_faults_and_jobs(self):
+        self.start_and_flood(
+            "produce C queue=mail count=3 replicate=1 then advance 1s",
+            "partition C | A B then advance 20s",
+            "fault C on GETJOB : close",
+        )
+
+        self.wait_for_text(NODE_C, 'queue "mail": 3 jobs')
+        self.assertEqual(
+            self.texts(f"{NODE_C} .incident"), ["partition C | A B", "fault C on GETJOB : close"]
+        )
+        self.assertEqual(self.texts(f"{NODE_C} .key"), ["job 1 queued", "job 2 queued", "job 3 queued"])
+        self.assertIn('queue "flood": 1100 jobs', self.text(NODE_A))
+        self.assertIn("and 1088 more", self.text(NODE_A))
+
+    def test_panel_shows_every_old_outage(self):
+        self.start_and_flood("refuse C", "freeze C then advance 20s")
+
+        self.assertEqual(self.texts(f"{NODE_C} .incident"), ["frozen", "refusing"])
+
+    def test_old_fault_is_drawn_until_it_ends(self):
+        self.start_and_flood("partition C | A B then advance 20s")
+        self.wait_for_element(".chart .incident")
+
+        self.complete_steps("heal")
+        self.wait_for_text(".rows", "Ended: partition C | A B")
+        self.wait_for_text(NODE_C, "no jobs")
+
+    def test_state_at_event_admits_missing_events(self):
+        self.start_and_flood("produce C queue=mail count=3 replicate=1 then advance 1s", "crash B")
+        self.browser.probe("selectEvent", "A.produce <")
+
+        self.assertIn("Earlier events are missing", self.text(".details"))
+        self.assertNotIn("no jobs", self.text(".details"))
+
+    def test_new_job_continues_numbering(self):
+        self.start_and_flood()
+        self.wait_for_text(".rows", "job 1100")
+
+        self.click(NODE_B, "Add job")
+        self.wait_for_text(".rows", "B queued job 1101.")
+
+    def test_old_job_keeps_its_number(self):
+        self.start_and_flood("produce C queue=mail count=2 replicate=1 then advance 1s")
+        self.complete_steps("consume C queue=mail count=2", "advance 1s")
+
+        self.wait_for_text(".rows", "C dequeued job 2 for C.consume.")
+
+    def test_old_held_message_is_named_on_release(self):
+        self.start_and_flood(
+            "hold C->B only=REPLJOB", "produce C queue=mail replicate=3 timeout=1h then advance 1s"
+        )
+        self.complete_steps("release C->B")
+
+        self.wait_for_text(".rows", "B received REPLJOB for job 1 from C.")
+
+    def test_diagnosis_says_that_its_events_are_gone(self):
+        self.start_and_flood("produce C queue=mail replicate=1 then advance 1s", "crash C then advance 20s")
+        self.wait_for_text(".why", 'Job 1 in queue "mail" was lost')
+
+        self.assertIn(GONE, self.text(".why"))
+
+    def test_diagnosis_has_its_events_until_page_discards_them(self):
+        self.start("--clock", "manual")
+        self.browser.probe("limitEvents", 200)
+        self.complete_steps("produce C queue=mail replicate=1 then advance 1s", "crash C")
+        self.wait_for_text(".why", "was lost")
+        self.assertNotIn(GONE, self.text(".why"))
+
+        self.complete_steps("produce A queue=mail count=100 replicate=1 then advance 1s")
+        self.wait_for_text(".why", GONE)
+
+
+class ButtonTest(StateTest):
+    def test_add_job_shows_error_reply(self):
+        self.start("--clock", "manual")
+        self.complete_steps("hold *->*")
+        self.click(NODE_A, "Add job")
+        self.wait_for_text("#steps output", "waiting")
+
+        self.send_step("advance 2s")
+        self.wait_for_text("#steps .failed", "NOREPL")
+
+    def test_add_job_uses_chosen_number_of_replicas(self):
+        self.start()
+        self.complete_steps("crash B", "crash C")
+        self.set_value("#steps .replicas", "1")
+        self.click(NODE_A, "Add job")
+
+        self.wait_for_text("#steps output", "replicate=1: OK")
+        self.wait_for_text(NODE_A, "job 1 queued")
+
+    def test_get_job_succeeds_only_once_it_has_a_job(self):
+        self.start()
+        self.click(NODE_A, "Get job")
+        self.wait_for_text("#steps output", "waiting")
+
+        self.send_command("ADDJOB mail hello 0")
+        self.wait_for_text("#steps output", "count=1: OK")
+
+    def test_double_click_starts_one_fault(self):
+        self.start()
+        for root, label in ((NODE_C, "Isolate"), (".links", "Hold"), (".links", "Drop")):
+            self.browser.run(
+                f"""for (const button of document.querySelectorAll("{root} button")) {{
+                    if (button.textContent === "{label}") {{ button.click(); button.click(); }}
+                }}"""
+            )
+            self.wait_for_text("#steps output", "already in effect")
+
+        self.assertEqual(self.list_faults(), ["link *->* loss=100%", "hold *->*", "partition C | A B"])
+
+    def test_isolate_recognizes_same_partition_in_other_words(self):
+        self.start()
+        self.complete_steps("partition B A | C")
+        self.click(NODE_C, "Isolate")
+        self.wait_for_text("#steps output", "already in effect")
+
+        self.click(NODE_A, "Isolate")
+        self.wait_for_text("#steps output", "partition A | B C: OK")
+
+    def test_retry_comes_from_cluster(self):
+        self.start("--clock", "manual")
+        self.send_command("ADDJOB mail retry 5000 TTL 20")  # RETRY defaults to a tenth of the TTL
+        self.send_command("GETJOB FROM mail")
+        self.complete_steps("advance 3s")
+
+        self.wait_for_text(".rows", "because RETRY 2 s elapsed")
+
+
+class ConnectionTest(StateTest):
+    def tearDown(self):
+        self.browser.open_url("about:blank")
+
+        # Chromium logs an error for each request that fails.
+        self.browser.errors = [error for error in self.browser.errors if "net::ERR_" not in error]
+        super().tearDown()
+
+    def stop_mockd(self):
+        self.mockd.terminate()
+        self.mockd.wait(TIMEOUT_S)
+        self.wait_for_text("#summary", "Lost the connection")
+
+    def test_restart_clears_result_of_old_step(self):
+        self.start()
+        self.complete_steps("crash A")
+        self.stop_mockd()
+        self.mockd.stdout.close()
+        self.start_mockd(web_port=self.web_port)
+        self.wait_for_text("#summary", "Live.")
+
+        self.assertEqual(self.text("#steps output"), "")
+        self.assertNotIn("A went down", self.text(".rows"))
+
+    def test_new_cluster_keeps_only_result_of_its_own_step(self):
+        self.start()
+        self.complete_steps("new 2")
+        self.wait_for_text(".rows", "with 2 nodes")
+        self.assertEqual(self.text("#steps output"), "new 2: OK")
+
+        self.send_step("new 4")
+        self.wait_for_text(".rows", "with 4 nodes")
+        self.assertEqual(self.text("#steps output"), "")
+
+    def test_diagnoses_outlive_mockd(self):
+        self.start("--clock", "manual")
+        self.complete_steps("produce C queue=mail replicate=1 then advance 1s", "crash C")
+        self.wait_for_text(".why", "was lost")
+        self.stop_mockd()
+
+        self.watch_diagnosis_refreshes()
+        self.browser.probe("flush")  # as if the last events had just arrived
+        self.browser.wait("window.hasRefreshed")
+        self.assertIn("was lost", self.text(".why"))
+
+    def test_pause_does_not_claim_that_stopped_cluster_is_running(self):
+        self.start()
+        self.stop_mockd()
+
+        # Read the summary in the same task, because the next attempt to reconnect would correct it.
+        summary = self.browser.run(
+            "document.querySelector('.top > button:last-child').click(), "
+            "document.querySelector('#summary').textContent"
+        )
+        self.assertIn("Lost the connection", summary)
+
+
+class RequestTest(StateTest):
+    def test_opening_page_changes_neither_log_nor_recording(self):
+        self.start_mockd("--clock", "manual")
+        self.send_command("ADDJOB mail hello 0")
+        self.send_step("crash B")
+        before = self.send_step("log"), self.send_step("transcript")
+
+        self.browser.open_url(self.url)
+        self.watch_diagnosis_refreshes()
+        self.wait_for_text(".rows", "B went down")
+        self.browser.probe("flush")
+        self.browser.wait("window.hasRefreshed")
+
+        self.assertEqual((self.send_step("log"), self.send_step("transcript")), before)
+
+    def test_state_lists_few_jobs_and_queues(self):
+        self.start_mockd("--clock", "manual")
+        for i in range(20):
+            self.send_step(f"produce A queue=q{i} count=50 replicate=1")
+        self.send_step("advance 1s")
+        node = json.loads(self.request("/state")[1])["nodes"][0]
+
+        self.assertEqual((node["jobCount"], len(node["jobs"])), (1000, 12))
+        self.assertEqual((node["queueCount"], len(node["queues"])), (20, 12))
+
+    def test_other_sites_are_refused(self):
+        self.start_mockd()
+        for path in ("/state", "/diagnoses"):
+            self.assertEqual(self.request(path)[0], 200)
+            self.assertEqual(self.request(path, Host="other.example")[0], 403)
+            self.assertEqual(self.request(path, Origin="http://other.example")[0], 403)
+
+    def test_passwords_are_not_shown(self):
+        self.start_mockd("--clock", "manual")
+        self.send_command("CONFIG SET requirepass hunter2")
+        self.send_command("AUTH hunter2")
+        self.send_step("produce A queue=mail then advance 1s")
+        state = self.request("/state")[1]
+
+        self.assertIn("NOAUTH", state)
+        self.assertNotIn("hunter2", state + self.request("/diagnoses")[1])
+
+
+if __name__ == "__main__":
+    unittest.main()
