@@ -44,7 +44,8 @@ const BARE_WORD = /^[^\s\\]+$/;
 const ELLIPSIS = "...";
 const TRUNCATION_DOTS = /\.{3}$/;
 const CUT = "\n"; // marks the end of a truncated reply, because no line of a log can contain it
-const REPLY_CHAR = /\\x[0-9a-f]{2}|./gsu;
+const PORT_DIGITS = 5; // the size of a port that the system has assigned, which the log writes as $A.port
+const REPLY_TOKEN = /(?<port>\$[A-Z]+\.port)|(?<ascii>\\x[0-9a-f]{2}|[ -~])|./gsu;
 
 /* The log spells these characters differently in a reply and in a request. */
 const REQUEST_ESCAPES = new Map([
@@ -117,20 +118,30 @@ function parseBulk(resp, headerEnd, sizeBytes) {
     let contents = "";
     let readBytes = 0;
 
-    for (const [char] of resp.slice(end).matchAll(REPLY_CHAR)) {
+    for (const match of resp.slice(end).matchAll(REPLY_TOKEN)) {
+        const [token] = match;
+
         if (readBytes >= sizeBytes) {
             break;
         }
-        if (char === CUT) {
+        if (token === CUT) {
             return { text: `"${contents}"${ELLIPSIS}`, end };
         }
-        contents += REQUEST_ESCAPES.get(char) ?? char;
-        readBytes += ASCII_TEXT.test(char) ? 1 : toUtf8(char).length; // an escape stands for one byte
-        end += char.length;
+        contents += REQUEST_ESCAPES.get(token) ?? token;
+        readBytes += originalSize(match);
+        end += token.length;
     }
     const isComplete = readBytes === sizeBytes && [" ", CUT, undefined].includes(resp[end]);
 
     return isComplete ? { text: `"${contents}"`, end } : undefined;
+}
+
+/* Returns the number of bytes that a match of REPLY_TOKEN stands for. */
+function originalSize(match) {
+    if (match.groups.port !== undefined) {
+        return PORT_DIGITS;
+    }
+    return match.groups.ascii !== undefined ? 1 : toUtf8(match[0]).length;
 }
 
 function parseArray(resp, headerEnd, length) {

@@ -81,6 +81,12 @@ class ReportTest(TextTest):
         self.assert_row(re.escape(f"sent: PING {quoted}"))
         self.assert_row(re.escape(f"received: {quoted}"))
 
+    def test_reply_with_port_placeholder_is_formatted(self):
+        self.open_scenario("A> PING")
+        self.browser.probe("showRun", {"log": "1700000000.000000 A.1 < *2 $5 $A.port $7 h:$AB.port\n"})
+
+        self.assert_row(re.escape('received: ["$A.port", "h:$AB.port"]'))
+
     def test_page_and_mockd_escape_same_characters(self):
         """Gives the page each argument entirely in escapes, and expects what mockd wrote for it."""
         codes = [*range(0x80, 0x3200), *range(0xD700, 0xE100), *range(0xF800, 0x10100)]
