@@ -173,6 +173,10 @@ struct bus {
     struct list_node waiting;              /* connections held by a fault since they were opened */
     struct bus_node *nodes;                /* node_count local nodes, followed by the remote nodes */
     int remote_count;
+
+    /* Set this before detaching every node for good. Otherwise, each node would notify all the remaining
+     * ones, and bus_detach would scan those notifications once for every node. */
+    bool is_shutting_down;
 };
 
 /* Creates a bus with `node_count` detached nodes. The caller sets their hosts and ports. Local messages take

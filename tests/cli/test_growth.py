@@ -120,6 +120,15 @@ def test_cost_is_linear(count_instructions, write_steps, count):
     assert count_instructions(write_steps(10 * count)) < GROWTH_MAX * count_instructions(write_steps(count))
 
 
+def test_largest_cluster_stops_quickly(program, pytestconfig):
+    """Limits CPU time to several times the usual, because cache misses dominate the cost."""
+    Path("test.scn").write_text("cluster 1000\nA> PING\n")
+
+    program("sh").passes(
+        """-c 'ulimit -t 8; exec "$0" run test.scn'""", pytestconfig.getoption("release_scn")
+    )
+
+
 def test_passing_replay_is_not_searched_for_passwords(count_instructions):
     steps = 'A> ADDJOB q "' + "some words " * 10_000 + '" 0'
     with_own_title = count_instructions(steps, "# A title may contain a password.")
