@@ -138,6 +138,15 @@ def test_replay_still_checks_results(scn, name, original, changed):
     assert "expected" in scn.fails("run test.scn")
 
 
+def test_recording_may_forbid_invalid_request(scn):
+    steps = "cluster 1\nexpect A QLEN my queue x0\n"
+    Path("recorded.scn").write_text("# Recorded by mockd: 0 requests in 0s (format 2)\n" + steps)
+    Path("written.scn").write_text(steps)
+
+    assert "replayed" in scn.passes("run recorded.scn")
+    assert "x0 would always pass" in scn.fails("run written.scn")
+
+
 @pytest.mark.parametrize(
     "title, status",
     [
