@@ -6,6 +6,7 @@
 #include "mockd/node/node.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 void log_facts_print_jobs(const struct mockd *cluster, struct bytes text, struct buffer *out)
 {
@@ -40,19 +41,59 @@ int log_facts_get_outages(const struct mockd *cluster, int index, const char *na
     return count;
 }
 
-void log_facts_print_ongoing(const struct mockd *cluster, struct buffer *out)
+/* A step that was sent as separate words can contain a line break, which must not end the line. */
+static void print_fault(const char *fault, const char *step, struct buffer *out)
+{
+    buffer_printf(out, "#ongoing %s begins %.*s\n", fault, (int)strcspn(step, "\r\n"), step);
+}
+
+/* Returns the event that began the fault which `end` ended, or NULL if the log has discarded it. */
+static const struct log_event *find_fault_start(const struct log_event *events, const struct log_event *end)
+{
+    for (const struct log_event *event = end; event > events;) {
+        event--;
+        if (event->kind == EVENT_FAULT && strcmp(event->from, end->from) == 0)
+            return event;
+    }
+    return NULL;
+}
+
+/* Prints the faults that end within the last `excerpt_count` events, but began before them. */
+static void print_ended_faults(const struct log *log, size_t excerpt_count, struct buffer *out)
+{
+    size_t count;
+    const struct log_event *events = log_events(log, &count);
+
+    if (count <= excerpt_count)
+        return;
+
+    const struct log_event *excerpt = events + count - excerpt_count;
+
+    for (const struct log_event *event = excerpt; event < events + count; event++) {
+        if (event->kind != EVENT_FAULT || strcmp(event->word, "ends") != 0)
+            continue;
+
+        const struct log_event *start = find_fault_start(events, event);
+
+        if (start != NULL && start < excerpt)
+            print_fault(start->from, start->text, out);
+    }
+}
+
+void log_facts_print_ongoing(const struct mockd *cluster, size_t excerpt_count, struct buffer *out)
 {
     const struct list_node *entries = &cluster->activities.entries;
 
+    print_ended_faults(&cluster->log, excerpt_count, out);
+
     for (const struct list_node *link = entries->prev; link != entries; link = link->prev) {
         const struct activity *entry = container_of(link, struct activity, in_list);
+        char fault[32];
 
         if (entry->done)
             continue;
-
-        /* A step that was sent as separate words can contain a line break. */
-        buffer_printf(out, "#ongoing fault %" PRIu64 " begins %.*s\n", entry->number,
-                      (int)strcspn(entry->text, "\r\n"), entry->text);
+        snprintf(fault, sizeof(fault), "fault %" PRIu64, entry->number);
+        print_fault(fault, entry->text, out);
     }
 
     for (int node = 0; node < mockd_node_count(cluster); node++) {
@@ -73,7 +114,7 @@ struct mockd_bytes mockd_events_for_page(struct mockd *cluster)
     lines->size = 0;
     log_print_with_header(&cluster->log, SIZE_MAX, '\n', lines);
     if (log_is_truncated(&cluster->log))
-        log_facts_print_ongoing(cluster, lines);
+        log_facts_print_ongoing(cluster, count, lines);
 
     /* A report numbers the jobs itself, and shows a job's RETRY only where it has elapsed. */
     for (size_t i = 0; i < count; i++) {

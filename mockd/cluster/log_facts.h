@@ -6,7 +6,7 @@
  * events, so that they do not have to guess:
  *
  *     #job ID 7 5                           this is the cluster's seventh job, and it has RETRY 5
- *     #ongoing fault 1 begins hold A->B     what this event started is still in effect
+ *     #ongoing fault 1 begins hold A->B     the excerpt may lack the event that started this fault
  *     #ongoing B down                       also `frozen`, `refusing` and `ignoring`
  *
  * The cluster must have a ledger. */
@@ -18,8 +18,9 @@ struct mockd;
 /* Appends a #job line for each job ID in `text` of which the ledger has a record. */
 void log_facts_print_jobs(const struct mockd *cluster, struct bytes text, struct buffer *out);
 
-/* Appends an #ongoing line for each active fault, oldest first, and for each outage of a node. */
-void log_facts_print_ongoing(const struct mockd *cluster, struct buffer *out);
+/* Appends an #ongoing line for each active fault and each current outage of a node, and for each fault that
+ * ends within the last `excerpt_count` events and whose earlier start is still in the log. */
+void log_facts_print_ongoing(const struct mockd *cluster, size_t excerpt_count, struct buffer *out);
 
 enum { LOG_FACTS_OUTAGES_MAX = 2 };
 

@@ -74,7 +74,7 @@ class StepBar {
         this.clock = find(".clock");
         this.output = find("output");
 
-        /** @type {{step: string} | undefined} the attempt whose result the output shows or awaits */
+        /** @type {{replacesCluster: boolean} | undefined} the attempt whose result the output shows */
         this.shownAttempt = undefined;
         this.lastFaultAttempt = Promise.resolve();
 
@@ -108,8 +108,8 @@ class StepBar {
         this.clock.hidden = !canAdvance;
 
         /* A result belongs to the old cluster, unless its step is the one that created this cluster. */
-        if (NEW_CLUSTER_STEP.test(this.shownAttempt?.step ?? "")) {
-            this.shownAttempt.step = "";
+        if (this.shownAttempt?.replacesCluster) {
+            this.shownAttempt.replacesCluster = false;
         } else {
             this.clearOutput();
         }
@@ -204,7 +204,7 @@ class StepBar {
      * @param {(show: ShowResult) => Promise<void>} action
      */
     async attempt(step, action) {
-        const attempt = { step };
+        const attempt = { replacesCluster: NEW_CLUSTER_STEP.test(step) };
         const selection = document.getSelection();
 
         /** @type {ShowResult} */
@@ -223,7 +223,12 @@ class StepBar {
 
         this.shownAttempt = attempt;
         show(`${step} …`);
-        await action(show).catch(() => show("Cannot connect to mockd.", true));
+        try {
+            await action(show);
+        } catch {
+            attempt.replacesCluster = false;
+            show("Cannot connect to mockd.", true);
+        }
     }
 
     clearOutput() {

@@ -18,8 +18,24 @@ function parseFact(log, line) {
     if (job.id !== undefined) {
         log.numberJob(job.id, Number(job.number)).retrySeconds = job.retry;
     } else if (fault.number !== undefined && !log.faults.has(fault.number)) {
-        startFault(log, fault.number, fault.step, log.indexAfterGap());
+        assumeFault(log, fault.number, fault.step);
     } else if (outage.name !== undefined) {
         log.assumeOutage(log.node(outage.name), outage.what);
+    }
+}
+
+/**
+ * Records a fault that began in the gap. The event that ends it may already have been parsed.
+ * @param {Log} log
+ * @param {string} number
+ * @param {string} step
+ */
+function assumeFault(log, number, step) {
+    const endText = `fault ${number} ends`;
+    const end = log.events.find((event) => event.text === endText);
+
+    startFault(log, number, step, log.indexAfterGap());
+    if (end !== undefined) {
+        parseFault(log, end, `${number} ends`);
     }
 }

@@ -39,7 +39,7 @@ class StateTest(LivePageTest):
         for step in (*steps, FLOOD):
             self.send_step(step)
         self.browser.open_url(self.url)
-        self.wait_for_text(".rows", "A.produce received")
+        self.wait_for_text(".rows", "Ended: produce A queue=flood")
 
     def list_faults(self):
         return [step for _, _, _, step, _, _ in json.loads(self.send_step("faults"))]
@@ -68,11 +68,21 @@ class ReloadTest(StateTest):
 
     def test_old_fault_is_drawn_until_it_ends(self):
         self.start_and_flood("partition C | A B then advance 20s")
-        self.wait_for_element(".chart .incident")
+        self.wait_for_element(".chart .incident.side-0")
 
         self.complete_steps("heal")
         self.wait_for_text(".rows", "Ended: partition C | A B")
         self.wait_for_text(NODE_C, "no jobs")
+
+    def test_old_fault_is_drawn_although_it_has_ended(self):
+        self.start_mockd("--clock", "manual")
+        for step in ("hold C->A only=SETACK", FLOOD, "heal"):
+            self.send_step(step)
+        self.browser.open_url(self.url)
+
+        self.wait_for_text(".rows", "Ended: hold C->A only=SETACK")
+        self.assertEqual(self.count(".chart .incident"), 2)
+        self.assertEqual(self.count(".nodes .incident"), 0)
 
     def test_state_at_event_admits_missing_events(self):
         self.start_and_flood("produce C queue=mail count=3 replicate=1 then advance 1s", "crash B")
