@@ -54,6 +54,7 @@ class Browser:
             "--remote-debugging-pipe",
             "--disable-gpu",
             "--disable-dev-shm-usage",
+            "--disable-ipc-flooding-protection",  # otherwise, Chromium ignores rapid changes of the URL
             "--no-first-run",
             "--disable-background-networking",
             f"--user-data-dir={self.directory}/profile",

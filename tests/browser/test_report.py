@@ -19,7 +19,8 @@ IS_CUT = "(each) => each.scrollWidth > each.clientWidth || each.scrollHeight > e
 
 # Follows each link, starting from the list, and returns the log line of the row that is then highlighted.
 FOLLOW_LINKS = """async (links) => {
-    const go = (hash) => new Promise((resolve) => {
+    const go = (hash) => new Promise((resolve, reject) => {
+        setTimeout(() => reject(new Error(`failed to navigate to "${hash}"`)), 60000);
         addEventListener("hashchange", resolve, { once: true });
         location.hash = hash;
     });
@@ -336,6 +337,12 @@ class OpenLogTest(FileTest):
         self.open_bytes(b"001.000000 A down\n1700000002.000000 A up\n1700000003.000000 B down\n")
 
         self.assertEqual(self.texts(".row .time"), ["0.000", "1.000"])
+
+    def test_header_may_start_with_number(self):
+        self.open_report(REQUEUE)
+        self.open_bytes(b"# 12 workers.scn\n1.000000 cluster 1\n")
+
+        self.assertEqual(self.text("h2"), "12 workers.scn")
 
     def test_other_files_are_refused(self):
         report = self.open_report(REQUEUE, PARTITION)
