@@ -39,7 +39,7 @@ function listFindings(view) {
         sentences.push(view.comparison.describe());
     }
     if (view.isLinkBroken) {
-        sentences.push("The linked event is not in this log.");
+        sentences.push("The linked event cannot be found in this log.");
     }
     if (!hasRows && view.log.events.length > 0) {
         sentences.push(explainEmptyChart(view));

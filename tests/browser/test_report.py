@@ -103,7 +103,7 @@ class LinkTest(ReportTest):
         self.browser.run(f"location.hash = '#1/{START_S}000000.999'")
         self.browser.wait_for_redraw()
 
-        self.assertIn("linked event is not in this log", self.text(".note"))
+        self.assertIn("linked event cannot be found", self.text(".note"))
         self.assertEqual(self.count(".row.selected"), 0)
 
     def test_link_survives_trimming(self):
@@ -113,6 +113,20 @@ class LinkTest(ReportTest):
         self.select("C down")
 
         self.assertEqual(self.browser.run("location.hash"), f"#1/{START_S}000000.2")
+
+    def test_link_survives_longer_gap(self):
+        def show_after_gap(missing, nodes):
+            lines = ["1.000000 cluster 4", f"# {missing} events are missing here"]
+            lines += [f"2.000000 {node} down" for node in nodes]
+            self.browser.probe("showRun", {"log": "\n".join(lines)})
+
+        self.open_report(REQUEUE)
+        show_after_gap(5, "ABCD")
+        self.select("C down")
+        show_after_gap(6, "BCD")
+        self.browser.probe("followLinkInUrl")
+
+        self.assertIn("C went down", self.text(".row.selected"))
 
     def test_selection_stays_visible_when_window_shrinks(self):
         self.open_scenario("cluster 1", "A> PING\n" * 10, "A> QLEN q", "A> PING\n" * 30)
