@@ -59,6 +59,14 @@ class Comparison {
         return this.logs.map(({ events }) => events[this.commonCount]).filter(Boolean);
     }
 
+    /* Returns the other log's copy of an event that precedes the divergence, or undefined. */
+    findMatchingEvent(event) {
+        if (event.index >= this.commonCount) {
+            return undefined;
+        }
+        return this.logs.map(({ events }) => events[event.index]).find((each) => each !== event);
+    }
+
     removeMarks() {
         for (const log of this.logs) {
             log.marks = log.marks.filter((mark) => mark.className !== "difference");

@@ -440,6 +440,13 @@ class CompareTest(FileTest):
         self.assertIn("diverge after 4 events", self.text(".note"))
         self.assertIn("A.2 connected.", self.descriptions())  # although connections are hidden
 
+    def test_revealed_event_is_shown_in_both_panes(self):
+        log = self.write_log("a", "cluster 1", "A.1 connected", "A down")
+        self.compare_logs(log, log)
+        self.select("connected")
+
+        self.assertEqual(self.descriptions().count("A.1 connected."), 2)
+
     def test_gap_is_no_divergence(self):
         with_gap = self.directory / "gap.log"
         with_gap.write_text("1.000000 cluster 2\n# 2 events are missing here\n4.000000 B down\n")
