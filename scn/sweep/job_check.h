@@ -3,7 +3,7 @@
 #define SCN_SWEEP_JOB_CHECK_H
 
 /* Detects lost and duplicate jobs by comparing a run with the baseline. The evidence is the control port's
- * reply to `totals`, which covers the whole run however many jobs it had.
+ * reply to `totals hashes`, which covers the whole run however many jobs it had.
  *
  * Jobs are compared in groups. A queue is a group of its own if it had the same name and job counts in both
  * baseline runs. All other queues, such as those with random names, together form one more group. A group has
@@ -13,18 +13,20 @@
  * - Fewer jobs reached a client than in the baseline. Acknowledgments do not matter.
  * - More jobs than in either baseline run had their ID returned and were lost before they reached a client.
  *   This is the only sign of a loss if the test does not fetch its jobs.
- * - The numbers match but the bodies do not, which means that a duplicate has replaced a job. This rule
- *   applies only if both baseline runs added the same bodies.
+ * - A body was added less often than in the baseline, or reached a client less often although the baseline
+ *   delivered all the group's jobs. This finds a loss that duplicates hide from the counts, but applies only
+ *   if both baseline runs added the same bodies.
  *
- * Otherwise, a group with more jobs than in the baseline has had a job added twice. */
+ * Otherwise, a group with more jobs than in the baseline has had a job added twice. A job that only
+ * moved to a queue that the baseline did not use is not lost. */
 
 #include "mockd/base/value.h"
 #include "scn/sweep/plan.h"
 
-/* A set of jobs. The digest is the sum of the hashes of their bodies. */
+/* A multiset of jobs, which are identified by their bodies. */
 struct job_set {
     int64_t count;
-    uint64_t digest;
+    uint64_t *hashes; /* hash of each job's body */
 };
 
 struct job_totals {

@@ -5,6 +5,8 @@ usage: job_bugs.py PORT MODE [EXTRA], where EXTRA is a number of additional jobs
     drop           ignore a failed ADDJOB
     random-queue   like drop, but use a different queue name in every run
     wrong-resend   after a failed ADDJOB, resend the previous job
+    resend-batch   pipeline the ADDJOBs, and after a failure resend them all
+    resend-part    like resend-batch, but resend all except the last
     fallback       after a failed ADDJOB, add the job to another queue
     retry-0        use RETRY 0, so that a job is gone if the reply to GETJOB is lost
     polling        like retry-0, but first poll the empty queue, more often in a run with a fault
@@ -59,14 +61,21 @@ if mode == "polling":
         call_with_retry(f"GETJOB NOHANG FROM {queue}")
 
 bodies = BODIES[:1] if mode == "replicate-1" else BODIES
-for index, body in enumerate(bodies):
+if mode in ("resend-batch", "resend-part"):
+    batch = [f"ADDJOB {queue} {body} 0 ASYNC" for body in bodies]
     try:
-        call(f"ADDJOB {queue} {body} 0 {options}")
+        call(*batch)
     except OSError:
-        if mode == "wrong-resend":
-            call_with_retry(f"ADDJOB {queue} {bodies[index - 1]} 0")
-        elif mode == "fallback":
-            call_with_retry(f"ADDJOB fallback {body} 0")
+        call(*(batch if mode == "resend-batch" else batch[:-1]))
+else:
+    for index, body in enumerate(bodies):
+        try:
+            call(f"ADDJOB {queue} {body} 0 {options}")
+        except OSError:
+            if mode == "wrong-resend":
+                call_with_retry(f"ADDJOB {queue} {bodies[index - 1]} 0")
+            elif mode == "fallback":
+                call_with_retry(f"ADDJOB fallback {body} 0")
 
 while jobs := call_with_retry(f"GETJOB NOHANG FROM {queue} fallback"):
     call_with_retry(f"ACKJOB {jobs[0][1]}")

@@ -96,6 +96,32 @@ TEST(jobs_fails_instead_of_omitting_a_job, struct fixture *f)
     assert_contains(query(f->control, "retained-jobs"), FIELDS("body", "done", "state", "completed"));
 }
 
+TEST(totals_list_hashes_of_discarded_and_retained_jobs, struct fixture *f)
+{
+    const char *hash = "2dd0ecb57e37ff8c"; /* FNV-1a of "done", followed by the finalizer of SplitMix64 */
+
+    f->cluster->ledger->closed_jobs_max = 1;
+    assert_query(f->control, "keep-requests", "0");
+    assert_ok(f->control, "produce A queue=q body=done replicate=1 ttl=2s then wait 5s");
+    complete_job(f);
+    complete_job(f);
+    assert_int_equal(f->cluster->ledger->pruned_jobs, 1);
+
+    const char *totals = query(f->control, "totals hashes");
+
+    assert_contains(totals, formatted("\"added-hashes\", \"%s %s %s\"", hash, hash, hash));
+    assert_contains(totals, formatted("\"reached-hashes\", \"%s %s\"", hash, hash));
+}
+
+TEST(totals_fail_instead_of_omitting_a_hash, struct fixture *f)
+{
+    f->cluster->ledger->closed_jobs_max = 0;
+    complete_job(f);
+
+    assert_contains(query(f->control, "totals hashes"), "-ERR the ledger has discarded the hashes");
+    assert_int_equal(ledger_find_queue(f->cluster->ledger, bytes_of("q"))->remnant_count, 0);
+}
+
 TEST(jobs_fails_instead_of_omitting_a_body, struct fixture *f)
 {
     f->cluster->ledger->finished_bodies_size_max = strlen("done");
