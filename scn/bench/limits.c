@@ -82,11 +82,15 @@ int limits_check_system_calls(const struct limits *limits, struct interval calls
                 limit, likely.high);
         return EXIT_FAILED;
     }
+
+    /* The next measurement has a range of its own, so the top of this one would be too tight a limit. */
+    double roomy_limit = likely.high + (calls.high - calls.low);
+
     fprintf(
         stderr,
-        "no verdict: the system calls per job may be anywhere from %.2f to %.2f, which includes the limit "
-        "of %.10g; try a higher --count, or a --syscall-limit of %.2f. " INTERVAL_EXACT_ADVICE "\n",
-        likely.low, likely.high, limit, likely.high);
+        "no verdict: another run may give anywhere from %.2f to %.2f system calls per job, which includes "
+        "the limit of %.10g; try a higher --count, or a --syscall-limit of %.2f. " INTERVAL_EXACT_ADVICE "\n",
+        likely.low, likely.high, limit, roomy_limit);
     return EXIT_INVALID;
 }
 
