@@ -46,7 +46,9 @@ static bool is_sent(int number)
     return pread(fileno(output), text, sizeof(text) - 1, 0) > 0 && strstr(text, line) != NULL;
 }
 
-#define WITH_SERVICE .server_thread = true, .setup = start_service, .teardown = stop_service
+#define WITH_SERVICE                                                                                         \
+    .server_thread = true, .cluster.handler_timeout_us = 1000000, .setup = start_service,                    \
+    .teardown = stop_service
 
 static void survives_crash(void **state)
 {
@@ -81,8 +83,7 @@ static void survives_fault(void **state)
 
 static struct CMUnitTest fault_test(char *fault)
 {
-    return mockd_unit_test(survives_fault, WITH_SERVICE, .name = fault, .data = fault,
-                           .cluster.handler_timeout_us = 1000000);
+    return mockd_unit_test(survives_fault, WITH_SERVICE, .name = fault, .data = fault);
 }
 
 static void outlasts_outage(void **state)
@@ -99,7 +100,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         mockd_unit_test(survives_crash, WITH_SERVICE),
-        mockd_unit_test(moves_failed_job, WITH_SERVICE, .cluster.handler_timeout_us = 1000000),
+        mockd_unit_test(moves_failed_job, WITH_SERVICE),
+        /* Each of these tests is named after its fault. */
         fault_test("fault any on ACKJOB : close"),
         fault_test("fault any on GETJOB x4 : hang"),
         fault_test("fault any on GETJOB : error -LEAVING"),
