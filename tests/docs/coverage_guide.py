@@ -22,6 +22,7 @@ BUILD = sys.argv.pop(1)
 CODE_BLOCK = re.compile(r"^```\w*\n(.*?)^```", re.MULTILINE | re.DOTALL)
 NEW_TEST_ENTRY = re.compile(r"`(mockd_unit_test\(.*?\))`")
 NUMBER = re.compile(r"[\d.]+")
+REPORT_PATH = re.compile(r"`(build/coverage/[^`]+)`")
 SKIP_STATUS = 77
 
 
@@ -63,7 +64,8 @@ class CoverageGuide(unittest.TestCase):
         for line in quoted_lines:
             if line != "...":
                 self.assertIn(NUMBER.sub("N", line), NUMBER.sub("N", output).splitlines())
-        self.assertTrue((self.project / "build/coverage/html/index.html").exists())
+        for path in REPORT_PATH.findall(PAGE):
+            self.assertTrue((self.project / path).exists(), path)
 
     def read_error_line_count(self):
         """Returns how often the line after the call to add_dead_letter ran."""
