@@ -44,7 +44,8 @@ const BARE_WORD = /^[^\s\\]+$/;
 const ELLIPSIS = "...";
 const TRUNCATION_DOTS = /\.{3}$/;
 const CUT = "\n"; // marks the end of a truncated reply, because no line of a log can contain it
-const PORT_DIGITS = 5; // the size of a port that the system has assigned, which the log writes as $A.port
+const PORT_DIGITS_MIN = 4; // of a port that the system has assigned, which the log writes as $A.port
+const VALUE_END = /^(?:$|\n| \n| [$*:+-][^ ])/; // the end of a reply, a CUT, or the start of the next value
 const REPLY_TOKEN = /(?<port>\$[A-Z]+\.port)|(?<ascii>\\x[0-9a-f]{2}|[ -~])|./gsu;
 
 /* The log spells these characters differently in a reply and in a request. */
@@ -113,35 +114,31 @@ function parseResp(resp, begin) {
     return type === "*" ? parseArray(resp, lineEnd, Number(line)) : undefined;
 }
 
+/* $A.port may stand for a port or for itself, so the number of bytes read is known only within bounds. */
 function parseBulk(resp, headerEnd, sizeBytes) {
     let end = headerEnd + 1;
     let contents = "";
-    let readBytes = 0;
+    let readMin = 0;
+    let readMax = 0;
+    const isComplete = () => readMin <= sizeBytes && sizeBytes <= readMax && VALUE_END.test(resp.slice(end));
 
     for (const match of resp.slice(end).matchAll(REPLY_TOKEN)) {
         const [token] = match;
 
-        if (readBytes >= sizeBytes) {
+        if (isComplete() || readMin >= sizeBytes) {
             break;
         }
         if (token === CUT) {
             return { text: `"${contents}"${ELLIPSIS}`, end };
         }
+        const size = match.groups.ascii !== undefined ? 1 : toUtf8(token).length;
+
         contents += REQUEST_ESCAPES.get(token) ?? token;
-        readBytes += originalSize(match);
+        readMin += match.groups.port !== undefined ? PORT_DIGITS_MIN : size;
+        readMax += size;
         end += token.length;
     }
-    const isComplete = readBytes === sizeBytes && [" ", CUT, undefined].includes(resp[end]);
-
-    return isComplete ? { text: `"${contents}"`, end } : undefined;
-}
-
-/* Returns the number of bytes that a match of REPLY_TOKEN stands for. */
-function originalSize(match) {
-    if (match.groups.port !== undefined) {
-        return PORT_DIGITS;
-    }
-    return match.groups.ascii !== undefined ? 1 : toUtf8(match[0]).length;
+    return isComplete() ? { text: `"${contents}"`, end } : undefined;
 }
 
 function parseArray(resp, headerEnd, length) {

@@ -87,6 +87,11 @@ class ReportTest(TextTest):
 
         self.assert_row(re.escape('received: ["$A.port", "h:$AB.port"]'))
 
+    def test_body_that_resembles_port_placeholder_is_formatted(self):
+        self.open_scenario("A> ADDJOB q 'see $A.port now' 0", "A> GETJOB FROM q")
+
+        self.assert_row(re.escape('received: [["q", job 1, "see $A.port now"]]'))
+
     def test_page_and_mockd_escape_same_characters(self):
         """Gives the page each argument entirely in escapes, and expects what mockd wrote for it."""
         codes = [*range(0x80, 0x3200), *range(0xD700, 0xE100), *range(0xF800, 0x10100)]
