@@ -1,6 +1,22 @@
 /* SPDX-License-Identifier: MIT */
 /* Compares the logs of two runs, and marks the first difference in both. */
 
+/* For each command, matches the numbers in its reply that depend on the clock. The text of INFO, CLIENT LIST
+ * and CLUSTER NODES is preceded by its size, which changes with them. */
+const JOB_TIMES = /(?<= (?:ttl|ctime|next-requeue-within|next-awake-within) :)\d+/g;
+const CLOCK_VALUES = new Map([
+    ["SHOW", JOB_TIMES],
+    ["JSCAN", JOB_TIMES],
+    ["QSTAT", /(?<= (?:age|idle|import-rate) :)\d+/g],
+    ["INFO", /(?<= < \$|uptime_in_[a-z]+:|_time_sec:)\d+/g],
+    ["CLIENT", /(?<= < \$| age=| idle=)\d+/g],
+    ["CLUSTER", /(?<= < \$)\d+|\d+ \d+(?= (?:dis)?connected)/g],
+    ["TIME", /\$\d+ \d+/g],
+]);
+const COMMAND_NAME = / > "(?<name>\w+)"/;
+const PROCESS_ID = /(?<=\\x0aprocess_id:)\d+/;
+const TRUNCATED_END = /(?:D-[\w+/-]*)?\.{3}$/; // a partial job ID, which has no name, and the dots
+
 class Comparison {
     constructor(run, log, otherRun) {
         this.otherRun = otherRun;
@@ -101,22 +117,63 @@ function describeOrigin(run) {
     return path === fileName ? runName(run) : `${fileName}: ${runName(run)}`;
 }
 
-/* Counts the events before the first difference. Jobs are compared by name, as their IDs are random. */
+/* Returns an event's text without the random job IDs and the process ID, which tell nothing about a run. */
+function comparableText(log, event) {
+    return log.shorten(event.text).replace(PROCESS_ID, "");
+}
+
+/* Returns the entry of CLOCK_VALUES for a reply, or undefined if the event cannot depend on the clock. */
+function findClockPattern(event) {
+    if (!isReply(event)) {
+        return undefined;
+    }
+    const command = event.request?.text.match(COMMAND_NAME)?.groups.name;
+
+    return CLOCK_VALUES.get(command?.toUpperCase());
+}
+
+/* Returns true if the events at `index` are the same, apart from values that depend on the clock. */
+function isSameEvent(logs, index) {
+    const texts = logs.map((log) => comparableText(log, log.events[index]));
+
+    if (texts[0] === texts[1]) {
+        return true;
+    }
+    const pattern = findClockPattern(logs[0].events[index]);
+
+    if (pattern === undefined) {
+        return false;
+    }
+    const [a, b] = texts.map((text) => text.replace(pattern, ""));
+
+    /* Longer numbers make the log truncate a reply sooner. */
+    return a === b || isTruncationOf(a, b) || isTruncationOf(b, a);
+}
+
+function isTruncationOf(text, longer) {
+    return text.endsWith(ELLIPSIS) && longer.startsWith(text.replace(TRUNCATED_END, ""));
+}
+
+/* Counts the events before the first difference other than in timing. */
 function countCommonEvents(log, other) {
     const length = Math.min(log.events.length, other.events.length);
 
     for (let i = 0; i < length; i++) {
-        if (log.shorten(log.events[i].text) !== other.shorten(other.events[i].text)) {
+        if (!isSameEvent([log, other], i)) {
             return i;
         }
     }
     return length;
 }
 
-/* Counts how many of the first `length` events happen equally long after the start of their logs. */
+/* Counts how many of the first `length` events happen equally long after the start of their logs, and report
+ * the same times. */
 function countSimultaneousEvents(log, other, length) {
     for (let i = 0; i < length; i++) {
         if (log.events[i].us - log.startUs !== other.events[i].us - other.startUs) {
+            return i;
+        }
+        if (comparableText(log, log.events[i]) !== comparableText(other, other.events[i])) {
             return i;
         }
     }

@@ -431,6 +431,30 @@ class CompareTest(FileTest):
         self.assertEqual(tops[:4], tops[4:])
         self.assertEqual(self.get_all(".idle text", "textContent"), ["1 s later"] * 3 + ["1.5 s later"] * 3)
 
+    def record_inspection(self, name, wait):
+        """Returns the log of a run that asks for everything that depends on the clock."""
+        scenario, log = self.directory / f"{name}.scn", self.directory / f"{name}.log"
+        steps = ["cluster 1", f"wait {wait}", "A> ADDJOB mail x 0 RETRY 0 REPLICATE 1", "  $id"]
+        steps += [f"wait {wait}", "A> SHOW $id", "A> JSCAN REPLY all", "A> QSTAT mail", "A> TIME"]
+        steps += ["A> INFO server", "A> CLIENT LIST", "A> CLUSTER NODES"]
+        scenario.write_text("\n".join(steps), encoding="utf-8")
+        self.open_report("--log", log, scenario)
+        return log
+
+    def test_times_in_replies_are_timing(self):
+        self.compare_logs(self.record_inspection("a", "1s"), self.record_inspection("b", "200s"))
+
+        self.assertIn("differ only in timing", self.text(".note"))
+
+    def test_other_values_in_replies_diverge(self):
+        request = 'A.1 > "QSTAT" "mail"'
+        self.compare_logs(
+            self.write_log("a", request, "A.1 < *4 $3 len :1 $3 age :5"),
+            self.write_log("b", request, "A.1 < *4 $3 len :2 $3 age :5"),
+        )
+
+        self.assertIn("diverge after 1 event", self.text(".note"))
+
     def test_divergence_is_found_despite_timing(self):
         self.compare_logs(
             self.write_log("a", *self.EVENTS, "A.1 connected"),
