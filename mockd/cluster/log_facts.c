@@ -18,9 +18,13 @@ void log_facts_print_jobs(const struct mockd *cluster, struct bytes text, struct
 
         const struct ledger_job *job = ledger_find_job(cluster->ledger, &id);
 
-        if (job != NULL)
-            buffer_printf(out, "#job %.*s %" PRIu64 " %" PRIu32 "\n", JOB_ID_SIZE, id.text, job->number,
-                          job->retry_s);
+        if (job == NULL)
+            continue;
+
+        buffer_printf(out, "#job %.*s %" PRIu64 " %" PRIu32 " ", JOB_ID_SIZE, id.text, job->number,
+                      job->retry_s);
+        buffer_add_quoted(out, buffer_bytes(&job->queue->name), LOG_FACTS_QUEUE_SIZE_MAX);
+        buffer_add_char(out, '\n');
     }
 }
 

@@ -5,7 +5,7 @@
 /* Facts that an excerpt of the event log lacks. The HTML pages receive them as comment lines among the
  * events, so that they do not have to guess:
  *
- *     #job ID 7 5                           this is the cluster's seventh job, and it has RETRY 5
+ *     #job ID 7 5 "mail"                    the cluster's seventh job has RETRY 5 and is in queue "mail"
  *     #ongoing fault 1 begins hold A->B     the excerpt may lack the event that started this fault
  *     #ongoing B down                       also `frozen`, `refusing` and `ignoring`
  *
@@ -14,6 +14,8 @@
 #include "mockd/base/bytes.h"
 
 struct mockd;
+
+enum { LOG_FACTS_QUEUE_SIZE_MAX = 64 }; /* a longer queue name is truncated, as in the event log */
 
 /* Appends a #job line for each job ID in `text` of which the ledger has a record. */
 void log_facts_print_jobs(const struct mockd *cluster, struct bytes text, struct buffer *out);

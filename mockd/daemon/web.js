@@ -127,8 +127,11 @@ class LiveCluster {
     }
 
     showState({ nodes, activities }) {
-        const { log } = page.view;
+        const { log, filterBar } = page.view;
+        const queues = nodes.flatMap((node) => node.queues);
         const faults = activities.map(({ step }) => ({ step, affected: parseAffected(log, step) })).reverse();
+
+        filterBar.addQueues(queues.map(({ name }) => name));
 
         /* The state may belong to a smaller cluster that has just replaced this one. */
         for (const [i, panel] of this.panels.slice(0, nodes.length).entries()) {

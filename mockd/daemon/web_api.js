@@ -18,7 +18,7 @@
  * @prop {string[]} outages any of "down", "frozen", "refusing" and "ignoring"
  * @prop {{name: string, length: number}[]} queues the oldest few, with their names in quotes
  * @prop {number} queueCount
- * @prop {{id: string, number?: number, state: string}[]} jobs the oldest few
+ * @prop {{id: string, number?: number, queue?: string, state: string}[]} jobs the oldest few
  * @prop {number} jobCount
  */
 

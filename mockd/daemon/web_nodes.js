@@ -75,10 +75,10 @@ class NodePanel {
 
         const { log } = this.view;
         const incidents = [...node.outages, ...faultSteps];
-        const jobs = node.jobs.map(({ id, number, state }) => ({ job: log.numberJob(id, number), state }));
+        const jobs = node.jobs.map((each) => ({ job: log.identifyJob(each), state: each.state }));
 
         /* Look the job up again, because the log forgets the jobs that have no events in it. */
-        const follow = ({ id, number }) => this.view.follow(log.numberJob(id, number));
+        const follow = (job) => this.view.follow(log.identifyJob(job));
         const paragraphs = drawNodeState({ ...node, incidents, jobs }, follow, "no jobs");
         const text = paragraphs.map((paragraph) => paragraph.textContent).join("");
 

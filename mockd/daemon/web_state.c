@@ -10,10 +10,7 @@
 
 #include <inttypes.h>
 
-enum {
-    LISTED_MAX = 12,    /* limit for the jobs and queues of a node, and for the failed producers */
-    NAME_SIZE_MAX = 64, /* a longer queue name is truncated, as in the event log */
-};
+enum { LISTED_MAX = 12 }; /* limit for the jobs and queues of a node, and for the failed producers */
 
 /* Appends the comma that every element of an array needs, except for the first. */
 static void begin_element(struct buffer *out)
@@ -28,6 +25,15 @@ static void print_text_member(struct buffer *out, const char *name, struct bytes
     buffer_add_json(out, text);
 }
 
+static void print_queue_member(struct buffer *out, const char *name, struct bytes queue)
+{
+    struct buffer quoted = {0};
+
+    buffer_add_quoted(&quoted, queue, LOG_FACTS_QUEUE_SIZE_MAX);
+    print_text_member(out, name, buffer_bytes(&quoted));
+    buffer_fini(&quoted);
+}
+
 /* ---- Nodes ---- */
 
 static void print_queues(const struct node *node, struct buffer *out)
@@ -36,18 +42,14 @@ static void print_queues(const struct node *node, struct buffer *out)
 
     buffer_printf(out, "\"queueCount\":%zu,\"queues\":[", node->queues.count);
     AGE_LIST_FOR_EACH (const struct queue, queue, &node->queues_by_age, by_age) {
-        struct buffer name = {0};
-
         if (count == LISTED_MAX)
             break;
         count++;
 
-        buffer_add_quoted(&name, queue_name(queue), NAME_SIZE_MAX);
         begin_element(out);
         buffer_printf(out, "{\"length\":%zu", (size_t)queue->jobs.count);
-        print_text_member(out, "name", buffer_bytes(&name));
+        print_queue_member(out, "name", queue_name(queue));
         buffer_add_char(out, '}');
-        buffer_fini(&name);
     }
     buffer_add_char(out, ']');
 }
@@ -67,8 +69,10 @@ static void print_jobs(const struct ledger *ledger, const struct node *node, str
         begin_element(out);
         buffer_printf(out, "{\"state\":\"%s\"", job_state_name(job->state));
         print_text_member(out, "id", job_id_bytes(&job->id));
-        if (record != NULL)
+        if (record != NULL) {
             buffer_printf(out, ",\"number\":%" PRIu64, record->number);
+            print_queue_member(out, "queue", buffer_bytes(&record->queue->name));
+        }
         buffer_add_char(out, '}');
     }
     buffer_add_char(out, ']');

@@ -2,7 +2,7 @@
 /* Parses the facts that mockd adds to a log for these pages. See mockd/cluster/log_facts.h for the lines. */
 
 const FACT_LINE = /^#(job|ongoing) /;
-const JOB_FACT = /^#job (?<id>\S+) (?<number>\d+) (?<retry>\d+)$/;
+const JOB_FACT = /^#job (?<id>\S+) (?<number>\d+) (?<retry>\d+) (?<queue>.*)$/;
 const ONGOING_FAULT = /^#ongoing fault (?<number>\d+) begins (?<step>.*)$/;
 const ONGOING_OUTAGE = /^#ongoing (?<name>[A-Z]+) (?<what>\w+)$/;
 
@@ -16,7 +16,8 @@ function parseFact(log, line) {
     const outage = matchGroups(ONGOING_OUTAGE, line);
 
     if (job.id !== undefined) {
-        log.numberJob(job.id, Number(job.number)).retrySeconds = job.retry;
+        log.identifyJob({ id: job.id, number: Number(job.number), queue: job.queue }).retrySeconds =
+            job.retry;
     } else if (fault.number !== undefined && !log.faults.has(fault.number)) {
         assumeFault(log, fault.number, fault.step);
     } else if (outage.name !== undefined) {

@@ -33,8 +33,12 @@ function drawStatusLine(root, view) {
  */
 function listFindings(view) {
     const hasRows = view.chart.panes.some((pane) => pane.placement.rows.length > 0);
+    const job = view.chart.followed;
     const sentences = [];
 
+    if (job?.eventIndices.length === 0) {
+        sentences.push(`The log has no events for ${job.name}${inQueue(job.queue)} (${job.id}).`);
+    }
     if (view.comparison !== undefined) {
         sentences.push(view.comparison.describe());
     }

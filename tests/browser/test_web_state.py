@@ -104,6 +104,43 @@ class ReloadTest(StateTest):
 
         self.wait_for_text(".rows", "C dequeued job 2 for C.consume.")
 
+    def test_queue_filter_lists_queue_without_events(self):
+        self.start_and_flood("produce C queue=mail replicate=1 then advance 1s")
+
+        self.assertIn('"mail"', self.get_all("select.queue option", "value"))
+
+    def test_queue_filter_finds_new_events_of_old_job(self):
+        self.start_mockd("--clock", "manual")
+        for step in ("produce C queue=mail replicate=1", FLOOD, "consume C queue=mail then advance 1s"):
+            self.send_step(step)
+        self.browser.open_url(self.url)
+        self.wait_for_text(".rows", "C deleted job")
+        self.set_value("select.queue", '"mail"')
+
+        self.assertIn("C dequeued job", self.text(".rows"))
+        self.assertNotIn("REPLJOB", self.text(".rows"))
+
+    def test_job_without_events_shows_its_id_and_queue(self):
+        self.start_mockd("--clock", "manual")
+        job_id = self.send_command("ADDJOB café hello 0 REPLICATE 1").split()[-1].removeprefix("+")
+        self.send_step(FLOOD)
+        self.browser.open_url(self.url)
+        self.wait_for_text(".rows", "Ended: produce A queue=flood")
+        self.click(NODE_A, "job 1 queued")
+
+        self.assertIn(f'no events for job 1 in queue "café" ({job_id})', self.text(".note"))
+
+    def test_followed_job_without_events_shows_its_next_events(self):
+        self.start_and_flood("produce C queue=mail replicate=1 then advance 1s")
+        self.click(NODE_C, "job 1 queued")
+        self.browser.probe("limitEvents", 200)
+        self.complete_steps("hold A->B")
+        self.wait_for_text(".note", "of 100 events")
+
+        self.complete_steps("consume C queue=mail then advance 1s")
+        self.wait_for_text(".rows", "C dequeued job 1")
+        self.assertNotIn("no events", self.text(".note"))
+
     def test_old_held_message_is_named_on_release(self):
         self.start_and_flood(
             "hold C->B only=REPLJOB", "produce C queue=mail replicate=3 timeout=1h then advance 1s"
