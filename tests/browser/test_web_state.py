@@ -257,6 +257,17 @@ class ConnectionTest(StateTest):
         self.wait_for_text(".rows", "with 4 nodes")
         self.assertEqual(self.text("#steps output"), "")
 
+    def test_replaced_cluster_does_not_draw_its_last_events(self):
+        self.start()
+        self.browser.wait_for_probe("isFlushed")
+
+        # Both calls are in one task, so that the event is still pending when its view is replaced.
+        self.browser.run("probes.append('2000000000.000000 A down\\n'), probes.showRun({log: ''})")
+        self.browser.run("new Promise((resolve) => setTimeout(resolve, FLUSH_DELAY_MAX_MS))")
+        self.browser.wait_for_redraw()
+
+        self.assertEqual(self.browser.errors, [])
+
     def test_diagnoses_outlive_mockd(self):
         self.start("--clock", "manual")
         self.complete_steps("produce C queue=mail replicate=1 then advance 1s", "crash C")
