@@ -24,11 +24,13 @@ class NodePanel {
             this.freezeButton,
         ];
         this.stateBox = element("div", { className: "node-state" });
+
+        const address = element("span", { className: "facts" }, ` ${host}:${port}`);
+
         this.root = element(
             "li",
             {},
-            element("b", {}, name),
-            element("span", { className: "facts" }, ` ${host}:${port}`),
+            element("p", {}, element("b", {}, name), address),
             this.drawButtons(stepBar),
             this.stateBox,
         );

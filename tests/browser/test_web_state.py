@@ -166,6 +166,33 @@ class ReloadTest(StateTest):
         self.wait_for_text(".why", GONE)
 
 
+class PanelTest(StateTest):
+    def start_on_laptop(self, *steps):
+        self.browser.set_viewport(1280, 800)
+        self.start("--clock", "manual")
+        self.complete_steps(*steps)
+
+    def assert_first_job_is_in_view(self):
+        self.assertLessEqual(self.browser.box(".nodes .key").bottom, self.browser.box(".node-state").bottom)
+
+    def test_panels_use_height_of_window(self):
+        self.start_on_laptop(*(f"produce A queue=q{i} replicate=1" for i in range(5)), "advance 1s")
+        self.wait_for_text(NODE_A, "job 5 queued")
+
+        self.assert_first_job_is_in_view()
+        self.assertEqual(self.get(".story", "scrollHeight"), self.get(".story", "clientHeight"))
+
+    def test_empty_queues_leave_jobs_in_view(self):
+        self.start_on_laptop()
+        for i in range(10):
+            self.send_command(f"PAUSE idle{i} out")  # creates the queue
+        self.send_command("ADDJOB mail hello 0 REPLICATE 1")
+        self.wait_for_text(NODE_A, "job 1 queued")
+
+        self.assertIn('queue "idle9": empty', self.text(NODE_A))
+        self.assert_first_job_is_in_view()
+
+
 class ButtonTest(StateTest):
     def test_add_job_shows_error_reply(self):
         self.start("--clock", "manual")
