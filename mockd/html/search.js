@@ -2,13 +2,15 @@
 /* Searches the text that the page shows, ignoring letter case, accents and the amount of white space. */
 
 const NON_ASCII = /[^\0-\x7f]/;
-const ACCENTS = /[\u0300-\u036f]/g; // the combining marks of the Latin, Greek and Cyrillic scripts
 const IRREGULAR_SPACE = /\s{2,}|[^\S ]/g;
 const REGEXP_SYNTAX = /[\\^$.*+?()[\]{}|]/g;
 const REPEAT_PREFIX = /^\d+ × /; // describes a row, and is not part of any event's text
 const TRAILING_JOB_NAME = /\bJOB \d+$/;
 const SEARCH_BATCH_EVENTS = 10000;
 const FIELD_SEPARATOR = "\0"; // cannot be typed, so no match spans two fields
+
+/* The combining marks of Latin, Greek, Cyrillic, Hebrew and Arabic, which writers often omit. */
+const ACCENTS = /(?=\p{Mn})[\u0300-\u036f\u0590-\u06ff]/gu;
 
 /**
  * Returns the form of `text` in which it is compared.
@@ -27,16 +29,28 @@ function foldText(text) {
 }
 
 /**
- * Returns a pattern that finds `query` in the result of foldText.
+ * Returns a pattern that finds `query` in the result of foldText. Text that was pasted from a job's body
+ * also matches where the page has escaped its quotes, backslashes and invisible characters.
  * @param {string} query
  * @returns {RegExp}
  */
 function compileSearch(query) {
+    const asInQuotes = JSON.stringify(query).slice(1, -1);
+    const spellings = unique([query, normalizeEscapes(query), normalizeEscapes(asInQuotes)]);
+
+    return new RegExp(spellings.map(toSearchPattern).join("|"));
+}
+
+/**
+ * @param {string} query
+ * @returns {string}
+ */
+function toSearchPattern(query) {
     const folded = foldText(query).trim().replace(REPEAT_PREFIX, "");
     const literal = folded.replace(REGEXP_SYNTAX, "\\$&");
 
     /* A search for job 1 must not find job 12. */
-    return new RegExp(TRAILING_JOB_NAME.test(folded) ? `${literal}(?!\\d)` : literal);
+    return TRAILING_JOB_NAME.test(folded) ? `${literal}(?!\\d)` : literal;
 }
 
 /**

@@ -179,6 +179,29 @@ class SearchTest(ReportTest):
         for name, typed in queries.items():
             self.assertEqual(self.search(typed), [f"A.1 sent: QLEN {name}"])
 
+    def test_vowel_marks_are_ignored(self):
+        arabic = ("طلبات", "طَلَبَات")
+        hebrew = ("שלום", "שָׁלוֹם")
+
+        for spellings in (arabic, hebrew):
+            self.show_log(*(f'A.1 > "QLEN" "{name}"' for name in spellings), "A down")
+            for typed in spellings:
+                self.assertEqual(self.search(typed), [f"A.1 sent: QLEN {name}" for name in spellings])
+
+    def test_pasted_text_finds_its_escaped_form(self):
+        escaped_forms = {
+            "山田\u3000太郎": r"山田\xe3\x80\x80太郎",
+            "12\u202f€": r"12\xe2\x80\xaf€",
+            '"to":"Zoë"': r"{\"to\":\"Zoë\"}",
+            '"total":"5\u202f000"': r"{\"total\":\"5\xe2\x80\xaf000\"}",
+            "C:\\mail\tbox": r"C:\\mail\tbox",
+        }
+        self.show_log(*(f'A.1 > "PING" "{escaped}"' for escaped in escaped_forms.values()))
+
+        for pasted, escaped in escaped_forms.items():
+            with self.subTest(pasted):
+                self.assertEqual(self.search(pasted), [f'A.1 sent: PING "{escaped}"'])
+
     def test_job_name_does_not_find_longer_number(self):
         self.open_scenario("cluster 1", "A> ADDJOB q x 0\n" * 12)
         rows = self.search("job 1")
