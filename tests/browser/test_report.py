@@ -341,6 +341,22 @@ class OpenLogTest(FileTest):
         self.go_to_run(2)
         self.assertEqual(self.texts(".heads .node-name"), ["A", "B"])
 
+    def test_list_of_clusters_omits_results_and_times(self):
+        self.open_report(REQUEUE, PARTITION)
+        self.assertEqual(self.text(".list thead").split(), "Result Scenario Cluster time Real time".split())
+
+        self.open_log(self.write_log("d.log", "cluster 3", "cluster 2"))
+        self.assertEqual(self.text(".list thead").split(), ["Scenario"])
+        self.assertFalse(self.get(".only-failed", "checkVisibility()"))
+
+    def test_details_reach_bottom_of_window(self):
+        self.open_report(REQUEUE)
+        self.open_log(STORED / "scn.log")
+        self.go_to_run(1)
+        self.select("ADDJOB")
+
+        self.assertAlmostEqual(self.browser.box(".details").bottom, self.browser.run("innerHeight"), delta=1)
+
     def test_gap_does_not_start_a_run(self):
         self.open_report(REQUEUE)
         self.open_bytes(b"1.000000 cluster 1\n# 12 events are missing here\n2.000000 A down\n")
