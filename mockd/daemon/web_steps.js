@@ -241,7 +241,7 @@ class StepBar {
      * @param {boolean} hasFailed
      */
     showOutput(text, hasFailed) {
-        this.output.textContent = text;
+        this.output.replaceChildren(...isolateWords(text));
         this.output.classList.toggle("failed", hasFailed);
         this.output.classList.toggle("long", text.includes("\n"));
     }

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* Helpers shared by all HTML pages. */
 
-/* Creates an HTML element. String children are inserted as text and are never parsed as markup. */
+/* Creates an HTML element. String children are inserted as text and are never parsed as markup.
+ * Their words keep their order in any script (see bidi.js). */
 function element(tag, properties, ...children) {
     const node = document.createElement(tag);
 
     Object.assign(node, properties);
-    node.append(...children);
+    node.append(...children.flatMap((child) => (typeof child === "string" ? isolateWords(child) : child)));
     return node;
 }
 
@@ -15,7 +16,7 @@ const option = (value, text) => element("option", { value, textContent: text });
 
 /* Creates a link that calls onClick() instead of navigating. */
 function link(text, onClick) {
-    const anchor = element("a", { href: "", textContent: text });
+    const anchor = element("a", { href: "" }, text);
 
     anchor.onclick = (event) => {
         event.preventDefault();

@@ -81,7 +81,7 @@ function exportMark({ placement, width }, mark) {
 }
 
 function drawText(className, x, y, text, anchor = "start") {
-    return svg("text", { class: className, x, y, "text-anchor": anchor }, text);
+    return svg("text", { class: className, x, y, "text-anchor": anchor }, ...svgWords(text));
 }
 
 /* The rules are copied from the text of page.css, because each browser serializes parsed rules in its own

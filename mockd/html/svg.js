@@ -14,7 +14,9 @@ function svg(tag, attributes, ...children) {
     return element;
 }
 
-const svgTooltip = (text) => svg("title", {}, text);
+const svgTooltip = (text) => svg("title", {}, isolateTooltipWords(text));
+const svgIsolatedRun = (run) => svg("tspan", { "unicode-bidi": "isolate" }, run);
+const svgWords = (text) => isolateRuns(text, COMMAND_UNIT, svgIsolatedRun);
 const drawPath = (className, d) => svg("path", { class: className, d });
 const drawVerticalLine = (className, x, y1, y2) => svg("line", { class: className, x1: x, x2: x, y1, y2 });
 const linePath = (from, to) => `M${from.x},${from.y}L${to.x},${to.y}`;

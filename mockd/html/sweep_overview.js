@@ -33,7 +33,7 @@ function showVerdict(sweep) {
 /* Replaces the overview if the sweep could not finish. */
 function showError({ test, error }) {
     showHeadings(test, "No verdict");
-    find(".failures").append(element("pre", { className: "printed" }, error));
+    find(".failures").append(element("pre", { className: "printed" }, ...isolatePhrases(error)));
 }
 
 function showHeadings(test, verdict) {
@@ -117,7 +117,7 @@ function showFailures(sweep) {
 function drawFailure(sweep, { number, first, trials }) {
     const outcome = `${formatResult(first.result)} in ${count(trials.length, "run")}`;
     const badge = element("b", { className: `badge ${resultClass(first.result)}` }, number);
-    const headline = element("span", { className: "headline" }, sweep.headline(first));
+    const headline = element("span", { className: "headline" }, ...isolatePhrases(sweep.headline(first)));
     const points = element("span", { className: "points" }, `${outcome}: ${formatInjectionPoints(trials)}`);
 
     return element("li", {}, element("a", { href: first.address }, badge, headline, points));

@@ -255,6 +255,10 @@ class BrowserTest(unittest.TestCase):
         """Like Browser.box(), but for every matching element."""
         return [SimpleNamespace(**box) for box in self.get_all(selector, "getBoundingClientRect().toJSON()")]
 
+    def assert_drawn_in_order(self, selector, *words):
+        """Asserts that the first match that contains all the words shows them from left to right."""
+        self.assertEqual(self.browser.probe("sortAsDrawn", selector, words), list(words))
+
     def wait_for_element(self, selector):
         self.browser.wait(f"{query(selector)} !== null")
 

@@ -16,6 +16,11 @@ FAMILY = "👨\u200d👩\u200d👧"
 SCOTLAND = "🏴\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f"
 ESCAPED_BYTE = "\\x"
 
+# These have names because an editor would reorder them too.
+ARABIC = "طلبات"
+HEBREW_HELLO = "שלום"
+HEBREW_WORLD = "עולם"
+
 
 def escape_all(data):
     return "".join(f"\\x{byte:02x}" for byte in data)
@@ -171,8 +176,70 @@ class WideTextTest(TextTest):
                 self.assertLessEqual(right, self.browser.box("svg").right)
 
 
+class RightToLeftTest(TextTest):
+    WORDS = (ARABIC, HEBREW_HELLO, "500", "RETRY")
+
+    def open_command(self):
+        self.open_scenario(f"A> ADDJOB {' '.join(self.WORDS)} 7")
+
+    def test_arguments_keep_their_order(self):
+        self.open_command()
+        self.browser.probe("selectEvent", '"ADDJOB"')
+
+        for selector in (".row .what", ".scenario .line", ".details h3", ".details .line"):
+            with self.subTest(selector):
+                self.assert_drawn_in_order(selector, *self.WORDS)
+
+    def test_arguments_keep_their_order_in_saved_svg(self):
+        self.open_command()
+        saved = self.directory / "saved.svg"
+        saved.write_text(self.browser.probe("exportSvg"), encoding="utf-8")
+        self.browser.open(saved)
+
+        self.assert_drawn_in_order("text", *self.WORDS)
+
+    def test_arguments_keep_their_order_after_hash_sign(self):
+        self.open_scenario(f"A> ADDJOB # {ARABIC} 500")
+
+        self.assert_drawn_in_order(".row .what", ARABIC, "500")
+
+    def test_json_fields_keep_their_order(self):
+        self.open_scenario(f"""A> PING '{{"{HEBREW_HELLO}":"{HEBREW_WORLD}","{ARABIC}":42}}' """)
+
+        self.assert_drawn_in_order(".row .what", HEBREW_HELLO, HEBREW_WORLD, ARABIC, "42")
+
+    def test_queue_length_follows_its_name(self):
+        self.open_command()
+        self.browser.probe("selectEvent", "A.1 <")
+
+        self.assert_drawn_in_order(".state p", ARABIC, "1", "job")
+
+    def test_phrase_reads_from_right_to_left(self):
+        phrase = f"{HEBREW_HELLO} {HEBREW_WORLD}"
+        self.open_scenario(f"# {phrase}", f"A> ADDJOB mail '{phrase}' 500")
+
+        self.assert_drawn_in_order(".scenario .comment", HEBREW_WORLD, HEBREW_HELLO)
+        self.assert_drawn_in_order(".scenario .line", HEBREW_WORLD, HEBREW_HELLO, "500")
+        self.assert_drawn_in_order(".row .what", HEBREW_WORLD, HEBREW_HELLO, "500")
+
+    def test_phrase_after_job_link_reads_from_right_to_left(self):
+        job_id = "D-dcb833cf-8YL1NT17e9+wsA/09NqxscQI-05a1"
+        log = f'1700000000.000000 A job {job_id} queued in "mail"\n'
+        got = f'["{job_id}", "{HEBREW_HELLO} {HEBREW_WORLD}"]'
+        self.open_scenario("A> PING")
+        self.browser.probe("showRun", {"result": "failed", "got": got, "log": log})
+
+        self.assert_drawn_in_order(".failure dd", "job 1", HEBREW_WORLD, HEBREW_HELLO)
+
+    def test_copied_text_is_unchanged(self):
+        self.open_command()
+
+        self.assert_row(f"sent: ADDJOB {' '.join(self.WORDS)} 7")
+
+
 class LivePageTest(TextTest):
-    def test_job_is_shown_as_text(self):
+    def open_after_request(self, request):
+        """Starts mockd, sends it an inline command and opens its page."""
         command = [Path(SCN).with_name("mockd"), "--port", "0", "--web", "0"]
         mockd = self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE))
         self.addCleanup(mockd.terminate)
@@ -180,10 +247,18 @@ class LivePageTest(TextTest):
         ready = json.loads(mockd.stdout.readline())
 
         with socket.create_connection(("127.0.0.1", ready["nodes"][0]["port"])) as connection:
-            connection.sendall("ADDJOB café 'Zoë 😀' 0\r\n".encode())
+            connection.sendall(f"{request}\r\n".encode())
             connection.recv(1)
         self.browser.open_url(f"http://localhost:{ready['web']}/")
         self.browser.wait(f"{query('.rows')}?.innerText.includes('received')")
+
+    def test_queue_length_follows_right_to_left_name(self):
+        self.open_after_request(f"ADDJOB {ARABIC} hello 0")
+
+        self.assert_drawn_in_order(".node-state p", ARABIC, "1", "job")
+
+    def test_job_is_shown_as_text(self):
+        self.open_after_request("ADDJOB café 'Zoë 😀' 0")
 
         self.assert_row('sent: ADDJOB café "Zoë 😀" 0')
         self.assertNotIn(ESCAPED_BYTE, self.text("body"))
