@@ -3,6 +3,7 @@
 
 Usage: test_report.py SCN, from the source root.
 """
+import itertools
 import json
 import unittest
 from collections import Counter
@@ -516,6 +517,23 @@ class CompareTest(FileTest):
         self.compare_logs(self.write_log("a", *self.EVENTS), with_gap)
 
         self.assertIn("cannot be compared after 1 event", self.text(".note"))
+
+    def test_label_does_not_cover_its_bar(self):
+        crowded = self.write_scenario("cluster 3", "A> ADDJOB mail hello 0", "B> ADDJOB mail hello 0")
+        self.open_comparison(crowded, crowded)
+        labels = [box for box in self.boxes(".label.job") if box.width > 0]
+
+        self.assertGreater(len(labels), 0)
+        for label, bar in itertools.product(labels, self.boxes(".replica")):
+            self.assertFalse(label.left < bar.right and bar.left < label.right, (label, bar))
+
+    def test_last_heading_is_not_covered(self):
+        crowded = self.write_scenario("cluster 3", "A> ADDJOB mail hello 0", "C.dispatcher> QLEN mail")
+        self.open_comparison(crowded, crowded)
+        box = self.browser.box(".heads [title='C.dispatcher']")
+
+        topmost = self.browser.run(f"document.elementFromPoint({box.right - 1}, {box.top + 5}).textContent")
+        self.assertEqual(topmost, "C.dispatcher")
 
     def test_descriptions_are_whole_and_on_screen(self):
         clients = [f"{node}.worker> PING" for node in "ABCDEFGHI"]
