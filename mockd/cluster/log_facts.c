@@ -2,47 +2,37 @@
 #include "mockd/cluster/log_facts.h"
 
 #include "mockd/cluster/cluster.h"
-#include "mockd/cluster/ledger.h"
-#include "mockd/node/node.h"
+#include "mockd/cluster/job_index.h"
+#include "mockd/cluster/outages.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-void log_facts_print_jobs(const struct mockd *cluster, struct bytes text, struct buffer *out)
+void log_facts_print_jobs(const struct job_index *index, struct bytes text, struct buffer *out)
 {
-    for (size_t i = 0; i + JOB_ID_SIZE <= text.size; i++) {
-        struct job_id id;
+    struct job_id id;
 
-        if (text.data[i] != 'D' || !job_id_parse((struct bytes){text.data + i, JOB_ID_SIZE}, &id))
-            continue;
-
-        const struct ledger_job *job = ledger_find_job(cluster->ledger, &id);
+    while (job_id_find_next(&text, &id)) {
+        const struct indexed_job *job = job_index_find(index, &id);
 
         if (job == NULL)
             continue;
 
         buffer_printf(out, "#job %.*s %" PRIu64 " %" PRIu32 " ", JOB_ID_SIZE, id.text, job->number,
                       job->retry_s);
-        buffer_add_quoted(out, buffer_bytes(&job->queue->name), LOG_FACTS_QUEUE_SIZE_MAX);
+        buffer_add_quoted(out, job->queue, LOG_FACTS_QUEUE_SIZE_MAX);
         buffer_add_char(out, '\n');
     }
 }
 
-int log_facts_get_outages(const struct mockd *cluster, int index, const char *names[LOG_FACTS_OUTAGES_MAX])
+static void print_outages(const struct mockd *cluster, uint64_t omitted_count, struct buffer *out)
 {
-    const struct node *node = cluster->processes[index].node;
-    int count = 0;
+    for (int node = 0; node < mockd_node_count(cluster); node++) {
+        struct outages outages = outages_get_after(&cluster->processes[node], omitted_count);
 
-    if (node == NULL) {
-        names[count++] = "down";
-        return count;
+        for (int i = 0; i < outages.count; i++)
+            buffer_printf(out, "#ongoing %s %s\n", mockd_node_name(cluster, node), outages.names[i]);
     }
-
-    if (node->is_frozen)
-        names[count++] = "frozen";
-    if (node->is_refusing)
-        names[count++] = node->is_ignoring ? "ignoring" : "refusing";
-    return count;
 }
 
 /* A step that was sent as separate words can contain a line break, which must not end the line. */
@@ -84,11 +74,9 @@ static void print_ended_faults(const struct log *log, size_t excerpt_count, stru
     }
 }
 
-void log_facts_print_ongoing(const struct mockd *cluster, size_t excerpt_count, struct buffer *out)
+static void print_active_faults(const struct mockd *cluster, struct buffer *out)
 {
     const struct list_node *entries = &cluster->activities.entries;
-
-    print_ended_faults(&cluster->log, excerpt_count, out);
 
     for (const struct list_node *link = entries->prev; link != entries; link = link->prev) {
         const struct activity *entry = container_of(link, struct activity, in_list);
@@ -99,31 +87,38 @@ void log_facts_print_ongoing(const struct mockd *cluster, size_t excerpt_count, 
         snprintf(fault, sizeof(fault), "fault %" PRIu64, entry->number);
         print_fault(fault, entry->text, out);
     }
+}
 
-    for (int node = 0; node < mockd_node_count(cluster); node++) {
-        const char *outages[LOG_FACTS_OUTAGES_MAX];
-        int count = log_facts_get_outages(cluster, node, outages);
+void log_facts_print_excerpt(const struct mockd *cluster, size_t count, struct buffer *out)
+{
+    uint64_t omitted_count = log_print_header(&cluster->log, count, '\n', out);
 
-        for (int i = 0; i < count; i++)
-            buffer_printf(out, "#ongoing %s %s\n", mockd_node_name(cluster, node), outages[i]);
-    }
+    /* The outages come first, so that the events can end them. */
+    print_outages(cluster, omitted_count, out);
+    log_print(&cluster->log, count, '\n', out);
+
+    if (omitted_count == 0)
+        return;
+    print_ended_faults(&cluster->log, count, out);
+    print_active_faults(cluster, out);
 }
 
 struct mockd_bytes mockd_events_for_page(struct mockd *cluster)
 {
     struct buffer *lines = &cluster->event_lines;
+    struct job_index *index = job_index_new(cluster->ledger);
     size_t count;
     const struct log_event *events = log_events(&cluster->log, &count);
 
     lines->size = 0;
-    log_print_with_header(&cluster->log, SIZE_MAX, '\n', lines);
-    if (log_is_truncated(&cluster->log))
-        log_facts_print_ongoing(cluster, count, lines);
+    log_facts_print_excerpt(cluster, count, lines);
 
     /* A report numbers the jobs itself, and shows a job's RETRY only where it has elapsed. */
     for (size_t i = 0; i < count; i++) {
         if (events[i].kind == EVENT_JOB && strcmp(events[i].by, "RETRY") == 0)
-            log_facts_print_jobs(cluster, (struct bytes){events[i].job, EVENT_JOB_SIZE}, lines);
+            log_facts_print_jobs(index, (struct bytes){events[i].job, EVENT_JOB_SIZE}, lines);
     }
+
+    job_index_free(index);
     return (struct mockd_bytes){buffer_bytes(lines).data, lines->size};
 }

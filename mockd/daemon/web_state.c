@@ -2,8 +2,10 @@
 #include "mockd/daemon/web_state.h"
 
 #include "mockd/cluster/cluster.h"
+#include "mockd/cluster/job_index.h"
 #include "mockd/cluster/ledger.h"
 #include "mockd/cluster/log_facts.h"
+#include "mockd/cluster/outages.h"
 #include "mockd/node/job.h"
 #include "mockd/node/node.h"
 #include "mockd/node/queue.h"
@@ -54,7 +56,7 @@ static void print_queues(const struct node *node, struct buffer *out)
     buffer_add_char(out, ']');
 }
 
-static void print_jobs(const struct ledger *ledger, const struct node *node, struct buffer *out)
+static void print_jobs(const struct job_index *index, const struct node *node, struct buffer *out)
 {
     int count = 0;
 
@@ -64,14 +66,14 @@ static void print_jobs(const struct ledger *ledger, const struct node *node, str
             break;
         count++;
 
-        const struct ledger_job *record = ledger_find_job(ledger, &job->id);
+        const struct indexed_job *entry = job_index_find(index, &job->id);
 
         begin_element(out);
         buffer_printf(out, "{\"state\":\"%s\"", job_state_name(job->state));
         print_text_member(out, "id", job_id_bytes(&job->id));
-        if (record != NULL) {
-            buffer_printf(out, ",\"number\":%" PRIu64, record->number);
-            print_queue_member(out, "queue", buffer_bytes(&record->queue->name));
+        if (entry != NULL) {
+            buffer_printf(out, ",\"number\":%" PRIu64, entry->number);
+            print_queue_member(out, "queue", entry->queue);
         }
         buffer_add_char(out, '}');
     }
@@ -91,16 +93,15 @@ static void print_address(const struct mockd *cluster, int index, struct buffer 
 static void print_node(const struct mockd *cluster, int index, struct buffer *out)
 {
     const struct node *node = cluster->processes[index].node;
-    const char *outages[LOG_FACTS_OUTAGES_MAX];
-    int outage_count = log_facts_get_outages(cluster, index, outages);
+    struct outages outages = outages_get(&cluster->processes[index]);
 
     buffer_printf(out, "{\"name\":\"%s\"", mockd_node_name(cluster, index));
     print_address(cluster, index, out);
 
     buffer_add_text(out, ",\"outages\":[");
-    for (int i = 0; i < outage_count; i++) {
+    for (int i = 0; i < outages.count; i++) {
         begin_element(out);
-        buffer_add_json(out, bytes_of(outages[i]));
+        buffer_add_json(out, bytes_of(outages.names[i]));
     }
     buffer_add_text(out, "],");
 
@@ -110,7 +111,7 @@ static void print_node(const struct mockd *cluster, int index, struct buffer *ou
     }
     print_queues(node, out);
     buffer_add_char(out, ',');
-    print_jobs(cluster->ledger, node, out);
+    print_jobs(cluster->ledger->job_index, node, out);
     buffer_add_char(out, '}');
 }
 

@@ -102,6 +102,17 @@ bool job_id_parse(struct bytes bytes, struct job_id *id)
     return true;
 }
 
+bool job_id_find_next(struct bytes *text, struct job_id *id)
+{
+    for (size_t i = 0; i + JOB_ID_SIZE <= text->size; i++) {
+        if (text->data[i] == 'D' && job_id_parse((struct bytes){text->data + i, JOB_ID_SIZE}, id)) {
+            *text = bytes_skip_prefix(*text, i + JOB_ID_SIZE);
+            return true;
+        }
+    }
+    return false;
+}
+
 unsigned job_id_ttl_minutes(const struct job_id *id)
 {
     unsigned minutes = 0;

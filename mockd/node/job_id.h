@@ -35,6 +35,9 @@ struct job_id job_id_new(struct rng *rng, const struct node_id *creator, int64_t
 /* Parses a job ID, or returns false. As in Disque, only the length, prefix and dashes are validated. */
 bool job_id_parse(struct bytes bytes, struct job_id *id);
 
+/* Parses the first job ID in `text`, and advances `text` past it. Returns false if there is none. */
+bool job_id_find_next(struct bytes *text, struct job_id *id);
+
 /* Returns the TTL encoded in the ID. Invalid hexadecimal digits are treated as 0. */
 unsigned job_id_ttl_minutes(const struct job_id *id);
 

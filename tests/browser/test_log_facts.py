@@ -62,7 +62,7 @@ class LogFactsTest(BrowserTest):
         details = self.describe("B frozen")
 
         self.assertIn("Earlier events are missing", details)
-        self.assertEqual(self.texts(".state dd:last-child .incident"), ["hold A->C for 1h", "down"])
+        self.assertEqual(self.texts(".state dd:last-child .incident"), ["down", "hold A->C for 1h"])
 
 
 if __name__ == "__main__":
