@@ -32,6 +32,7 @@ class LiveCluster {
     constructor() {
         this.stepBar = new StepBar(document.getElementById("steps"));
         this.pauseButton = button("Pause", () => this.togglePause());
+        this.example = element("code", {});
         this.panels = [];
         this.isConnected = false;
         this.shownDiagnosesKey = undefined;
@@ -71,7 +72,6 @@ class LiveCluster {
     /* Resets the view to an empty log and builds the controls for the current cluster. */
     reset(state, help) {
         const hint = "Connect a client to any address below, for example: ";
-        const example = `redis-cli -p ${state.nodes[0].port} ADDJOB mail hello 0`;
 
         /* Clear the URL fragment if it refers to an event in the old cluster. */
         if (page.view !== undefined) {
@@ -91,7 +91,7 @@ class LiveCluster {
         this.isConnected = true;
 
         view.addToSummary(
-            element("p", { className: "facts" }, hint, element("code", {}, example)),
+            element("p", { className: "facts" }, hint, this.example),
             element("ul", { className: "nodes" }, ...this.panels.map((panel) => panel.root)),
         );
         view.feed.limitEvents(EVENTS_MAX);
@@ -131,6 +131,7 @@ class LiveCluster {
         const queues = nodes.flatMap((node) => node.queues);
         const faults = activities.map(({ step }) => ({ step, affected: parseAffected(log, step) })).reverse();
 
+        updateText(this.example, `redis-cli -p ${nodes[0].port} ADDJOB mail hello 0`);
         filterBar.addQueues(queues.map(({ name }) => name));
 
         /* The state may belong to a smaller cluster that has just replaced this one. */

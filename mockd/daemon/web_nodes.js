@@ -1,13 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 /* The web UI's panel for one node, with its address, its buttons and the state that mockd reports for it. */
 
+/**
+ * Leaves the same text in place, because replacing it would clear the user's selection.
+ * @param {HTMLElement} target
+ * @param {string} text
+ */
+function updateText(target, text) {
+    if (target.textContent !== text) {
+        target.textContent = text;
+    }
+}
+
 class NodePanel {
     /**
      * @param {ClusterNode} node
      * @param {RunView} view whose log has all of the cluster's nodes
      * @param {StepBar} stepBar
      */
-    constructor({ name, host, port }, view, stepBar) {
+    constructor({ name }, view, stepBar) {
         this.name = name;
         this.view = view;
         this.otherNames = view.log.nodes.map((node) => node.name).filter((each) => each !== name);
@@ -24,13 +35,11 @@ class NodePanel {
             this.freezeButton,
         ];
         this.stateBox = element("div", { className: "node-state" });
-
-        const address = element("span", { className: "facts" }, ` ${host}:${port}`);
-
+        this.address = element("span", { className: "facts" });
         this.root = element(
             "li",
             {},
-            element("p", {}, element("b", {}, name), address),
+            element("p", {}, element("b", {}, name), this.address),
             this.drawButtons(stepBar),
             this.stateBox,
         );
@@ -69,6 +78,7 @@ class NodePanel {
         this.isDown = node.outages.includes("down");
         this.isFrozen = node.outages.includes("frozen");
 
+        updateText(this.address, ` ${node.host}:${node.port}`);
         this.crashButton.textContent = this.isDown ? "Restart" : "Crash";
         this.freezeButton.textContent = this.isFrozen ? "Thaw" : "Freeze";
         for (const each of this.upOnlyButtons) {

@@ -11,6 +11,9 @@ from live_page import NODE_A, NODE_B, NODE_C, LivePageTest
 
 # About 11,000 events, of which a page that is loaded afterward receives the last 10,000.
 FLOOD = "produce A queue=flood count=1100 replicate=2 then advance 2s"
+# Adds a few rows to the diagram, below those of the previous step.
+TRAILER = "produce A queue=trailer replicate=1 then advance 1ms"
+ROWS = ".rows .row"
 GONE = "no longer in the log"
 
 
@@ -66,13 +69,49 @@ class ReloadTest(StateTest):
 
         self.assertEqual(self.texts(f"{NODE_C} .incident"), ["frozen", "refusing"])
 
+    def assert_bands_end_at(self, selector, row_text):
+        """Asserts that the bands come down from the start of the diagram, and end at the given row."""
+        self.wait_for_text(".rows", row_text)
+        self.wait_until_scrolled_to_end()
+        self.browser.wait_for_redraw()
+        position = next(i for i, text in enumerate(self.texts(ROWS)) if row_text in text)
+        row = self.boxes(ROWS)[position]
+        bands = self.boxes(selector)
+
+        self.assertNotEqual(bands, [])
+        for band in bands:
+            self.assertLess(band.top, self.browser.box(".chart").top)
+            self.assertAlmostEqual(band.bottom, row.top, delta=row.bottom - row.top)
+
+    def reload_after_flood(self, first_step, last_step):
+        """Opens a page that receives the events of the last step, but not those of the first."""
+        self.start_mockd("--clock", "manual")
+        for step in (first_step, FLOOD, last_step, TRAILER):
+            self.send_step(step)
+        self.browser.open_url(self.url)
+        self.wait_for_text(".rows", "Ended: produce A queue=trailer")
+
     def test_old_fault_is_drawn_until_it_ends(self):
         self.start_and_flood("partition C | A B then advance 20s")
-        self.wait_for_element(".chart .incident.side-0")
+        self.complete_steps("heal", TRAILER)
+        self.wait_for_text(".rows", "Ended: produce A queue=trailer")
 
-        self.complete_steps("heal")
-        self.wait_for_text(".rows", "Ended: partition C | A B")
-        self.wait_for_text(NODE_C, "no jobs")
+        self.assert_bands_end_at(".chart .incident", "Ended: partition C | A B")
+
+    def test_old_refusal_is_drawn_until_node_accepts(self):
+        self.reload_after_flood("refuse C", "accept C")
+
+        self.assert_bands_end_at(".chart .incident.refusing", "C resumed accepting")
+
+    def test_old_refusal_is_drawn_until_node_ignores(self):
+        self.reload_after_flood("refuse C", "ignore C")
+
+        self.assert_bands_end_at(".chart .incident.refusing", "C stopped answering")
+
+    def test_old_freeze_is_drawn_until_node_crashes(self):
+        self.reload_after_flood("freeze C then advance 20s", "crash C")
+
+        self.assert_bands_end_at(".chart .incident.frozen", "C went down")
 
     def test_old_fault_is_drawn_although_it_has_ended(self):
         self.start_mockd("--clock", "manual")
@@ -181,6 +220,23 @@ class PanelTest(StateTest):
 
         self.assert_first_job_is_in_view()
         self.assertEqual(self.get(".story", "scrollHeight"), self.get(".story", "clientHeight"))
+
+    def test_address_follows_announcement(self):
+        self.start()
+        self.complete_steps("announce A localhost:9000")
+        self.wait_for_text(NODE_A, "localhost:9000")
+        self.assertIn("redis-cli -p 9000 ", self.text(".story"))
+
+        self.complete_steps("announce none")
+        self.wait_for_text(NODE_A, f"127.0.0.1:{self.ports[0]}")
+
+    def test_selected_address_survives_update(self):
+        self.start()
+        self.select_text(f"{NODE_A} .facts")
+        self.send_command("ADDJOB mail hello 0")
+        self.wait_for_text(NODE_A, "job 1 queued")
+
+        self.assertEqual(self.browser.run("getSelection().toString().trim()"), f"127.0.0.1:{self.ports[0]}")
 
     def test_empty_queues_leave_jobs_in_view(self):
         self.start_on_laptop()
@@ -353,12 +409,21 @@ class RequestTest(StateTest):
     def test_passwords_are_not_shown(self):
         self.start_mockd("--clock", "manual")
         self.send_command("CONFIG SET requirepass hunter2")
-        self.send_command("AUTH hunter2")
-        self.send_step("produce A queue=mail then advance 1s")
-        state = self.request("/state")[1]
+        self.browser.open_url(self.url)
 
-        self.assertIn("NOAUTH", state)
-        self.assertNotIn("hunter2", state + self.request("/diagnoses")[1])
+        # The page receives the first request among the earlier events, and the others as they happen.
+        self.wait_for_text(".rows", "requirepass")
+        self.send_command("AUTH hunter2")
+        self.send_step("expect A AUTH hunter2")
+        self.wait_for_text(".rows", "expect A AUTH")
+
+        for event in (
+            'A.1 > "CONFIG" "SET" "requirepass" "password1"',
+            'A.2 > "AUTH" "password1"',
+            "step expect A AUTH password1",
+        ):
+            self.assertTrue(self.browser.probe("hasEvent", event), event)
+        self.assertNotIn("hunter2", self.get("body", "innerText"))
 
 
 if __name__ == "__main__":
