@@ -6,12 +6,14 @@
 #include "mockd/sim/log.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 enum {
     LINE_MAX_SIZE = 1023, /* maximum line length, excluding the timestamp */
-    REQUEST_SIZE_MAX = 512,
     REPLY_SIZE_MAX = 512,
-    QUOTED_SIZE_MAX = 64, /* limit for a quoted queue name or request argument */
+    LONG_ARGUMENTS_END = 720, /* more than REPLY_SIZE_MAX, because a request escapes the quotes in JSON */
+    REQUEST_SIZE_MAX = 880,   /* leaves room for the options that follow a long body */
+    QUOTED_SIZE_MAX = 64,     /* limit for a queue name, and for an argument after LONG_ARGUMENTS_END */
     CRLF_SIZE = 2,
 };
 
@@ -28,7 +30,10 @@ static void add_request(const struct log_event *event, struct buffer *out)
             continue;
         if (i > 0)
             buffer_add_char(out, ' ');
-        buffer_add_quoted(out, arg, QUOTED_SIZE_MAX);
+
+        size_t room = MAX(LONG_ARGUMENTS_END, out->size + QUOTED_SIZE_MAX) - out->size;
+
+        buffer_add_quoted(out, arg, bytes_fit_escaped(arg, room));
     }
 }
 
