@@ -2,6 +2,7 @@
 #include "mockd/base/utf8.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 
 #define ZERO_WIDTH_JOINER "\xe2\x80\x8d"
@@ -238,6 +239,39 @@ struct bytes utf8_tail(struct bytes text, size_t limit)
     while (start < text.size && continues_character(text, start))
         start++;
     return bytes_skip_prefix(text, start);
+}
+
+struct bytes utf8_head_escaped(struct bytes text, size_t limit)
+{
+    struct bytes head = utf8_head(text, limit);
+
+    if (head.size == text.size)
+        return head;
+
+    /* Only a scan from the start can tell whether a backslash is itself escaped. */
+    for (size_t at = 0; at < head.size;) {
+        size_t size = 1;
+
+        if (text.data[at] == '\\')
+            size = text.data[at + 1] == 'x' ? strlen("\\xHH") : strlen("\\n");
+        if (at + size > head.size)
+            return (struct bytes){text.data, at};
+        at += size;
+    }
+    return head;
+}
+
+void utf8_print_code_points(struct bytes text, struct buffer *out)
+{
+    for (size_t at = 0; at < text.size;) {
+        uint32_t code;
+        size_t size = decode(bytes_skip_prefix(text, at), &code);
+
+        if (size == 0)
+            return;
+        buffer_printf(out, "%sU+%04" PRIX32, at > 0 ? " " : "", code);
+        at += size;
+    }
 }
 
 void utf8_vformat(char *text, size_t size, const char *format, va_list args)

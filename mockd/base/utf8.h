@@ -27,6 +27,12 @@ size_t utf8_count(struct bytes text);
 struct bytes utf8_head(struct bytes text, size_t limit);
 struct bytes utf8_tail(struct bytes text, size_t limit);
 
+/* Like utf8_head, but for text with C escapes such as \xff, which it does not split either. */
+struct bytes utf8_head_escaped(struct bytes text, size_t limit);
+
+/* Appends the code points of `text`, such as "U+0065 U+0301", up to its first invalid byte. */
+void utf8_print_code_points(struct bytes text, struct buffer *out);
+
 /* Like vsnprintf, but truncates the result as utf8_head does. `size` must not be 0. */
 void utf8_vformat(char *text, size_t size, const char *format, va_list args)
     __attribute__((format(printf, 3, 0)));

@@ -15,7 +15,8 @@ const char *vars_find_job_name(const struct vars *vars, struct bytes id);
 bool pattern_matches(const struct pattern *pattern, const struct value *value, struct vars *vars);
 
 /* Appends a description of the first mismatch, such as "at [1][2]: expected 1, got 2", to `out`. Indexes are
- * 0-based. Appends nothing for a top-level mismatch unless both sides are arrays. */
+ * 0-based. Appends nothing for a top-level mismatch, unless both sides are arrays, or are strings that differ
+ * in a non-ASCII character. */
 void pattern_explain(const struct pattern *pattern, const struct value *value, struct vars *vars,
                      struct buffer *out);
 

@@ -103,6 +103,21 @@ TEST_NO_FIXTURE(binary_data_is_cut_at_limit)
     assert_int_equal(utf8_tail(data, 6).size, 6);
 }
 
+TEST_NO_FIXTURE(escaped_text_is_cut_between_escapes)
+{
+    static const char *const rows[] = {"\\xff", "\\n", "\\\\", "é"};
+
+    FOR_EACH_ROW (i, rows) {
+        struct bytes text = bytes_of(formatted("<%sx41", rows[i]));
+        size_t needed = strlen("<") + strlen(rows[i]);
+
+        for (size_t limit = 1; limit < needed; limit++)
+            assert_int_equal(utf8_head_escaped(text, limit).size, strlen("<"));
+        for (size_t limit = needed; limit <= text.size; limit++)
+            assert_int_equal(utf8_head_escaped(text, limit).size, limit);
+    }
+}
+
 TEST_NO_FIXTURE(wrapping_counts_characters)
 {
     struct buffer text = {0};
