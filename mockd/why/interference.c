@@ -17,16 +17,39 @@ static bool is_outage(const struct log_event *event)
     return log_event_matches(event, &FILTER(EVENT_NODE, OUTAGES));
 }
 
+/* Returns true if the step that `hit` ran, such as `crash here` or `freeze A B`, names the node. */
+static bool step_names_node(const struct job_history *history, const struct log_event *hit, const char *node)
+{
+    const struct log_event *fault = history_find_fault_start(history, hit);
+    const char *action = fault != NULL ? strrchr(fault->text, ':') : NULL;
+
+    if (action == NULL)
+        return false;
+    return is_one_of(node, action) || (is_one_of("here", action) && strcmp(hit->node, node) == 0);
+}
+
+/* Returns true if the diagnosis cites `outage`, or the fault that caused it. */
+static bool is_outage_cited(const struct job_history *history, const struct log_event *outage)
+{
+    for (const struct log_event *hit = history->events; hit < outage; hit++) {
+        if (hit->at_us != outage->at_us || !log_event_matches(hit, &FILTER(EVENT_HIT, "step")))
+            continue;
+        if (history_is_cited(history, hit) && step_names_node(history, hit, outage->node))
+            return true;
+    }
+    return history_is_cited(history, outage);
+}
+
 bool interference_has_outage(const struct job_history *history, const struct log_event *begin,
                              const struct log_event *end)
 {
     for (const struct log_event *outage = history->events; outage < end; outage++) {
-        if (!is_outage(outage) || history_is_cited(history, outage))
+        if (!is_outage(outage))
             continue;
 
         bool overlaps = outage >= begin || history_find_outage(history, outage->node, begin) == outage;
 
-        if (overlaps && is_node_involved(history, outage->node))
+        if (overlaps && is_node_involved(history, outage->node) && !is_outage_cited(history, outage))
             return true;
     }
     return false;

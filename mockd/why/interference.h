@@ -11,7 +11,8 @@
  * An outage or a pause counts only on a node that is involved with the job: one that held it, or was sent a
  * request for it or for its queue. */
 
-/* Returns true if an uncited outage overlaps [begin, end). */
+/* Returns true if an uncited outage overlaps [begin, end). An outage that a cited fault caused, as in
+ * `fault A on GETJOB : crash here`, counts as cited. */
 bool interference_has_outage(const struct job_history *history, const struct log_event *begin,
                              const struct log_event *end);
 
