@@ -72,6 +72,14 @@ class ReportTest(TextTest):
 
         self.assert_row('sent: ADDJOB café "Zoë 😀" 0')
 
+    def test_search_finds_end_of_long_body_in_request_and_reply(self):
+        self.open_scenario(f"A> ADDJOB mail {'住' * 100}CMD-7781 0", "A> GETJOB FROM mail", "A> PING")
+        self.set_value(".tools .find", "CMD-7781")
+        self.browser.wait(f"!{query('.rows')}.innerText.includes('PING')")
+
+        self.assert_row("sent: ADDJOB mail 住+CMD-7781 0")
+        self.assert_row('received: .*住+CMD-7781".*')
+
     def test_saved_svg_has_text(self):
         self.open_scenario(*self.STEPS)
         svg = self.browser.probe("exportSvg")
