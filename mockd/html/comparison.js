@@ -16,6 +16,10 @@ const CLOCK_VALUES = new Map([
 const COMMAND_NAME = / > "(?<name>\w+)"/;
 const PROCESS_ID = /(?<=\\x0aprocess_id:)\d+/;
 const TRUNCATED_END = /(?:D-[\w+/-]*)?\.{3}$/; // a partial job ID, which has no name, and the dots
+const REQUEST_WORD = /"(?:[^"\\]|\\.)*"(?:\.{3})?|\S+/g;
+
+/* Matches a partial job ID or character, the closing quote and the dots. */
+const TRUNCATED_ARGUMENT_END = /(?:D-[\w+/-]*|(?:\\x[0-9a-f]{2}){1,3})?"\.{3}$/;
 
 class Comparison {
     constructor(run, log, otherRun) {
@@ -122,6 +126,18 @@ function comparableText(log, event) {
     return log.shorten(event.text).replace(PROCESS_ID, "");
 }
 
+function isTruncatedArgumentOf(word, longer) {
+    return word.endsWith(`"${ELLIPSIS}`) && longer.startsWith(word.replace(TRUNCATED_ARGUMENT_END, ""));
+}
+
+/* Compares two requests as far as both logs show them. Older versions truncate each argument at 64 bytes. */
+function isSameRequest(texts) {
+    const [a, b] = texts.map((text) => text.match(REQUEST_WORD));
+    const isSameWord = (x, y) => x === y || isTruncatedArgumentOf(x, y) || isTruncatedArgumentOf(y, x);
+
+    return a.length === b.length && a.every((word, i) => isSameWord(word, b[i]));
+}
+
 /* Returns the entry of CLOCK_VALUES for a reply, or undefined if the event cannot depend on the clock. */
 function findClockPattern(event) {
     if (!isReply(event)) {
@@ -138,6 +154,9 @@ function isSameEvent(logs, index) {
 
     if (texts[0] === texts[1]) {
         return true;
+    }
+    if (logs.every((log) => isRequest(log.events[index]))) {
+        return isSameRequest(texts);
     }
     const pattern = findClockPattern(logs[0].events[index]);
 
@@ -173,7 +192,9 @@ function countSimultaneousEvents(log, other, length) {
         if (log.events[i].us - log.startUs !== other.events[i].us - other.startUs) {
             return i;
         }
-        if (comparableText(log, log.events[i]) !== comparableText(other, other.events[i])) {
+        const hasSameText = comparableText(log, log.events[i]) === comparableText(other, other.events[i]);
+
+        if (isReply(log.events[i]) && !hasSameText) {
             return i;
         }
     }

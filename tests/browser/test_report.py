@@ -486,6 +486,17 @@ class CompareTest(FileTest):
 
         self.assertIn("differ only in timing", self.text(".note"))
 
+    def test_body_that_older_log_truncates_is_same(self):
+        start = "x" * 63
+        old = self.write_log("old", rf'A.1 > "ADDJOB" "q" "{start}\xc3"... "0"')
+
+        self.compare_logs(old, self.write_log("same", f'A.1 > "ADDJOB" "q" "{start}été" "0"'))
+        self.assertIn("identical", self.text(".note"))
+
+        for arguments in (f'"y{start}" "0"', f'"{start}été" "1"', f'"{start}été" "0" "ASYNC"'):
+            self.compare_logs(old, self.write_log("other", f'A.1 > "ADDJOB" "q" {arguments}'))
+            self.assertIn("diverge", self.text(".note"))
+
     def test_other_values_in_replies_diverge(self):
         request = 'A.1 > "QSTAT" "mail"'
         self.compare_logs(
