@@ -49,6 +49,7 @@ struct failure redaction_apply_to_failure(struct redaction *redaction, const str
     redacted.error = redaction_apply(redaction, bytes_of(failure->error)).data;
     redacted.expected = redaction_apply(redaction, bytes_of(failure->expected)).data;
     redacted.got = redaction_apply(redaction, bytes_of(failure->got)).data;
+    redacted.difference = redaction_apply(redaction, bytes_of(failure->difference)).data;
 
     /* The difference quotes fragments of both, in which a password cannot be recognized. */
     if (strcmp(redacted.expected, failure->expected) != 0 || strcmp(redacted.got, failure->got) != 0)

@@ -119,6 +119,17 @@ class TestRun:
         assert_redacted(output + Path("a.log").read_text(), "password")
         assert_reports_redacted(output, "a.html")
 
+    def test_difference_beyond_shown_part_of_reply(self, scn):
+        start = "x" * 2000
+        steps = [f"cluster 1 config.requirepass={PASSWORD}", f"A> AUTH {PASSWORD}"]
+        steps += [f'A> PING "{start}1 {PASSWORD}"', f'  "{start}2"']
+        Path("a.scn").write_text("\n".join(steps))
+
+        output = scn.fails("run --html a.html a.scn")
+
+        assert_redacted(output, 'x1 password1"')
+        assert_reports_redacted(output, "a.html")
+
     def test_failed_expect_step_keeps_its_message(self, scn):
         Path("a.scn").write_text(f"cluster 1\nexpect A AUTH {PASSWORD}")
         scn.fails("run a.scn").assert_lines("*expected: auth with these arguments x1 on A")
