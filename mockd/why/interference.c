@@ -17,15 +17,16 @@ static bool is_outage(const struct log_event *event)
     return log_event_matches(event, &FILTER(EVENT_NODE, OUTAGES));
 }
 
-/* Returns true if the step that `hit` ran, such as `crash here` or `freeze A B`, names the node. */
-static bool step_names_node(const struct job_history *history, const struct log_event *hit, const char *node)
+/* Returns true if the step that `hit` ran, such as `crash here` or `freeze A B`, causes this outage. */
+static bool step_causes_outage(const struct job_history *history, const struct log_event *hit,
+                               const struct log_event *outage)
 {
     const struct log_event *fault = history_find_fault_start(history, hit);
     const char *action = fault != NULL ? strrchr(fault->text, ':') : NULL;
 
-    if (action == NULL)
+    if (action == NULL || is_one_of("freeze", action) != is_one_of(outage->word, "frozen"))
         return false;
-    return is_one_of(node, action) || (is_one_of("here", action) && strcmp(hit->node, node) == 0);
+    return is_one_of(outage->node, action) || (is_one_of("here", action) && is_same_node(hit, outage));
 }
 
 /* Returns true if the diagnosis cites `outage`, or the fault that caused it. */
@@ -34,7 +35,7 @@ static bool is_outage_cited(const struct job_history *history, const struct log_
     for (const struct log_event *hit = history->events; hit < outage; hit++) {
         if (hit->at_us != outage->at_us || !log_event_matches(hit, &FILTER(EVENT_HIT, "step")))
             continue;
-        if (history_is_cited(history, hit) && step_names_node(history, hit, outage->node))
+        if (history_is_cited(history, hit) && step_causes_outage(history, hit, outage))
             return true;
     }
     return history_is_cited(history, outage);
