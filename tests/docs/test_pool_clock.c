@@ -85,7 +85,10 @@ static void outage_causes_few_redials(void **state)
 
     mockd_assert_step(f, "crash A B C for 3s\nwait 4s");
     run_job(f, "produce A queue=mail");
-    assert_in_range(mockd_count_connects(f->server) - before, 1, 1000);
+
+    int64_t connects = mockd_count_connects(f->server) - before;
+
+    assert_true(connects >= 1 && connects <= 1000);
 }
 
 #define WITH_POOL    .server_thread = true, .setup = start_threads, .teardown = stop_threads
