@@ -110,7 +110,6 @@ class LinkTest(ReportTest):
     def test_link_survives_trimming(self):
         self.show_run(log="".join(f"{START_S}.000000 {node} down\n" for node in "ABC"))
         self.browser.probe("dropOldestEvents", 1)
-        self.set_value(SEARCH, "")  # redraws the chart
         self.select("C down")
 
         self.assertEqual(self.browser.run("location.hash"), f"#1/{START_S}000000.2")
