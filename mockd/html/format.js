@@ -84,10 +84,15 @@ function formatResp(resp) {
         return resp;
     }
 
-    /* A complete reply can end with three dots too, so they mean truncation only if it does not parse. */
-    const value = parseResp(resp, 0) ?? parseResp(resp.replace(TRUNCATION_DOTS, CUT), 0);
+    const whole = parseResp(resp, 0);
 
-    return value?.text ?? resp;
+    /* Bytes are left over if the size of a port was misjudged. The raw reply at least omits nothing. */
+    if (whole !== undefined) {
+        return whole.end >= resp.length ? whole.text : resp;
+    }
+
+    /* A complete reply can end with three dots too, so they mean truncation only if it does not parse. */
+    return parseResp(resp.replace(TRUNCATION_DOTS, CUT), 0)?.text ?? resp;
 }
 
 /* Parses the RESP value at offset `begin`. The event log writes each CRLF between lines as a space. Returns

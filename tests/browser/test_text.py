@@ -105,6 +105,12 @@ class ReportTest(TextTest):
 
         self.assert_row(re.escape('received: [["q", job 1, "see $A.port now"]]'))
 
+    def test_reply_is_never_shown_without_its_end(self):
+        self.open_scenario("A> PING")
+        self.browser.probe("showRun", {"log": "1700000000.000000 A.1 < $14 $A.port $B.port -1\n"})
+
+        self.assert_row(r'received: .*\$A.port \$B.port -1"?')
+
     def test_page_and_mockd_escape_same_characters(self):
         """Gives the page each argument entirely in escapes, and expects what mockd wrote for it."""
         codes = [*range(0x80, 0x3200), *range(0xD700, 0xE100), *range(0xF800, 0x10100)]
