@@ -15,7 +15,7 @@ enum {
     PAUSE_MAX_US = 2000,
 };
 
-/* The hang monitor allows as long for a wait without a timeout. */
+/* Equal to the hang monitor's limit, so that a wait fails equally soon with or without a timeout. */
 int64_t real_waits_limit_us = 10 * 1000000;
 
 #define REMEDY "use a server thread (.server_thread = true with cmocka)"

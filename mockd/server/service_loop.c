@@ -127,7 +127,7 @@ bool service_loop_has_ended(const struct service_loop *service)
     return !service->is_stop_obsolete && event_base_foreach_event(base, is_new_event, NULL) == 0;
 }
 
-/* Records that the loop has run on behalf of the service, which is therefore the one that may have quit. */
+/* Records that the loop has just run the service's events. If it was stopped, the service has quit. */
 static void note_service_has_run(struct service_loop *service)
 {
     service->position = host_get_loop_position(service->loop);
