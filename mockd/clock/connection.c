@@ -3,7 +3,7 @@
 
 #include "mockd/clock/libc.h"
 #include "mockd/clock/syscalls.h"
-#include "mockd/server/descriptors.h"
+#include "mockd/os/descriptors.h"
 
 #include <errno.h>
 #include <poll.h>

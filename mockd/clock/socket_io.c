@@ -5,7 +5,7 @@
 #include "mockd/clock/libc.h"
 #include "mockd/clock/socket_options.h"
 #include "mockd/clock/timespec.h"
-#include "mockd/server/virtual_net.h"
+#include "mockd/shared_clock/virtual_net.h"
 
 #include <errno.h>
 #include <fcntl.h>

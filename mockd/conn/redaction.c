@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/conn/redaction.h"
 
-#include "mockd/base/passwords.h"
 #include "mockd/base/reply.h"
 #include "mockd/base/resp.h"
-#include "mockd/base/words.h"
 #include "mockd/command/command.h"
 #include "mockd/command/handlers.h"
+#include "mockd/lang/passwords.h"
+#include "mockd/lang/words.h"
 
 #define UNKNOWN_COMMAND "-ERR unknown command '"
 

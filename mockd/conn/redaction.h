@@ -6,7 +6,7 @@
  * the table of password_print_placeholder. */
 
 #include "mockd/base/arena.h"
-#include "mockd/base/vars.h"
+#include "mockd/lang/vars.h"
 
 struct client;
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/daemon/config_loader.h"
 
-#include "mockd/base/typed_text.h"
 #include "mockd/daemon/settings.h"
+#include "mockd/lang/typed_text.h"
 #include "mockd/node/config_file.h"
-#include "mockd/server/cli.h"
+#include "mockd/os/cli.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/node/config_file.h"
 
-#include "mockd/base/typed_text.h"
+#include "mockd/lang/typed_text.h"
 
 #include <assert.h>
 #include <inttypes.h>

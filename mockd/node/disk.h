@@ -13,7 +13,7 @@ enum disk_file {
     DISK_FILE_COUNT,
 };
 
-/* Backend that mirrors a file to the host (see server/host_files.h). `append` and `replace` return 0 or an
+/* Backend that mirrors a file to the host (see os/host_files.h). `append` and `replace` return 0 or an
  * errno value. */
 struct disk_backend {
     char *path;

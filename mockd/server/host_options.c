@@ -2,7 +2,7 @@
 #include "mockd/server/host_options.h"
 
 #include "mockd/cluster/cluster.h"
-#include "mockd/server/host_time.h"
+#include "mockd/os/host_time.h"
 
 #include <sys/random.h>
 #include <unistd.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/steps/request_pattern.h"
 
-#include "mockd/base/passwords.h"
 #include "mockd/command/command.h"
+#include "mockd/lang/passwords.h"
 
 #include <stdio.h>
 #include <stdlib.h>

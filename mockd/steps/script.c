@@ -2,8 +2,8 @@
 /* Parses and runs scripts, which have one step per line. */
 #include "mockd/steps/step.h"
 
-#include "mockd/base/password_text.h"
 #include "mockd/base/printable.h"
+#include "mockd/lang/password_text.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "scn/runner/redaction.h"
 
-#include "mockd/base/password_text.h"
-#include "mockd/base/passwords.h"
+#include "mockd/lang/password_text.h"
+#include "mockd/lang/passwords.h"
 #include "scn/runner/run.h"
 
 void redaction_init_from_run(struct redaction *redaction, const struct run *run)

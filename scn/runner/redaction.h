@@ -5,7 +5,7 @@
 /* Keeps a scenario's passwords out of its reports, using the same placeholders as its event log. */
 
 #include "mockd/base/arena.h"
-#include "mockd/base/vars.h"
+#include "mockd/lang/vars.h"
 
 struct failure;
 struct run;

@@ -2,7 +2,7 @@
 #include "scn/runner/string_difference.h"
 
 #include "mockd/base/utf8.h"
-#include "mockd/base/words.h"
+#include "mockd/lang/words.h"
 
 #include <limits.h>
 #include <sys/param.h>

@@ -4,7 +4,7 @@
 
 /* Rewords the diagnoses of `why` for the report of a failed trial. */
 
-#include "mockd/base/value.h"
+#include "mockd/lang/value.h"
 
 /* Appends each distinct diagnosis in a `why` reply on its own line. Job bodies are looked up in `jobs`. */
 void diagnoses_print(struct buffer *out, const struct value *why, const struct value *jobs);

@@ -20,7 +20,7 @@
  * Otherwise, a group with more jobs than in the baseline has had a job added twice. A job that only
  * moved to a queue that the baseline did not use is not lost. */
 
-#include "mockd/base/value.h"
+#include "mockd/lang/value.h"
 #include "scn/sweep/plan.h"
 
 /* A multiset of jobs, which are identified by their bodies. */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 #include "scn/sweep/redaction.h"
 
-#include "mockd/base/password_text.h"
-#include "mockd/base/passwords.h"
-#include "mockd/base/words.h"
+#include "mockd/lang/password_text.h"
+#include "mockd/lang/passwords.h"
+#include "mockd/lang/words.h"
 
 #include <ctype.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
 
 /* Searches and shortens a run's transcript, an array with a string for each line of its saved scenario. */
 
-#include "mockd/base/value.h"
+#include "mockd/lang/value.h"
 
 /* Returns true if the test resent the request that `step` targeted. A request that also repeats in the
  * `baseline` transcript does not count as resent. */

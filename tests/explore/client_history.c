@@ -2,7 +2,7 @@
 #include "tests/explore/client_history.h"
 
 #include "mockd/base/resp.h"
-#include "mockd/base/value.h"
+#include "mockd/lang/value.h"
 #include "mockd/mockd.h"
 #include "mockd/node/node.h"
 

@@ -3,8 +3,8 @@
  * opcodes, each followed by its operands. All replies must be valid RESP and of bounded size, the cluster
  * must not livelock, and every running node must still serve a new client at the end. */
 #include "mockd/base/reply.h"
-#include "mockd/base/value.h"
 #include "mockd/command/command.h"
+#include "mockd/lang/value.h"
 #include "mockd/mockd.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/durations.h"

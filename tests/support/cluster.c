@@ -2,7 +2,7 @@
 #include "tests/support/cluster.h"
 
 #include "mockd/base/reply.h"
-#include "mockd/base/value.h"
+#include "mockd/lang/value.h"
 
 #include <stdio.h>
 

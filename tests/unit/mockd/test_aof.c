@@ -5,7 +5,7 @@
 #include "mockd/node/message.h"
 #include "mockd/node/node.h"
 #include "mockd/node/wire.h"
-#include "mockd/server/host_files.h"
+#include "mockd/os/host_files.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/cluster.h"
 #include "tests/support/files.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/server/cli.h"
-#include "mockd/server/host_files.h"
+#include "mockd/os/cli.h"
+#include "mockd/os/host_files.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/files.h"
 

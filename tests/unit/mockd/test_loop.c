@@ -6,8 +6,8 @@
 
 #include "mockd/cluster/cluster.h"
 #include "mockd/node/config_file.h"
-#include "mockd/server/host_files.h"
-#include "mockd/server/host_time.h"
+#include "mockd/os/host_files.h"
+#include "mockd/os/host_time.h"
 #include "tests/support/cluster.h"
 #include "tests/support/files.h"
 #include "tests/support/wildcard.h"

@@ -3,7 +3,7 @@
 #include "mockd/node/membership.h"
 #include "mockd/node/node.h"
 #include "mockd/node/nodes_conf.h"
-#include "mockd/server/host_files.h"
+#include "mockd/os/host_files.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/files.h"
 #include "tests/support/nodes.h"

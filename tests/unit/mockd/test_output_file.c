@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/server/output_file.h"
+#include "mockd/os/output_file.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/files.h"
 

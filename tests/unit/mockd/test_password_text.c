@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/base/password_text.h"
+#include "mockd/lang/password_text.h"
 #include "tests/support/byte_strings.h"
 
 static void assert_redacted(const char *text, const char *expected)

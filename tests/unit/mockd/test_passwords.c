@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/base/passwords.h"
+#include "mockd/lang/passwords.h"
 #include "tests/support/byte_strings.h"
 
 /* In these commands, an argument is a password if and only if it starts with "secret". */

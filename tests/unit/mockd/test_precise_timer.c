@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/server/host_time.h"
+#include "mockd/os/host_time.h"
 #include "mockd/server/precise_timer.h"
 #include "tests/support/durations.h"
 #include "tests/support/served.h"

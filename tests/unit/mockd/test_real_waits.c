@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests that the shared clock expires no deadline on a child process or thread that is still running. */
 #include "mockd/clock.h"
-#include "mockd/server/real_waits.h"
+#include "mockd/shared_clock/real_waits.h"
 #include "tests/support/durations.h"
 #include "tests/support/idle_child.h"
 #include "tests/support/served.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/base/value.h"
+#include "mockd/lang/value.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/replies.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/base/step_words.h"
+#include "mockd/lang/step_words.h"
 #include "tests/support/test.h"
 
 /* Tokenizer state. The setup function binds the variables that the tests refer to. */

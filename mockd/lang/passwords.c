@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/lang/passwords.h"
+
+#include "mockd/lang/words.h"
+
+#include <stdio.h>
+
+enum { WORD_SIZE_MAX = 64 };
+
+static bool has_prefix_nocase(struct bytes word, const char *prefix)
+{
+    size_t size = strlen(prefix);
+
+    return word.size >= size && bytes_equal_text_nocase((struct bytes){word.data, size}, prefix);
+}
+
+bool mentions_password(struct bytes text)
+{
+    /* Fragments also match a mistyped requirepass and Redis' masterauth, whose values are just as secret. */
+    static const char *const fragments[] = {"require", "pass", "auth"};
+
+    for (; text.size > 0; text = bytes_skip_prefix(text, 1)) {
+        for (size_t i = 0; i < ARRAY_LEN(fragments); i++) {
+            if (has_prefix_nocase(text, fragments[i]))
+                return true;
+        }
+    }
+    return false;
+}
+
+bool is_password_command(struct bytes name)
+{
+    return bytes_equal_text_nocase(name, "auth") || bytes_equal_text_nocase(name, "config") ||
+           bytes_equal_text_nocase(name, "hello");
+}
+
+static size_t find_password_in_config(const struct bytes *argv, size_t argc)
+{
+    if (argc > 1 && bytes_equal_text_nocase(argv[1], "get"))
+        return argc;
+
+    for (size_t i = 1; i < argc; i++) {
+        if (mentions_password(argv[i]))
+            return i + 1;
+    }
+    return argc;
+}
+
+size_t find_first_password(const struct bytes *argv, size_t argc)
+{
+    if (bytes_equal_text_nocase(argv[0], "auth"))
+        return 1;
+    if (bytes_equal_text_nocase(argv[0], "config"))
+        return find_password_in_config(argv, argc);
+    if (!bytes_equal_text_nocase(argv[0], "hello"))
+        return argc;
+
+    /* Disque's HELLO takes no arguments, but RESP3 clients send their credentials with it. */
+    for (size_t i = 1; i < argc; i++) {
+        if (bytes_equal_text_nocase(argv[i], "auth"))
+            return i + 1;
+    }
+    return argc;
+}
+
+bool is_unsplit_password_request(struct bytes word)
+{
+    if (word.size <= strlen("auth"))
+        return false;
+    return has_prefix_nocase(word, "auth") || has_prefix_nocase(word, "config set requirepass ");
+}
+
+void password_add(struct vars *names, struct bytes password)
+{
+    char name[32];
+
+    if (vars_get(names, password, NULL))
+        return;
+    snprintf(name, sizeof(name), "password%zu", names->count + 1);
+    vars_bind(names, password, bytes_of(name));
+}
+
+void password_print_placeholder(struct vars *names, struct bytes password, struct buffer *out)
+{
+    struct bytes name;
+
+    password_add(names, password);
+    vars_get(names, password, &name);
+    buffer_add_bytes(out, name);
+}
+
+bool password_is_placeholder(struct bytes word)
+{
+    int64_t number;
+
+    if (!bytes_has_prefix(word, "password"))
+        return false;
+    if (!bytes_to_integer(bytes_skip_prefix(word, strlen("password")), &number))
+        return false;
+    return number >= 1 && number <= 99;
+}
+
+void password_add_configured(struct vars *names, struct bytes config)
+{
+    while (config.size > 0) {
+        struct bytes line = bytes_next_token(&config, '\n');
+        struct bytes name = bytes_next_token(&line, ' ');
+
+        if (bytes_equal_text_nocase(name, "requirepass") && line.size > 0)
+            password_add(names, line);
+    }
+}
+
+void request_print_redacted(const struct bytes *argv, size_t argc, struct buffer *out)
+{
+    size_t first_password = find_first_password(argv, argc);
+
+    for (size_t i = 0; i < argc; i++) {
+        buffer_add_char(out, ' ');
+        if (i >= first_password)
+            buffer_add_text(out, "(password)");
+        else if (argv[i].size > WORD_SIZE_MAX)
+            buffer_add_quoted(out, argv[i], WORD_SIZE_MAX);
+        else
+            word_print(argv[i], out);
+    }
+}

@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: MIT */
+/* Implements mockd_server_print_failure, which is declared in serve.h. */
+#include "mockd/base/printable.h"
+#include "mockd/base/utf8.h"
+#include "mockd/cluster/cluster.h"
+#include "mockd/os/output_file.h"
+#include "mockd/serve.h"
+#include "mockd/serve/serve_state.h"
+#include "mockd/steps/save.h"
+#include "mockd/steps/step.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define DIRECTORY "mockd-failures"
+
+enum { NAME_SIZE_MAX = 110 }; /* two such names, a number and an extension fit in a file name */
+
+/* ---- File names ---- */
+
+/* The file names that this process has used, one per line. They must outlive each test's server. */
+static struct buffer used_names;
+static pthread_mutex_t used_names_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+__attribute__((destructor)) static void free_used_names(void)
+{
+    buffer_fini(&used_names);
+}
+
+static int count_uses(const char *name)
+{
+    int uses = 0;
+
+    for (struct bytes rest = buffer_bytes(&used_names); rest.size > 0;) {
+        if (bytes_equal_text(bytes_next_token(&rest, '\n'), name))
+            uses++;
+    }
+    return uses;
+}
+
+/* Appends one part of a file name. Dots separate the parts, so they are replaced too. */
+static void append_name_part(const char *part, struct buffer *name)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-";
+    size_t size = utf8_head(bytes_of(part), NAME_SIZE_MAX).size;
+
+    for (size_t i = 0; i < size; i++) {
+        bool is_ascii = (unsigned char)part[i] < 0x80;
+
+        buffer_add_char(name, is_ascii && strchr(plain, part[i]) == NULL ? '_' : part[i]);
+    }
+}
+
+/* Stores PROGRAM.TEST in `name`, and records a use of it. The caller must hold the mutex. */
+static void record_name(const char *test_name, struct buffer *name)
+{
+    append_name_part(program_invocation_short_name, name);
+    buffer_add_char(name, '.');
+    append_name_part(test_name, name);
+    buffer_printf(&used_names, "%s\n", name->data);
+}
+
+/* Stores PROGRAM.TEST in `name`, or PROGRAM.TEST.2 and so on if this process has used that already. */
+static void choose_name(const char *test_name, struct buffer *name)
+{
+    int uses;
+
+    pthread_mutex_lock(&used_names_mutex);
+    record_name(test_name, name);
+    uses = count_uses(name->data);
+    pthread_mutex_unlock(&used_names_mutex);
+
+    if (uses > 1)
+        buffer_printf(name, ".%d", uses);
+}
+
+void mockd_internal_reserve_failure_files(const char *test_name)
+{
+    struct buffer name = {0};
+
+    pthread_mutex_lock(&used_names_mutex);
+    record_name(test_name, &name);
+    pthread_mutex_unlock(&used_names_mutex);
+    buffer_fini(&name);
+}
+
+/* ---- Saving and printing ---- */
+
+struct failure {
+    struct buffer summary;
+    struct buffer report;
+    struct buffer report_path;
+    struct buffer scenario_path;
+};
+
+/* Creates the directory, and sets the absolute paths of both files. Returns an error message or NULL. */
+static const char *prepare_paths(struct failure *failure, const char *test_name)
+{
+    struct buffer name = {0};
+    char *directory;
+
+    if (mkdir(DIRECTORY, 0777) != 0 && errno != EEXIST)
+        return strerror(errno);
+    directory = realpath(DIRECTORY, NULL);
+    if (directory == NULL)
+        return strerror(errno);
+
+    choose_name(test_name, &name);
+    buffer_printf(&failure->report_path, "%s/%s.txt", directory, name.data);
+    buffer_printf(&failure->scenario_path, "%s/%s.scn", directory, name.data);
+    buffer_fini(&name);
+    free(directory);
+    return NULL;
+}
+
+/* Creates a temporary file next to `path`, and stores its name in `temp_path`. Unlike mkstemp, this lets the
+ * umask decide the permissions. Returns NULL and sets errno on failure. */
+static FILE *create_temp_file(const char *path, struct buffer *temp_path)
+{
+    for (unsigned number = 0;; number++) {
+        FILE *file;
+
+        temp_path->size = 0;
+        buffer_printf(temp_path, "%s.%u.tmp", path, number);
+        file = fopen(temp_path->data, "wxe");
+        if (file != NULL || errno != EEXIST)
+            return file;
+    }
+}
+
+/* Replaces `path` atomically, because another process may be saving a test of the same name. Returns an error
+ * message or NULL. */
+static const char *replace_file(const char *path, struct bytes text)
+{
+    struct buffer temp_path = {0};
+    struct output output = {create_temp_file(path, &temp_path)};
+    const char *error;
+
+    if (output.file == NULL) {
+        error = strerror(errno);
+        goto out;
+    }
+
+    fwrite(text.data, 1, text.size, output.file);
+    error = output_close(&output);
+    if (error == NULL && rename(temp_path.data, path) != 0)
+        error = strerror(errno);
+    if (error != NULL)
+        remove(temp_path.data);
+
+out:
+    buffer_fini(&temp_path);
+    return error;
+}
+
+/* Writes the summary, and saves both files. Returns an error message or NULL. */
+static const char *save_failure(struct mockd *cluster, const char *test_name, struct failure *failure)
+{
+    struct buffer scenario = {0};
+    struct buffer details = {0};
+    const char *error;
+
+    if (!log_is_enabled(&cluster->log))
+        return "the server needs set_clock, cluster.keep_log or cluster.on_event";
+
+    error = prepare_paths(failure, test_name);
+    if (error != NULL)
+        return error;
+
+    /* The first comment is the title, which scn shows next to the verdict of the replay. */
+    buffer_add_text(&scenario, "# Replay of a FAILED test, without the check that failed\n");
+    recording_write_scenario(cluster, &scenario);
+    failure_summary_write(cluster, &failure->summary);
+    buffer_printf(&details, "%s\n%s", failure->summary.data, failure->report.data);
+
+    error = replace_file(failure->scenario_path.data, buffer_bytes(&scenario));
+    if (error == NULL)
+        error = replace_file(failure->report_path.data, buffer_bytes(&details));
+
+    buffer_fini(&details);
+    buffer_fini(&scenario);
+    return error;
+}
+
+static void print_summary(const struct failure *failure)
+{
+    struct buffer scenario_word = {0};
+
+    buffer_add_shell_word(&scenario_word, failure->scenario_path.data);
+    text_printf(stderr, "%sdetails: %s\nscenario: %s\ndiagram: scn run --html report.html %s\n",
+                failure->summary.data, failure->report_path.data, failure->scenario_path.data,
+                scenario_word.data);
+    buffer_fini(&scenario_word);
+}
+
+/* Returns true if the log proves that no client sent a request. The recording cannot tell, because it omits
+ * the requests of `produce` and `consume`. */
+static bool has_no_requests(const struct log *log)
+{
+    size_t count;
+    const struct log_event *events = log_events(log, &count);
+
+    if (!log_is_enabled(log) || log_is_truncated(log))
+        return false;
+
+    /* A malformed request is not logged, but its error reply is. */
+    for (size_t i = 0; i < count; i++) {
+        enum log_event_kind kind = events[i].kind;
+
+        if (kind == EVENT_REQUEST || kind == EVENT_UNREAD || kind == EVENT_REPLY)
+            return false;
+    }
+    return true;
+}
+
+void failure_files_print(struct mockd *cluster, const char *test_name)
+{
+    struct failure failure = {0};
+    const char *error;
+
+    if (has_no_requests(&cluster->log)) {
+        fputs("no job was added, and no node received a request\n", stderr);
+        return;
+    }
+
+    failure_report_write(cluster, &failure.report);
+    error = save_failure(cluster, test_name, &failure);
+    if (error == NULL)
+        print_summary(&failure);
+    else
+        text_printf(stderr, "%smockd: cannot save the report in " DIRECTORY ": %s\n", failure.report.data,
+                    error);
+
+    buffer_fini(&failure.summary);
+    buffer_fini(&failure.report);
+    buffer_fini(&failure.report_path);
+    buffer_fini(&failure.scenario_path);
+}
+
+static void print_failure(void *ctx, struct mockd *cluster)
+{
+    const char *const *test_name = ctx;
+
+    failure_files_print(cluster, *test_name);
+}
+
+int mockd_server_print_failure(struct mockd_server *server, const char *test_name)
+{
+    assert(test_name != NULL);
+    fflush(stdout); /* keep the summary below the test's own output if both go to the same file */
+    return mockd_server_call(server, print_failure, &test_name);
+}

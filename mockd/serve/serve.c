@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: MIT */
+/* Starts and stops a served cluster, on a dedicated thread or in the program's libevent loop. */
+#include "mockd/serve.h"
+
+#include "mockd/base/printable.h"
+#include "mockd/conn/loop.h"
+#include "mockd/serve/serve_state.h"
+#include "mockd/server/hang_monitor.h"
+#include "mockd/server/host.h"
+#include "mockd/server/host_options.h"
+#include "mockd/server/meter.h"
+#include "mockd/shared_clock/virtual_net.h"
+#include "mockd/steps/step.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Copies the options, applies defaults and validates the result. Returns NULL, or an error message. */
+static const char *apply_options(struct mockd_server *server, const struct mockd_serve_options *options)
+{
+    struct mockd_options *cluster = &server->options.cluster;
+
+    if (options != NULL)
+        server->options = *options;
+    if (cluster->nodes == 0)
+        cluster->nodes = 1;
+    if (cluster->clock == MOCKD_CLOCK_DEFAULT)
+        cluster->clock = MOCKD_CLOCK_WALL;
+
+    /* The shared clock needs the seed before the cluster applies its own defaults, and repeats its job IDs.
+     */
+    if (cluster->seed == 0 && server->options.set_clock != NULL)
+        cluster->seed = CLUSTER_DEFAULT_SEED;
+    server->listen_options = (struct listen_options){.hosts = "127.0.0.1,-::1"};
+
+    if (server->options.speed != 0 && cluster->clock != MOCKD_CLOCK_WALL)
+        return "speed requires MOCKD_CLOCK_WALL";
+    if (server->options.set_clock != NULL) {
+        if (server->options.base == NULL)
+            return "set_clock requires base, because a separate server thread cannot share the virtual clock";
+        if (cluster->clock != MOCKD_CLOCK_WALL || server->options.speed != 0)
+            return "set_clock requires MOCKD_CLOCK_WALL and cannot be used with speed";
+    }
+
+    if (server->options.speed == 0)
+        server->options.speed = 1;
+    if (!clock_is_valid_speed(server->options.speed))
+        return "speed must be from 0.001 to 1000";
+    return mockd_options_error(cluster);
+}
+
+/* A test whose event loop is always busy looks hung, and is usually killed before it can print its failure
+ * summary. This notice is for the loops that the watchdog does not stop, so the program may be correct. */
+static void report_stall(void *ctx)
+{
+    const struct mockd_server *server = ctx;
+    struct buffer notice = {0};
+
+    buffer_add_text(&notice,
+                    "mockd: virtual time is advancing slowly because the event loop has stayed busy; "
+                    "if the program retries or polls in a tight loop, add a delay\n");
+    failure_notes_write(server->cluster, &notice);
+    fputs(notice.data, stderr);
+    buffer_fini(&notice);
+}
+
+static void give_up(struct watchdog *watchdog, const char *reason)
+{
+    struct mockd_server *server = container_of(watchdog, struct mockd_server, watchdog);
+
+    /* Do not leave this to the fixture's teardown, which does not run if cmocka is told to abort. */
+    mockd_internal_abandon_program(server);
+
+    /* fail_test may jump past the code that would resume the monitor. */
+    hang_monitor_set_paused(host_get_monitor(server->loop), false);
+    if (server->fail_test != NULL)
+        server->fail_test(reason);
+
+    mockd_server_print_failure(server, "stuck");
+    text_printf(stderr, "mockd: %s\n", reason);
+    abort();
+}
+
+void mockd_internal_on_stuck(struct mockd_server *server, void (*fail_test)(const char *reason))
+{
+    server->fail_test = fail_test;
+}
+
+/* Binds the ports, creates the cluster and starts serving. On failure, fills in `error` and returns false. */
+static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERROR_SIZE])
+{
+    struct cluster_options config = {.options = server->options.cluster};
+    const char *reason = host_check_libevent();
+    int rc;
+
+    server->loop = loop_new();
+    if (reason == NULL)
+        reason = host_check_clock();
+    if (reason == NULL && server->options.base != NULL)
+        reason = host_attach(server->loop, server->options.base, server->options.set_clock,
+                             server->options.cluster.seed);
+    if (reason != NULL) {
+        snprintf(error, NODE_PORTS_ERROR_SIZE, "%s", reason);
+        return false;
+    }
+
+    server->ports = node_ports_new(&server->listen_options, &server->options.cluster, server->loop);
+    if (!node_ports_reserve(server->ports, config.options.nodes, error))
+        return false;
+
+    host_set_start_time(&config, server->options.speed);
+    host_vary_job_ids(&config);
+    config.time.is_exact = server->options.set_clock != NULL;
+    if (server->options.set_clock != NULL)
+        config.options.keep_log = true; /* for mockd_server_report */
+    node_ports_configure_cluster(server->ports, &config);
+    server->cluster = cluster_new(&config);
+    server->watchdog = (struct watchdog){.cluster = server->cluster, .give_up = give_up};
+
+    meter_begin_serving(server->cluster);
+    node_ports_open(server->ports, server->cluster);
+    if (server->options.set_clock != NULL) {
+        server->virtual_net = virtual_net_new(server->ports, &server->watchdog);
+        service_loop_init(&server->service_loop, server->loop, server->virtual_net);
+        if (!server->options.cluster.no_watchdog) {
+            host_on_stall(server->loop, report_stall, server);
+            hang_monitor_start(host_get_monitor(server->loop));
+        }
+    }
+    if (server->options.base != NULL)
+        return true; /* the program's event loop serves the cluster */
+
+    rc = serve_start_thread(server);
+    if (rc != 0) {
+        snprintf(error, NODE_PORTS_ERROR_SIZE, "cannot start the server thread: %s", strerror(rc));
+        return false;
+    }
+    return true;
+}
+
+struct mockd_server *mockd_serve(const struct mockd_serve_options *options, char *error, size_t error_size)
+{
+    meter_init();
+    METER_PAUSE(METER_FREE);
+    struct mockd_server *server = xcalloc(1, sizeof(*server));
+    char start_error[NODE_PORTS_ERROR_SIZE];
+    const char *reason;
+
+    server->request_pipe[0] = -1;
+    server->request_pipe[1] = -1;
+    pthread_mutex_init(&server->mutex, NULL);
+    pthread_cond_init(&server->changed, NULL);
+
+    reason = apply_options(server, options);
+    if (reason == NULL && !start_server(server, start_error))
+        reason = start_error;
+
+    if (reason != NULL) {
+        snprintf(error, error_size, "%s", reason);
+        (void)!mockd_server_free(server); /* a cast alone does not silence gcc's unused-result warning */
+        return NULL;
+    }
+    return server;
+}
+
+static void stop_host_loop(void *loop, struct mockd *cluster)
+{
+    host_stop(loop);
+}
+
+int mockd_server_free(struct mockd_server *server)
+{
+    METER_PAUSE(METER_FREE);
+    int rc;
+
+    if (server == NULL)
+        return 0;
+    assert(!server->has_thread || !pthread_equal(pthread_self(), server->thread));
+
+    if (server->has_thread) {
+        mockd_server_call(server, stop_host_loop, server->loop);
+        pthread_join(server->thread, NULL);
+
+        /* Wake any threads that are blocked on a request, so that their calls return MOCKD_RESET. */
+        pthread_mutex_lock(&server->mutex);
+        server->is_stopping = true;
+        pthread_cond_broadcast(&server->changed);
+        while (server->waiting > 0)
+            pthread_cond_wait(&server->changed, &server->mutex);
+        pthread_mutex_unlock(&server->mutex);
+    }
+
+    if (server->virtual_net != NULL)
+        hang_monitor_stop(host_get_monitor(server->loop));
+
+    mockd_internal_abandon_program(server);
+    meter_end_serving(server->cluster);
+    if (server->cluster != NULL && server->cluster->log.in_callback) {
+        /* A failed assertion in on_event has interrupted a state change, so it is not safe to free the
+         * cluster or its sessions. Release only what the next server needs: the ports and the clock. */
+        rc = MOCKD_FAILED;
+        node_ports_free(server->ports);
+        server->loop->host->free(server->loop->host);
+    } else {
+        rc = mockd_free(server->cluster);
+        node_ports_free(server->ports);
+        loop_free(server->loop);
+    }
+    virtual_net_free(server->virtual_net);
+    arena_fini(&server->replies);
+    if (server->request_pipe[0] >= 0) { /* valgrind reports close(-1) as an error */
+        close(server->request_pipe[0]);
+        close(server->request_pipe[1]);
+    }
+    pthread_cond_destroy(&server->changed);
+    pthread_mutex_destroy(&server->mutex);
+    free(server);
+    return rc;
+}

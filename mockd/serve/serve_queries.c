@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: MIT */
+/* Answers a test's questions about a served cluster. */
+#include "mockd/cluster/ledger.h"
+#include "mockd/serve/serve_state.h"
+#include "mockd/server/meter.h"
+#include "mockd/steps/step.h"
+
+#include <assert.h>
+
+struct job_query {
+    const char *queue;
+    const char *body; /* NULL matches any body */
+    int64_t count;
+};
+
+static void count_outstanding(void *ctx, struct mockd *cluster)
+{
+    struct job_query *query = ctx;
+    const struct ledger_queue *queue = ledger_find_queue(cluster->ledger, bytes_of(query->queue));
+
+    if (queue == NULL || queue->totals.in_state[LEDGER_OUTSTANDING] == 0)
+        return;
+    if (query->body == NULL) {
+        query->count = (int64_t)(queue->totals.in_state[LEDGER_OUTSTANDING] - queue->unconfirmed_jobs);
+        return;
+    }
+
+    LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
+        if (job->queue != queue || job->state != LEDGER_OUTSTANDING || job->is_unconfirmed)
+            continue;
+        if (bytes_equal_text(ledger_job_body(job), query->body))
+            query->count++;
+    }
+}
+
+int64_t mockd_server_count_outstanding(struct mockd_server *server, const char *queue, const char *body)
+{
+    METER_PAUSE(METER_FREE);
+    struct job_query query = {.queue = queue, .body = body};
+    int rc = 0;
+
+    assert(queue != NULL);
+
+    /* A request wakes the event loop, which would spin in real time if `done` made one in each iteration. */
+    if (server->options.base != NULL)
+        count_outstanding(&query, server->cluster);
+    else
+        rc = mockd_server_call(server, count_outstanding, &query);
+    return rc != 0 ? rc : query.count;
+}
+
+static void write_report(void *report, struct mockd *cluster)
+{
+    failure_report_write(cluster, report);
+}
+
+char *mockd_server_report(struct mockd_server *server)
+{
+    struct buffer report = {0};
+
+    mockd_server_call(server, write_report, &report);
+
+    /* The caller frees the result, so libc has to allocate it; see meter_heap.c. */
+    char *copy = report.data != NULL ? strdup(report.data) : NULL;
+
+    buffer_fini(&report);
+    return copy;
+}
+
+int mockd_server_port(const struct mockd_server *server, int node)
+{
+    return mockd_node_port(server->cluster, node);
+}

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_SERVE_SERVE_STATE_H
+#define MOCKD_SERVE_SERVE_STATE_H
+
+/* The state of a served cluster, which is shared by the files that implement mockd/serve.h. */
+
+#include "mockd/base/arena.h"
+#include "mockd/serve.h"
+#include "mockd/server/node_ports.h"
+#include "mockd/shared_clock/service_loop.h"
+#include "mockd/shared_clock/watchdog.h"
+
+#include <pthread.h>
+
+/* See mockd_internal_limit_teardown. */
+struct teardown_limit {
+    const char *test_name;
+    bool needs_report;
+    int ticks; /* number that have started */
+};
+
+struct mockd_server {
+    struct mockd_serve_options options;
+    struct listen_options listen_options;
+    struct loop *loop;
+    struct node_ports *ports;
+    struct virtual_net *virtual_net;  /* NULL unless the program shares the virtual clock */
+    struct service_loop service_loop; /* used only with virtual_net */
+    struct mockd *cluster;
+    pthread_t thread; /* server thread; assigned while holding the mutex */
+    bool has_thread;
+    bool is_busy;         /* true while a request is executing */
+    int request_pipe[2];  /* pipe that carries request pointers to the server thread; -1 if unused */
+    int run_depth;        /* number of mockd_server_run calls in progress */
+    struct arena replies; /* owns the results of mockd_server_command */
+
+    struct request *program_request; /* the request whose program has started and not returned, or NULL */
+    struct watchdog watchdog;
+    void (*fail_test)(const char *reason); /* see mockd_internal_on_stuck; may be NULL */
+    struct teardown_limit teardown_limit;
+
+    pthread_mutex_t mutex;  /* protects the fields below */
+    pthread_cond_t changed; /* signaled when a request completes or a field below changes */
+    size_t waiting;         /* number of threads blocked on a request */
+    bool is_stopping;
+};
+
+/* Starts the server thread with asynchronous signals blocked, so that they are delivered to the program's own
+ * threads. Signals that a thread raises itself, such as SIGSEGV, stay unblocked. Returns 0 or an errno. */
+int serve_start_thread(struct mockd_server *server);
+
+/* Returns true if there is a server thread, and the caller is that thread. */
+bool serve_is_on_thread(const struct mockd_server *server);
+
+/* Like mockd_server_call, but repeats `resume` until it returns TASK_DONE; see struct task in conn/loop.h. */
+int serve_run_task(struct mockd_server *server, int64_t (*resume)(void *ctx), void *ctx);
+
+/* Like mockd_server_print_failure, for the thread that runs the cluster. */
+void failure_files_print(struct mockd *cluster, const char *test_name);
+
+#endif

@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/shared_clock/proc_scan.h"
+
+#include "mockd/base/bytes.h"
+#include "mockd/shared_clock/idle_call.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+enum { PATH_SIZE = 64, TEXT_SIZE = 8192 };
+
+/* ---- Files ---- */
+
+/* Reads the start of a file as a string. Returns false if that fails, as it does once a process has ended. */
+__attribute__((format(printf, 2, 3))) static bool read_text(char text[TEXT_SIZE], const char *format, ...)
+{
+    char path[PATH_SIZE];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(path, sizeof(path), format, args);
+    va_end(args);
+
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0)
+        return false;
+
+    ssize_t size = read(fd, text, TEXT_SIZE - 1);
+
+    close(fd);
+    text[size > 0 ? size : 0] = '\0';
+    return size > 0;
+}
+
+/* Returns the value of a field in a status file, or "" if there is no such field. */
+static const char *find_field(const char *status, const char *label)
+{
+    const char *found = strstr(status, label);
+
+    return found != NULL ? found + strlen(label) : "";
+}
+
+static void id_list_add(struct id_list *list, pid_t id)
+{
+    list->ids = xrealloc(list->ids, (list->count + 1) * sizeof(id));
+    list->ids[list->count++] = id;
+}
+
+static bool id_list_contains(const struct id_list *list, pid_t id)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->ids[i] == id)
+            return true;
+    }
+    return false;
+}
+
+/* Returns the numbered entries of a directory. */
+static struct id_list list_ids(const char *path)
+{
+    struct id_list list = {0};
+    DIR *directory = opendir(path);
+    const struct dirent *entry;
+
+    if (directory == NULL)
+        return list;
+
+    while ((entry = readdir(directory)) != NULL) {
+        if (is_digit(entry->d_name[0]))
+            id_list_add(&list, (pid_t)strtol(entry->d_name, NULL, 10));
+    }
+    closedir(directory);
+    return list;
+}
+
+/* ---- Threads ---- */
+
+static enum proc_state examine_sleeping_thread(const struct proc_scan *scan, pid_t tid)
+{
+    struct blocked_call call = {.tid = tid, .children = scan->children};
+    char text[TEXT_SIZE];
+    char *next;
+
+    if (!read_text(text, "/proc/%d/syscall", tid))
+        return read_text(text, "/proc/%d/stat", tid) ? PROC_WAITING : PROC_WORKING;
+
+    /* The file says "running" if the thread has woken since, and -1 if it is waiting for a page. */
+    if (!is_digit(text[0]))
+        return PROC_WORKING;
+
+    call.number = strtol(text, &next, 10);
+    for (size_t i = 0; i < ARRAY_LEN(call.args); i++)
+        call.args[i] = strtoul(next, &next, 16);
+
+    if (call.number == SYS_exit_group || call.number == SYS_execve)
+        return PROC_WORKING;
+    if (idle_call_matches(&call))
+        return PROC_IDLE;
+
+    /* A thread that has woken meanwhile may have closed or replaced what we were examining. */
+    char later_text[TEXT_SIZE];
+    bool is_still_blocked = read_text(later_text, "/proc/%d/syscall", tid) && strcmp(text, later_text) == 0;
+
+    return is_still_blocked ? PROC_WAITING : PROC_WORKING;
+}
+
+static void raise_state(struct proc_scan *scan, enum proc_state state)
+{
+    if (state > scan->state)
+        scan->state = state;
+}
+
+static void add_thread(struct proc_scan *scan, pid_t tid)
+{
+    char status[TEXT_SIZE];
+
+    /* A thread that has just ended may have woken another. */
+    if (!read_text(status, "/proc/%d/task/%d/status", tid, tid)) {
+        raise_state(scan, PROC_WORKING);
+        return;
+    }
+
+    char state = *find_field(status, "\nState:\t");
+    uint64_t sleeps = strtoull(find_field(status, "\nvoluntary_ctxt_switches:"), NULL, 10);
+
+    scan->fingerprint = (scan->fingerprint * 31 + (uint64_t)tid) * 31 + sleeps + (uint64_t)state;
+    if (state == 'S')
+        raise_state(scan, examine_sleeping_thread(scan, tid));
+    else if (state != 'Z' && state != 'T') /* neither a zombie nor stopped */
+        raise_state(scan, PROC_WORKING);
+}
+
+void proc_scan_add_process(struct proc_scan *scan, pid_t pid)
+{
+    char path[PATH_SIZE];
+
+    snprintf(path, sizeof(path), "/proc/%d/task", pid);
+
+    struct id_list threads = list_ids(path);
+
+    for (size_t i = 0; i < threads.count; i++)
+        add_thread(scan, threads.ids[i]);
+    free(threads.ids);
+}
+
+void proc_scan_add_other_threads(struct proc_scan *scan, pid_t ignored_tid)
+{
+    struct id_list threads = list_ids("/proc/self/task");
+    pid_t own_tid = gettid();
+
+    if (threads.count == 0) /* /proc is not mounted */
+        raise_state(scan, PROC_WAITING);
+
+    for (size_t i = 0; i < threads.count; i++) {
+        if (threads.ids[i] != own_tid && threads.ids[i] != ignored_tid)
+            add_thread(scan, threads.ids[i]);
+    }
+    free(threads.ids);
+}
+
+/* ---- Processes ---- */
+
+/* Returns 0 if the process has ended. */
+static pid_t read_parent(pid_t pid)
+{
+    char text[TEXT_SIZE];
+
+    if (!read_text(text, "/proc/%d/stat", pid))
+        return 0;
+
+    /* The line is "PID (NAME) STATE PARENT ...", and the name may contain anything. */
+    const char *name_end = strrchr(text, ')');
+
+    return name_end != NULL ? (pid_t)strtol(name_end + strlen(") S "), NULL, 10) : 0;
+}
+
+/* Not every kernel has /proc/PID/task/TID/children. */
+void proc_scan_list_descendants(struct id_list *list, const struct id_list *ignored)
+{
+    struct id_list all = list_ids("/proc");
+    pid_t *parents = xcalloc(all.count + 1, sizeof(*parents));
+    pid_t parent = getpid();
+
+    for (size_t i = 0; i < all.count; i++)
+        parents[i] = read_parent(all.ids[i]);
+
+    list->count = 0;
+    for (size_t visited = 0;; visited++) {
+        for (size_t i = 0; i < all.count; i++) {
+            if (parents[i] == parent && !id_list_contains(ignored, all.ids[i]))
+                id_list_add(list, all.ids[i]);
+        }
+        if (visited == list->count)
+            break;
+        parent = list->ids[visited];
+    }
+
+    free(parents);
+    free(all.ids);
+}
+
+long proc_scan_read_last_pid(void)
+{
+    char text[TEXT_SIZE];
+    const char *last_field = read_text(text, "/proc/loadavg") ? strrchr(text, ' ') : NULL;
+
+    return last_field != NULL ? strtol(last_field, NULL, 10) : 0;
+}

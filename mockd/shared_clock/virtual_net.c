@@ -1,0 +1,405 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/shared_clock/virtual_net.h"
+
+#include "mockd/base/bytes.h"
+#include "mockd/base/list.h"
+#include "mockd/cluster/cluster.h"
+#include "mockd/conn/loop.h"
+#include "mockd/conn/session.h"
+#include "mockd/os/descriptors.h"
+#include "mockd/os/host_time.h"
+#include "mockd/os/kernel_io.h"
+#include "mockd/server/host.h"
+#include "mockd/server/listener.h"
+#include "mockd/server/meter.h"
+#include "mockd/server/node_ports.h"
+#include "mockd/server/socket.h"
+#include "mockd/shared_clock/metered_loop.h"
+#include "mockd/shared_clock/real_waits.h"
+#include "mockd/shared_clock/service_loop.h"
+#include "mockd/shared_clock/socket_swap.h"
+#include "mockd/shared_clock/watchdog.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <event2/event.h>
+#include <event2/event_struct.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/select.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+struct virtual_net {
+    const struct node_ports *ports;
+    struct watchdog *watchdog;
+    struct list_node pairs;
+    pid_t pid;               /* the process that runs the cluster */
+    bool has_dropped_client; /* see mockd_internal_has_dropped_client */
+
+    struct real_waits real_waits;
+    uint64_t checked_activity; /* the loop's `activity` when on_idle last examined the children */
+    bool may_be_polling;       /* true before the event loop's first iteration, and after a blocking call */
+};
+
+/* A socket pair whose node's end is still open. */
+struct pair {
+    struct list_node in_net;
+    struct virtual_net *net;
+    struct session *session; /* NULL once the session has ended */
+    int node_fd;
+    int client_fd;            /* owned by the program, which may close it at any time */
+    ino_t client_inode;       /* identifies the program's end, in case client_fd has been reused */
+    struct event *late_input; /* pending from the end of the session until the client writes or closes */
+};
+
+/* This must be global because connect(2) takes no context argument. */
+static _Thread_local struct virtual_net *thread_net;
+
+/* A forked child inherits thread_net, but nothing runs its copy of the cluster. */
+static bool is_cluster_on_this_thread(void)
+{
+    return thread_net != NULL && thread_net->pid == getpid();
+}
+
+/* ---- Closing ---- */
+
+/* Returns true if the program has closed its end, or shut down both directions. */
+static bool pair_has_hung_up(const struct pair *pair)
+{
+    return kernel_poll(pair->node_fd, 0) != 0;
+}
+
+static void adopt_if_client_end(void *ctx, int fd)
+{
+    struct pair *pair = ctx;
+
+    if (descriptor_get_socket_inode(fd) == pair->client_inode)
+        pair->client_fd = fd;
+}
+
+/* Returns true if the program's end is still open, and then makes client_fd one of its descriptors. */
+static bool pair_find_client_end(struct pair *pair)
+{
+    if (descriptor_get_socket_inode(pair->client_fd) == pair->client_inode)
+        return true;
+    if (pair_has_hung_up(pair))
+        return false;
+
+    descriptors_visit(adopt_if_client_end, pair);
+    return descriptor_get_socket_inode(pair->client_fd) == pair->client_inode;
+}
+
+/* Closes the node's end. If it has unread input, the kernel reports a reset to the client. */
+static void pair_free(struct pair *pair)
+{
+    event_free(pair->late_input);
+    shutdown(pair->node_fd, SHUT_RDWR); /* a forked child may hold the socket open */
+    close(pair->node_fd);
+    list_remove(&pair->in_net);
+    free(pair);
+}
+
+/* Returns true if there was any input to discard. */
+static bool pair_discard_input(const struct pair *pair)
+{
+    char bytes[4096];
+    bool had_input = false;
+
+    while (kernel_recv(pair->node_fd, bytes, sizeof(bytes), MSG_DONTWAIT) > 0)
+        had_input = true;
+    return had_input;
+}
+
+/* Closes the node's end without a reset. The client reads EOF, and its next write fails with EPIPE. */
+static void pair_drain_and_free(struct pair *pair)
+{
+    pair_discard_input(pair);
+    pair_free(pair);
+}
+
+static void on_late_input(evutil_socket_t fd, short what, void *pair)
+{
+    METER_PAUSE(METER_FREE);
+    pair_drain_and_free(pair);
+}
+
+static void on_session_closed(void *ctx, bool is_reset)
+{
+    struct pair *pair = ctx;
+
+    pair->session = NULL;
+    if (!pair_has_hung_up(pair))
+        pair->net->has_dropped_client = true;
+
+    if (is_reset) {
+        /* Unix sockets ignore SO_LINGER, so cause the reset by leaving a byte of input unread. */
+        if (pair_find_client_end(pair))
+            send(pair->client_fd, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+        pair_free(pair);
+        return;
+    }
+
+    /* With TCP, the first write to a closed peer succeeds, whereas a Unix socket would raise SIGPIPE. Send
+     * EOF now, but stay open for that write. */
+    shutdown(pair->node_fd, SHUT_WR);
+    event_add(pair->late_input, NULL);
+}
+
+bool virtual_net_notice_closes(struct virtual_net *net)
+{
+    bool has_io = false;
+
+    LIST_FOR_EACH_SAFE (struct pair, pair, &net->pairs, in_net) {
+        if (pair->session != NULL && pair_has_hung_up(pair))
+            has_io |= socket_poll(pair->session);
+    }
+    return has_io;
+}
+
+bool mockd_internal_has_dropped_client(void)
+{
+    return thread_net == NULL || thread_net->has_dropped_client;
+}
+
+/* ---- Connecting ---- */
+
+/* Starts a session on a socket pair that replaces `client_fd`. Returns NULL with errno set on failure. */
+static struct session *start_session(struct virtual_net *net, const struct listener *listener, int client_fd)
+{
+    struct event_base *base = host_get_event_base(listener->loop);
+    int node_fd = socket_swap_for_pair(base, client_fd);
+
+    if (node_fd < 0)
+        return NULL;
+
+    struct pair *pair = xcalloc(1, sizeof(*pair));
+
+    pair->net = net;
+    pair->node_fd = node_fd;
+    pair->client_fd = client_fd;
+    pair->client_inode = descriptor_get_socket_inode(client_fd);
+    pair->late_input = event_new(base, node_fd, EV_READ, on_late_input, pair);
+    service_loop_ignore_event(pair->late_input);
+    list_append(&net->pairs, &pair->in_net);
+
+    host_begin_direct_call(listener->loop);
+
+    struct node *node = listener->ctx;
+
+    pair->session = socket_start_session(listener->loop, node, node_fd, "");
+    socket_set_close_callback(pair->session, on_session_closed, pair);
+    return pair->session;
+}
+
+enum virtual_net_result mockd_internal_connect(int fd, int family, int port, int *local_port)
+{
+    if (!is_cluster_on_this_thread())
+        return VIRTUAL_NET_UNKNOWN_PORT;
+
+    const struct listener *listener = node_ports_find(thread_net->ports, port);
+
+    if (listener == NULL || !listener_has_family(listener, family))
+        return VIRTUAL_NET_UNKNOWN_PORT;
+    if (listener->mode == LISTENER_IGNORING)
+        return VIRTUAL_NET_IGNORED;
+    if (listener->mode != LISTENER_ACCEPTING)
+        return VIRTUAL_NET_REFUSED;
+
+    struct session *session = start_session(thread_net, listener, fd);
+
+    if (session == NULL) {
+        listener_report_accept_error(errno);
+        return VIRTUAL_NET_ERROR;
+    }
+
+    struct client *client = &session->client;
+
+    *local_port = client_get_synthetic_port(client);
+    if (family == AF_INET6) /* the synthetic address is IPv4 */
+        snprintf(client->address, sizeof(client->address), "[::1]:%d", *local_port);
+    return VIRTUAL_NET_CONNECTED;
+}
+
+/* ---- Blocking ---- */
+
+/* Handles the nodes' ends that are ready, as the event base would. Returns true if there were any. */
+static bool poll_pairs(struct virtual_net *net)
+{
+    bool has_io = false;
+
+    LIST_FOR_EACH_SAFE (struct pair, pair, &net->pairs, in_net) {
+        if (pair->session != NULL)
+            has_io |= socket_poll(pair->session);
+        else if (pair_discard_input(pair)) /* stays open, because the client may be in a large write */
+            has_io = true;
+        else if (kernel_poll(pair->node_fd, POLLIN) != 0)
+            pair_free(pair);
+    }
+    return has_io;
+}
+
+bool virtual_net_run_once(struct virtual_net *net, int64_t limit_us)
+{
+    bool has_io = poll_pairs(net);
+
+    host_run_blocked(net->watchdog->cluster->loop, has_io, limit_us);
+    return has_io;
+}
+
+static bool is_call_over(const struct blocking_call *call)
+{
+    return call->is_over != NULL && call->is_over(call->ctx);
+}
+
+/* Gives children and threads the chance to end a call before the clock skips. Returns true if it is over. */
+static bool await_real_time(struct virtual_net *net, const struct blocking_call *call)
+{
+    if (call->awaits == AWAITS_NODE || call->awaits == AWAITS_OUTPUT || call->timeout_us == 0)
+        return false;
+
+    real_waits_await_children(&net->real_waits);
+    if (call->awaits == AWAITS_THREAD)
+        return real_waits_await_threads(&net->real_waits, call->is_over, call->ctx, call->timeout_us);
+    return is_call_over(call);
+}
+
+/* Any of the event loop's events could be for a child. */
+static void await_children(struct virtual_net *net)
+{
+    uint64_t activity = net->watchdog->cluster->loop->activity;
+
+    /* Children that were idle stay so until the program has run. */
+    if (activity == net->checked_activity || !real_waits_has_running_child() || !is_cluster_on_this_thread())
+        return;
+    net->checked_activity = activity;
+    real_waits_await_children(&net->real_waits);
+}
+
+/* The casts suit the macros of both glibc and musl. A descriptor that does not fit counts as unknown. */
+static void add_known_descriptor(void *known, int fd)
+{
+    if (fd < FD_SETSIZE)
+        FD_SET((uint16_t)fd, (fd_set *)known);
+}
+
+static int has_unknown_descriptor(const struct event_base *base, const struct event *event, void *known)
+{
+    bool is_libevents_own = (event->ev_evcallback.evcb_flags & EVLIST_INTERNAL) != 0;
+
+    if (is_libevents_own || (event->ev_events & (EV_READ | EV_WRITE | EV_CLOSED)) == 0)
+        return 0;
+    return event->ev_fd >= FD_SETSIZE || !FD_ISSET((uint16_t)event->ev_fd, (fd_set *)known);
+}
+
+/* Returns true if the event loop watches anything but the nodes' ports and socket pairs. */
+static bool watches_other_descriptors(const struct virtual_net *net)
+{
+    struct event_base *base = host_get_event_base(net->watchdog->cluster->loop);
+    fd_set known;
+
+    FD_ZERO(&known);
+    node_ports_visit_sockets(net->ports, add_known_descriptor, &known);
+    LIST_FOR_EACH (struct pair, pair, &net->pairs, in_net) {
+        add_known_descriptor(&known, pair->node_fd);
+
+        /* The program may have reused the number of a descriptor that it has closed. */
+        if (pair->session != NULL && !pair->session->has_input_ended)
+            add_known_descriptor(&known, pair->client_fd);
+    }
+    return event_base_foreach_event(base, has_unknown_descriptor, &known) != 0;
+}
+
+/* Called before the event loop skips ahead. */
+static bool on_idle(void *net)
+{
+    await_children(net);
+    return watches_other_descriptors(net);
+}
+
+static bool run_until_program_has_work(void *ctx)
+{
+    struct virtual_net *net = ctx;
+
+    /* libevent does not reveal EVLOOP_NONBLOCK, but a program that uses it does its waiting elsewhere. */
+    if (net->may_be_polling) {
+        net->may_be_polling = false;
+        return false;
+    }
+    return metered_loop_await_program(net->watchdog->cluster->loop, net);
+}
+
+bool mockd_internal_block(const struct blocking_call *call)
+{
+    if (!is_cluster_on_this_thread() || thread_net->watchdog->cluster->log.in_callback)
+        return false;
+
+    struct watchdog *watchdog = thread_net->watchdog;
+    int64_t deadline_us = call->timeout_us < 0 ? INT64_MAX : host_monotonic_us() + call->timeout_us;
+    int saved_errno = errno;
+
+    thread_net->may_be_polling = true;
+
+    /* This comes first, because whether the output has already arrived depends on the child's speed. */
+    if (call->awaits == AWAITS_OUTPUT)
+        real_waits_await_output(&thread_net->real_waits, call->has_hung_up, call->ctx);
+
+    bool is_ready = is_call_over(call) || await_real_time(thread_net, call);
+
+    /* The program may now hold a lock that its `stop` function needs. */
+    if (is_ready && call->awaits == AWAITS_THREAD) {
+        errno = saved_errno;
+        return true;
+    }
+
+    /* If this reads a client's last requests, poll_pairs reads the close before they are served. */
+    virtual_net_notice_closes(thread_net);
+
+    /* Run at least once, so that a program whose calls all return at once cannot stop the clock. */
+    do {
+        int64_t limit_us = watchdog_begin_blocked_iteration(watchdog);
+        bool has_io = poll_pairs(thread_net) || is_ready;
+
+        host_run_blocked(watchdog->cluster->loop, has_io, deadline_us < limit_us ? deadline_us : limit_us);
+        watchdog_end_blocked_iteration(watchdog);
+        is_ready = is_call_over(call);
+    } while (!is_ready && host_monotonic_us() < deadline_us);
+
+    errno = saved_errno; /* a program may sleep before it examines an earlier error */
+    return true;
+}
+
+/* ---- Construction and destruction ---- */
+
+struct virtual_net *virtual_net_new(const struct node_ports *ports, struct watchdog *watchdog)
+{
+    struct virtual_net *net = xcalloc(1, sizeof(*net));
+
+    assert(thread_net == NULL);
+    net->ports = ports;
+    net->watchdog = watchdog;
+    net->pid = getpid();
+    list_init(&net->pairs);
+    real_waits_init(&net->real_waits, watchdog);
+    net->checked_activity = UINT64_MAX;
+    net->may_be_polling = true;
+    host_on_idle(watchdog->cluster->loop, on_idle, net);
+    if (meter_is_enabled())
+        host_replace_iteration(watchdog->cluster->loop, run_until_program_has_work, net);
+    thread_net = net;
+    return net;
+}
+
+void virtual_net_free(struct virtual_net *net)
+{
+    if (net == NULL)
+        return;
+
+    assert(net == thread_net);
+    LIST_FOR_EACH_SAFE (struct pair, pair, &net->pairs, in_net)
+        pair_drain_and_free(pair);
+    real_waits_fini(&net->real_waits);
+    thread_net = NULL;
+    free(net);
+}
