@@ -203,7 +203,7 @@ void recording_add_waiting_requests(struct recording *recording, struct session 
     const struct bytes *argv;
     size_t argc;
 
-    if (size == 0 || session->client.node->replays_format_1)
+    if (size == 0)
         return;
 
     /* A waiting `expect` calls this after every event, so avoid parsing the same input again. */

@@ -59,8 +59,7 @@ void cmd_bgrewriteaof(struct client *client, const struct bytes *argv, size_t ar
         return;
     }
 
-    if (!node->replays_format_1)
-        aof_start_rewrite(node);
+    aof_start_rewrite(node);
     reply_status(&client->out, "Background append only file rewriting started");
 }
 

@@ -198,8 +198,6 @@ static bool enable_aof(struct node *node)
     /* Nothing was logged while the file was off, so it must be rebuilt from the current jobs. */
     node->aof.state = AOF_WAIT_REWRITE;
     aof_start_rewrite(node);
-    if (node->replays_format_1)
-        install_new_file(node);
     return true;
 }
 

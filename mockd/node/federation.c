@@ -203,11 +203,8 @@ static void import_job(struct node *node, struct peer *sender, struct job *repli
             return;
 
         /* A replica was queued and exported while the job's ADDJOB was still blocked here (S-30). */
-        if (job->state == JOB_WAIT_REPL) {
-            if (node->replays_format_1)
-                return;
+        if (job->state == JOB_WAIT_REPL)
             job_strand_waiter(job);
-        }
         job_emit_event(job, ADDED_IMPORT);
     }
 

@@ -230,7 +230,7 @@ void link_faults_add_rule(struct link_faults *faults, const struct link_rule *sp
     rule->entry = activity_add(faults->activity, name, text, NULL, rule, cancel_rule);
 
     /* A rule for specific message types is expected to trigger, or to match if it drops them at random. */
-    if (spec->kinds != LINK_ALL_KINDS && is_random && !spec->may_match_nothing) {
+    if (spec->kinds != LINK_ALL_KINDS && is_random) {
         rule->entry->unfinished = "it matched no message";
     } else if (spec->kinds != LINK_ALL_KINDS && !is_random) {
         bool must_reach_count = spec->left > 0 && !spec->is_timed;

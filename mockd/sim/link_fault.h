@@ -31,9 +31,8 @@ struct link_rule {
     uint32_t loss;        /* loss probability for LINK_LOSS, out of PROBABILITY_ONE */
     int64_t delay_min_us; /* minimum delay for LINK_DELAY */
     int64_t delay_max_us;
-    uint64_t left;          /* number of messages that LINK_DROP has yet to drop */
-    bool is_timed;          /* the rule ends after a duration, possibly before `left` reaches 0 */
-    bool may_match_nothing; /* a random loss counts as finished even before it has matched a message */
+    uint64_t left; /* number of messages that LINK_DROP has yet to drop */
+    bool is_timed; /* the rule ends after a duration, possibly before `left` reaches 0 */
 
     int *groups; /* partition group of each node for LINK_PARTITION; group 0 can reach every node */
 };

@@ -110,7 +110,6 @@ int step_run_link(struct mockd *cluster, struct mockd_step *step, struct step_ou
     struct link_rule *rule = step->data;
 
     rule->is_timed = step->for_us > 0;
-    rule->may_match_nothing = cluster->replays_format_1;
     link_faults_add_rule(cluster->link_faults, rule, step->name, step->text);
     return 0;
 }

@@ -49,11 +49,12 @@ struct scenario {
     struct bytes source;          /* contents of the file */
     struct bytes title;           /* text of the first comment, or empty */
     bool is_recording;            /* the file has the comment that mockd puts in a recording */
-    bool is_format_1;             /* a recording in format 1, to which later, stricter rules do not apply */
+    int format;                   /* format version of a recording; see migration.h */
     bool is_incomplete;           /* a recording that lacks its first requests */
     struct mockd_options cluster; /* cluster options; the seed is 0 if unspecified */
     int64_t reply_timeout_us;     /* timeout for each reply */
     bool allow_unfinished;        /* allow unused faults and running background clients at the end */
+    bool allow_any_close;         /* reopen a closed connection even if no step expected the close */
     struct step *steps;
     size_t step_count;
     struct scenario_client {

@@ -71,18 +71,3 @@ def test_crash_fails_run_of_sweep(scn):
 
     assert "the program made a node crash" in output
     assert REMEDY in output
-
-
-def test_old_recording_keeps_timeout_of_produce(scn):
-    lines = [
-        "# Recorded by mockd: 1 request in 700ms",
-        "cluster 2",
-        "freeze B",
-        "produce A queue=mail retry=1s",
-        "wait 700ms",
-        "A> INFO clients",
-        "  /blocked_clients:1/",
-        "wait 1s",
-    ]
-    Path("old.scn").write_text("\n".join(lines) + "\n")
-    scn.passes("run old.scn")

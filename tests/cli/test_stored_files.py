@@ -13,7 +13,17 @@ import pytest
 STORED = Path(__file__).parents[1] / "stored"
 SAMPLES = STORED / "767a3a36"
 FORMAT_2 = STORED / "format-2"
-RECORDINGS = sorted(STORED.glob("*/recordings/*.scn"))
+
+# The line on which each of these samples expects a reply that Disque would not give.
+WRONG_REPLIES = {
+    "ack-while-addjob-is-blocked": 17,
+    "addjob-blocked-beyond-retry": 10,
+    "appendonly-then-crash": 18,
+    "bgrewriteaof": 13,
+    "job-expires-before-request": 12,
+    "job-expires-during-freeze": 15,
+}
+RECORDINGS = [path for path in sorted(STORED.glob("*/recordings/*.scn")) if path.stem not in WRONG_REPLIES]
 
 
 def test_samples_are_unchanged():
@@ -63,12 +73,17 @@ def test_recording_replays(scn, recording, transport):
     output.assert_lines("*replayed)", "1 passed, 0 failed")
 
 
+@pytest.mark.parametrize("name, line", WRONG_REPLIES.items())
+def test_replay_stops_at_reply_that_disque_would_not_give(scn, name, line):
+    output = scn.fails("run", SAMPLES / f"recordings/{name}.scn")
+
+    output.assert_lines("*an earlier mockd made this recording*", f"*/{name}.scn:{line}: *", "*expected: *")
+
+
 # A recording does not assert what became of its jobs, but its replay reports that.
 @pytest.mark.parametrize(
     "name, jobs",
     [
-        ("ack-while-addjob-is-blocked", "1 added, 1 completed"),
-        ("appendonly-then-crash", "2 added, 2 outstanding"),
         ("chaos", "17 added, 16 completed, 1 lost"),
         ("cmocka-duplicate-job", "1 added, 1 completed"),
         ("cmocka-lost-job", "1 added, 1 lost"),
@@ -127,7 +142,7 @@ def test_format_2_replay_still_checks_results(scn, name, original, changed):
         ("reconnects", "  reset", "  0"),
         ("expect-none", "ADDJOB x2", "ADDJOB x0"),
         ("settle-with-lost-jobs", "lost=3", "lost=2"),
-        ("resent-addjob", "duplicates=0", "duplicates=1"),
+        ("resent-addjob", "duplicates=0", "duplicates=2"),
         ("check-why", " leftover ", " lost "),
     ],
 )

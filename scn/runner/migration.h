@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef SCN_RUNNER_MIGRATION_H
+#define SCN_RUNNER_MIGRATION_H
+
+#include "scn/runner/scenario.h"
+
+/* Updates a parsed recording from scenario->format to the current format, so that the cluster needs no code
+ * for old files. It spells out the defaults that have changed since, and relaxes the checks that have become
+ * stricter. It never changes a request or an expected reply, or the source text that reports show. */
+void migrate_recording(struct scenario *scenario);
+
+#endif

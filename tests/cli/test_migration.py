@@ -1,0 +1,114 @@
+"""Tests each migration of an older recording, with steps that would fail without it."""
+
+import textwrap
+from pathlib import Path
+
+import pytest
+
+TITLE = "# Recorded by mockd: 1 request in 1s"
+CURRENT_FORMAT = 2
+
+FORMAT_1 = {
+    "random faults need not match": """
+        cluster 2
+        link A->B loss=1% only=SETACK
+        fault A on QLEN 1% : close
+        check finished
+        """,
+    "closed connection reopens": """
+        cluster 1 config.timeout=1
+        A> PING
+        wait 5s
+        A> PING
+        """,
+    "ignore refuses": """
+        cluster 1
+        ignore A
+        A> PING
+          refused
+        """,
+    "delayed ignore refuses": """
+        cluster 1
+        after 1s ignore A
+        wait 2s
+        A> PING
+          refused
+        """,
+    "ignore refuses as the action of a fault": """
+        cluster 1
+        fault A on QLEN : execute-then ignore here
+        A.1> QLEN mail
+        A.2> PING
+          refused
+        """,
+    "produce waits a second whatever its RETRY": """
+        cluster 2
+        freeze B
+        produce A queue=mail retry=1s
+        wait 700ms
+        A> INFO clients
+          /blocked_clients:1/
+        wait 1s
+        """,
+    "settle allows losses": """
+        cluster 1
+        A> ADDJOB mail hello 0
+        crash A
+        settle mail within 10s
+        """,
+    "resent ADDJOB is no duplicate": """
+        cluster 1
+        fault A on ADDJOB : execute-then close
+        A> ADDJOB mail hello 0 RETRY 0
+          closed
+        A> ADDJOB mail hello 0 RETRY 0
+        A> GETJOB COUNT 2 FROM mail
+        check guarantees duplicates=0
+        """,
+    "x0 forbids only the listed arguments": """
+        cluster 1
+        A> GETJOB NOHANG FROM mail
+        expect A GETJOB FROM mail x0
+        """,
+    "expect counts a request once it has run": """
+        cluster 1
+        freeze A
+        A> QLEN mail
+          later
+        expect A QLEN x0
+        thaw A
+        A<
+          0
+        expect A QLEN x1
+        """,
+}
+
+
+def write_recording(title, steps):
+    Path("test.scn").write_text(title + textwrap.dedent(steps))
+
+
+@pytest.mark.parametrize("steps", FORMAT_1.values(), ids=FORMAT_1)
+def test_format_1_is_migrated(scn, steps):
+    write_recording(TITLE, steps)
+
+    assert "replayed" in scn.passes("run test.scn")
+
+
+@pytest.mark.parametrize("steps", FORMAT_1.values(), ids=FORMAT_1)
+def test_current_format_is_not_migrated(scn, steps):
+    write_recording(f"{TITLE} (format {CURRENT_FORMAT})", steps)
+
+    assert "an earlier mockd" not in scn.fails("run test.scn")
+
+
+def test_name_that_resembles_step_is_kept(scn):
+    steps = """
+        cluster 1
+        fault ignore on QLEN : close
+        A.ignore> QLEN mail
+          closed
+        """
+    write_recording(TITLE, steps)
+
+    scn.passes("run test.scn")
