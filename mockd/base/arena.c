@@ -70,11 +70,10 @@ struct bytes arena_move_buffer(struct arena *arena, struct buffer *buffer)
 
 void *arena_grow(struct arena *arena, void *array, size_t count, size_t size)
 {
-    bool is_full = (count & (count - 1)) == 0; /* count is 0 or a power of two */
     void *larger;
 
     assert(count == 0 || array != NULL);
-    if (!is_full)
+    if (!array_is_full(count))
         return array;
 
     larger = arena_new(arena, count == 0 ? 1 : count * 2, size);

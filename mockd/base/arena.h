@@ -21,8 +21,7 @@ struct bytes arena_copy(struct arena *arena, struct bytes bytes);
 /* Returns a NUL-terminated copy of the buffer's contents and frees the buffer. */
 struct bytes arena_move_buffer(struct arena *arena, struct buffer *buffer);
 
-/* Makes room for one more element and returns the array, which may have moved. The array must have been
- * allocated by this function, because its capacity is assumed to be `count` rounded up to a power of two. */
+/* Like array_grow, for an array that the arena owns. */
 void *arena_grow(struct arena *arena, void *array, size_t count, size_t size);
 
 #endif

@@ -71,10 +71,8 @@ static enum resp_result protocol_error(struct resp *resp, const char *error)
 
 static inline void add_arg(struct resp *resp, struct bytes arg)
 {
-    if (resp->argc == resp->capacity) {
-        resp->capacity = resp->capacity < 16 ? 16 : resp->capacity * 2;
-        resp->argv = xrealloc(resp->argv, resp->capacity * sizeof(*resp->argv));
-    }
+    if (resp->argc == resp->capacity)
+        resp->argv = array_grow(resp->argv, resp->capacity++, sizeof(*resp->argv));
     resp->argv[resp->argc++] = arg;
 }
 

@@ -16,7 +16,7 @@ struct resp {
 
     struct bytes *argv; /* arguments of the current request */
     size_t argc;
-    size_t capacity; /* allocated length of argv */
+    size_t capacity; /* largest argc since argv was allocated */
 
     const char *error; /* error reply, such as "ERR Protocol error: ..."; set on RESP_ERROR */
     char error_text[48];

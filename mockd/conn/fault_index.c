@@ -24,10 +24,7 @@ static void collect_entries(struct fault_candidates *found, const struct multima
         return;
 
     LIST_FOR_EACH (struct fault_index_entry, entry, entries, link.in_group) {
-        if (found->count == found->capacity) {
-            found->capacity = 2 * found->capacity + 1;
-            found->entries = xrealloc(found->entries, found->capacity * sizeof(struct fault_index_entry *));
-        }
+        found->entries = array_grow(found->entries, found->count, sizeof(struct fault_index_entry *));
         found->entries[found->count++] = entry;
     }
 }

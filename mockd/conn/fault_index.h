@@ -24,7 +24,6 @@ struct fault_index {
 struct fault_candidates {
     struct fault_index_entry **entries;
     size_t count;
-    size_t capacity;
 };
 
 /* Adds a fault. `queue` is NULL if it matches any queue, and `client` is "" if it matches any client. */

@@ -84,15 +84,6 @@ static bool starts_with_lone_apostrophe(struct bytes word)
     return find_text(bytes_skip_prefix(word, strlen(APOSTROPHE)), APOSTROPHE) == NULL;
 }
 
-static bool is_ascii(struct bytes word)
-{
-    for (size_t i = 0; i < word.size; i++) {
-        if ((unsigned char)word.data[i] > SCHAR_MAX)
-            return false;
-    }
-    return true;
-}
-
 static struct lookalike find_opening_quote(struct bytes word)
 {
     for (size_t i = 0; i < ARRAY_LEN(quotes); i++) {
@@ -130,7 +121,7 @@ static struct lookalike find_stray_byte(struct bytes word)
 
 struct lookalike typed_text_find_lookalike(struct bytes word)
 {
-    if (is_ascii(word))
+    if (bytes_are_ascii(word))
         return (struct lookalike){0};
 
     struct lookalike found = find_opening_quote(word);

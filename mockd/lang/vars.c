@@ -59,14 +59,11 @@ void vars_bind(struct vars *vars, struct bytes name, struct bytes value)
 {
     struct var *var = xcalloc(1, sizeof(*var) + name.size + 1 + value.size + 1);
 
-    if (vars->capacity == 0) {
+    if (vars->entries == NULL) {
         map_init(&vars->by_name, get_name, offsetof(struct var, by_name));
         map_init(&vars->by_value, get_value, offsetof(struct var, by_value));
     }
-    if (vars->count == vars->capacity) {
-        vars->capacity = vars->capacity == 0 ? 16 : vars->capacity * 2;
-        vars->entries = xrealloc(vars->entries, vars->capacity * sizeof(struct var *));
-    }
+    vars->entries = array_grow(vars->entries, vars->count, sizeof(struct var *));
 
     var->name = store_text(var->storage, name);
     var->value = store_text(var->storage + name.size + 1, value);

@@ -18,7 +18,6 @@ struct var {
 struct vars {
     struct var **entries; /* bindings, oldest first */
     size_t count;
-    size_t capacity;
     struct map by_name;
     struct map by_value; /* the oldest binding of each value */
 };

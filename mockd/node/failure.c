@@ -68,7 +68,7 @@ void failure_report_add(struct peer *peer, const struct peer *by)
     size_t majority;
 
     if (report == NULL) {
-        peer->reports = xrealloc(peer->reports, (peer->report_count + 1) * sizeof(*peer->reports));
+        peer->reports = array_grow(peer->reports, peer->report_count, sizeof(*peer->reports));
         report = &peer->reports[peer->report_count++];
     }
     *report = (struct fail_report){.reporter = by, .at_ms = node_now_ms(peer->node)};

@@ -62,8 +62,8 @@ static void record_import_source(struct queue *queue, size_t peer_index)
     while (slot < imports->source_count && imports->sources[slot].index != peer_index)
         slot++;
     if (slot == imports->source_count) {
+        imports->sources = array_grow(imports->sources, imports->source_count, sizeof(*imports->sources));
         imports->source_count++;
-        imports->sources = xrealloc(imports->sources, imports->source_count * sizeof(*imports->sources));
         imports->broadcasts = 0;
     }
 

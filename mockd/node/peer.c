@@ -32,22 +32,12 @@ static size_t find_peer_index(const struct node *node, const char *id)
     return low;
 }
 
-/* Grows an array of `count` peers to fit one more. The capacity is always a power of two. */
-static struct peer **grow_peer_array(struct peer **array, size_t count)
-{
-    bool is_full = (count & (count - 1)) == 0; /* true for 0 and powers of two */
-
-    if (!is_full)
-        return array;
-    return xrealloc(array, (count > 0 ? 2 * count : 1) * sizeof(*array));
-}
-
 static void insert_known_peer(struct peer *peer)
 {
     struct node *node = peer->node;
     size_t at = find_peer_index(node, peer->id.text);
 
-    node->known = grow_peer_array(node->known, node->known_count);
+    node->known = array_grow(node->known, node->known_count, sizeof(peer));
     memmove(node->known + at + 1, node->known + at, (node->known_count - at) * sizeof(peer));
     node->known[at] = peer;
     node->known_count++;
@@ -82,7 +72,7 @@ static void assign_peer_index(struct peer *peer)
     struct node *node = peer->node;
 
     assert(peer->index == PEER_NO_INDEX);
-    node->peers = grow_peer_array(node->peers, node->peer_count);
+    node->peers = array_grow(node->peers, node->peer_count, sizeof(peer));
     peer->index = node->peer_count++;
     node->peers[peer->index] = peer;
 }

@@ -48,7 +48,7 @@ static const char *find_field(const char *status, const char *label)
 
 static void id_list_add(struct id_list *list, pid_t id)
 {
-    list->ids = xrealloc(list->ids, (list->count + 1) * sizeof(id));
+    list->ids = array_grow(list->ids, list->count, sizeof(id));
     list->ids[list->count++] = id;
 }
 

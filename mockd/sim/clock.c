@@ -98,10 +98,8 @@ static void heap_insert_or_update(struct heap *heap, struct timer *timer)
 {
     /* A timer that is not in the heap starts in a new last slot. Slot 0 is never used. */
     if (timer->heap_index == 0) {
-        if (heap->count + 1 >= heap->capacity) {
-            heap->capacity = heap->capacity == 0 ? 64 : heap->capacity * 2;
-            heap->slots = xrealloc(heap->slots, heap->capacity * sizeof(*heap->slots));
-        }
+        while (heap->count + 1 >= heap->capacity)
+            heap->slots = array_grow(heap->slots, heap->capacity++, sizeof(*heap->slots));
         assert(heap->count < UINT32_MAX);
         heap->count++;
         timer->heap_index = (uint32_t)heap->count;

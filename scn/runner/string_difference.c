@@ -4,7 +4,6 @@
 #include "mockd/base/utf8.h"
 #include "mockd/lang/words.h"
 
-#include <limits.h>
 #include <sys/param.h>
 
 enum {
@@ -23,15 +22,6 @@ static struct bytes get_character(struct bytes text, size_t offset)
     return rest;
 }
 
-static bool is_ascii(struct bytes text)
-{
-    for (size_t i = 0; i < text.size; i++) {
-        if ((unsigned char)text.data[i] > SCHAR_MAX)
-            return false;
-    }
-    return true;
-}
-
 struct string_difference string_difference_find(struct bytes first, struct bytes second)
 {
     size_t common = 0;
@@ -44,7 +34,8 @@ struct string_difference string_difference_find(struct bytes first, struct bytes
 
     return (struct string_difference){
         .offset = offset,
-        .is_ascii = is_ascii(get_character(first, offset)) && is_ascii(get_character(second, offset)),
+        .is_ascii =
+            bytes_are_ascii(get_character(first, offset)) && bytes_are_ascii(get_character(second, offset)),
     };
 }
 

@@ -35,7 +35,7 @@ unsigned choose(struct choices *choices, unsigned bound)
     if (choices->position == choices->count) {
         if (!choices->is_random)
             return 0;
-        choices->list = xrealloc(choices->list, (choices->count + 1) * sizeof(*choices->list));
+        choices->list = array_grow(choices->list, choices->count, sizeof(*choices->list));
         choices->list[choices->count++] = (uint32_t)((uint64_t)next_random(choices) * bound >> 32);
     }
     number = choices->list[choices->position++];
@@ -68,7 +68,7 @@ bool choose_step(struct choices *choices, unsigned bound)
         choices->spans[choices->span_count - 1].end = begin;
     choices->is_in_span = choose(choices, bound) > 0;
     if (choices->is_in_span) {
-        choices->spans = xrealloc(choices->spans, (choices->span_count + 1) * sizeof(*choices->spans));
+        choices->spans = array_grow(choices->spans, choices->span_count, sizeof(*choices->spans));
         choices->spans[choices->span_count++].begin = begin;
     }
     return choices->is_in_span;

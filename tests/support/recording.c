@@ -19,8 +19,7 @@ static void parse_hex_line(struct buffer *bytes, char *line)
 
 static void add_message(struct recording *recording, const char *title)
 {
-    recording->messages =
-        xrealloc(recording->messages, (recording->count + 1) * sizeof(*recording->messages));
+    recording->messages = array_grow(recording->messages, recording->count, sizeof(*recording->messages));
     recording->messages[recording->count++] = (struct recorded){.title = xmemdup(title, strlen(title) + 1)};
 }
 

@@ -238,6 +238,16 @@ TEST_NO_FIXTURE(list_lookup_matches_whole_words)
     assert_false(bytes_list_contains(list, ' ', "dir"));
 }
 
+TEST_NO_FIXTURE(next_word_skips_any_whitespace)
+{
+    struct bytes line = bytes_of(" \tadded-twice \t at ");
+
+    assert_true(bytes_equal_text(bytes_next_word(&line), "added-twice"));
+    assert_true(bytes_equal_text(line, "at"));
+    assert_true(bytes_equal_text(bytes_next_word(&line), "at"));
+    assert_int_equal(bytes_next_word(&line).size, 0);
+}
+
 /* Wraps `text` on a line that already starts with ">", and returns the result from that line on. */
 static const char *wrap_after_prompt(const char *text)
 {
