@@ -3,6 +3,7 @@
 #include "mockd/serve.h"
 
 #include "mockd/base/printable.h"
+#include "mockd/cluster/cluster.h"
 #include "mockd/conn/loop.h"
 #include "mockd/serve/serve_state.h"
 #include "mockd/server/hang_monitor.h"
@@ -10,7 +11,6 @@
 #include "mockd/server/host_options.h"
 #include "mockd/server/meter.h"
 #include "mockd/shared_clock/virtual_net.h"
-#include "mockd/steps/step.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -52,21 +52,6 @@ static const char *apply_options(struct mockd_server *server, const struct mockd
     return mockd_options_error(cluster);
 }
 
-/* A test whose event loop is always busy looks hung, and is usually killed before it can print its failure
- * summary. This notice is for the loops that the watchdog does not stop, so the program may be correct. */
-static void report_stall(void *ctx)
-{
-    const struct mockd_server *server = ctx;
-    struct buffer notice = {0};
-
-    buffer_add_text(&notice,
-                    "mockd: virtual time is advancing slowly because the event loop has stayed busy; "
-                    "if the program retries or polls in a tight loop, add a delay\n");
-    failure_notes_write(server->cluster, &notice);
-    fputs(notice.data, stderr);
-    buffer_fini(&notice);
-}
-
 static void give_up(struct watchdog *watchdog, const char *reason)
 {
     struct mockd_server *server = container_of(watchdog, struct mockd_server, watchdog);
@@ -75,7 +60,7 @@ static void give_up(struct watchdog *watchdog, const char *reason)
     mockd_internal_abandon_program(server);
 
     /* fail_test may jump past the code that would resume the monitor. */
-    hang_monitor_set_paused(host_get_monitor(server->loop), false);
+    hang_monitor_set_paused(&server->time.monitor, false);
     if (server->fail_test != NULL)
         server->fail_test(reason);
 
@@ -89,19 +74,33 @@ void mockd_internal_on_stuck(struct mockd_server *server, void (*fail_test)(cons
     server->fail_test = fail_test;
 }
 
+/* Prepares the event loop and the clock, before anything uses them. Returns NULL, or an error message. */
+static const char *attach_event_loop(struct mockd_server *server)
+{
+    const struct mockd_serve_options *options = &server->options;
+    const char *reason = host_check_libevent();
+
+    if (reason == NULL)
+        reason = virtual_time_check_unused();
+    if (reason != NULL || options->base == NULL)
+        return reason;
+
+    host_attach(server->loop, options->base);
+    if (options->set_clock != NULL)
+        return virtual_time_start(&server->time, server->loop, options->set_clock, options->cluster.seed);
+    host_start(server->loop);
+    return NULL;
+}
+
 /* Binds the ports, creates the cluster and starts serving. On failure, fills in `error` and returns false. */
 static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERROR_SIZE])
 {
     struct cluster_options config = {.options = server->options.cluster};
-    const char *reason = host_check_libevent();
+    const char *reason;
     int rc;
 
     server->loop = loop_new();
-    if (reason == NULL)
-        reason = host_check_clock();
-    if (reason == NULL && server->options.base != NULL)
-        reason = host_attach(server->loop, server->options.base, server->options.set_clock,
-                             server->options.cluster.seed);
+    reason = attach_event_loop(server);
     if (reason != NULL) {
         snprintf(error, NODE_PORTS_ERROR_SIZE, "%s", reason);
         return false;
@@ -118,17 +117,16 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
         config.options.keep_log = true; /* for mockd_server_report */
     node_ports_configure_cluster(server->ports, &config);
     server->cluster = cluster_new(&config);
-    server->watchdog = (struct watchdog){.cluster = server->cluster, .give_up = give_up};
+    server->watchdog =
+        (struct watchdog){.cluster = server->cluster, .time = &server->time, .give_up = give_up};
 
     meter_begin_serving(server->cluster);
     node_ports_open(server->ports, server->cluster);
     if (server->options.set_clock != NULL) {
         server->virtual_net = virtual_net_new(server->ports, &server->watchdog);
-        service_loop_init(&server->service_loop, server->loop, server->virtual_net);
-        if (!server->options.cluster.no_watchdog) {
-            host_on_stall(server->loop, report_stall, server);
-            hang_monitor_start(host_get_monitor(server->loop));
-        }
+        service_loop_start(&server->service_loop, &server->time, server->virtual_net);
+        if (!server->options.cluster.no_watchdog)
+            virtual_time_watch(&server->time, server->cluster);
     }
     if (server->options.base != NULL)
         return true; /* the program's event loop serves the cluster */
@@ -193,14 +191,12 @@ int mockd_server_free(struct mockd_server *server)
         pthread_mutex_unlock(&server->mutex);
     }
 
-    if (server->virtual_net != NULL)
-        hang_monitor_stop(host_get_monitor(server->loop));
-
+    hang_monitor_stop(&server->time.monitor);
     mockd_internal_abandon_program(server);
     meter_end_serving(server->cluster);
     if (server->cluster != NULL && server->cluster->log.in_callback) {
         /* A failed assertion in on_event has interrupted a state change, so it is not safe to free the
-         * cluster or its sessions. Release only what the next server needs: the ports and the clock. */
+         * cluster or its sessions. Release only what the next server needs: the ports and our event. */
         rc = MOCKD_FAILED;
         node_ports_free(server->ports);
         server->loop->host->free(server->loop->host);
@@ -209,6 +205,7 @@ int mockd_server_free(struct mockd_server *server)
         node_ports_free(server->ports);
         loop_free(server->loop);
     }
+    virtual_time_stop(&server->time);
     virtual_net_free(server->virtual_net);
     arena_fini(&server->replies);
     if (server->request_pipe[0] >= 0) { /* valgrind reports close(-1) as an error */

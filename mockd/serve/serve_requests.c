@@ -23,8 +23,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define RESUME_ADVICE "to resume it, call event_base_loop with EVLOOP_ONCE"
-
 /* A request to the server thread, which is the only thread that may access the cluster. The calling thread
  * owns the request and blocks until it completes. */
 struct request {
@@ -75,7 +73,7 @@ static int64_t run_request(struct task *task)
 {
     struct request *request = container_of(task, struct request, task);
     struct mockd_server *server = request->server;
-    struct hang_monitor *monitor = host_get_monitor(server->loop);
+    struct hang_monitor *monitor = &server->time.monitor;
     bool was_paused = hang_monitor_set_paused(monitor, true);
     int64_t again_at_us;
 
@@ -164,10 +162,13 @@ static bool has_service_ended(const struct mockd_server *server)
     return server->virtual_net != NULL && service_loop_has_ended(&server->service_loop);
 }
 
-static void return_to_test(struct mockd_server *server)
+void serve_report_ended_service(struct mockd_server *server)
 {
-    if (server->virtual_net != NULL)
-        service_loop_return_to_test(&server->service_loop);
+    if (server->has_reported_end || !has_service_ended(server))
+        return;
+    server->has_reported_end = true;
+    fputs("mockd: the service has left its event loop, so no callbacks run; " SERVICE_LOOP_ADVICE "\n",
+          stderr);
 }
 
 /* Runs options.base once; see service_loop_run_once for `limit_us`. Returns 0, MOCKD_LIVELOCK, or
@@ -185,7 +186,7 @@ static int run_iteration(struct mockd_server *server, int64_t limit_us)
 /* The cluster is running, but the time that `stop` takes is the program's. */
 static void stop_program(struct mockd_server *server, const struct mockd_program *program)
 {
-    struct hang_monitor *monitor = host_get_monitor(server->loop);
+    struct hang_monitor *monitor = &server->time.monitor;
     bool was_paused = hang_monitor_set_paused(monitor, false);
 
     meter_call_program(program->stop, program->ctx);
@@ -277,7 +278,6 @@ static int run_request_inline(struct mockd_server *server, struct request *reque
         run_program(server, request);
     }
     list_remove(&request->task.in_loop);
-    return_to_test(server);
     return rc == MOCKD_LIVELOCK ? rc : 0;
 }
 
@@ -327,7 +327,7 @@ static void blame_ended_service(struct step_outcome *outcome)
 {
     char *actual = xmemdup(outcome->actual, sizeof(outcome->actual));
 
-    step_set_actual(outcome, "a service that has left its event loop (" RESUME_ADVICE ")%s%s",
+    step_set_actual(outcome, "a service that has left its event loop (" SERVICE_LOOP_ADVICE ")%s%s",
                     actual[0] != '\0' ? ", and " : "", actual);
     free(actual);
 }
@@ -359,8 +359,10 @@ static int run_steps(struct mockd_server *server, struct request *request)
     bool has_failed_waiting = request->rc == MOCKD_FAILED && request->step->within_us > 0;
 
     /* A program ends only after its steps, so it cannot be their reason to fail. */
-    if (has_failed_waiting && request->program.run == NULL && has_service_ended(server))
+    if (has_failed_waiting && request->program.run == NULL && has_service_ended(server)) {
         blame_ended_service(outcome);
+        server->has_reported_end = true;
+    }
     return request->rc;
 }
 
@@ -473,7 +475,6 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
     int64_t deadline_us = limit_us < INT64_MAX - started_at_us ? started_at_us + limit_us : INT64_MAX;
 
     timer = evtimer_new(base, on_timeout, NULL);
-    service_loop_ignore_event(timer);
     event_add(timer, &(struct timeval){.tv_sec = limit_us / 1000000, .tv_usec = limit_us % 1000000});
 
     server->run_depth++;
@@ -491,7 +492,6 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
             break;
     }
     server->run_depth--;
-    return_to_test(server);
 
     /* The timer cannot interrupt a callback's blocking call, so `done` may have become true far too late. */
     if (rc == 0 && done != NULL && server->watchdog.blocked_until_us - started_at_us > limit_us)
@@ -500,10 +500,8 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
     /* Many callers ignore the result, and would not notice that less time has passed than they asked for. */
     if (rc == MOCKD_LIVELOCK)
         fputs("mockd: the event loop was stopped early, because " MOCKD_INTERNAL_BUSY_LOOP "\n", stderr);
-    if (rc == MOCKD_TIMEOUT && has_service_ended(server))
-        fputs("mockd: the service has left its event loop, so its callbacks no longer run; " RESUME_ADVICE
-              "\n",
-              stderr);
+    if (rc == MOCKD_TIMEOUT)
+        serve_report_ended_service(server);
 
     event_free(timer);
     return rc;

@@ -3,12 +3,12 @@
 
 #include "mockd/base/bytes.h"
 #include "mockd/os/host_time.h"
-#include "mockd/server/host.h"
 #include "mockd/server/meter.h"
+#include "mockd/shared_clock/event_peek.h"
 #include "mockd/shared_clock/virtual_net.h"
+#include "mockd/shared_clock/virtual_time.h"
 
 #include <event2/event.h>
-#include <event2/event_struct.h>
 #include <poll.h>
 
 /* A test that runs the event loop itself may be watching the cluster, without any event of its own. */
@@ -17,26 +17,25 @@
 /* True while metered_loop_run_once runs the event loop, whose caller then needs every iteration to return. */
 static _Thread_local bool is_in_run_once;
 
-/* These callbacks read the event's fields directly, because their caller holds the lock of the event base. */
 static int is_edge_triggered(const struct event_base *base, const struct event *event, void *ctx)
 {
-    return (event->ev_events & EV_ET) != 0;
+    return (event_get_events(event) & EV_ET) != 0;
 }
 
 static int add_descriptor(const struct event_base *base, const struct event *event, void *entries)
 {
-    struct pollfd entry = {.fd = event->ev_fd};
+    struct pollfd entry = {.fd = event_get_fd(event)};
+    short kinds = event_get_events(event);
 
-    if ((event->ev_evcallback.evcb_flags & EVLIST_INSERTED) == 0 || (event->ev_events & EV_SIGNAL) != 0)
-        return 0;
-
-    if ((event->ev_events & EV_READ) != 0)
+    if ((kinds & EV_READ) != 0)
         entry.events |= POLLIN;
-    if ((event->ev_events & EV_WRITE) != 0)
+    if ((kinds & EV_WRITE) != 0)
         entry.events |= POLLOUT;
-    if ((event->ev_events & EV_CLOSED) != 0)
+    if ((kinds & EV_CLOSED) != 0)
         entry.events |= POLLRDHUP;
-    buffer_add(entries, &entry, sizeof(entry));
+
+    if (entry.events != 0) /* otherwise, the event is a timer or a signal */
+        buffer_add(entries, &entry, sizeof(entry));
     return 0;
 }
 
@@ -66,30 +65,28 @@ static bool is_any_descriptor_ready(struct event_base *base)
 }
 
 /* Returns true if an iteration of the event loop would run a callback. */
-static bool has_work(struct loop *loop)
+static bool has_work(struct event_base *base)
 {
-    struct event_base *base = host_get_event_base(loop);
-
     if (event_base_get_num_events(base, EVENT_BASE_COUNT_ACTIVE) > 0)
         return true;
-    return host_get_next_timer_us(loop) <= host_monotonic_us() || is_any_descriptor_ready(base);
+    return event_peek_next_timer_us(base) <= host_monotonic_us() || is_any_descriptor_ready(base);
 }
 
 /* Runs the cluster once, skipping ahead if the program is idle. Returns true if the program has work. */
-static bool run_cluster(struct loop *loop, struct virtual_net *net, int64_t limit_us)
+static bool run_cluster(struct event_base *base, struct virtual_net *net, int64_t limit_us)
 {
     /* The nodes' sockets are in the event base too, so serve them before asking what is ready. */
     if (virtual_net_run_once(net, host_monotonic_us()))
-        return has_work(loop);
+        return has_work(base);
 
-    host_prepare_to_skip(loop);
-    if (has_work(loop))
+    virtual_net_prepare_to_skip(net);
+    if (has_work(base))
         return true;
 
-    int64_t timer_at_us = host_get_next_timer_us(loop);
+    int64_t timer_at_us = event_peek_next_timer_us(base);
 
     virtual_net_run_once(net, timer_at_us < limit_us ? timer_at_us : limit_us);
-    return has_work(loop);
+    return has_work(base);
 }
 
 bool metered_loop_iterate(struct event_base *base)
@@ -99,9 +96,9 @@ bool metered_loop_iterate(struct event_base *base)
     return event_base_loop(base, EVLOOP_ONCE) >= 0;
 }
 
-bool metered_loop_run_once(struct loop *loop, struct virtual_net *net, int64_t limit_us)
+bool metered_loop_run_once(struct virtual_time *time, struct virtual_net *net, int64_t limit_us)
 {
-    struct event_base *base = host_get_event_base(loop);
+    struct event_base *base = time->base;
 
     if (!meter_is_enabled())
         return metered_loop_iterate(base);
@@ -111,22 +108,30 @@ bool metered_loop_run_once(struct loop *loop, struct virtual_net *net, int64_t l
     bool ok = true;
 
     if (!must_iterate) {
-        host_set_iterating(loop, false);
-        must_iterate = run_cluster(loop, net, limit_us);
+        event_del(time->iteration);
+        must_iterate = run_cluster(base, net, limit_us);
     }
     if (must_iterate) {
         is_in_run_once = true;
         ok = metered_loop_iterate(base);
         is_in_run_once = false;
     }
-    host_set_iterating(loop, true);
+    virtual_time_schedule_iteration(time);
     return ok;
 }
 
-bool metered_loop_await_program(struct loop *loop, struct virtual_net *net)
+bool metered_loop_await_program(struct virtual_time *time, struct virtual_net *net)
 {
-    struct event_base *base = host_get_event_base(loop);
+    struct event_base *base = time->base;
 
+    if (!meter_is_enabled())
+        return false;
+
+    /* libevent does not reveal EVLOOP_NONBLOCK, but a program that uses it does its waiting elsewhere. */
+    if (time->may_be_polling) {
+        time->may_be_polling = false;
+        return false;
+    }
     if (is_in_run_once || !is_predictable(base))
         return false;
 
@@ -141,7 +146,7 @@ bool metered_loop_await_program(struct loop *loop, struct virtual_net *net)
 
     /* The count resumes if the cluster calls the program's `stop` function. */
     while (meter_count_resumes() == resumes && host_monotonic_us() < limit_us) {
-        if (run_cluster(loop, net, limit_us))
+        if (run_cluster(base, net, limit_us))
             break;
     }
     event_base_update_cache_time(base);

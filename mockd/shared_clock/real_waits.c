@@ -3,7 +3,7 @@
 
 #include "mockd/cluster/cluster.h"
 #include "mockd/server/hang_monitor.h"
-#include "mockd/server/host.h"
+#include "mockd/shared_clock/virtual_time.h"
 #include "mockd/shared_clock/watchdog.h"
 
 #include <poll.h>
@@ -20,18 +20,13 @@ int64_t real_waits_limit_us = 10 * 1000000;
 
 #define REMEDY "use a server thread (.server_thread = true with cmocka)"
 
-static struct hang_monitor *get_monitor(const struct real_waits *waits)
-{
-    return host_get_monitor(waits->watchdog->cluster->loop);
-}
-
 /* Sleeps in real time, for longer the longer the caller has already waited. Returns the new total. */
 static int64_t pause_briefly(const struct real_waits *waits, int64_t waited_us)
 {
     int64_t pause_us = waited_us < PAUSE_MAX_US ? waited_us + PAUSE_MIN_US : PAUSE_MAX_US;
     const struct timespec pause = {.tv_nsec = (long)pause_us * 1000};
 
-    hang_monitor_reset(get_monitor(waits)); /* our own limits have better messages */
+    hang_monitor_reset(&waits->watchdog->time->monitor); /* our own limits have better messages */
 
     /* libmockd-clock does not override ppoll. If a signal ends it early, the pause does not count. */
     return ppoll(NULL, 0, &pause, NULL) == 0 ? waited_us + pause_us : waited_us;
@@ -159,7 +154,7 @@ static struct proc_scan scan_threads(const struct real_waits *waits)
 {
     struct proc_scan scan = {.children = &waits->children};
 
-    proc_scan_add_other_threads(&scan, hang_monitor_get_tid(get_monitor(waits)));
+    proc_scan_add_other_threads(&scan, hang_monitor_get_tid(&waits->watchdog->time->monitor));
     return scan;
 }
 

@@ -4,7 +4,6 @@
 #include "mockd/os/descriptors.h"
 
 #include <event2/event.h>
-#include <event2/event_struct.h>
 #include <fcntl.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -29,7 +28,6 @@ struct registration {
     int epoll_fd; /* -1 until it has been found */
 };
 
-/* Reads the event's fields directly, because our caller holds the lock of the event base. */
 static int add_event(const struct event_base *base, const struct event *event, void *ctx)
 {
     static const struct {
@@ -37,13 +35,12 @@ static int add_event(const struct event_base *base, const struct event *event, v
         uint32_t epoll_events;
     } kinds[] = {{EV_READ, EPOLLIN}, {EV_WRITE, EPOLLOUT}, {EV_CLOSED, EPOLLRDHUP}, {EV_ET, EPOLLET}};
     struct registration *registration = ctx;
-    bool is_added = (event->ev_evcallback.evcb_flags & EVLIST_INSERTED) != 0;
 
-    if (!is_added || event->ev_fd != registration->fd || (event->ev_events & EV_SIGNAL) != 0)
+    if (event_get_fd(event) != registration->fd || (event_get_events(event) & EV_SIGNAL) != 0)
         return 0;
 
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
-        if ((event->ev_events & kinds[i].what) != 0)
+        if ((event_get_events(event) & kinds[i].what) != 0)
             registration->events |= kinds[i].epoll_events;
     }
     return 0;

@@ -14,16 +14,15 @@
 #include "mockd/server/meter.h"
 #include "mockd/server/node_ports.h"
 #include "mockd/server/socket.h"
-#include "mockd/shared_clock/metered_loop.h"
+#include "mockd/shared_clock/event_peek.h"
 #include "mockd/shared_clock/real_waits.h"
-#include "mockd/shared_clock/service_loop.h"
 #include "mockd/shared_clock/socket_swap.h"
+#include "mockd/shared_clock/virtual_time.h"
 #include "mockd/shared_clock/watchdog.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <event2/event.h>
-#include <event2/event_struct.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,14 +32,14 @@
 
 struct virtual_net {
     const struct node_ports *ports;
+    struct virtual_time *time;
     struct watchdog *watchdog;
     struct list_node pairs;
     pid_t pid;               /* the process that runs the cluster */
     bool has_dropped_client; /* see mockd_internal_has_dropped_client */
 
     struct real_waits real_waits;
-    uint64_t checked_activity; /* the loop's `activity` when on_idle last examined the children */
-    bool may_be_polling;       /* true before the event loop's first iteration, and after a blocking call */
+    uint64_t checked_activity; /* the loop's `activity` when we last examined the children */
 };
 
 /* A socket pair whose node's end is still open. */
@@ -168,7 +167,7 @@ bool mockd_internal_has_dropped_client(void)
 /* Starts a session on a socket pair that replaces `client_fd`. Returns NULL with errno set on failure. */
 static struct session *start_session(struct virtual_net *net, const struct listener *listener, int client_fd)
 {
-    struct event_base *base = host_get_event_base(listener->loop);
+    struct event_base *base = net->time->base;
     int node_fd = socket_swap_for_pair(base, client_fd);
 
     if (node_fd < 0)
@@ -181,7 +180,6 @@ static struct session *start_session(struct virtual_net *net, const struct liste
     pair->client_fd = client_fd;
     pair->client_inode = descriptor_get_socket_inode(client_fd);
     pair->late_input = event_new(base, node_fd, EV_READ, on_late_input, pair);
-    service_loop_ignore_event(pair->late_input);
     list_append(&net->pairs, &pair->in_net);
 
     host_begin_direct_call(listener->loop);
@@ -244,7 +242,7 @@ bool virtual_net_run_once(struct virtual_net *net, int64_t limit_us)
 {
     bool has_io = poll_pairs(net);
 
-    host_run_blocked(net->watchdog->cluster->loop, has_io, limit_us);
+    virtual_time_run_blocked(net->time, has_io, limit_us);
     return has_io;
 }
 
@@ -268,7 +266,7 @@ static bool await_real_time(struct virtual_net *net, const struct blocking_call 
 /* Any of the event loop's events could be for a child. */
 static void await_children(struct virtual_net *net)
 {
-    uint64_t activity = net->watchdog->cluster->loop->activity;
+    uint64_t activity = net->time->loop->activity;
 
     /* Children that were idle stay so until the program has run. */
     if (activity == net->checked_activity || !real_waits_has_running_child() || !is_cluster_on_this_thread())
@@ -286,17 +284,16 @@ static void add_known_descriptor(void *known, int fd)
 
 static int has_unknown_descriptor(const struct event_base *base, const struct event *event, void *known)
 {
-    bool is_libevents_own = (event->ev_evcallback.evcb_flags & EVLIST_INTERNAL) != 0;
+    int fd = event_get_fd(event);
 
-    if (is_libevents_own || (event->ev_events & (EV_READ | EV_WRITE | EV_CLOSED)) == 0)
+    if (event_peek_is_internal(event) || (event_get_events(event) & (EV_READ | EV_WRITE | EV_CLOSED)) == 0)
         return 0;
-    return event->ev_fd >= FD_SETSIZE || !FD_ISSET((uint16_t)event->ev_fd, (fd_set *)known);
+    return fd >= FD_SETSIZE || !FD_ISSET((uint16_t)fd, (fd_set *)known);
 }
 
 /* Returns true if the event loop watches anything but the nodes' ports and socket pairs. */
 static bool watches_other_descriptors(const struct virtual_net *net)
 {
-    struct event_base *base = host_get_event_base(net->watchdog->cluster->loop);
     fd_set known;
 
     FD_ZERO(&known);
@@ -308,26 +305,15 @@ static bool watches_other_descriptors(const struct virtual_net *net)
         if (pair->session != NULL && !pair->session->has_input_ended)
             add_known_descriptor(&known, pair->client_fd);
     }
-    return event_base_foreach_event(base, has_unknown_descriptor, &known) != 0;
+    return event_base_foreach_event(net->time->base, has_unknown_descriptor, &known) != 0;
 }
 
-/* Called before the event loop skips ahead. */
-static bool on_idle(void *net)
+void virtual_net_prepare_to_skip(struct virtual_net *net)
 {
     await_children(net);
-    return watches_other_descriptors(net);
-}
-
-static bool run_until_program_has_work(void *ctx)
-{
-    struct virtual_net *net = ctx;
-
-    /* libevent does not reveal EVLOOP_NONBLOCK, but a program that uses it does its waiting elsewhere. */
-    if (net->may_be_polling) {
-        net->may_be_polling = false;
-        return false;
-    }
-    return metered_loop_await_program(net->watchdog->cluster->loop, net);
+    if (watches_other_descriptors(net))
+        virtual_time_flush_loopback(net->time);
+    net->time->is_flushed = true;
 }
 
 bool mockd_internal_block(const struct blocking_call *call)
@@ -339,7 +325,7 @@ bool mockd_internal_block(const struct blocking_call *call)
     int64_t deadline_us = call->timeout_us < 0 ? INT64_MAX : host_monotonic_us() + call->timeout_us;
     int saved_errno = errno;
 
-    thread_net->may_be_polling = true;
+    thread_net->time->may_be_polling = true;
 
     /* This comes first, because whether the output has already arrived depends on the child's speed. */
     if (call->awaits == AWAITS_OUTPUT)
@@ -361,7 +347,7 @@ bool mockd_internal_block(const struct blocking_call *call)
         int64_t limit_us = watchdog_begin_blocked_iteration(watchdog);
         bool has_io = poll_pairs(thread_net) || is_ready;
 
-        host_run_blocked(watchdog->cluster->loop, has_io, deadline_us < limit_us ? deadline_us : limit_us);
+        virtual_time_run_blocked(thread_net->time, has_io, deadline_us < limit_us ? deadline_us : limit_us);
         watchdog_end_blocked_iteration(watchdog);
         is_ready = is_call_over(call);
     } while (!is_ready && host_monotonic_us() < deadline_us);
@@ -378,15 +364,12 @@ struct virtual_net *virtual_net_new(const struct node_ports *ports, struct watch
 
     assert(thread_net == NULL);
     net->ports = ports;
+    net->time = watchdog->time;
     net->watchdog = watchdog;
     net->pid = getpid();
     list_init(&net->pairs);
     real_waits_init(&net->real_waits, watchdog);
     net->checked_activity = UINT64_MAX;
-    net->may_be_polling = true;
-    host_on_idle(watchdog->cluster->loop, on_idle, net);
-    if (meter_is_enabled())
-        host_replace_iteration(watchdog->cluster->loop, run_until_program_has_work, net);
     thread_net = net;
     return net;
 }

@@ -40,6 +40,10 @@ bool virtual_net_notice_closes(struct virtual_net *net);
  * The watchdog does not count this. Returns true if there was any I/O. */
 bool virtual_net_run_once(struct virtual_net *net, int64_t limit_us);
 
+/* Gives the program's children and packets in transit the chance to wake the event loop before the clock
+ * skips. */
+void virtual_net_prepare_to_skip(struct virtual_net *net);
+
 enum virtual_net_result {
     VIRTUAL_NET_CONNECTED,
     VIRTUAL_NET_REFUSED,      /* the node is down or refuses connections */

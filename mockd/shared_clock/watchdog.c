@@ -6,7 +6,7 @@
 #include "mockd/conn/loop.h"
 #include "mockd/os/host_time.h"
 #include "mockd/serve.h"
-#include "mockd/server/host.h"
+#include "mockd/shared_clock/virtual_time.h"
 
 /* These are half a virtual second, so a loop is also detected beside traffic of one job per second. */
 enum { SPINS_MAX = 50000 };
@@ -49,7 +49,7 @@ static void note_progress(struct watchdog *watchdog)
 /* Counts an iteration in `spins`, which is one of the watchdog's counters. Returns true at the limit. */
 static bool count_spin(struct watchdog *watchdog, int *spins)
 {
-    if (!is_enabled(watchdog) || !host_is_busy(watchdog->cluster->loop))
+    if (!is_enabled(watchdog) || watchdog->time->busy_iterations == 0)
         reset_spins(watchdog);
     note_progress(watchdog);
 

@@ -17,9 +17,11 @@
 #include <stdint.h>
 
 struct mockd;
+struct virtual_time;
 
 struct watchdog {
     const struct mockd *cluster;
+    struct virtual_time *time;
 
     /* Called with the reason if the program is stuck in a blocking call or in its own main loop. It must not
      * return, because the program could ignore an error. */

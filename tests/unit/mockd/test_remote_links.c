@@ -7,6 +7,10 @@
 #include "mockd/os/host_time.h"
 #include "mockd/server/host.h"
 #include "mockd/server/node_ports.h"
+#include "mockd/shared_clock/service_loop.h"
+#include "mockd/shared_clock/virtual_net.h"
+#include "mockd/shared_clock/virtual_time.h"
+#include "mockd/shared_clock/watchdog.h"
 #include "tests/support/bus_message.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/served.h"
@@ -42,6 +46,10 @@ struct fixture {
     struct mockd_options options;
     struct node_ports *listeners;
     struct mockd *cluster;
+    struct virtual_time time;
+    struct watchdog watchdog;
+    struct virtual_net *net;
+    struct service_loop service;
     struct buffer log;
     int sockets[SOCKETS_MAX]; /* closed after the test */
     int socket_count;
@@ -57,7 +65,8 @@ static void set_up_nodes(void **state, int nodes)
     f->loop = loop_new();
     f->listening = (struct listen_options){.hosts = "127.0.0.1 127.0.0.2", .has_bus = true};
     f->options = (struct mockd_options){.nodes = nodes, .on_event = collect_event, .event_ctx = &f->log};
-    assert_null(host_attach(f->loop, f->base, mockd_set_clock, 1));
+    host_attach(f->loop, f->base);
+    assert_null(virtual_time_start(&f->time, f->loop, mockd_set_clock, 1));
     f->listeners = node_ports_new(&f->listening, &f->options, f->loop);
     assert_true(node_ports_reserve(f->listeners, f->options.nodes, error));
 
@@ -66,6 +75,10 @@ static void set_up_nodes(void **state, int nodes)
     node_ports_configure_cluster(f->listeners, &cluster_options);
     f->cluster = cluster_new(&cluster_options);
     node_ports_open(f->listeners, f->cluster);
+
+    f->watchdog = (struct watchdog){.cluster = f->cluster, .time = &f->time};
+    f->net = virtual_net_new(f->listeners, &f->watchdog);
+    service_loop_start(&f->service, &f->time, f->net);
 }
 
 static void set_up_one_node(void **state)
@@ -87,6 +100,8 @@ static void tear_down(void **state)
     mockd_free(f->cluster);
     node_ports_free(f->listeners);
     loop_free(f->loop);
+    virtual_time_stop(&f->time);
+    virtual_net_free(f->net);
     event_base_free(f->base);
     buffer_fini(&f->log);
 }

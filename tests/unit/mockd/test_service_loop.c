@@ -69,6 +69,18 @@ static void free_service(struct fixture *f)
     disq_free(f->client);
 }
 
+static void resume_loop(struct fixture *f)
+{
+    event_base_loop(f->base, EVLOOP_ONCE);
+}
+
+static void restart_service(struct fixture *f)
+{
+    free_service(f);
+    start_service(f);
+    resume_loop(f);
+}
+
 static void start_server(struct fixture *f)
 {
     const struct mockd_serve_options options = {
@@ -110,8 +122,7 @@ static void restart_after_loopexit(struct fixture *f)
 {
     run_server_steps(f->server, "wait 1s");
     exit_loop(f);
-    free_service(f);
-    start_service(f);
+    restart_service(f);
 }
 
 static void assert_blames_loop(struct fixture *f, const char *script)
@@ -300,6 +311,37 @@ TEST(run_times_out_at_its_limit_and_says_why, struct fixture *f)
     assert_contains(capture.text, "has left its event loop");
 }
 
+/* ---- Tests that start a new service, but do not resume the loop ---- */
+
+static void restart_without_resuming(struct fixture *f)
+{
+    break_loop(f);
+    free_service(f);
+    start_service(f);
+}
+
+TEST(failed_step_names_missing_call, struct fixture *f)
+{
+    struct mockd_outcome outcome;
+
+    restart_without_resuming(f);
+    assert_int_equal(mockd_server_step(f->server, LINES(PRODUCE, DRAIN), &outcome), MOCKD_FAILED);
+    assert_contains(outcome.actual, "event_base_loop with EVLOOP_ONCE");
+}
+
+TEST(failure_summary_names_missing_call, struct fixture *f)
+{
+    restart_without_resuming(f);
+    run_server_steps(f->server, "wait 1s");
+
+    struct capture capture = capture_start();
+    int rc = mockd_server_print_failure(f->server, "restart");
+
+    capture_stop(&capture);
+    assert_int_equal(rc, 0);
+    assert_contains(capture.text, "event_base_loop with EVLOOP_ONCE");
+}
+
 /* ---- Correct services and tests ---- */
 
 TEST(new_service_runs_after_old_one_is_freed, struct fixture *f)
@@ -308,8 +350,7 @@ TEST(new_service_runs_after_old_one_is_freed, struct fixture *f)
     run_server_steps(f->server, LINES(PRODUCE, "wait 10s"));
     assert_int_equal(f->handled, 1);
 
-    free_service(f);
-    start_service(f);
+    restart_service(f);
     run_server_steps(f->server, DRAIN);
 }
 
@@ -318,15 +359,13 @@ static bool has_quit(void *base)
     return event_base_got_break(base);
 }
 
-/* The new events have the same deadlines as the old ones, and probably the same addresses. */
 TEST(new_service_runs_if_started_at_once, struct fixture *f)
 {
     quit_in_job(f, 1, break_loop);
     run_server_steps(f->server, "produce A queue=mail count=4 retry=2s");
     assert_int_equal(mockd_server_run(f->server, 10 * SECONDS, has_quit, f->base), 0);
 
-    free_service(f);
-    start_service(f);
+    restart_service(f);
     run_server_steps(f->server, DRAIN);
 }
 
@@ -342,6 +381,7 @@ TEST(new_service_runs_after_old_one_has_freed_itself, struct fixture *f)
     run_server_steps(f->server, "wait 2s");
 
     start_service(f);
+    resume_loop(f);
     run_server_steps(f->server, PRODUCE);
     run_server_steps(f->server, DRAIN);
 }
@@ -353,8 +393,7 @@ TEST(new_service_runs_beside_older_connection_of_test, struct fixture *f)
     quit_in_job(f, 1, stop_worker);
     run_server_steps(f->server, LINES(PRODUCE, "wait 10s"));
 
-    free_service(f);
-    start_service(f);
+    restart_service(f);
     run_server_steps(f->server, DRAIN);
     close(fd);
 }
@@ -364,8 +403,7 @@ TEST(new_service_runs_after_loopbreak_between_steps, struct fixture *f)
     run_server_steps(f->server, "wait 1s");
     break_loop(f);
 
-    free_service(f);
-    start_service(f);
+    restart_service(f);
     run_server_steps(f->server, LINES(PRODUCE, DRAIN));
 }
 
@@ -398,7 +436,7 @@ TEST(service_resumes_once_test_has_run_loop, struct fixture *f)
 {
     quit_in_job(f, 1, break_loop);
     run_server_steps(f->server, LINES(PRODUCE, "wait 10s"));
-    event_base_loop(f->base, EVLOOP_ONCE);
+    resume_loop(f);
     run_server_steps(f->server, DRAIN);
 }
 
