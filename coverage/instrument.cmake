@@ -11,16 +11,8 @@ target_link_options(mockd_coverage_flags INTERFACE --coverage)
 target_compile_options(mockd_coverage_flags INTERFACE -ffunction-sections)
 target_link_options(mockd_coverage_flags INTERFACE LINKER:--gc-sections)
 
-# Programs also save their counters in _exit and on SIGTERM. The code for that is in the script for users, which must be one file.
-set(script ${PROJECT_SOURCE_DIR}/docs/ci/coverage.sh)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${script})
-file(READ ${script} text)
-if(NOT text MATCHES "save_counters.c\" <<'END'\n(.*\n#endif)\nEND\n")
-    message(FATAL_ERROR "cannot find save_counters.c in ${script}")
-endif()
-file(CONFIGURE OUTPUT save_counters.c CONTENT "@CMAKE_MATCH_1@\n" @ONLY)
-
-add_library(mockd_save_counters OBJECT ${PROJECT_BINARY_DIR}/save_counters.c)
+# Programs also save their counters in _exit and on SIGTERM.
+add_library(mockd_save_counters OBJECT ${CMAKE_CURRENT_LIST_DIR}/save_counters.c)
 set_target_properties(mockd_save_counters PROPERTIES POSITION_INDEPENDENT_CODE ON C_VISIBILITY_PRESET default)
 target_sources(mockd_coverage_flags INTERFACE
                "$<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:$<TARGET_OBJECTS:mockd_save_counters>>")
