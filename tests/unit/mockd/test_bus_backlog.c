@@ -7,7 +7,9 @@
 #include "tests/support/cluster.h"
 #include "tests/support/test.h"
 
-enum { BODY_BYTES = 1 << 20 };
+/* The job is copied for every resend, so a larger body slows the tests down. A smaller one takes more cluster
+ * time to fill the bus. */
+enum { BODY_BYTES = 64 << 10 };
 
 struct fixture {
     struct mockd *cluster;
