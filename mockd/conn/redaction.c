@@ -12,50 +12,22 @@
 
 static struct bytes get_placeholder(struct vars *names, struct bytes password, struct arena *arena)
 {
-    struct buffer placeholder = {0};
-
     /* An empty password means that there is none, and a replay must preserve that. */
-    if (password.size == 0)
-        return password;
-    password_print_placeholder(names, password, &placeholder);
-    return arena_move_buffer(arena, &placeholder);
+    return password.size > 0 ? arena_copy(arena, bytes_of(password_add(names, password))) : password;
 }
 
 /* Returns true if a client's framing error has put a password where the command's name belongs. */
 static bool is_misplaced_password(const struct vars *names, struct bytes name)
 {
-    if (is_unsplit_password_request(name))
-        return true;
     return names->count > 0 && vars_get(names, name, NULL) && command_find(name) == NULL;
-}
-
-/* A quick test for AUTH, CONFIG and HELLO, which spares other commands the full comparisons. */
-static bool starts_like_password_command(struct bytes name)
-{
-    if (name.size < 2)
-        return false;
-
-    switch (ascii_tolower(name.data[0])) {
-    case 'a':
-        return ascii_tolower(name.data[1]) == 'u';
-    case 'c':
-    case 'h':
-        return true;
-    default:
-        return false;
-    }
 }
 
 const struct bytes *redact_request(struct vars *names, const struct bytes *argv, size_t argc,
                                    struct arena *arena)
 {
-    size_t first;
+    size_t first = is_misplaced_password(names, argv[0]) ? 0 : find_first_password(argv, argc);
     struct bytes *copy;
 
-    if (names->count == 0 && !starts_like_password_command(argv[0]))
-        return argv;
-
-    first = is_misplaced_password(names, argv[0]) ? 0 : find_first_password(argv, argc);
     if (first == argc)
         return argv;
 
@@ -127,23 +99,18 @@ static void add_monitor_line(struct vars *names, struct bytes line, struct arena
 }
 
 /* Appends the error for an unknown command, which a fault may have truncated. */
-static void add_unknown_command(struct vars *names, struct bytes error, struct buffer *out)
+static void add_unknown_command(struct vars *names, struct bytes error, struct arena *arena,
+                                struct buffer *out)
 {
-    const char *suffix = "'\r\n";
     struct bytes name = bytes_skip_prefix(error, strlen(UNKNOWN_COMMAND));
-    bool is_whole = reply_size(error) > 0 && name.size >= strlen(suffix);
+    size_t suffix_size = strlen("'\r\n");
 
-    if (is_whole)
-        name.size -= strlen(suffix);
-    if (!is_misplaced_password(names, name)) {
-        buffer_add_bytes(out, error);
-        return;
-    }
+    if (reply_size(error) > 0 && name.size >= suffix_size)
+        name.size -= suffix_size;
 
     buffer_add_text(out, UNKNOWN_COMMAND);
-    password_print_placeholder(names, name, out);
-    if (is_whole)
-        buffer_add_text(out, suffix);
+    buffer_add_bytes(out, *redact_request(names, &name, 1, arena));
+    buffer_add_bytes(out, bytes_skip_prefix(error, strlen(UNKNOWN_COMMAND) + name.size));
 }
 
 struct bytes redact_reply(struct vars *names, struct bytes output, struct arena *arena)
@@ -163,7 +130,7 @@ struct bytes redact_reply(struct vars *names, struct bytes output, struct arena 
         bool is_monitor_line = bytes_has_prefix(encoded, "+") && find_quote(encoded) < encoded.size;
 
         if (bytes_has_prefix(encoded, UNKNOWN_COMMAND))
-            add_unknown_command(names, encoded, &out);
+            add_unknown_command(names, encoded, arena, &out);
         else if (!follows_requirepass && !is_monitor_line)
             buffer_add_bytes(&out, encoded);
         else if (!is_whole)

@@ -3,7 +3,7 @@
 #define MOCKD_CONN_REDACTION_H
 
 /* Replaces the passwords in clients' traffic with placeholders, for the event log and recordings. `names` is
- * the table of password_print_placeholder. */
+ * the table of password_add. */
 
 #include "mockd/base/arena.h"
 #include "mockd/lang/vars.h"

@@ -34,6 +34,29 @@ bool is_password_command(struct bytes name)
            bytes_equal_text_nocase(name, "hello");
 }
 
+bool is_password_option(struct bytes name)
+{
+    static const char *const endings[] = {"password", "passwd", "requirepass", "_pass",
+                                          "-pass",    "_auth",  "-auth"};
+
+    for (size_t i = 0; i < ARRAY_LEN(endings); i++) {
+        size_t size = strlen(endings[i]);
+
+        if (name.size >= size && has_prefix_nocase(bytes_skip_prefix(name, name.size - size), endings[i]))
+            return true;
+    }
+    return bytes_equal_text_nocase(name, "pass") || bytes_equal_text_nocase(name, "auth");
+}
+
+bool is_password_flag(struct bytes word, bool *is_redis_cli)
+{
+    if (memmem(word.data, word.size, "redis-cli", strlen("redis-cli")) != NULL)
+        *is_redis_cli = true;
+    if (*is_redis_cli)
+        return bytes_equal_text(word, "-a") || is_password_option(word);
+    return bytes_list_contains(bytes_of("--password --pass --requirepass"), ' ', word.data);
+}
+
 static size_t find_password_in_config(const struct bytes *argv, size_t argc)
 {
     if (argc > 1 && bytes_equal_text_nocase(argv[1], "get"))
@@ -50,6 +73,10 @@ size_t find_first_password(const struct bytes *argv, size_t argc)
 {
     if (bytes_equal_text_nocase(argv[0], "auth"))
         return 1;
+
+    /* A client may send a whole request as one word. */
+    if (has_prefix_nocase(argv[0], "auth") || has_prefix_nocase(argv[0], "config set requirepass "))
+        return 0;
     if (bytes_equal_text_nocase(argv[0], "config"))
         return find_password_in_config(argv, argc);
     if (!bytes_equal_text_nocase(argv[0], "hello"))
@@ -63,30 +90,20 @@ size_t find_first_password(const struct bytes *argv, size_t argc)
     return argc;
 }
 
-bool is_unsplit_password_request(struct bytes word)
-{
-    if (word.size <= strlen("auth"))
-        return false;
-    return has_prefix_nocase(word, "auth") || has_prefix_nocase(word, "config set requirepass ");
-}
-
-void password_add(struct vars *names, struct bytes password)
+const char *password_add(struct vars *names, struct bytes password)
 {
     char name[32];
 
-    if (vars_get(names, password, NULL))
-        return;
     snprintf(name, sizeof(name), "password%zu", names->count + 1);
-    vars_bind(names, password, bytes_of(name));
+    if (!vars_get(names, password, NULL))
+        vars_bind(names, password, bytes_of(name));
+    return vars_find(names, password)->value.data;
 }
 
-void password_print_placeholder(struct vars *names, struct bytes password, struct buffer *out)
+void password_add_all(struct vars *names, const struct vars *other)
 {
-    struct bytes name;
-
-    password_add(names, password);
-    vars_get(names, password, &name);
-    buffer_add_bytes(out, name);
+    for (size_t i = 0; i < other->count; i++)
+        password_add(names, other->entries[i]->name);
 }
 
 bool password_is_placeholder(struct bytes word)

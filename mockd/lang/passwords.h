@@ -13,18 +13,22 @@ bool mentions_password(struct bytes text);
 /* Returns true for the name of a command whose arguments can include a password. */
 bool is_password_command(struct bytes name);
 
+/* Returns true for the name of an option that holds a password, such as --password or REDISCLI_AUTH. */
+bool is_password_option(struct bytes name);
+
+/* Returns true if a password follows the NUL-terminated `word` on a command line. Call this for each word,
+ * in order, with a flag that is initially false. */
+bool is_password_flag(struct bytes word, bool *is_redis_cli);
+
 /* Returns the index from which a request's arguments may be passwords, or `argc` if none may be. */
 size_t find_first_password(const struct bytes *argv, size_t argc);
 
-/* Returns true for a whole request that was sent as one word, such as "AUTH secret". */
-bool is_unsplit_password_request(struct bytes word);
+/* Returns the placeholder of `password`, which is assigned on first use. `names` records the placeholders,
+ * owns the result, and must be zero-initialized before the first call. */
+const char *password_add(struct vars *names, struct bytes password);
 
-/* Assigns a placeholder to `password`, unless it has one. `names` records the placeholders assigned so far
- * and must be zero-initialized before the first call. */
-void password_add(struct vars *names, struct bytes password);
-
-/* Like password_add, but also appends the placeholder. */
-void password_print_placeholder(struct vars *names, struct bytes password, struct buffer *out);
+/* Adds the passwords of another table, in order. */
+void password_add_all(struct vars *names, const struct vars *other);
 
 /* Returns true for password1 to password99. A higher number is more likely a real password. */
 bool password_is_placeholder(struct bytes word);

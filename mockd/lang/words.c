@@ -36,6 +36,30 @@ void error_add_suggestion(char *error, size_t size, struct bytes word, const cha
     }
 }
 
+struct bytes word_omit_value(struct bytes word)
+{
+    for (size_t i = 0; i < word.size; i++) {
+        if (word.data[i] == '=' || bytes_has_prefix(bytes_skip_prefix(word, i), "://"))
+            return (struct bytes){word.data, i + 1};
+    }
+    return word;
+}
+
+void error_omit_value(char *error, struct bytes word)
+{
+    size_t kept = word_omit_value(word).size;
+    char *quoted = memmem(error, strlen(error), word.data, kept);
+    size_t end = kept;
+
+    if (quoted == NULL)
+        return;
+
+    /* The message may have only the start of a long word. */
+    while (end < word.size && quoted[end] != '\0' && quoted[end] == word.data[end])
+        end++;
+    memmove(quoted + kept, quoted + end, strlen(quoted + end) + 1);
+}
+
 void cursor_skip_spaces(struct cursor *cursor)
 {
     while (cursor->at < cursor->end && is_space(*cursor->at))
@@ -123,14 +147,15 @@ bool cursor_parse_bounded_integer(struct cursor *cursor, struct bytes word, cons
     if (is_integer && *number >= low && *number <= high)
         return true;
     return cursor_fail(cursor, word.data, "%s must be a number from %" PRId64 " to %" PRId64 ", got \"%.*s\"",
-                       what, low, high, BYTES_ARG(word));
+                       what, low, high, BYTES_ARG(word_omit_value(word)));
 }
 
 bool cursor_parse_duration(struct cursor *cursor, struct bytes word, int64_t *duration_us)
 {
     if (duration_parse(word, duration_us))
         return true;
-    return cursor_fail(cursor, word.data, "expected " DURATION_FORM ", got \"%.*s\"", BYTES_ARG(word));
+    return cursor_fail(cursor, word.data, "expected " DURATION_FORM ", got \"%.*s\"",
+                       BYTES_ARG(word_omit_value(word)));
 }
 
 static void add_word_part(struct word *word, struct cursor *cursor, struct word_part part)
@@ -463,6 +488,32 @@ bool words_parse_next(struct words *words, struct cursor *cursor, bool allow_key
 
     cursor_skip_spaces(cursor);
     return true;
+}
+
+struct plain_word plain_word_next(struct bytes *line, struct arena *arena)
+{
+    struct bytes text = bytes_trim(*line);
+    struct cursor cursor = {.at = text.data, .end = text.data + text.size, .arena = arena};
+    struct words words = {0};
+    struct plain_word word = {.is_quoted = is_at_quote(&cursor)};
+
+    if (word.is_quoted)
+        word.is_quoted = word_parse_quoted(words_add(&words, &cursor), &cursor);
+    else if (text.size > 0)
+        words_parse_next(&words, &cursor, false);
+
+    word.source = bytes_trim((struct bytes){text.data, (size_t)(cursor.at - text.data)});
+    word.value = words.count > 0 ? word_to_string(words.list, NULL, arena) : bytes_of("");
+    if (word.is_quoted)
+        word.source = (struct bytes){word.source.data + 1, word.source.size - 2};
+
+    const char *end = word.source.data + word.source.size;
+
+    if (bytes_has_prefix(word.source, "$"))
+        word.is_variable = bytes_has_prefix(word.source, "${") ||
+                           scan_variable_name(word.source.data + 1, end).size == word.source.size - 1;
+    *line = (struct bytes){cursor.at, (size_t)(cursor.end - cursor.at)};
+    return word;
 }
 
 /* Adds the word's key, if any, to `keys`. Rejects a repeated key, because one value would be ignored. */

@@ -39,6 +39,12 @@ static inline char cursor_peek(const struct cursor *cursor)
  * `usage` must return the line with the given 0-based index, or NULL past the last line. */
 void error_add_suggestion(char *error, size_t size, struct bytes word, const char *(*usage)(int index));
 
+/* Returns what an error may quote of an unexpected word. What follows NAME= or SCHEME: may be a password. */
+struct bytes word_omit_value(struct bytes word);
+
+/* Applies word_omit_value where `error` quotes `word`. */
+void error_omit_value(char *error, struct bytes word);
+
 /* Skips whitespace, and also skips a trailing comment if comments are allowed. */
 void cursor_skip_spaces(struct cursor *cursor);
 
@@ -141,6 +147,17 @@ const bool *words_list_quoted(const struct words *words, struct arena *arena);
 
 /* Expands all words and returns a NULL-terminated array of strings allocated in `arena`. */
 const char *const *words_to_strings(const struct words *words, const struct vars *vars, struct arena *arena);
+
+/* A word in which variables are not expanded. */
+struct plain_word {
+    struct bytes source; /* without any quotes that enclose it */
+    struct bytes value;  /* NUL-terminated */
+    bool is_quoted;
+    bool is_variable; /* the source is $name, or starts with ${ */
+};
+
+/* Consumes the next word of a line, which may be malformed. The value is allocated in `arena`. */
+struct plain_word plain_word_next(struct bytes *line, struct arena *arena);
 
 /* Parses a quoted string into `arena`. Returns false if the input is not exactly one quoted string. */
 bool string_parse(const char *quoted, struct arena *arena, struct bytes *string);

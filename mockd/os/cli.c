@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/os/cli.h"
 
-#include "mockd/lang/password_text.h"
-
 #include "mockd/base/printable.h"
 #include "mockd/os/host_files.h"
 
@@ -59,11 +57,9 @@ static bool set_option(const struct cli *cli, const struct cli_option *option, c
 
 static int reject_argument(const struct cli *cli, const char *arg, FILE *errors)
 {
-    struct arena arena = {0};
+    int name_size = (int)strcspn(arg, "=: "); /* a value or a URL may hold a password */
 
-    text_printf(errors, "%s: unknown option: %s; see --help\n", cli->program,
-                password_text_redact_marked(NULL, bytes_of(arg), &arena).data);
-    arena_fini(&arena);
+    text_printf(errors, "%s: unknown option: %.*s; see --help\n", cli->program, name_size, arg);
     return -1;
 }
 

@@ -15,6 +15,7 @@ struct args {
     const bool *is_quoted; /* for each argument; NULL if none is */
     bool has_quoted_names; /* true if the quoted arguments are queues, although they may look like options */
     int index;             /* index of the next argument */
+    bool is_recognized;    /* the next argument has been parsed before, so an error may quote its value */
     size_t value_offset;   /* offset of the value in a KEY=VALUE argument; set by args_consume_key */
     const char *repeated_key; /* KEY of an option that was given twice, or NULL; see args_expect_end */
     struct step_outcome *outcome;
@@ -78,6 +79,7 @@ bool args_fail_unknown(const struct args *args, const char *what, const char *(*
 static inline struct args *args_unget(struct args *args)
 {
     args->index--;
+    args->is_recognized = true;
     return args;
 }
 

@@ -3,7 +3,6 @@
 #include "mockd/steps/step.h"
 
 #include "mockd/base/printable.h"
-#include "mockd/lang/password_text.h"
 
 #include <stdio.h>
 
@@ -47,6 +46,7 @@ static void print_failure(const char *script, int rc, const struct step_outcome 
     struct bytes step_text = rest;
     struct buffer message = {0};
     struct arena arena = {0};
+    struct vars passwords = {0};
     bool has_several_lines;
 
     for (int line = 1; line <= outcome->line; line++)
@@ -56,8 +56,11 @@ static void print_failure(const char *script, int rc, const struct step_outcome 
     if (has_several_lines)
         buffer_printf(&message, "line %d: ", outcome->line);
 
-    buffer_printf(&message, "%s step: %s: ", rc == MOCKD_INVALID ? "invalid" : "failed",
-                  password_text_redact_marked(NULL, step_text, &arena).data);
+    /* Nothing can tell which arguments of an invalid step are passwords. */
+    if (rc == MOCKD_INVALID)
+        buffer_add_text(&message, "invalid step: ");
+    else
+        buffer_printf(&message, "failed step: %s: ", step_redact(&passwords, step_text, &arena));
     if (rc == MOCKD_FAILED && outcome->actual[0] != '\0')
         buffer_printf(&message, "expected %s, got %s", outcome->message, outcome->actual);
     else
@@ -65,6 +68,7 @@ static void print_failure(const char *script, int rc, const struct step_outcome 
 
     text_printf(stderr, "mockd: %s\n", message.data);
     buffer_fini(&message);
+    vars_fini(&passwords);
     arena_fini(&arena);
 }
 

@@ -1,55 +1,116 @@
 /* SPDX-License-Identifier: MIT */
 #include "scn/runner/redaction.h"
 
-#include "mockd/lang/password_text.h"
-#include "mockd/lang/passwords.h"
+#include "mockd/lang/typed_text.h"
 #include "scn/runner/run.h"
+#include "scn/runner/steps.h"
 
-void redaction_init_from_run(struct redaction *redaction, const struct run *run)
+#define REQUIREPASS_ITEM "\"requirepass\"," /* precedes the password in the reply to CONFIG GET */
+
+/* Marks the passwords in a step, of which `arguments` is the part that its kind parses. */
+static void mark_step(struct redaction *redaction, const struct line_kind *kind, struct bytes arguments)
 {
-    *redaction = (struct redaction){0};
+    struct bytes rest = arguments;
+    struct plain_word first = plain_word_next(&rest, &redaction->arena);
 
-    if (run != NULL && run->target->mock != NULL) {
-        const struct vars *logged = mockd_passwords(run->target->mock);
+    if (kind->parse == parse_call_step && bytes_equal_text_nocase(first.value, "command"))
+        redaction_mark_request(redaction, rest);
+    else if (kind->parse == parse_call_step || kind->parse == parse_send_step)
+        redaction_mark_request(redaction, arguments);
+    else if (kind->parse == parse_raw_step)
+        redaction_mark_resp(redaction, first.source, first.value);
+    else if (kind->parse == mock_step_parse)
+        mockd_step_mark_passwords(redaction, arguments);
+    else
+        redaction_mark_options(redaction, arguments);
+}
 
-        for (size_t i = 0; i < logged->count; i++)
-            password_add(&redaction->passwords, logged->entries[i]->name);
+static void mark_reply(struct redaction *redaction, struct bytes reply)
+{
+    const char *item = memmem(reply.data, reply.size, REQUIREPASS_ITEM, strlen(REQUIREPASS_ITEM));
+
+    if (item == NULL)
+        return;
+    reply = bytes_trim(bytes_skip_prefix(reply, (size_t)(item - reply.data) + strlen(REQUIREPASS_ITEM)));
+    if (bytes_has_prefix(reply, "\""))
+        redaction_mark_word(redaction, reply);
+}
+
+static void mark_trailing_comment(struct redaction *redaction, const struct step *step)
+{
+    bool is_command = step->kind->expects & EXPECTS(NO_ERROR); /* in which # starts no comment */
+
+    for (struct bytes rest = step->source; !is_command && rest.size > 0;) {
+        if (bytes_has_prefix(bytes_trim(rest), "#")) {
+            redaction_mark_options(redaction, rest);
+            return;
+        }
+        plain_word_next(&rest, &redaction->arena);
     }
 }
 
-void redaction_init(struct redaction *redaction, const struct scenario *scenario, const struct run *run)
+void redaction_init_scenario(struct redaction *redaction, const struct scenario *scenario,
+                             const struct run *run)
 {
-    redaction_init_from_run(redaction, run);
-    if (scenario->source.size > 0)
-        password_text_redact_marked(&redaction->passwords, scenario->source, &redaction->arena);
+    bool has_log = run != NULL && run->target->mock != NULL;
+
+    redaction_init(redaction, has_log ? mockd_passwords(run->target->mock) : &(struct vars){0});
+    for (size_t i = 0; i < scenario->step_count; i++) {
+        const struct step *step = &scenario->steps[i];
+
+        for (size_t j = 0; j < step->words.count; j++) {
+            const struct word *word = &step->words.list[j];
+            struct bytes rest = bytes_skip_prefix(step->source, (size_t)(word->at - step->source.data));
+
+            if (j == 0)
+                mark_step(redaction, step->kind, rest);
+
+            /* No call has such an option, but its value is still secret. */
+            if (word->count > 0 && is_password_option(word->key))
+                redaction_mark_word(redaction, bytes_skip_prefix(rest, word->key.size + strlen("=")));
+        }
+        if (step->kind != NULL) /* the last step may be unknown */
+            mark_trailing_comment(redaction, step);
+        if (step->expect.source.size > 0)
+            mark_reply(redaction, step->expect.source);
+    }
+
+    /* A step keeps its password when it is commented out. */
+    for (struct line_reader lines = line_reader_start(scenario->source); line_reader_next(&lines);) {
+        if (!bytes_has_prefix(lines.text, "#"))
+            continue;
+
+        struct bytes comment = bytes_trim(bytes_skip_prefix(lines.text, 1));
+        const struct line_kind *kind = parse_step_kind(&comment);
+
+        if (kind != NULL)
+            mark_step(redaction, kind, comment);
+        else
+            redaction_mark_options(redaction, comment);
+        mark_reply(redaction, comment);
+    }
 }
 
-void redaction_fini(struct redaction *redaction)
+const char *redaction_apply_to_reply(struct redaction *redaction, const char *reply, struct arena *arena)
 {
-    vars_fini(&redaction->passwords);
-    arena_fini(&redaction->arena);
+    struct bytes text = bytes_of(reply);
+
+    if (strstr(reply, REQUIREPASS_ITEM) != NULL) {
+        text = arena_copy(&redaction->arena, text); /* marked text must outlive the redaction */
+        mark_reply(redaction, text);
+    }
+    return redaction_apply(redaction, text, arena).data;
 }
 
-struct bytes redaction_apply(struct redaction *redaction, struct bytes text)
-{
-    if (text.size == 0)
-        return bytes_of("");
-    return password_text_redact(&redaction->passwords, text, &redaction->arena);
-}
-
-struct bytes redaction_apply_to_output(struct redaction *redaction, struct bytes text)
-{
-    return password_text_redact_known(&redaction->passwords, text, &redaction->arena);
-}
-
-struct failure redaction_apply_to_failure(struct redaction *redaction, const struct failure *failure)
+struct failure redaction_apply_to_failure(struct redaction *redaction, const struct failure *failure,
+                                          struct arena *arena)
 {
     struct failure redacted = *failure;
 
-    redacted.error = redaction_apply(redaction, bytes_of(failure->error)).data;
-    redacted.expected = redaction_apply(redaction, bytes_of(failure->expected)).data;
-    redacted.got = redaction_apply(redaction, bytes_of(failure->got)).data;
-    redacted.difference = redaction_apply(redaction, bytes_of(failure->difference)).data;
+    redacted.error = redaction_apply(redaction, bytes_of(failure->error), arena).data;
+    redacted.expected = redaction_apply_to_reply(redaction, failure->expected, arena);
+    redacted.got = redaction_apply_to_reply(redaction, failure->got, arena);
+    redacted.difference = redaction_apply(redaction, bytes_of(failure->difference), arena).data;
 
     /* The difference quotes fragments of both, in which a password cannot be recognized. */
     if (strcmp(redacted.expected, failure->expected) != 0 || strcmp(redacted.got, failure->got) != 0)

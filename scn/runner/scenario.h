@@ -46,7 +46,7 @@ struct scenario {
     struct buffer error; /* parse error ("FILE:LINE:COLUMN: ..."), or empty if the scenario is valid */
     struct arena arena;  /* owns the memory of all fields below */
     const char *path;
-    struct bytes source;          /* contents of the file */
+    struct bytes source;          /* contents of the file, up to the line of any error */
     struct bytes title;           /* text of the first comment, or empty */
     bool is_recording;            /* the file has the comment that mockd puts in a recording */
     int format;                   /* format version of a recording; see migration.h */

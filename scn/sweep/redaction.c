@@ -1,67 +1,50 @@
 /* SPDX-License-Identifier: MIT */
 #include "scn/sweep/redaction.h"
 
-#include "mockd/lang/password_text.h"
-#include "mockd/lang/passwords.h"
-#include "mockd/lang/words.h"
-
-#include <ctype.h>
+#include <assert.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-static struct bytes quote_command(char *const *argv, struct arena *arena)
-{
-    struct buffer command = {0};
-
-    for (size_t i = 0; argv[i] != NULL; i++) {
-        if (i > 0)
-            buffer_add_char(&command, ' ');
-        buffer_add_shell_word(&command, argv[i]);
-    }
-    return arena_move_buffer(arena, &command);
-}
-
-/* The cluster's password comes first, so that it has the same placeholder as in the transcripts. */
-static struct vars find_passwords(const struct sweep *sweep, struct arena *arena)
+void sweep_find_passwords(struct sweep *sweep)
 {
     static const char *const variables[] = {"DISQUE_PASSWORD", "REDISCLI_AUTH"};
-    struct vars names = {0};
+    struct redaction *redaction = &sweep->redaction;
+    struct bytes previous = bytes_of("");
+    bool is_redis_cli = false;
 
-    password_text_redact_marked(&names, bytes_of(sweep->options.cluster), arena);
-    password_text_redact_marked(&names, quote_command(sweep->argv, arena), arena);
+    /* The cluster's password comes first, so that it has the same placeholder as in the transcripts. */
+    redaction_init(redaction, &(struct vars){0});
+    redaction_mark_options(redaction, bytes_of(sweep->options.cluster));
+
+    assert(sweep->argv[0] != NULL);
+    for (char *const *arg = sweep->argv; *arg != NULL; arg++) {
+        struct bytes word = bytes_of(*arg);
+        bool is_script = bytes_has_prefix(previous, "-") && previous.data[previous.size - 1] == 'c';
+
+        /* In the argument of `sh -c`, a space ends the value of a variable. */
+        if (is_password_flag(previous, &is_redis_cli))
+            redaction_mark(redaction, word, word);
+        else if (is_script || !redaction_mark_option(redaction, word, word))
+            redaction_mark_options(redaction, word);
+        previous = word;
+    }
 
     for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
         const char *password = getenv(variables[i]);
 
         if (password != NULL)
-            password_add(&names, bytes_of(password));
+            password_add(&redaction->passwords, bytes_of(password));
     }
-    return names;
+    sweep->program = redaction_apply(redaction, bytes_of(sweep->argv[0]), &redaction->arena).data;
 }
 
-static void replace_contents(struct buffer *buffer, struct bytes contents)
-{
-    buffer->size = 0;
-    buffer_add_bytes(buffer, contents);
-}
-
-void sweep_add_redacted_command(const struct sweep *sweep, struct buffer *out)
+void sweep_redact(const struct sweep *sweep, struct buffer *text)
 {
     struct arena arena = {0};
-    struct vars names = find_passwords(sweep, &arena);
+    struct bytes redacted = redaction_apply(&sweep->redaction, buffer_bytes(text), &arena);
 
-    buffer_add_bytes(out, password_text_redact(&names, quote_command(sweep->argv, &arena), &arena));
-    vars_fini(&names);
-    arena_fini(&arena);
-}
-
-void sweep_redact_text(const struct sweep *sweep, struct buffer *text)
-{
-    struct arena arena = {0};
-    struct vars names = find_passwords(sweep, &arena);
-
-    replace_contents(text, password_text_redact(&names, buffer_bytes(text), &arena));
-    vars_fini(&names);
+    text->size = 0;
+    buffer_add_bytes(text, redacted);
     arena_fini(&arena);
 }
 
@@ -85,78 +68,35 @@ static struct bytes find_variable(const struct vars *names, struct bytes placeho
     return bytes_of("");
 }
 
-/* Returns the shell quote that is still open after the first `size` bytes of `command`: ', $' or "". */
-static const char *find_open_quote(struct bytes command, size_t size)
-{
-    const char *quote = "";
-
-    for (size_t i = 0; i < size; i++) {
-        if (command.data[i] == '\\' && quote[0] != '\'')
-            i++;
-        else if (command.data[i] == '\'' && quote[0] != '\0')
-            quote = "";
-        else if (command.data[i] == '\'')
-            quote = i > 0 && command.data[i - 1] == '$' ? "$'" : "'";
-    }
-    return quote;
-}
-
-void sweep_add_runnable_command(const struct sweep *sweep, struct bytes command, struct buffer *out)
+void sweep_add_shell_word(const struct sweep *sweep, const char *word, struct buffer *out)
 {
     struct arena arena = {0};
-    struct vars names = find_passwords(sweep, &arena);
+    const char *rest = redaction_apply(&sweep->redaction, bytes_of(word), &arena).data;
 
-    for (size_t i = 0; i < command.size;) {
-        struct bytes word = {command.data + i, 1};
+    for (const char *at = strstr(rest, "password"); at != NULL; at = strstr(at + 1, "password")) {
+        size_t size = strlen("password") + strspn(at + strlen("password"), "0123456789");
+        struct bytes variable = find_variable(&sweep->redaction.passwords, (struct bytes){at, size});
 
-        while (isalnum((unsigned char)word.data[0]) && isalnum((unsigned char)word.data[word.size]))
-            word.size++;
-        i += word.size;
-
-        struct bytes variable = find_variable(&names, word);
-
-        if (variable.size == 0) {
-            buffer_add_bytes(out, word);
+        if (variable.size == 0)
             continue;
-        }
-
-        /* The shell expands a variable only outside single quotes. */
-        const char *quote = find_open_quote(command, i);
-        bool is_quoted = quote[0] != '\0';
+        if (at > rest)
+            buffer_add_shell_word(out, arena_copy(&arena, (struct bytes){rest, (size_t)(at - rest)}).data);
 
         /* With :? the shell names the variable if it is not set where the command is pasted. */
-        buffer_printf(out, "%s\"${%.*s:?}\"", is_quoted ? "'" : "", (int)variable.size, variable.data);
-        if (is_quoted && command.data[i] == '\'')
-            i++;
-        else
-            buffer_add_text(out, quote);
+        buffer_printf(out, "\"${%.*s:?}\"", BYTES_ARG(variable));
+        rest = at + size;
     }
 
-    vars_fini(&names);
+    if (rest[0] != '\0' || word[0] == '\0')
+        buffer_add_shell_word(out, rest);
     arena_fini(&arena);
 }
 
-void sweep_redact_error(struct sweep *sweep)
+void sweep_add_test_command(const struct sweep *sweep, struct buffer *out)
 {
-    struct bytes text = buffer_bytes(&sweep->error);
-    size_t first_line_size = strcspn(text.data, "\n");
-    struct buffer error = {0};
-
-    /* Any further lines are the test's output, which is already redacted. */
-    buffer_add(&error, text.data, first_line_size);
-    sweep_redact_text(sweep, &error);
-    buffer_add_bytes(&error, bytes_skip_prefix(text, first_line_size));
-
-    buffer_fini(&sweep->error);
-    sweep->error = error;
-}
-
-void sweep_redact_output(const struct sweep *sweep, struct buffer *output)
-{
-    struct arena arena = {0};
-    struct vars names = find_passwords(sweep, &arena);
-
-    replace_contents(output, password_text_redact_known(&names, buffer_bytes(output), &arena));
-    vars_fini(&names);
-    arena_fini(&arena);
+    for (size_t i = 0; sweep->argv[i] != NULL; i++) {
+        if (i > 0)
+            buffer_add_char(out, ' ');
+        sweep_add_shell_word(sweep, sweep->argv[i], out);
+    }
 }

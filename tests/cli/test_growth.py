@@ -83,12 +83,13 @@ def expect_on_one_of_two_nodes(count):
 
 @pytest.fixture
 def count_instructions(program, pytestconfig):
-    def count(steps, title=""):
+    def count(steps, title="", options=()):
         Path("test.scn").write_text(f"{title}\ncluster 3\n{steps}\n")
         output = program("valgrind").passes(
             "--tool=cachegrind --cache-sim=no --cachegrind-out-file=/dev/null",
             pytestconfig.getoption("release_scn"),
             "run",
+            *options,
             "test.scn",
         )
         return int(INSTRUCTIONS.search(output)["count"].replace(",", ""))
@@ -131,5 +132,6 @@ def test_largest_cluster_stops_quickly(program, pytestconfig):
 
 def test_passing_replay_is_not_searched_for_passwords(count_instructions):
     steps = 'A> ADDJOB q "' + "some words " * 10_000 + '" 0'
-    with_own_title = count_instructions(steps, "# A title may contain a password.")
-    assert count_instructions(steps, "# Recorded by mockd: 1 request in 0ms (format 2)") < with_own_title / 2
+    title = "# Recorded by mockd: 1 request in 0ms (format 2)"
+    without_report = count_instructions(steps, title, options=["--quiet"])
+    assert count_instructions(steps, title) < without_report * 1.1

@@ -75,7 +75,7 @@ class TestDaemon:
 
     def test_unknown_option(self, program, scn):
         output = program(scn.path.with_name("mockd")).errors(f"--requirepass={PASSWORD}")
-        assert_redacted(output, "unknown option: --requirepass=(password)")
+        assert_redacted(output, "unknown option: --requirepass; see --help")
 
     @pytest.mark.parametrize(
         "line", ["requirepas {}", "requirepass={}", 'requirepass "{}', "requirepass a {}"]
@@ -105,7 +105,7 @@ class TestRun:
             ["cluster 1", "expect A AUTH {}"],
             ["cluster 1 config.requirepass=other", "client w password={}", "w: ping"],
             ["cluster 1 config.requirepass=other", "client w nodes=disque://:{}@A", "w: ping"],
-            ["cluster 1", "client w passwrd={}"],
+            ["cluster 1", "client w call_timeout=1s,password={}"],
             ["cluster 1", "client w", "w: auth {}"],
         ],
         ids=lambda steps: steps[-1],
@@ -134,10 +134,33 @@ class TestRun:
         Path("a.scn").write_text(f"cluster 1\nexpect A AUTH {PASSWORD}")
         scn.fails("run a.scn").assert_lines("*expected: auth with these arguments x1 on A")
 
-    @pytest.mark.parametrize("text", ["cluster 1 config.requirepas={}", "fault A on AUTH {} : close"])
+    @pytest.mark.parametrize(
+        "text",
+        [
+            "cluster 1 config.requirepas={}",
+            "cluster 1 seed=1,config.requirepass={}",
+            "fault A on AUTH {} : close",
+            "cluster 1\nclient w passwrd={}",
+        ],
+    )
     def test_invalid_scenario(self, scn, text):
         Path("a.scn").write_text(text.format(PASSWORD))
-        assert_reports_redacted(scn.fails("run --html a.html a.scn"), "a.html")
+
+        assert_redacted(scn.fails("run --html a.html a.scn"), "a.scn:")
+        assert_redacted(Path("a.html").read_text(), '"why": "a.scn:')
+
+    def test_short_password_in_reply(self, scn):
+        steps = ["cluster 1 config.requirepass=qz", "A> AUTH qz", "A> CONFIG GET requirepass"]
+        Path("a.scn").write_text("\n".join([*steps, steps[-1], '  ["requirepass", "zq"]']))
+
+        output = scn.fails("run --steps a.scn")
+
+        output.assert_lines('*expected: ?"requirepass", "password2"?', '*got: *"requirepass", "password1"?')
+        assert "qz" not in output
+
+    def test_job_body_is_no_password(self, scn):
+        Path("a.scn").write_text('cluster 1\nA> ADDJOB orders "bypass=orders" 0\nA> QLEN orders\n  2')
+        scn.fails("run a.scn").assert_lines("*A> QLEN orders", '*"ADDJOB" "orders" "bypass=orders"*')
 
     def test_step_has_placeholder_of_its_event(self, scn):
         Path("a.scn").write_text("cluster 1 config.requirepass=a\nclient idle password=c\nA> AUTH b\n")
@@ -193,6 +216,33 @@ class TestSweep:
         assert_redacted(command, """--cluster '1 config.requirepass='"${DISQUE_PASSWORD:?}" --fault""")
         assert "connecting to" in program(Path("/bin/bash")).fails("-c", command)
 
-    def test_invalid_cluster_option(self, scn):
-        output = scn.errors(f"sweep {self.REPORTS} --cluster '1 config.requirepass={PASSWORD} x' -- true")
-        assert_reports_redacted(output, "s.html", "s.md")
+    @pytest.mark.parametrize(
+        "arguments, shown",
+        [
+            ("--password qz", "--password password1"),
+            ("'--password=q z'", "'--password=password1'"),
+            ("REDISCLI_AUTH=qz", "'REDISCLI_AUTH=password1'"),
+            ("-c 'REDISCLI_AUTH=qz t'", "-c 'REDISCLI_AUTH=password1 t'"),
+            ("redis-cli -a qz PING", "redis-cli -a password1 PING"),
+            ("'redis-cli -a qz PING'", "'redis-cli -a password1 PING'"),
+            ("'t --password \"q z\"'", "'t --password \"password1\"'"),
+            ("'redis-cli -a \"${PW}\"'", "'redis-cli -a \"${PW}\"'"),
+            (r"'*2\r\n$4\r\nAUTH\r\n$6\r\nsesame\r\n'", r"'*2\r\n$4\r\nAUTH\r\n$6\r\npassword1\r\n'"),
+            ("-k auth tests -a '--bypass=me' ''", "-k auth tests -a '--bypass=me' ''"),
+        ],
+    )
+    def test_command_line(self, scn, arguments, shown):
+        output = scn.fails(f"sweep --only ADDJOB,closed --cluster 1 -- bash client.sh x {arguments}")
+        assert f"client.sh x {shown}\n" in output
+
+    def test_percent_encoded_password_in_output(self, scn, monkeypatch):
+        monkeypatch.setenv("DISQUE_PASSWORD", f"@/{PASSWORD}")
+        output = scn.errors(f"sweep -- sh -c 'echo rejected %40%2F{PASSWORD}; false'")
+        assert_redacted(output, "rejected password1")
+
+    @pytest.mark.parametrize("options", ["config.requirepass={} x", "config.requirepas={}"])
+    def test_invalid_cluster_option(self, scn, options):
+        output = scn.errors(f"sweep {self.REPORTS} --cluster '1 {options.format(PASSWORD)}' -- true")
+
+        for report in (output, Path("s.html").read_text(), Path("s.md").read_text()):
+            assert_redacted(report, "new: ")

@@ -43,7 +43,7 @@ TEST_NO_FIXTURE(equal_passwords_share_placeholder)
     struct buffer out = {0};
 
     FOR_EACH_ROW (i, passwords) {
-        password_print_placeholder(&names, bytes_of(passwords[i]), &out);
+        buffer_add_text(&out, password_add(&names, bytes_of(passwords[i])));
         buffer_add_char(&out, ' ');
     }
 
