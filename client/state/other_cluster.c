@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "client/state/strangers.h"
+#include "client/state/other_cluster.h"
 #include "client/state/pool.h"
 
 #define SURVEY_WAIT_US         INT64_C(100000)
@@ -27,7 +27,7 @@ static bool lists_address(const struct disq_hello_result *hello, const char *add
     return false;
 }
 
-bool disq_is_stranger(const struct disq *client, const struct disq_hello_result *hello)
+bool disq_is_other_cluster(const struct disq *client, const struct disq_hello_result *hello)
 {
     bool knows_cluster = false;
 
@@ -89,7 +89,7 @@ static int64_t get_next_survey_time(const struct disq *client)
     return client->now_us + disq_max(interval_us, SURVEY_INTERVAL_MIN_US);
 }
 
-void disq_strangers_before_new_job(struct disq *client)
+void disq_other_cluster_before_new_job(struct disq *client)
 {
     struct disq_doubt *doubt = &client->doubt;
 
@@ -103,7 +103,7 @@ void disq_strangers_before_new_job(struct disq *client)
     doubt->job_survey_at_us = get_next_survey_time(client);
 }
 
-bool disq_strangers_start_survey(struct disq *client)
+bool disq_other_cluster_start_survey(struct disq *client)
 {
     struct disq_doubt *doubt = &client->doubt;
 
@@ -147,7 +147,7 @@ static bool holds_majority(const struct disq *client, const struct disq_hello_re
 
 static bool is_last_resort(const struct disq_discovery *discovery, const struct disq_node *node)
 {
-    return discovery->is_active && discovery->node == node && discovery->accepts_stranger;
+    return discovery->is_active && discovery->node == node && discovery->accepts_other_cluster;
 }
 
 /* Stops using the known cluster's nodes, so that discovery reports a move to another cluster. */
@@ -160,8 +160,8 @@ static void leave_cluster(struct disq *client)
     client->discovery.reason = DISQ_OTHER_CLUSTER;
 }
 
-bool disq_strangers_admit(struct disq *client, const struct disq_conn *conn,
-                          const struct disq_hello_result *hello)
+bool disq_other_cluster_admit(struct disq *client, const struct disq_conn *conn,
+                              const struct disq_hello_result *hello)
 {
     struct disq_node *configured = disq_pool_find_configured(client, conn->address);
     struct disq_node *node = conn->node;
@@ -175,7 +175,7 @@ bool disq_strangers_admit(struct disq *client, const struct disq_conn *conn,
         client->doubt = (struct disq_doubt){.cause = DISQ_DOUBT_FIRST_CLUSTER};
 
     /* The home node's connection is already open, so it still leads to the same process. */
-    if (node == client->home || !disq_is_stranger(client, hello))
+    if (node == client->home || !disq_is_other_cluster(client, hello))
         return true;
 
     if (configured == NULL)
@@ -196,11 +196,11 @@ bool disq_strangers_admit(struct disq *client, const struct disq_conn *conn,
         return true;
     }
 
-    client->discovery.met_stranger = true;
+    client->discovery.met_other_cluster = true;
 
     /* Make discovery return to this address after all the others, even in the current round. */
-    if (node == configured && node->priority != DISQ_PRIORITY_STRANGER) {
-        node->priority = DISQ_PRIORITY_STRANGER;
+    if (node == configured && node->priority != DISQ_PRIORITY_OTHER_CLUSTER) {
+        node->priority = DISQ_PRIORITY_OTHER_CLUSTER;
         node->tried_round = 0;
     }
 
