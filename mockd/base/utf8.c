@@ -135,6 +135,13 @@ static size_t match_char(struct bytes text, size_t at, const struct code_range *
     return size > 0 && contains(set, code) ? size : 0;
 }
 
+struct bytes utf8_first(struct bytes text)
+{
+    uint32_t code;
+
+    return (struct bytes){text.data, decode(text, &code)};
+}
+
 /* ---- Visible characters ---- */
 
 /* The last two code points of each plane are noncharacters, and XML forbids those of the first. */
@@ -183,6 +190,18 @@ bool utf8_is_visible(struct bytes text)
         text = bytes_skip_prefix(text, size);
     }
     return true;
+}
+
+struct bytes utf8_find_invisible(struct bytes text)
+{
+    while (text.size > 0) {
+        size_t visible_size = utf8_visible_size(text);
+
+        if (visible_size == 0 && utf8_first(text).size > 0)
+            return utf8_first(text);
+        text = bytes_skip_prefix(text, visible_size > 0 ? visible_size : 1);
+    }
+    return text;
 }
 
 /* ---- Measuring and cutting ---- */

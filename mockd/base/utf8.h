@@ -13,11 +13,17 @@ enum { UTF8_VISIBLE_SIZE_MAX = 32 };
 /* Returns the size of the character at the start of `text`, which must not be empty, together with any
  * variation selector, joiner or tags that determine how it is drawn. Returns 0 if the first byte has to be
  * escaped: it is invalid, or starts a control character, an invisible character or a space other than ' '.
- * mockd/html/text.js has the same rule. */
+ * mockd/html/text.js has a copy of this rule. */
 size_t utf8_visible_size(struct bytes text);
 
 /* Returns true if no byte of `text` has to be escaped. */
 bool utf8_is_visible(struct bytes text);
+
+/* Returns the first valid character that has to be escaped, or an empty string. */
+struct bytes utf8_find_invisible(struct bytes text);
+
+/* Returns the first code point of `text`, or an empty string if `text` does not start with a valid one. */
+struct bytes utf8_first(struct bytes text);
 
 /* Returns the number of code points in `text`. */
 size_t utf8_count(struct bytes text);

@@ -9,8 +9,17 @@ const toUtf8 = (text) => new TextEncoder().encode(text);
 /* ---- Escapes ---- */
 
 /* mockd applies this rule when it writes a log, and mockd/base/utf8.c explains it. Logs from older versions
- * escape every non-ASCII byte, so the page has to apply it too. */
-const INVISIBLE_CHAR = /[\p{Cc}\p{Z}\p{Co}\p{Default_Ignorable_Code_Point}\p{NChar}\ufff9-\ufffb]/u;
+ * escape every non-ASCII byte, so the page has to apply it too. A test compares the two lists of ranges.
+ * Unicode's categories would depend on the browser's version. */
+const INVISIBLE_RANGES = [
+    "7f-a0 ad-ad 34f-34f 61c-61c 115f-1160 1680-1680 17b4-17b5 180b-180f 2000-200f 2028-202f 205f-206f",
+    "3000-3000 3164-3164 d800-f8ff fdd0-fdef fe00-fe0f feff-feff ffa0-ffa0 fff0-fffb 1bca0-1bca3",
+    "1d173-1d17a e0000-10ffff",
+].join(" ");
+const INVISIBLE_CHAR = new RegExp(
+    `[\\p{Cc}\\p{NChar}${INVISIBLE_RANGES.replace(/(\w+)-(\w+) ?/g, "\\u{$1}-\\u{$2}")}]`,
+    "u",
+);
 const FLAG = /\u{1f3f4}[\u{e0020}-\u{e007f}]{1,7}/u;
 const KEYCAP = /\ufe0f\u20e3/u;
 const SELECTOR = /(?<=[©®\u1000-\u18af\u203c-\u{3ffff}])\p{Variation_Selector}/u;

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/lang/typed_text.h"
 
+#include "mockd/base/utf8.h"
+
+#include <stdio.h>
+
 bool typed_text_is_utf16(struct bytes file)
 {
     return bytes_has_prefix(file, "\xff\xfe") || bytes_has_prefix(file, "\xfe\xff");
@@ -29,79 +33,66 @@ bool line_reader_next(struct line_reader *reader)
     return true;
 }
 
-struct character {
-    const char *utf8;
-    const char *error;
+/* Characters that an error describes as "NAME (U+XXXX); CORRECTION". */
+struct character_set {
+    const char *characters; /* in UTF-8, separated by spaces */
+    const char *name;
+    const char *correction;
 };
 
-#define QUOTE(code)       "typographic quote (U+" code "); use a straight quote, \" or '"
-#define SPACE(name, code) name " (U+" code "); use an ordinary space, or put the word in quotes"
-#define APOSTROPHE        "\xe2\x80\x99"
+#define APOSTROPHE       "’"
+#define QUOTE_CORRECTION "use a straight quote, \" or '"
 
-static const struct character quotes[] = {
-    {"\xe2\x80\x9c", QUOTE("201C")}, {"\xe2\x80\x9d", QUOTE("201D")}, {"\xe2\x80\x9e", QUOTE("201E")},
-    {"\xe2\x80\x98", QUOTE("2018")}, {APOSTROPHE, QUOTE("2019")},     {"\xe2\x80\x9a", QUOTE("201A")},
-    {"\xc2\xab", QUOTE("00AB")},     {"\xc2\xbb", QUOTE("00BB")},     {"\xe2\x80\xb9", QUOTE("2039")},
-    {"\xe2\x80\xba", QUOTE("203A")},
+static const struct character_set opening_quotes = {"“ ” „ ‘ ’ ‚ « » ‹ ›", "typographic quote",
+                                                    QUOTE_CORRECTION};
+
+/* Editors put these between words. Other invisible characters may be data. */
+static const struct character_set separators[] = {
+    {"\u00a0 \u2007 \u202f", "non-breaking space", "use an ordinary space, or put the word in quotes"},
+    {"\u200b", "invisible zero-width space", "delete it"},
+    {UTF8_BYTE_ORDER_MARK, "invisible byte order mark", "delete it"},
 };
 
-static const struct character spaces[] = {
-    {"\xc2\xa0", SPACE("non-breaking space", "00A0")},
-    {"\xe2\x80\x87", SPACE("non-breaking space", "2007")},
-    {"\xe2\x80\xaf", SPACE("non-breaking space", "202F")},
-    {"\xe2\x80\x8b", "invisible zero-width space (U+200B); delete it"},
-    {UTF8_BYTE_ORDER_MARK, "invisible byte order mark (U+FEFF); delete it"},
+static const struct character_set punctuation[] = {
+    {"…", "ellipsis", "write three dots, or put the word in quotes"},
+    {"\u2011", "non-breaking hyphen", "write -, or put the word in quotes"},
+    {"＂ ”", "typographic quote", QUOTE_CORRECTION},
 };
 
-#define INVISIBLE(code)                                                                                      \
-    "invisible character or unusual space (U+" code "); delete it, or put the word in quotes"
-
-static const struct character unusual_characters[] = {
-    {"\xe2\x80\xa6", "ellipsis (U+2026); write three dots, or put the word in quotes"},
-    {"\xe2\x80\x91", "non-breaking hyphen (U+2011); write -, or put the word in quotes"},
-    {"\xef\xbc\x82", QUOTE("FF02")},
-    {"\xe2\x80\x9d", QUOTE("201D")},
-    {"\xc2\xad", INVISIBLE("00AD")},
-    {"\xe2\x80\x82", INVISIBLE("2002")},
-    {"\xe2\x80\x83", INVISIBLE("2003")},
-    {"\xe2\x80\x89", INVISIBLE("2009")},
-    {"\xe2\x80\x8e", INVISIBLE("200E")},
-    {"\xe2\x80\x8f", INVISIBLE("200F")},
-    {"\xe2\x81\xa0", INVISIBLE("2060")},
-    {"\xe3\x80\x80", INVISIBLE("3000")},
-};
-
-static const char *find_text(struct bytes bytes, const char *text)
+static struct lookalike describe(struct bytes character, const char *name, const char *correction)
 {
-    return bytes.size > 0 ? memmem(bytes.data, bytes.size, text, strlen(text)) : NULL;
+    struct lookalike found = {.at = character.data};
+    struct buffer code = {0};
+
+    utf8_print_code_points(character, &code);
+    snprintf(found.error, sizeof(found.error), "%s (%s); %s", name, code.data, correction);
+    buffer_fini(&code);
+    return found;
 }
 
-/* U+2019 is also the apostrophe, which can start a word, as in '90s. */
-static bool starts_with_lone_apostrophe(struct bytes word)
+static struct lookalike find_any(struct bytes word, const struct character_set *sets, size_t count)
 {
-    if (!bytes_has_prefix(word, APOSTROPHE))
-        return false;
-    return find_text(bytes_skip_prefix(word, strlen(APOSTROPHE)), APOSTROPHE) == NULL;
+    for (const struct character_set *set = sets; set < sets + count; set++) {
+        for (struct bytes rest = bytes_of(set->characters); rest.size > 0;) {
+            struct bytes character = bytes_next_token(&rest, ' ');
+
+            character.data = memmem(word.data, word.size, character.data, character.size);
+            if (character.data != NULL)
+                return describe(character, set->name, set->correction);
+        }
+    }
+    return (struct lookalike){0};
 }
 
 static struct lookalike find_opening_quote(struct bytes word)
 {
-    for (size_t i = 0; i < ARRAY_LEN(quotes); i++) {
-        if (bytes_has_prefix(word, quotes[i].utf8) && !starts_with_lone_apostrophe(word))
-            return (struct lookalike){word.data, quotes[i].error};
-    }
-    return (struct lookalike){0};
-}
+    struct bytes first = utf8_first(word);
+    struct bytes rest = bytes_skip_prefix(word, first.size);
 
-static struct lookalike find_any(struct bytes word, const struct character *characters, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        const char *at = find_text(word, characters[i].utf8);
-
-        if (at != NULL)
-            return (struct lookalike){at, characters[i].error};
-    }
-    return (struct lookalike){0};
+    /* U+2019 is also the apostrophe, which can start a word, as in '90s. */
+    if (bytes_equal_text(first, APOSTROPHE) && memmem(rest.data, rest.size, first.data, first.size) == NULL)
+        return (struct lookalike){0};
+    return find_any(first, &opening_quotes, 1);
 }
 
 /* In the single-byte encodings, typographic quotes and the non-breaking space are bytes that UTF-8 allows
@@ -127,7 +118,7 @@ struct lookalike typed_text_find_lookalike(struct bytes word)
     struct lookalike found = find_opening_quote(word);
 
     if (found.at == NULL)
-        found = find_any(word, spaces, ARRAY_LEN(spaces));
+        found = find_any(word, separators, ARRAY_LEN(separators));
     if (found.at == NULL)
         found = find_stray_byte(word);
     return found;
@@ -135,5 +126,10 @@ struct lookalike typed_text_find_lookalike(struct bytes word)
 
 struct lookalike typed_text_find_unusual(struct bytes word)
 {
-    return find_any(word, unusual_characters, ARRAY_LEN(unusual_characters));
+    struct bytes invisible = utf8_find_invisible(word);
+
+    if (invisible.size > 0)
+        return describe(invisible, "invisible character or unusual space",
+                        "delete it, or put the word in quotes");
+    return find_any(word, punctuation, ARRAY_LEN(punctuation));
 }

@@ -31,15 +31,15 @@ bool line_reader_has_lone_cr(const struct line_reader *reader);
 
 /* A character that looks like a quote or a space, but does not act as one. */
 struct lookalike {
-    const char *at;    /* NULL if none was found */
-    const char *error; /* names the character and the correction */
+    const char *at;  /* NULL if none was found */
+    char error[100]; /* names the character and the correction */
 };
 
 /* Finds a typographic quote at the start of an unquoted word, or a non-breaking space anywhere in it. */
 struct lookalike typed_text_find_lookalike(struct bytes word);
 
-/* Finds any of the other characters that word processors insert. They are valid in data, so check for them
- * only where a mistake would go unnoticed. */
+/* Finds any invisible character, or punctuation that word processors insert. These are valid in data, so
+ * check for them only where a mistake would go unnoticed. */
 struct lookalike typed_text_find_unusual(struct bytes word);
 
 #endif

@@ -223,3 +223,18 @@ def test_test_output_cannot_end_code_block_of_summary(scn):
     lines = Path("s.md").read_text().splitlines()
     assert "<img src=x>" in "".join(lines)
     assert (lines[2], lines[-1]) == ("````", "````")
+
+
+@pytest.mark.parametrize(
+    "code", [0x01, 0x85, 0x2004, 0x200C, 0x200D, 0x202A, 0x2061, 0xFE0F, 0xE0020], ids=hex
+)
+def test_x0_refuses_any_invisible_character(scn, code):
+    Path("t.scn").write_text(f"{FETCH}expect A GETJOB ... FROM mail{chr(code)} x0", "utf-8")
+
+    assert f"invisible character or unusual space (U+{code:04X})" in scn.fails("run t.scn")
+
+
+def test_x0_accepts_joiner_within_emoji(scn):
+    Path("t.scn").write_text(f"{FETCH}expect A GETJOB ... FROM 👩\u200d💻 x0", "utf-8")
+
+    scn.passes("run t.scn")

@@ -1,6 +1,7 @@
 """Accents, emoji and invisible characters in the output of scn and mockd."""
 
 import json
+import re
 import socket
 import sys
 from pathlib import Path
@@ -173,3 +174,18 @@ def test_password_is_redacted_where_program_prints_it_escaped(scn, monkeypatch):
     output = scn.errors("sweep --", sys.executable, "-c", script)
 
     assert "b'password1'" in output
+
+
+def test_page_and_mockd_have_same_invisible_characters():
+    mockd = Path(__file__).parents[2] / "mockd"
+    table = re.search(r"invisible\[\] = \{(.*?)\n\};", (mockd / "base/utf8.c").read_text("utf-8"), re.DOTALL)[
+        1
+    ]
+    copy = re.search(r"INVISIBLE_RANGES = \[(.*?)\]", (mockd / "html/text.js").read_text("utf-8"), re.DOTALL)[
+        1
+    ]
+
+    ranges = re.findall(r"0x0*(\w+), 0x0*(\w+)", table.replace("UINT32_MAX", hex(sys.maxunicode)))
+
+    assert ranges
+    assert re.findall(r"(\w+)-(\w+)", copy) == ranges
