@@ -46,7 +46,7 @@ static void connect_to_node(struct worker *worker)
     char host[256] = "";
     int port = 7711; /* Disque's default */
 
-    sscanf(worker->node, "%255[^:,]:%d", host, &port);
+    sscanf(worker->node, " %255[^:,]:%d", host, &port);
     worker->redis = redisConnectWithTimeout(host, port, network_timeout);
     if (worker->redis == NULL) /* out of memory */
         abort();

@@ -26,6 +26,7 @@ static bool parse_message_types(struct args *args, uint32_t *kinds)
         int type;
 
         has_more = bytes_split(&rest, ',', &name);
+        name = bytes_trim(name);
         type = message_find(name);
         if (type < 0)
             return args_fail(args, "unknown message type \"%.*s\"", BYTES_ARG(name));

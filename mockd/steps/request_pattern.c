@@ -4,10 +4,7 @@
 #include "mockd/command/command.h"
 #include "mockd/lang/passwords.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-
-enum { KEYWORD_SIZE = 16 }; /* holds the longest keyword and a NUL */
 
 /* ---- Words ---- */
 
@@ -158,12 +155,11 @@ static const struct syntax *find_syntax(struct bytes command)
 
 static bool is_one_of(struct bytes word, const char *keywords)
 {
-    char text[KEYWORD_SIZE];
-
-    if (word.size >= sizeof(text) || bytes_contain_nul(word))
-        return false;
-    snprintf(text, sizeof(text), "%.*s", BYTES_ARG(word));
-    return bytes_list_contains(bytes_of(keywords), ' ', text);
+    for (struct bytes rest = bytes_of(keywords); rest.size > 0;) {
+        if (bytes_equal_nocase(bytes_next_token(&rest, ' '), word))
+            return true;
+    }
+    return false;
 }
 
 static bool is_keyword(const struct syntax *syntax, struct bytes word)
