@@ -87,13 +87,9 @@ static bool use_path(struct config *config, const struct directive *directive, s
     bool is_directory = is_named(directive, "dir");
     int rc = is_directory ? enter_directory(config, path) : check_log_file(path);
 
-    /* A rewritten file may have been moved since, and may name its log before the directory that holds it.
-     * The server still fails if the final path is unusable. */
-    bool is_saved_path = directive->has_saved_form && (!is_directory || path[0] == '/');
-
-    if (rc == 0 || is_saved_path)
-        return true;
-    return fail_with_path(error, is_directory ? "enter" : "write", path, rc);
+    if (rc != 0)
+        return fail_with_path(error, is_directory ? "enter" : "write", path, rc);
+    return true;
 }
 
 static bool run_directive(struct config_loader *loader, const struct directive *directive,
@@ -109,8 +105,45 @@ static bool run_directive(struct config_loader *loader, const struct directive *
     return !is_path || !loader->is_server || use_path(loader->config, directive, error);
 }
 
-static bool load_line(struct config_loader *loader, struct bytes line, bool is_in_saved_file,
-                      struct buffer *error)
+/* The lines that Disque refuses, but that an earlier mockd saved, always as NAME "VALUE". */
+static const struct {
+    const char *name;
+    const char *value; /* a regular expression */
+} old_spellings[] = {
+    {"maxmemory", "^0$"},
+    {"cluster-node-timeout", "^0$"},
+    {"requirepass", "."},        /* over 512 bytes */
+    {"appendfilename", "[/\\]"}, /* a path */
+    {"bind", "[^, ]"},           /* several addresses in one value */
+    {"logfile", "."},            /* saved before the `dir` that holds it */
+    {"dir", "^/"},               /* since moved; the server still fails unless --dir overrides it */
+};
+
+static bool is_old_spelling(const struct directive *directive)
+{
+    char regex_error[REGEX_ERROR_SIZE];
+
+    for (size_t i = 0; i < ARRAY_LEN(old_spellings); i++) {
+        if (directive->is_quoted && is_named(directive, old_spellings[i].name))
+            return bytes_match(directive->joined, old_spellings[i].value, regex_error);
+    }
+    return false;
+}
+
+/* Stores the value of a directive that need not be valid for Disque. */
+static void store_value(struct config *config, const struct directive *directive)
+{
+    config_set_value(config, (enum config_name)config_find(bytes_of(directive->name)), directive->joined);
+
+    /* CONFIG REWRITE must separate addresses as Disque does. */
+    for (size_t i = 0; i < config->texts[CONFIG_BIND].size; i++) {
+        if (config->texts[CONFIG_BIND].data[i] == ',')
+            config->texts[CONFIG_BIND].data[i] = ' ';
+    }
+}
+
+/* `error` must end with the position of the line. */
+static bool load_line(struct config_loader *loader, struct bytes line, struct buffer *error)
 {
     struct directive directive;
 
@@ -120,11 +153,19 @@ static bool load_line(struct config_loader *loader, struct bytes line, bool is_i
         return false;
     }
 
-    bool is_valid = directive_parse(&directive, line, error);
+    bool is_valid = directive_parse(&directive, line);
 
-    directive.is_in_saved_file = is_in_saved_file;
-    if (is_valid && directive.name != NULL)
-        is_valid = run_directive(loader, &directive, error);
+    if (!is_valid) {
+        buffer_add_text(error,
+                        "unbalanced quotes; end a quoted value with the same quote, followed by a space");
+    } else if (directive.name != NULL && !run_directive(loader, &directive, error)) {
+        is_valid = is_old_spelling(&directive);
+        if (is_valid) {
+            print_error("warning: %s (Disque refuses this line; accepted because mockd may have saved it)",
+                        error->data);
+            store_value(loader->config, &directive);
+        }
+    }
     directive_fini(&directive);
     return is_valid;
 }
@@ -155,11 +196,9 @@ static bool load_lines(struct config_loader *loader, const char *name, struct by
     while (text.size > 0 && text.data[text.size - 1] == '\0')
         text.size--;
 
-    bool looks_saved = config_file_looks_saved(text);
-
     for (struct line_reader lines = line_reader_start(text); line_reader_next(&lines);) {
         buffer_printf(error, "%s:%d: ", name, lines.number);
-        if (!load_line(loader, lines.text, looks_saved, error))
+        if (!load_line(loader, lines.text, error))
             return false;
         error->size = start;
     }
@@ -177,6 +216,12 @@ bool config_load_file(struct config_loader *loader, const char *name, struct byt
     return is_valid;
 }
 
+/* As for mockd, one argument of --bind may hold a list. */
+static bool is_bind_list(const struct directive *directive)
+{
+    return directive->value_count == 1 && is_named(directive, "bind") && directive->joined.size > 0;
+}
+
 bool config_load_options(struct config_loader *loader, struct bytes lines)
 {
     struct buffer error = {0};
@@ -185,12 +230,13 @@ bool config_load_options(struct config_loader *loader, struct bytes lines)
     while (is_valid && lines.size > 0) {
         struct directive directive;
 
-        is_valid = directive_parse(&directive, bytes_next_token(&lines, '\n'), &error);
-        if (is_valid && directive.name != NULL) {
-            /* Every value has been quoted, but only --bind may hold a list, as it does for mockd. */
-            directive.has_saved_form = directive.value_count == 1 && is_named(&directive, "bind");
+        is_valid = directive_parse(&directive, bytes_next_token(&lines, '\n'));
+        if (!is_valid)
+            buffer_add_text(&error, "the name of an option contains a quote");
+        else if (is_bind_list(&directive))
+            store_value(loader->config, &directive);
+        else if (directive.name != NULL)
             is_valid = run_directive(loader, &directive, &error);
-        }
         directive_fini(&directive);
     }
 

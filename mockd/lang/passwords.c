@@ -117,17 +117,6 @@ bool password_is_placeholder(struct bytes word)
     return number >= 1 && number <= 99;
 }
 
-void password_add_configured(struct vars *names, struct bytes config)
-{
-    while (config.size > 0) {
-        struct bytes line = bytes_next_token(&config, '\n');
-        struct bytes name = bytes_next_token(&line, ' ');
-
-        if (bytes_equal_text_nocase(name, "requirepass") && line.size > 0)
-            password_add(names, line);
-    }
-}
-
 void request_print_redacted(const struct bytes *argv, size_t argc, struct buffer *out)
 {
     size_t first_password = find_first_password(argv, argc);

@@ -33,9 +33,6 @@ void password_add_all(struct vars *names, const struct vars *other);
 /* Returns true for password1 to password99. A higher number is more likely a real password. */
 bool password_is_placeholder(struct bytes word);
 
-/* Assigns a placeholder to any password in `config`, whose lines have the form "NAME VALUE". */
-void password_add_configured(struct vars *names, struct bytes config);
-
 /* Appends each word of a request after a space, omitting passwords and shortening long words. */
 void request_print_redacted(const struct bytes *argv, size_t argc, struct buffer *out);
 

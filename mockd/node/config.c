@@ -2,7 +2,6 @@
 #include "mockd/node/config.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 /* Maximum node timeout, chosen so that twice its value in microseconds fits in an int64_t. */
 #define NODE_TIMEOUT_MAX_MS (INT64_MAX / 4000)
@@ -204,8 +203,7 @@ static bool parse_number(enum config_name name, struct bytes value, int64_t *num
     return is_number && *number >= parameter->min && *number <= parameter->max;
 }
 
-/* Sets a parameter from its text form. Returns false, leaving it unchanged, if the value is invalid. */
-static bool set_config_value(struct config *config, enum config_name name, struct bytes value)
+bool config_set_value(struct config *config, enum config_name name, struct bytes value)
 {
     int64_t number;
 
@@ -231,83 +229,5 @@ enum config_result config_set(struct config *config, struct bytes word, struct b
         return CONFIG_UNSUPPORTED;
     if (name == CONFIG_REQUIREPASS && value.size > CONFIG_PASSWORD_SIZE_MAX)
         return CONFIG_INVALID;
-    return set_config_value(config, (enum config_name)name, value) ? CONFIG_OK : CONFIG_INVALID;
-}
-
-/* ---- The lines of mockd_options.config ---- */
-
-/* Stores the remaining words of a line in `value`, unquoted and separated by spaces. Returns false if there
- * are none or their quoting is invalid. */
-static bool parse_arguments(struct line_words *line, struct buffer *value)
-{
-    struct bytes word;
-    enum line_result result = line_next_word(line, &word);
-
-    if (result == LINE_END)
-        return false;
-
-    value->size = 0;
-    while (result == LINE_WORD) {
-        buffer_printf(value, "%s%.*s", value->size > 0 ? " " : "", BYTES_ARG(word));
-        result = line_next_word(line, &word);
-    }
-    return result == LINE_END;
-}
-
-static bool apply_setting(struct config *config, struct bytes word, struct bytes value)
-{
-    int name = config_find(word);
-
-    if (name < 0) /* this one exists only in Disque's CONFIG SET */
-        return bytes_equal_text_nocase(word, "watchdog-period");
-
-    /* Reject "yes" instead of ignoring it, because the jobs it should restore would be lost. */
-    if (name == CONFIG_AOF_ENQUEUE_JOBS_ONCE)
-        return bytes_equal_text_nocase(value, "no");
-
-    return name >= CONFIG_VISIBLE_COUNT || set_config_value(config, (enum config_name)name, value);
-}
-
-/* Applies a line that is neither blank nor a comment. Returns false if it is invalid. */
-static bool apply_line(struct config *config, struct bytes text)
-{
-    char *copy = xmemdup(text.data, text.size); /* words are unquoted in place */
-    struct line_words line = {copy, copy + text.size};
-    struct buffer value = {0};
-    struct bytes word;
-    bool is_valid = line_next_word(&line, &word) == LINE_WORD && parse_arguments(&line, &value);
-
-    if (is_valid)
-        is_valid = apply_setting(config, word, buffer_bytes(&value));
-    buffer_fini(&value);
-    free(copy);
-    return is_valid;
-}
-
-bool config_apply_lines(struct config *config, struct bytes lines)
-{
-    while (lines.size > 0) {
-        struct bytes line = bytes_trim(bytes_next_token(&lines, '\n'));
-
-        if (line.size == 0 || line.data[0] == '#')
-            continue;
-        if (!apply_line(config, line))
-            return false;
-    }
-    return true;
-}
-
-bool config_lines_are_valid(struct bytes lines)
-{
-    struct config config;
-    bool is_valid;
-
-    config_init(&config);
-    is_valid = config_apply_lines(&config, lines);
-    for (enum config_name name = CONFIG_FIRST_FIXED; name < CONFIG_VISIBLE_COUNT; name++) {
-        if (!config_is_default(&config, name))
-            is_valid = false;
-    }
-    config_fini(&config);
-    return is_valid;
+    return config_set_value(config, (enum config_name)name, value) ? CONFIG_OK : CONFIG_INVALID;
 }

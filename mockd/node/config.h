@@ -130,12 +130,8 @@ int64_t config_get_unit(struct bytes suffix);
 
 enum config_result config_set(struct config *config, struct bytes word, struct bytes value);
 
-/* Applies the "NAME VALUE" lines of mockd_options.config, whose values are those of CONFIG SET. Returns false
- * at the first invalid line. */
-bool config_apply_lines(struct config *config, struct bytes lines);
-
-/* Returns true if all the "NAME VALUE" lines are valid and none changes a startup-only parameter. */
-bool config_lines_are_valid(struct bytes lines);
+/* Like config_set, but for any parameter that CONFIG GET knows. Returns false if the value is invalid. */
+bool config_set_value(struct config *config, enum config_name name, struct bytes value);
 
 const char *config_parameter_name(enum config_name name);
 

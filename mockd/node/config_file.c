@@ -29,44 +29,40 @@ static bool fail_with_value(struct buffer *error, const char *value)
 
 /* ---- Splitting a line ---- */
 
-bool directive_parse(struct directive *directive, struct bytes line, struct buffer *error)
+bool directive_parse(struct directive *directive, struct bytes line)
 {
     struct bytes text = bytes_trim(line);
-    struct bytes word;
 
-    *directive = (struct directive){0};
+    *directive = (struct directive){.joined = bytes_of("")};
     if (text.size == 0 || text.data[0] == '#')
         return true;
 
-    /* The first half of the storage is unquoted in place, and the second receives the terminated words. */
-    directive->storage = xmalloc(2 * text.size + 1);
-    memcpy(directive->storage, text.data, text.size);
-
-    struct line_words words = {directive->storage, directive->storage + text.size};
-    char *out = words.end;
+    char *copy = memcpy(arena_new(&directive->arena, text.size, 1), text.data, text.size);
+    struct line_words words = {copy, copy + text.size}; /* words are unquoted in place */
+    struct buffer joined = {0};
+    struct bytes word;
     enum line_result result;
 
     while ((result = line_next_word(&words, &word)) == LINE_WORD) {
-        memcpy(out, word.data, word.size);
-        out[word.size] = '\0';
+        if (directive->name == NULL) {
+            directive->name = arena_copy(&directive->arena, word).data;
+            continue;
+        }
 
-        if (directive->name == NULL)
-            directive->name = out;
-        else if (directive->value_count < ARRAY_LEN(directive->values))
-            directive->values[directive->value_count++] = out;
-        out += word.size + 1;
+        buffer_printf(&joined, "%s%.*s", joined.size > 0 ? " " : "", BYTES_ARG(word));
+        if (directive->value_count < ARRAY_LEN(directive->values))
+            directive->values[directive->value_count++] = arena_copy(&directive->arena, word).data;
     }
-    if (result == LINE_BAD)
-        return fail(error, "unbalanced quotes; end a quoted value with the same quote, followed by a space");
+    directive->joined = arena_move_buffer(&directive->arena, &joined);
 
-    bytes_next_token(&text, ' ');
-    directive->has_saved_form = directive->value_count == 1 && bytes_has_prefix(text, "\"");
-    return true;
+    bytes_next_word(&text);
+    directive->is_quoted = directive->value_count == 1 && bytes_has_prefix(text, "\"");
+    return result == LINE_END;
 }
 
 void directive_fini(struct directive *directive)
 {
-    free(directive->storage);
+    arena_fini(&directive->arena);
 }
 
 /* Returns false if a value after the first starts with #, which Disque takes for another value. */
@@ -126,22 +122,15 @@ static int64_t read_number(const struct config_parameter *parameter, const char 
     return (int64_t)((uint64_t)number * (uint64_t)MAX(unit, 1));
 }
 
-/* Returns true if Disque accepts a zero from CONFIG SET and saves it, but refuses it in a file. */
-static bool has_runtime_zero(enum config_name name)
-{
-    return name == CONFIG_MAXMEMORY || name == CONFIG_CLUSTER_NODE_TIMEOUT;
-}
-
-static bool apply_number(const struct directive *directive, enum config_name name, struct config *config,
+static bool apply_number(const char *value, enum config_name name, struct config *config,
                          struct buffer *error)
 {
     const struct config_parameter *parameter = &config_parameters[name];
-    const char *value = directive->values[0];
     int64_t number = read_number(parameter, value);
     int64_t min = parameter->min;
-    bool is_saved_zero = directive->has_saved_form && strcmp(value, "0") == 0;
 
-    if (has_runtime_zero(name) && !is_saved_zero)
+    /* Disque accepts a zero from CONFIG SET and saves it, but refuses it in a file. */
+    if (name == CONFIG_MAXMEMORY || name == CONFIG_CLUSTER_NODE_TIMEOUT)
         min = 1;
 
     if (name == CONFIG_MAXCLIENTS && number < 0) /* Disque stores it as an unsigned number */
@@ -188,23 +177,13 @@ static bool apply_keyword(const char *value, enum config_name name, struct confi
     return true;
 }
 
-static bool is_path(struct bytes name)
+static bool apply_text(const char *value, enum config_name name, struct config *config, struct buffer *error)
 {
-    return strpbrk(name.data, "/\\") != NULL;
-}
-
-static bool apply_text(const struct directive *directive, enum config_name name, struct config *config,
-                       struct buffer *error)
-{
-    const char *value = directive->values[0];
-    bool is_too_long = strlen(value) > CONFIG_PASSWORD_SIZE_MAX && !directive->has_saved_form;
     bool is_file_name = name == CONFIG_APPENDFILENAME || name == CONFIG_CLUSTER_CONFIG_FILE;
-    bool was_saved = directive->has_saved_form && directive->is_in_saved_file;
-    bool is_stray_path = is_path(bytes_of(value)) && !was_saved;
 
-    if (name == CONFIG_REQUIREPASS && is_too_long)
+    if (name == CONFIG_REQUIREPASS && strlen(value) > CONFIG_PASSWORD_SIZE_MAX)
         return fail(error, "requirepass must be at most %d bytes long", CONFIG_PASSWORD_SIZE_MAX);
-    if (name == CONFIG_APPENDFILENAME && is_stray_path)
+    if (name == CONFIG_APPENDFILENAME && strpbrk(value, "/\\") != NULL)
         return fail(error, "appendfilename must be a file name, not a path; choose its directory with dir");
     if (is_file_name && value[0] == '\0')
         return fail(error, "%s must name a file", config_parameter_name(name));
@@ -213,12 +192,6 @@ static bool apply_text(const struct directive *directive, enum config_name name,
         config->needs_password = true;
     config_store_text(config, name, bytes_of(value));
     return true;
-}
-
-/* Returns true if `text` is not an address, but uses the syntax of mockd's --bind for lists. */
-static bool is_address_list(const char *text)
-{
-    return text[0] == '-' || strpbrk(text, ", ") != NULL;
 }
 
 static bool apply_bind(const struct directive *directive, struct config *config, struct buffer *error)
@@ -230,23 +203,15 @@ static bool apply_bind(const struct directive *directive, struct config *config,
 
     for (size_t i = 0; i < directive->value_count; i++) {
         const char *value = directive->values[i];
-        bool is_stray_list = is_address_list(value) && !directive->has_saved_form;
+        bool is_list = value[0] == '-' || strpbrk(value, ", ") != NULL; /* the syntax of mockd's --bind */
 
-        if (value[0] == '\0' || is_stray_list) {
+        if (value[0] == '\0' || is_list) {
             fail(error, "bind takes addresses that are separated by spaces");
             return fail_with_value(error, value);
         }
     }
 
-    config_store_text(config, CONFIG_BIND, bytes_of(directive->values[0]));
-    for (size_t i = 1; i < directive->value_count; i++)
-        buffer_printf(&config->texts[CONFIG_BIND], " %s", directive->values[i]);
-
-    /* CONFIG REWRITE must write the list as Disque reads it. */
-    for (char *at = config->texts[CONFIG_BIND].data; *at != '\0'; at++) {
-        if (*at == ',')
-            *at = ' ';
-    }
+    config_store_text(config, CONFIG_BIND, directive->joined);
     return true;
 }
 
@@ -317,51 +282,88 @@ bool directive_apply(const struct directive *directive, struct config *config, s
     if (!directive_check_count(directive, 1, error))
         return false;
     if (config_parameters[name].type == CONFIG_TYPE_TEXT)
-        return apply_text(directive, name, config, error);
+        return apply_text(directive->values[0], name, config, error);
     if (config_parameters[name].type == CONFIG_TYPE_KEYWORD)
         return apply_keyword(directive->values[0], name, config, error);
-    return apply_number(directive, name, config, error);
+    return apply_number(directive->values[0], name, config, error);
 }
 
-/* ---- Saved files ---- */
+/* ---- The lines of mockd_options.config ---- */
 
-struct setting_line {
-    int name; /* the parameter that the line sets, or -1 */
-    bool has_saved_form;
-};
-
-static struct setting_line classify_line(struct bytes text)
+static bool apply_option(const struct directive *directive, struct config *config)
 {
-    struct setting_line line = {.name = -1};
-    struct directive directive;
-    struct buffer error = {0};
+    int name = config_find(bytes_of(directive->name));
 
-    if (directive_parse(&directive, text, &error) && directive.name != NULL) {
-        line.name = config_find(bytes_of(directive.name));
-        line.has_saved_form = directive.has_saved_form;
+    if (directive->value_count == 0)
+        return false;
+    if (name < 0) /* this one exists only in Disque's CONFIG SET */
+        return bytes_equal_text_nocase(bytes_of(directive->name), "watchdog-period");
+
+    /* Reject "yes" instead of ignoring it, because the jobs it should restore would be lost. */
+    if (name == CONFIG_AOF_ENQUEUE_JOBS_ONCE)
+        return bytes_equal_text_nocase(directive->joined, "no");
+
+    return name >= CONFIG_VISIBLE_COUNT ||
+           config_set_value(config, (enum config_name)name, directive->joined);
+}
+
+bool config_apply_lines(struct config *config, struct bytes lines)
+{
+    bool is_valid = true;
+
+    while (is_valid && lines.size > 0) {
+        struct directive directive;
+
+        is_valid = directive_parse(&directive, bytes_next_token(&lines, '\n'));
+        if (is_valid && directive.name != NULL)
+            is_valid = apply_option(&directive, config);
+        directive_fini(&directive);
     }
-    directive_fini(&directive);
-    buffer_fini(&error);
-    return line;
+    return is_valid;
 }
 
-bool config_file_looks_saved(struct bytes text)
+bool config_lines_are_valid(struct bytes lines)
 {
-    bool has_unquoted_value = false;
+    struct config config;
 
-    while (text.size > 0) {
-        struct setting_line line = classify_line(bytes_next_token(&text, '\n'));
+    config_init(&config);
 
-        /* Earlier builds kept the lines of the other parameters as they were. */
-        if (line.name < 0 || line.name >= CONFIG_VISIBLE_COUNT)
+    bool is_valid = config_apply_lines(&config, lines);
+
+    for (enum config_name name = CONFIG_FIRST_FIXED; name < CONFIG_VISIBLE_COUNT; name++) {
+        if (!config_is_default(&config, name))
+            is_valid = false;
+    }
+    config_fini(&config);
+    return is_valid;
+}
+
+/* ---- Writing ---- */
+
+/* Returns true if `value` would not be read back without quotes. */
+static bool needs_quotes(const struct config_parameter *parameter, struct bytes value)
+{
+    for (size_t i = 0; i < value.size; i++) {
+        char c = value.data[i];
+
+        if (c == ' ' && parameter->type == CONFIG_TYPE_WORDS)
             continue;
-
-        if (!line.has_saved_form)
-            has_unquoted_value = true;
-        else if (config_parameters[line.name].text == NULL) /* a number or keyword */
+        if (is_space(c) || is_char_in_set(c, "\"'"))
             return true;
     }
-    return !has_unquoted_value;
+    return value.size == 0 && parameter->text != NULL;
+}
+
+void config_add_line(struct buffer *lines, struct bytes name, struct bytes value)
+{
+    int found = config_find(name);
+
+    buffer_printf(lines, "%.*s ", BYTES_ARG(name));
+    if (found < 0 || needs_quotes(&config_parameters[found], value))
+        buffer_add_quoted_ascii(lines, value);
+    else
+        buffer_add_bytes(lines, value);
+    buffer_add_char(lines, '\n');
 }
 
 void config_file_create(struct disk *disk, const char *lines)
@@ -370,31 +372,24 @@ void config_file_create(struct disk *disk, const char *lines)
     config_apply_lines(&disk->settings, bytes_of(lines));
 }
 
-static bool needs_quotes(const struct config *config, enum config_name name)
-{
-    const char *text = config_get_text(config, name).data;
-
-    if (name < CONFIG_VISIBLE_COUNT && is_path(config_get_text(config, CONFIG_APPENDFILENAME)))
-        return true; /* see config_file_looks_saved */
-
-    /* Only the saved form can hold the optional addresses of mockd's --bind. */
-    if (name == CONFIG_BIND)
-        return text[0] == '-' || strstr(text, " -") != NULL;
-    if (config_parameters[name].type == CONFIG_TYPE_TEXT)
-        return true;
-    return has_runtime_zero(name) && config_get_number(config, name) == 0;
-}
-
-static void add_setting(const struct config *config, enum config_name name, struct buffer *out)
+/* Appends a setting as Disque does, which quotes only texts. `old` is the line to replace, or NULL. */
+static void add_setting(const struct config *config, enum config_name name, const struct directive *old,
+                        struct buffer *out)
 {
     struct buffer value = {0};
 
     if (name == CONFIG_REQUIREPASS && !config->needs_password)
         return;
-
     config_format(config, name, &value);
+
+    /* An old spelling stays as it is until its value changes; see config_loader.c. */
+    bool was_quoted = old != NULL && old->is_quoted && bytes_equal(old->joined, buffer_bytes(&value));
+
+    /* Disque has no syntax for the optional addresses of mockd's --bind, such as -::1. */
+    bool is_optional_bind = name == CONFIG_BIND && (value.data[0] == '-' || strstr(value.data, " -") != NULL);
+
     buffer_printf(out, "%s ", config_parameter_name(name));
-    if (needs_quotes(config, name))
+    if (config_parameters[name].type == CONFIG_TYPE_TEXT || was_quoted || is_optional_bind)
         buffer_add_quoted_ascii(out, buffer_bytes(&value));
     else
         buffer_add_bytes(out, buffer_bytes(&value));
@@ -413,19 +408,22 @@ int config_file_save(const struct config *config, struct disk *disk)
     /* As in Disque, a setting replaces its first line, and comments and `include` stay where they are. */
     while (old_text.size > 0) {
         struct bytes line = bytes_next_token(&old_text, '\n');
-        int name = classify_line(line).name;
+        struct directive old;
+        bool is_setting = directive_parse(&old, line) && old.name != NULL;
+        int name = is_setting ? config_find(bytes_of(old.name)) : -1;
 
         if (name < 0) {
             buffer_printf(&text, "%.*s\n", BYTES_ARG(line));
         } else if (!is_written[name]) {
-            add_setting(config, (enum config_name)name, &text);
+            add_setting(config, (enum config_name)name, &old, &text);
             is_written[name] = true;
         }
+        directive_fini(&old);
     }
 
     for (enum config_name name = 0; name < CONFIG_COUNT; name++) {
         if (config->is_set[name] && !is_written[name])
-            add_setting(config, name, &text);
+            add_setting(config, name, NULL, &text);
     }
 
     int rc = disk_replace_file(disk, DISK_CONFIG, buffer_bytes(&text));

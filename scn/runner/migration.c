@@ -174,3 +174,45 @@ void migrate_recording(struct scenario *scenario)
         }
     }
 }
+
+/* Returns the option for a line of the configuration, or NULL if the line is blank or a comment. */
+static const char *unquote_config_line(struct arena *arena, struct bytes text)
+{
+    char *copy = memcpy(arena_new(arena, text.size, 1), text.data, text.size);
+    struct line_words line = {copy, copy + text.size};
+    struct buffer option = {0};
+    struct bytes word;
+
+    if (line_next_word(&line, &word) != LINE_WORD || bytes_has_prefix(word, "#"))
+        return NULL;
+
+    buffer_printf(&option, "config.%.*s=", BYTES_ARG(word));
+    for (const char *space = ""; line_next_word(&line, &word) == LINE_WORD; space = " ")
+        buffer_printf(&option, "%s%.*s", space, BYTES_ARG(word));
+    return arena_move_buffer(arena, &option).data;
+}
+
+void migrate_cluster_options(struct scenario *scenario, struct words *words)
+{
+    struct arena *arena = &scenario->arena;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < words->count; i++) {
+        struct word word = words->list[i];
+        struct bytes value = word_to_string(&word, &(struct vars){0}, arena);
+        struct bytes key = bytes_next_token(&value, '=');
+
+        /* A password is saved as a placeholder, which the user may have replaced. */
+        if (bytes_has_prefix(key, "config.") && !bytes_equal_text_nocase(key, "config.requirepass")) {
+            struct bytes name = bytes_skip_prefix(key, strlen("config."));
+            const char *line = text_format(arena, "%.*s %s", BYTES_ARG(name), value.data);
+            const char *option = unquote_config_line(arena, bytes_of(line));
+
+            if (option == NULL)
+                continue;
+            replace_word(scenario, &word, option);
+        }
+        words->list[kept++] = word;
+    }
+    words->count = kept;
+}

@@ -9,4 +9,8 @@
  * stricter. It never changes a request or an expected reply, or the source text that reports show. */
 void migrate_recording(struct scenario *scenario);
 
+/* Older recordings hold each line of the configuration with its own quotes, as in config.hz="'20'". Removing
+ * them cannot wait for migrate_recording, because the `cluster` step is checked as it is parsed. */
+void migrate_cluster_options(struct scenario *scenario, struct words *words);
+
 #endif

@@ -112,3 +112,15 @@ def test_name_that_resembles_step_is_kept(scn):
     write_recording(TITLE, steps)
 
     scn.passes("run test.scn")
+
+
+@pytest.mark.parametrize("title", [TITLE, f"{TITLE} (format 2)"])
+def test_configuration_with_its_own_quotes_and_comments_opens(scn, title):
+    steps = """
+        cluster 1 config.#="it's fast" config.= config.hz="'20'" config.logfile="''"
+        A> CONFIG GET hz
+          ["hz", "20"]
+        """
+    write_recording(title, steps)
+
+    scn.passes("run test.scn")

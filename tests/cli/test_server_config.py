@@ -114,7 +114,7 @@ REFUSED_LINES = {
     "requirepass “open sesame”": "typographic quote (U+201C)",
     "appendonly = yes": "appendonly takes one value; remove the =",
     "maxmemory 64 MB": "maxmemory takes one value; write a unit without a space",
-    'appendfilename "data/jobs.aof"': "appendfilename must be a file name",
+    "appendfilename 'data/jobs.aof'": "appendfilename must be a file name",
     'requirepass "sesame': "unbalanced quotes",
     "requirepass": "requirepass needs a value",
     "requirepass=sesame": "expected the name of a directive, a space and a value",
@@ -212,6 +212,15 @@ class TestAgreement:
         text = Path("disque.conf").read_text()
         assert "# ticks\nhz 10\n# more\n" in text
         assert text.count("hz") == 1
+
+    def test_rewrite_saves_zero_that_file_may_not_have(self, server):
+        server.start("")
+        server.call("CONFIG SET cluster-node-timeout 0")
+        server.call("CONFIG REWRITE")
+        server.stop()
+
+        assert "cluster-node-timeout 0" in Path("disque.conf").read_text().splitlines()
+        server.program.fails("disque.conf")
 
     def test_rewrite_drops_removed_password(self, server):
         server.start("requirepass sesame")
@@ -311,6 +320,46 @@ def test_line_that_mockd_saved_opens_and_is_saved_again(server, name, value):
     assert server.get(name) == value
 
 
+@pytest.mark.parametrize(
+    "line",
+    [
+        'maxmemory "0"',
+        'cluster-node-timeout "0"',
+        'appendfilename "data/jobs.aof"',
+        'bind "127.0.0.1,127.0.0.2"',
+        f'requirepass "{"sesame" * 86}"',
+        'logfile "missing/log"\nlogfile ""',
+        'dir "/missing"\ndir .',
+    ],
+    ids=lambda line: line.split()[0],
+)
+def test_old_spelling_opens_with_warning(server, line):
+    server.start(line)
+    output = server.process.read_output()
+
+    assert "disque.conf:4: " in output
+    assert "Disque refuses this line" in output
+    assert "sesame" not in output
+
+
+def test_quoted_value_that_disque_accepts_has_no_warning(server):
+    server.start('maxmemory "1000000"\nappendfilename "jobs.aof"\nbind "127.0.0.1"')
+
+    assert "Disque refuses" not in server.process.read_output()
+
+
+@pytest.mark.parametrize("line", ['maxmemory "-1"', 'maxmemory "lots"', 'maxclients "0"', 'dir "missing"'])
+def test_other_quoted_value_is_refused(server, line):
+    assert "warning" not in server.refuses(line)
+
+
+def test_old_spelling_adds_no_quotes_to_other_lines(server):
+    server.start('appendfilename "data/jobs.aof"\nhz 20')
+    server.call("CONFIG REWRITE")
+
+    assert "hz 20" in Path("disque.conf").read_text().splitlines()
+
+
 def test_paths_that_mockd_saved_open_and_are_saved_again(server):
     """Earlier builds accepted a path in appendfilename, and saved these lines in this order."""
     Path("data/logs").mkdir(parents=True)
@@ -343,18 +392,14 @@ def test_saved_path_opens_if_no_number_was_saved(server):
     server.restart()
 
     assert server.get("appendfilename") == "data/a"
-    assert 'bind "127.0.0.1"' in Path("disque.conf").read_text().splitlines()
 
 
-@pytest.mark.parametrize(
-    "text", ['appendfilename "data/a"\nappendonly yes', 'appendonly "yes"\nappendfilename data/a']
-)
-def test_path_that_mockd_cannot_have_saved_is_refused(server, text):
-    Path("disque.conf").write_text(text)
+def test_optional_address_of_option_opens_after_rewrite(server):
+    server.start("", "--bind 127.0.0.1,-::1")
+    server.call("CONFIG REWRITE")
+    server.restart()
 
-    output = server.program.fails(f"disque.conf --bind 127.0.0.1 --port {server.port}")
-
-    assert "appendfilename must be a file name" in output
+    assert server.get("bind") == "127.0.0.1 -::1"
 
 
 def test_rewrite_separates_addresses_of_option_by_spaces(server):

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/node/config.h"
+#include "mockd/node/config_file.h"
 #include "tests/support/byte_strings.h"
 
 TEST_NO_FIXTURE(config_line_sets_parameter)
