@@ -2,8 +2,6 @@
 #include "mockd/lang/variable_uses.h"
 
 struct variable {
-    struct map_link by_name;
-    struct bytes name;
     const char *first_use; /* position of the first $, or NULL */
     size_t use_count;
     struct group *group; /* NULL until the variable has been bound */
@@ -12,35 +10,12 @@ struct variable {
 
 /* The variables whose names contain the same sequence of digits. */
 struct group {
-    struct map_link by_digits;
-    struct bytes digits;
     struct variable *first;
 };
 
-static struct bytes get_variable_name(const void *entry)
-{
-    const struct variable *variable = entry;
-
-    return variable->name;
-}
-
-static struct bytes get_group_digits(const void *entry)
-{
-    const struct group *group = entry;
-
-    return group->digits;
-}
-
 static struct variable *find_or_add_variable(struct variable_uses *uses, struct bytes name)
 {
-    struct variable *variable = map_get(&uses->by_name, name);
-
-    if (variable == NULL) {
-        variable = arena_new(&uses->arena, 1, sizeof(*variable));
-        variable->name = arena_copy(&uses->arena, name);
-        map_add(&uses->by_name, variable);
-    }
-    return variable;
+    return table_find_or_add(&uses->by_name, name, sizeof(struct variable));
 }
 
 void variable_uses_add(struct variable_uses *uses, struct bytes text)
@@ -59,46 +34,32 @@ void variable_uses_add(struct variable_uses *uses, struct bytes text)
     }
 }
 
-void variable_uses_init(struct variable_uses *uses, struct bytes text)
-{
-    *uses = (struct variable_uses){0};
-    map_init(&uses->by_name, get_variable_name, offsetof(struct variable, by_name));
-    map_init(&uses->by_digits, get_group_digits, offsetof(struct group, by_digits));
-    variable_uses_add(uses, text);
-}
-
 void variable_uses_fini(struct variable_uses *uses)
 {
-    map_fini(&uses->by_name);
-    map_fini(&uses->by_digits);
-    arena_fini(&uses->arena);
+    table_fini(&uses->by_name);
+    table_fini(&uses->by_digits);
 }
 
 bool variable_uses_contain(const struct variable_uses *uses, struct bytes name)
 {
-    const struct variable *variable = map_get(&uses->by_name, name);
+    const struct variable *variable = table_find(&uses->by_name, name);
 
     return variable != NULL && variable->use_count > 0;
 }
 
 static void add_to_group(struct variable_uses *uses, struct variable *variable)
 {
-    char *storage = arena_new(&uses->arena, variable->name.size, 1);
-    struct bytes digits = {storage, 0};
+    struct bytes name = table_get_key(variable);
+    struct buffer digits = {0};
 
-    for (size_t i = 0; i < variable->name.size; i++) {
-        if (is_digit(variable->name.data[i]))
-            storage[digits.size++] = variable->name.data[i];
+    for (size_t i = 0; i < name.size; i++) {
+        if (is_digit(name.data[i]))
+            buffer_add_char(&digits, name.data[i]);
     }
 
-    struct group *group = map_get(&uses->by_digits, digits);
+    struct group *group = table_find_or_add(&uses->by_digits, buffer_bytes(&digits), sizeof(*group));
 
-    if (group == NULL) {
-        group = arena_new(&uses->arena, 1, sizeof(*group));
-        group->digits = digits;
-        map_add(&uses->by_digits, group);
-    }
-
+    buffer_fini(&digits);
     variable->group = group;
     variable->next_in_group = group->first;
     group->first = variable;
@@ -112,10 +73,10 @@ static const struct var *find_resembling_variable(const struct variable *variabl
     const struct var *oldest = NULL;
 
     for (const struct variable *other = variable->group->first; other != NULL; other = other->next_in_group) {
-        if (!bytes_differ_by_typo(variable->name, other->name))
+        if (!bytes_differ_by_typo(table_get_key(variable), table_get_key(other)))
             continue;
 
-        const struct var *bound = vars_find(names, other->name);
+        const struct var *bound = vars_find(names, table_get_key(other));
 
         if (bound == NULL || bound->index >= known)
             continue;
@@ -138,7 +99,7 @@ bool variable_uses_check_spelling(struct variable_uses *uses, struct cursor *cur
     uses->grouped_count = names->count; /* decreases at the end of a `repeat` */
 
     for (size_t i = known; i < names->count; i++) {
-        const struct variable *variable = map_get(&uses->by_name, names->entries[i]->name);
+        const struct variable *variable = table_find(&uses->by_name, names->entries[i]->name);
 
         if (variable->use_count != 1)
             continue;
@@ -148,7 +109,7 @@ bool variable_uses_check_spelling(struct variable_uses *uses, struct cursor *cur
         if (existing != NULL) {
             return cursor_fail(cursor, variable->first_use,
                                "$%s is used only once; did you mean $%s? Use _ to match any value",
-                               variable->name.data, existing->name.data);
+                               table_get_key(variable).data, existing->name.data);
         }
     }
     return true;

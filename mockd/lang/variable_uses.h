@@ -2,23 +2,21 @@
 #ifndef MOCKD_LANG_VARIABLE_USES_H
 #define MOCKD_LANG_VARIABLE_USES_H
 
-/* An index of the references, written $name or ${name}, in the text of a scenario. */
+/* An index of the references, written $name or ${name}, in the text of a scenario. A zero-initialized index
+ * is empty. */
 
+#include "mockd/base/table.h"
 #include "mockd/lang/words.h"
 
 struct variable_uses {
-    struct arena arena;
-    struct map by_name;
-    struct map by_digits; /* groups of the variables that have been bound; see find_resembling_variable */
-    size_t grouped_count; /* number of the parser's variables that the last check has seen */
+    struct table by_name;
+    struct table by_digits; /* groups of the variables that have been bound; see find_resembling_variable */
+    size_t grouped_count;   /* number of the parser's variables that the last check has seen */
 };
 
 /* Indexes the references in `text`, which must outlive the index. */
-void variable_uses_init(struct variable_uses *uses, struct bytes text);
-void variable_uses_fini(struct variable_uses *uses);
-
-/* Indexes the references in a further text. */
 void variable_uses_add(struct variable_uses *uses, struct bytes text);
+void variable_uses_fini(struct variable_uses *uses);
 
 bool variable_uses_contain(const struct variable_uses *uses, struct bytes name);
 

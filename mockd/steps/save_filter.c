@@ -131,29 +131,6 @@ void save_filter_events(struct recording *recording, bool keeps_opens)
 
 /* ---- Repeated polls ---- */
 
-/* A request that changed nothing, together with its node and its reply. */
-struct poll {
-    struct bytes key;
-    struct map_link by_key;
-};
-
-struct poll_set {
-    struct map by_key;
-    struct arena arena; /* owns the polls */
-};
-
-static struct bytes get_poll_key(const void *entry)
-{
-    return ((const struct poll *)entry)->key;
-}
-
-static void clear_polls(struct poll_set *polls)
-{
-    map_fini(&polls->by_key);
-    arena_fini(&polls->arena);
-    map_init(&polls->by_key, get_poll_key, offsetof(struct poll, by_key));
-}
-
 /* Returns true for a GETJOB that returned no job, and for the queries that programs send in a loop. */
 static bool is_poll(const struct recorded_event *request, const struct recorded_event *reply)
 {
@@ -169,8 +146,8 @@ static bool is_poll(const struct recorded_event *request, const struct recorded_
     return save_is_command(request, "getjob", NULL) && strcmp(reply->data, "*-1\r\n") == 0;
 }
 
-/* Adds a poll to the set. Returns false if an equivalent one was already there. */
-static bool add_poll(struct poll_set *polls, const struct recorded_event *request,
+/* Adds a poll, with its node and reply, to the set. Returns false if an equivalent one was already there. */
+static bool add_poll(struct table *polls, const struct recorded_event *request,
                      const struct recorded_event *reply)
 {
     const struct bytes *args = request->words;
@@ -185,24 +162,17 @@ static bool add_poll(struct poll_set *polls, const struct recorded_event *reques
     reply_bulk_array(&key, args, arg_count);
     buffer_add(&key, reply->data, reply->size);
 
-    if (map_get(&polls->by_key, buffer_bytes(&key)) != NULL) {
-        buffer_fini(&key);
-        return false;
-    }
+    bool is_new = table_add_key(polls, buffer_bytes(&key));
 
-    struct poll *poll = arena_new(&polls->arena, 1, sizeof(*poll));
-
-    poll->key = arena_move_buffer(&polls->arena, &key);
-    map_add(&polls->by_key, poll);
-    return true;
+    buffer_fini(&key);
+    return is_new;
 }
 
 size_t save_filter_repeated_polls(const struct recording *recording)
 {
-    struct poll_set polls = {0};
+    struct table polls = {0};
     size_t count = 0;
 
-    clear_polls(&polls);
     LIST_FOR_EACH (struct recorded_event, event, &recording->events, in_list) {
         if (event->is_omitted)
             continue;
@@ -210,13 +180,13 @@ size_t save_filter_repeated_polls(const struct recording *recording)
         if (event->kind == RECORDED_REQUEST) {
             event->conn->request = event;
         } else if (event->kind == RECORDED_STEP) {
-            clear_polls(&polls);
+            table_fini(&polls);
         } else if (save_is_result(event)) {
             struct recorded_event *request = event->conn->request;
 
             event->conn->request = NULL;
             if (request == NULL || !is_poll(request, event)) {
-                clear_polls(&polls);
+                table_fini(&polls);
             } else if (!add_poll(&polls, request, event)) {
                 request->is_omitted = true;
                 event->is_omitted = true;
@@ -227,7 +197,6 @@ size_t save_filter_repeated_polls(const struct recording *recording)
 
     LIST_FOR_EACH (struct recorded_conn, conn, &recording->conns, in_list)
         conn->request = NULL;
-    map_fini(&polls.by_key);
-    arena_fini(&polls.arena);
+    table_fini(&polls);
     return count;
 }

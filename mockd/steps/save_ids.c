@@ -9,29 +9,15 @@
 
 enum { ID_SIZE = JOB_ID_SIZE };
 
-static_assert(JOB_ID_SIZE == NODE_ID_SIZE, "struct known_id must hold both job and node IDs");
+static_assert(JOB_ID_SIZE == NODE_ID_SIZE, "ID_SIZE must be the size of both job and node IDs");
 
 struct known_id {
-    char text[ID_SIZE];
     char name[24]; /* variable name, such as "job1" or "A.id" */
-    struct map_link by_text;
 };
-
-static struct bytes get_known_id_key(const void *entry)
-{
-    return (struct bytes){((const struct known_id *)entry)->text, ID_SIZE};
-}
-
-void save_ids_init(struct save_ids *ids)
-{
-    *ids = (struct save_ids){0};
-    map_init(&ids->by_text, get_known_id_key, offsetof(struct known_id, by_text));
-}
 
 void save_ids_fini(struct save_ids *ids)
 {
-    map_fini(&ids->by_text);
-    arena_fini(&ids->arena);
+    table_fini(&ids->by_text);
 }
 
 /* Returns true if a job or node ID starts at offset `at` (at least 1). `line` must be NUL-terminated. */
@@ -52,11 +38,7 @@ static bool id_starts_at_offset(struct bytes line, size_t at)
 /* Registers the ID at the start of `text` and returns the new entry. The caller must set its name. */
 static struct known_id *add_id(struct save_ids *ids, const char *text)
 {
-    struct known_id *id = arena_new(&ids->arena, 1, sizeof(*id));
-
-    memcpy(id->text, text, sizeof(id->text));
-    map_add(&ids->by_text, id);
-    return id;
+    return table_find_or_add(&ids->by_text, (struct bytes){text, ID_SIZE}, sizeof(struct known_id));
 }
 
 void save_ids_add_node(struct save_ids *ids, const char *id, const char *node)
@@ -97,7 +79,7 @@ static enum id_form get_id_form(struct bytes line, size_t at)
 static size_t add_variable(struct save_ids *ids, struct bytes line, size_t at, struct buffer *out)
 {
     enum id_form form = get_id_form(line, at);
-    struct known_id *id = map_get(&ids->by_text, (struct bytes){line.data + at, ID_SIZE});
+    struct known_id *id = table_find(&ids->by_text, (struct bytes){line.data + at, ID_SIZE});
 
     if (id == NULL) {
         bool is_job_id = line.data[at] == 'D'; /* node IDs are in lowercase */

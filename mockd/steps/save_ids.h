@@ -4,18 +4,16 @@
 
 /* Job and node IDs differ between runs, so a saved scenario uses variables such as $job1 and $A.id. */
 
-#include "mockd/base/arena.h"
-#include "mockd/base/map.h"
+#include "mockd/base/table.h"
 
 #define REPLY_INDENT "  " /* starts the lines that contain replies, and no others */
 
+/* A zero-initialized struct knows no IDs. */
 struct save_ids {
-    struct map by_text;
-    struct arena arena; /* owns the entries of `by_text` */
-    size_t job_count;   /* number of job variables assigned so far */
+    struct table by_text;
+    size_t job_count; /* number of job variables assigned so far */
 };
 
-void save_ids_init(struct save_ids *ids);
 void save_ids_fini(struct save_ids *ids);
 
 /* Assigns the variable $NODE.id to a node's ID. */

@@ -14,7 +14,6 @@ enum {
 struct logged_fault {
     const struct log_event *start;
     const struct log_event *end; /* NULL while the fault is active */
-    struct map_link by_name;
     struct list_node in_active;
 };
 
@@ -24,39 +23,18 @@ struct active_faults {
     size_t count;
 };
 
-/* The changes of one kind on one node, such as every "A down". */
-struct change_series {
-    struct bytes key;
-    struct event_list changes;
-    struct map_link by_key;
-    struct list_node in_list;
-};
-
 /* ---- Indexing ---- */
-
-static struct bytes get_fault_key(const void *entry)
-{
-    return bytes_of(((const struct logged_fault *)entry)->start->from);
-}
-
-static struct bytes get_series_key(const void *entry)
-{
-    return ((const struct change_series *)entry)->key;
-}
 
 void shared_events_init(struct shared_events *shared)
 {
     *shared = (struct shared_events){0};
-    map_init(&shared->faults, get_fault_key, offsetof(struct logged_fault, by_name));
     list_init(&shared->active_link_faults);
-    map_init(&shared->series_by_key, get_series_key, offsetof(struct change_series, by_key));
-    list_init(&shared->series);
 }
 
 void shared_events_fini(struct shared_events *shared)
 {
-    map_fini(&shared->faults);
-    map_fini(&shared->series_by_key);
+    table_fini(&shared->faults);
+    table_fini(&shared->series);
     arena_fini(&shared->arena);
 }
 
@@ -78,16 +56,13 @@ static void add_link_fault_change(struct shared_events *shared, const struct log
 
 static void add_fault_event(struct shared_events *shared, const struct log_event *event)
 {
-    struct logged_fault *fault = map_get(&shared->faults, bytes_of(event->from));
+    struct logged_fault *fault = table_find_or_add(&shared->faults, bytes_of(event->from), sizeof(*fault));
 
     /* If the start has left the log, the end stands in for it. */
-    if (fault == NULL) {
-        fault = arena_new(&shared->arena, 1, sizeof(*fault));
+    if (fault->start == NULL)
         fault->start = event;
-        map_add(&shared->faults, fault);
-    } else {
+    else
         fault->end = event;
-    }
     if (!log_event_starts_link_fault(fault->start))
         return;
 
@@ -103,19 +78,13 @@ static void add_fault_event(struct shared_events *shared, const struct log_event
 static void add_node_change(struct shared_events *shared, const struct log_event *change)
 {
     struct buffer key = {0};
-    struct change_series *series;
+    struct event_list *series;
 
     buffer_printf(&key, "%s %s", change->node, change->word);
-    series = map_get(&shared->series_by_key, buffer_bytes(&key));
-    if (series == NULL) {
-        series = arena_new(&shared->arena, 1, sizeof(*series));
-        series->key = arena_copy(&shared->arena, buffer_bytes(&key));
-        map_add(&shared->series_by_key, series);
-        list_append(&shared->series, &series->in_list);
-    }
+    series = table_find_or_add(&shared->series, buffer_bytes(&key), sizeof(*series));
     buffer_fini(&key);
 
-    event_list_add(&series->changes, change, &shared->arena);
+    event_list_add(series, change, &shared->arena);
     event_list_add(&shared->node_changes, change, &shared->arena);
 }
 
@@ -153,7 +122,7 @@ static void select_event(const struct log_event *event, struct buffer *out)
 
 static void select_fault(const struct shared_events *shared, const char *name, struct buffer *out)
 {
-    const struct logged_fault *fault = map_get(&shared->faults, bytes_of(name));
+    const struct logged_fault *fault = table_find(&shared->faults, bytes_of(name));
 
     if (fault == NULL)
         return;
@@ -211,8 +180,11 @@ static void select_node_changes(const struct shared_events *shared, const struct
         select_edges(changes, out);
         return;
     }
-    LIST_FOR_EACH (const struct change_series, series, &shared->series, in_list)
-        select_edges(get_slice(series->changes, begin, end), out);
+    for (size_t i = 0; i < shared->series.count; i++) {
+        const struct event_list *series = shared->series.values[i];
+
+        select_edges(get_slice(*series, begin, end), out);
+    }
 }
 
 void shared_events_select(const struct shared_events *shared, const struct job_span *job, struct buffer *out)

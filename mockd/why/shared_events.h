@@ -3,7 +3,7 @@
 #define MOCKD_WHY_SHARED_EVENTS_H
 
 #include "mockd/base/list.h"
-#include "mockd/base/map.h"
+#include "mockd/base/table.h"
 #include "mockd/why/log_filter.h"
 
 /* An index of the faults and node changes, which can matter to any job. Copying all of them to each job's
@@ -15,15 +15,14 @@
 struct shared_events {
     struct arena arena;
 
-    struct map faults;                   /* struct logged_fault, by a name such as "fault 1" */
+    struct table faults;                 /* struct logged_fault, by a name such as "fault 1" */
     struct list_node active_link_faults; /* oldest first */
     struct event_list link_fault_starts;
     struct event_list link_fault_changes; /* each start or end of a link fault */
     struct active_faults *active_after;   /* one for each of those changes */
 
     struct event_list node_changes;
-    struct map series_by_key; /* the same events, as a struct change_series for each node and word */
-    struct list_node series;
+    struct table series; /* the same events, as a struct event_list for each kind, such as "A down" */
 };
 
 /* The events that decide which shared events belong in a job's history. */
