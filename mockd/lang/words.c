@@ -2,6 +2,7 @@
 #include "mockd/lang/words.h"
 
 #include "mockd/base/duration.h"
+#include "mockd/base/table.h"
 #include "mockd/base/utf8.h"
 #include "mockd/lang/typed_text.h"
 
@@ -517,20 +518,16 @@ struct plain_word plain_word_next(struct bytes *line, struct arena *arena)
 }
 
 /* Adds the word's key, if any, to `keys`. Rejects a repeated key, because one value would be ignored. */
-static bool add_key(struct vars *keys, const struct word *word, struct cursor *cursor)
+static bool add_key(struct table *keys, const struct word *word, struct cursor *cursor)
 {
-    if (word->key.size == 0)
+    if (word->key.size == 0 || table_add_key(keys, word->key))
         return true;
-    if (vars_get(keys, word->key, NULL))
-        return cursor_fail(cursor, word->at, "%.*s= is given twice", BYTES_ARG(word->key));
-
-    vars_bind(keys, word->key, bytes_of(""));
-    return true;
+    return cursor_fail(cursor, word->at, "%.*s= is given twice", BYTES_ARG(word->key));
 }
 
 bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys)
 {
-    struct vars keys = {0};
+    struct table keys = {0};
     bool ok = true;
 
     cursor_skip_spaces(cursor);
@@ -540,7 +537,7 @@ bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys)
             ok = add_key(&keys, &words->list[words->count - 1], cursor);
     }
 
-    vars_fini(&keys);
+    table_fini(&keys);
     return ok;
 }
 
