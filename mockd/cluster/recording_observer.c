@@ -4,6 +4,7 @@
 #include "mockd/cluster/recording.h"
 
 #include "mockd/base/reply.h"
+#include "mockd/cluster/ledger.h"
 #include "mockd/command/command.h"
 #include "mockd/conn/client_fault.h"
 #include "mockd/conn/loop.h"
@@ -250,6 +251,38 @@ static void record_request(struct recording *recording, struct recorded_conn *co
     buffer_fini(&words);
 }
 
+static void set_job_queue(struct recorded_event *request, const struct ledger_queue *queue)
+{
+    if (queue != NULL)
+        request->job_queue = queue->number;
+}
+
+/* Adds what only the ledger knows to the request that has just been recorded. */
+static void annotate_request(struct recording *recording, struct recorded_event *request,
+                             const struct bytes *argv, size_t argc)
+{
+    const struct ledger *ledger = recording->ledger;
+    const struct command *command = command_find(argv[0]);
+
+    if (command != NULL && command_takes_job_ids(command) && argc > 1)
+        set_job_queue(request, ledger_find_queue_of_job(ledger, argv[1]));
+
+    request->follows_redelivery = ledger->redeliveries > recording->redeliveries_seen;
+    recording->redeliveries_seen = ledger->redeliveries;
+}
+
+static void on_job_found(void *ctx, struct session *session, struct bytes queue)
+{
+    const struct recording *recording = ctx;
+    const struct recorded_conn *conn = session->observed;
+
+    if (conn == NULL || conn->last_request == NULL)
+        return;
+    conn->last_request->has_found_job = true;
+    if (recording->keeps_summaries)
+        set_job_queue(conn->last_request, ledger_find_queue(recording->ledger, queue));
+}
+
 static void on_request(void *ctx, struct session *session, const struct bytes *argv, size_t argc)
 {
     struct recording *recording = ctx;
@@ -265,6 +298,8 @@ static void on_request(void *ctx, struct session *session, const struct bytes *a
         conn->has_closed_early = true;
 
     record_request(recording, conn, argv, argc);
+    if (recording->keeps_summaries && !conn->is_helper)
+        annotate_request(recording, conn->last_request, argv, argc);
 
     conn->waiting_size = 0;
     if (conn->waiting_requests > 0)
@@ -482,10 +517,6 @@ static void on_session_change(void *ctx, struct session *session, enum session_c
         return;
 
     switch (change) {
-    case SESSION_FOUND_JOB:
-        if (conn->last_request != NULL)
-            conn->last_request->has_found_job = true;
-        break;
     case SESSION_MATCHED:
         if (conn->last_request != NULL)
             conn->last_request->is_matched = true;
@@ -526,7 +557,7 @@ static void on_session_change(void *ctx, struct session *session, enum session_c
 
 struct observer recording_make_observer(struct recording *recording)
 {
-    return (struct observer){on_request, on_bad_input, on_output, on_session_change, recording};
+    return (struct observer){on_request, on_bad_input, on_output, on_session_change, on_job_found, recording};
 }
 
 void recording_add_refused_request(struct recording *recording, int node, const char *name,

@@ -70,6 +70,9 @@ const struct bytes *command_get_queue_names(const struct bytes *argv, size_t arg
 
 bool command_uses_queue(const struct bytes *argv, size_t argc, struct bytes queue);
 
+/* Returns true if all the arguments of the command are job IDs. */
+bool command_takes_job_ids(const struct command *command);
+
 /* Parses a non-negative timeout in milliseconds. Returns NULL on success, or an error reply. */
 const char *command_parse_timeout(struct bytes text, int64_t *timeout_ms);
 

@@ -24,6 +24,7 @@ struct request_row {
     const char *node;
     const char *command;
     const char *fault; /* optional */
+    const char *queue; /* optional */
 };
 
 #define REQUEST_ROW(...) format_request_row((struct request_row){__VA_ARGS__})

@@ -164,8 +164,8 @@ TEST(requests_identifies_connections, struct fixture *f)
     send_requests_from_three_clients(f);
 
     assert_query(f->control, "requests",
-                 ROWS(REQUEST_ROW(.conn = 1, .opened_after = 0, .node = "A", .command = "QLEN"),
-                      REQUEST_ROW(.conn = 2, .opened_after = 1, .node = "A", .command = "QLEN"),
+                 ROWS(REQUEST_ROW(.conn = 1, .opened_after = 0, .node = "A", .command = "QLEN", .queue = "q"),
+                      REQUEST_ROW(.conn = 2, .opened_after = 1, .node = "A", .command = "QLEN", .queue = "r"),
                       REQUEST_ROW(.conn = 3, .opened_after = 2, .node = "B", .command = "TIME")));
 }
 
@@ -181,6 +181,18 @@ TEST(requests_shows_injected_fault, struct fixture *f)
     assert_query(f->control, "requests",
                  ROWS(REQUEST_ROW(.conn = 1, .node = "B", .command = UNKNOWN_COMMAND),
                       REQUEST_ROW(.conn = 1, .node = "B", .command = "time", .fault = fault)));
+}
+
+TEST(kept_requests_name_queue_of_their_job, struct fixture *f)
+{
+    struct conn *client = new_client(f, "A");
+    const char *reply = query(client, "ADDJOB sms hello 0 REPLICATE 1");
+
+    assert_query(f->control, "keep-requests", "0");
+    query(client, "GETJOB FROM mail sms");
+    assert_query(client, formatted("NACK %.*s", JOB_ID_SIZE, strstr(reply, "D-")), "1");
+
+    assert_matches(query(f->control, "requests 1"), "*GETJOB*\"queue\", \"sms\"*NACK*\"queue\", \"sms\"*");
 }
 
 TEST(requests_omits_refused_request, struct fixture *f)
@@ -219,7 +231,7 @@ TEST(kept_requests_survive_recording_overflow, struct fixture *f)
 {
     const char *fault = "fault A : error -NO";
     const char *first = REQUEST_ROW(.conn = 1, .node = "A", .command = "TIME", .fault = fault);
-    const char *filler = REQUEST_ROW(.conn = 1, .node = "A", .command = "QLEN");
+    const char *filler = REQUEST_ROW(.conn = 1, .node = "A", .command = "QLEN", .queue = "*");
     const char *last = REQUEST_ROW(.conn = 1, .node = "A", .command = "PING");
     const int last_index = 1 + OVERFLOW_REQUESTS;
     struct conn *client = new_client(f, "A");
