@@ -17,8 +17,9 @@
  *   delivered all the group's jobs. This finds a loss that duplicates hide from the counts, but applies only
  *   if both baseline runs added the same bodies.
  *
- * Otherwise, a group with more jobs than in the baseline has had a job added twice. A job that only
- * moved to a queue that the baseline did not use is not lost. */
+ * Otherwise, a group with more jobs than in the baseline has had a job added twice, unless redeliveries
+ * explain them all (repeats.h). A job that only moved to a queue that the baseline did not use is not
+ * lost. */
 
 #include "mockd/lang/value.h"
 #include "scn/sweep/plan.h"
@@ -32,6 +33,7 @@ struct job_set {
 struct job_totals {
     struct job_set added;
     struct job_set received; /* jobs that reached a client */
+    struct job_set excused;  /* jobs that were added again because of a redelivery */
     int64_t destroyed;       /* number of jobs that were added, but lost before they reached a client */
 };
 

@@ -143,23 +143,6 @@ static size_t find_resent_request(const struct value *transcript, size_t fault)
     return find_request(transcript, fault + 2, target); /* start after the marker and the target */
 }
 
-bool transcript_has_resent_request(const struct value *transcript, const struct value *baseline,
-                                   const char *step)
-{
-    size_t fault = find_fault(transcript, step);
-    struct bytes target = get_target_request(transcript, fault);
-    size_t first;
-
-    if (find_resent_request(transcript, fault) == transcript->count)
-        return false;
-
-    /* If the test repeats the request even without a fault, the repetition is not a resend. */
-    first = find_request(baseline, 0, target);
-    if (first == baseline->count)
-        return true;
-    return find_request(baseline, first + 1, target) == baseline->count;
-}
-
 static void add_omitted_count(struct buffer *out, size_t count)
 {
     if (count > 0)

@@ -2,14 +2,9 @@
 #ifndef SCN_SWEEP_TRANSCRIPT_H
 #define SCN_SWEEP_TRANSCRIPT_H
 
-/* Searches and shortens a run's transcript, an array with a string for each line of its saved scenario. */
+/* Shortens a run's transcript, an array with a string for each line of its saved scenario. */
 
 #include "mockd/lang/value.h"
-
-/* Returns true if the test resent the request that `step` targeted. A request that also repeats in the
- * `baseline` transcript does not count as resent. */
-bool transcript_has_resent_request(const struct value *transcript, const struct value *baseline,
-                                   const char *step);
 
 /* Appends the part of the transcript around the fault injected by `step`, or all of it if `step` is NULL. */
 void transcript_print(struct buffer *out, const struct value *transcript, const char *step);

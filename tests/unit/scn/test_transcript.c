@@ -27,47 +27,6 @@ static void tear_down(void **state)
 #define HIT        HIT_BY STEP /* precedes each request that the fault affects */
 #define HIT_ADDJOB HIT "\nA.1> ADDJOB q a\n  closed"
 
-static bool has_resend(struct fixture *f, const char *trial, const char *baseline)
-{
-    struct value trial_lines = split_lines(&f->arena, trial);
-    struct value baseline_lines = split_lines(&f->arena, baseline);
-
-    return transcript_has_resent_request(&trial_lines, &baseline_lines, STEP);
-}
-
-TEST(resend_detection_ignores_baseline_duplicates, struct fixture *f)
-{
-    const char *trial = LINES(HEADER, "A.1> PING", "  +PONG", HIT_ADDJOB, "B.1> ADDJOB q a", "  $job");
-    const char *adds_job_once = LINES("A.1> ADDJOB q a", "  $job");
-    const char *adds_job_twice = LINES("A.1> ADDJOB q a", "  $a", "A.1> ADDJOB q a", "  $b");
-    const char *adds_other_job_twice = LINES("A.1> ADDJOB q b", "  $a", "A.1> ADDJOB q b", "  $b");
-
-    assert_true(has_resend(f, trial, adds_job_once));
-    assert_false(has_resend(f, trial, adds_job_twice));
-    assert_true(has_resend(f, trial, adds_other_job_twice));
-}
-
-TEST(detects_resend_before_reply, struct fixture *f)
-{
-    const char *trial = LINES(HIT, "A.1>> ADDJOB q a", "A.1> ADDJOB q a", "  $job");
-
-    assert_true(has_resend(f, trial, "A.1> ADDJOB q a"));
-}
-
-TEST(resend_requires_identical_request_after_fault, struct fixture *f)
-{
-    const char *baseline = "A.1> ADDJOB q a";
-
-    assert_false(has_resend(f, LINES(HEADER, "A.1> PING", "  +PONG"), "A.1> PING"));
-    assert_false(has_resend(f, LINES(HIT), baseline));
-    assert_false(has_resend(f, LINES(HIT, "A.1> ADDJOB q a"), baseline));
-    assert_false(has_resend(f, LINES(HIT_ADDJOB, "A.1> ADDJOB q b", "  $job"), baseline));
-    assert_false(has_resend(f, LINES(HIT_ADDJOB, "A.1> ADDJOB q ab", "  $job"), baseline));
-
-    /* Text inside a reply must not be mistaken for a request. */
-    assert_false(has_resend(f, LINES(HIT_ADDJOB, "A.1> SHOW x", "  A.1> ADDJOB q a"), baseline));
-}
-
 /* Returns the transcript as it would appear in the report. */
 static const char *format_transcript(struct fixture *f, const char *input, const char *step)
 {
