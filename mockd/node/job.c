@@ -169,7 +169,7 @@ static int64_t job_memory_usage(const struct job *job)
     return MEMORY_JOB_BYTES + (int64_t)job->queue_size + job->body_size;
 }
 
-void node_add_job(struct job *job, enum node_event reason)
+void node_register_job(struct job *job, enum node_event reason)
 {
     struct node *node = job_node(job);
 
@@ -182,9 +182,22 @@ void node_add_job(struct job *job, enum node_event reason)
     log_event(node->log, EVENT_JOB, .node = node->name, .word = job_state_name(job->state),
               .job = job->id.text, .retry_s = job->retry_s, .delay_s = job->delay_s, .etime_s = job->etime_s,
               .queue = job->queue_size > 0 ? job_queue_name(job) : (struct bytes){0});
+}
 
+void node_unregister_job(struct job *job)
+{
+    struct node *node = job_node(job);
+
+    job_log(job, "gone");
+    map_remove(&node->jobs, job);
+    age_list_remove(&node->jobs_by_age, &job->by_age);
+}
+
+void node_add_job(struct job *job, enum node_event reason)
+{
+    node_register_job(job, reason);
     job_rearm_timer(job);
-    memory_adjust_usage(node, job_memory_usage(job));
+    memory_adjust_usage(job_node(job), job_memory_usage(job));
 }
 
 void job_notify_waiter(struct job *job, bool succeeded)
@@ -248,11 +261,9 @@ void node_drop_job(struct job *job, enum node_event reason)
         job_notify_waiter(job, false);
     }
 
-    job_log(job, "gone");
+    node_unregister_job(job);
     crash_if_waiter_is_stranded(job);
     clock_disarm(node->clock, &job->timer);
-    map_remove(&node->jobs, job);
-    age_list_remove(&node->jobs_by_age, &job->by_age);
     memory_adjust_usage(node, -job_memory_usage(job));
     job_free(job);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/support/nodes.h"
 
+#include "mockd/command/model.h"
 #include "mockd/node/membership.h"
 #include "tests/support/durations.h"
 
@@ -19,8 +20,11 @@ struct nodes *nodes_new(int count, uint64_t seed)
     }
 
     for (int i = 0; i < count; i++) {
-        struct node settings = {
-            .clock = nodes->clock, .bus = nodes->bus, .log = &nodes->log, .disk = &nodes->disks[i]};
+        struct node settings = {.engine = &model_engine,
+                                .clock = nodes->clock,
+                                .bus = nodes->bus,
+                                .log = &nodes->log,
+                                .disk = &nodes->disks[i]};
 
         nodes->at[i] = node_new(&settings, i, seed, 0);
     }
