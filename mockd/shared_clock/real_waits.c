@@ -158,7 +158,7 @@ static struct proc_scan scan_threads(const struct real_waits *waits)
     return scan;
 }
 
-static bool are_threads_idle(const struct real_waits *waits)
+bool real_waits_are_threads_idle(const struct real_waits *waits)
 {
     const struct proc_scan first = scan_threads(waits);
 
@@ -178,7 +178,7 @@ bool real_waits_await_threads(struct real_waits *waits, bool (*is_over)(void *ct
     bool has_limit = !waits->watchdog->cluster->options.no_watchdog;
     int64_t waited_us = 0;
 
-    while (!are_threads_idle(waits)) {
+    while (!real_waits_are_threads_idle(waits)) {
         if (is_over(ctx))
             return true;
         if (waited_us >= timeout_us) {

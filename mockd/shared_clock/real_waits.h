@@ -9,8 +9,9 @@
  * - A child that the test started fails the test if it waits for anything else. As long as it only computes,
  *   we wait for it to exit or become idle, so that its speed does not matter.
  * - A timed poll for the output of a child that exits fails the test, even if the child is already done.
- * - A timed wait that another thread could end first waits for that in real time. Unlike a sleep, it usually
- *   ends early, and then takes no virtual time. The test fails if too many such waits run to their end.
+ * - A timed wait or poll that another thread could end first waits for that in real time. Unlike a sleep, it
+ *   usually ends early, and then takes no virtual time. The test fails if too many such waits run to their
+ *   end.
  *
  * Orphaned descendants go unnoticed. Adopting them would change what the program's own `wait` returns. */
 
@@ -47,6 +48,9 @@ void real_waits_await_children(struct real_waits *waits);
 /* Like real_waits_await_children, but also fails the test if has_hung_up(ctx) then returns true and one of
  * its children has exited without being reaped. */
 void real_waits_await_output(struct real_waits *waits, bool (*has_hung_up)(void *ctx), void *ctx);
+
+/* Returns true if all other threads of this process are idle. This reads /proc. */
+bool real_waits_are_threads_idle(const struct real_waits *waits);
 
 /* Waits until is_over(ctx) returns true, and then returns true. Returns false once all other threads are
  * idle, or `timeout_us` of real time has passed. May fail the test instead. */

@@ -254,13 +254,25 @@ static bool is_call_over(const struct blocking_call *call)
 /* Gives children and threads the chance to end a call before the clock skips. Returns true if it is over. */
 static bool await_real_time(struct virtual_net *net, const struct blocking_call *call)
 {
-    if (call->awaits == AWAITS_NODE || call->awaits == AWAITS_OUTPUT || call->timeout_us == 0)
+    if (call->awaits == AWAITS_NODE || call->timeout_us == 0)
         return false;
 
-    real_waits_await_children(&net->real_waits);
-    if (call->awaits == AWAITS_THREAD)
-        return real_waits_await_threads(&net->real_waits, call->is_over, call->ctx, call->timeout_us);
-    return is_call_over(call);
+    if (call->awaits != AWAITS_OUTPUT)
+        real_waits_await_children(&net->real_waits);
+    if (call->awaits == AWAITS_CHILD || call->includes_node)
+        return is_call_over(call);
+    return real_waits_await_threads(&net->real_waits, call->is_over, call->ctx, call->timeout_us);
+}
+
+/* A node may end the call as soon as the cluster next wakes up, so the threads get only as long as the coming
+ * skip, which ends by `limit_us`. Returns true if the call is over. */
+static bool await_threads_beside_node(struct virtual_net *net, const struct blocking_call *call,
+                                      int64_t limit_us)
+{
+    int64_t wakeup_at_us = loop_next_wakeup_us(net->time->loop);
+    int64_t skip_us = (wakeup_at_us < limit_us ? wakeup_at_us : limit_us) - host_monotonic_us();
+
+    return skip_us > 0 && real_waits_await_threads(&net->real_waits, call->is_over, call->ctx, skip_us);
 }
 
 /* Any of the event loop's events could be for a child. */
@@ -316,13 +328,40 @@ void virtual_net_prepare_to_skip(struct virtual_net *net)
     net->time->is_flushed = true;
 }
 
+/* Runs the cluster until the call is over or has timed out. `is_ready` is true if it is over already. */
+static void run_until_over(struct virtual_net *net, const struct blocking_call *call, bool is_ready)
+{
+    int64_t deadline_us = call->timeout_us < 0 ? INT64_MAX : host_monotonic_us() + call->timeout_us;
+
+    /* Threads that are idle stay so until the program has run, so a long wait examines them only once. */
+    bool may_race_node = !is_ready && call->awaits == AWAITS_OUTPUT && call->includes_node;
+    bool has_active_thread = may_race_node && !real_waits_are_threads_idle(&net->real_waits);
+
+    /* A thread may have answered just before it became idle. */
+    if (may_race_node)
+        is_ready = is_call_over(call);
+
+    /* Run at least once, so that a program whose calls all return at once cannot stop the clock. */
+    do {
+        int64_t limit_us = watchdog_begin_blocked_iteration(net->watchdog);
+        bool has_io = poll_pairs(net) || is_ready;
+
+        if (deadline_us < limit_us)
+            limit_us = deadline_us;
+        if (has_active_thread && !has_io)
+            has_io = await_threads_beside_node(net, call, limit_us);
+
+        virtual_time_run_blocked(net->time, has_io, limit_us);
+        watchdog_end_blocked_iteration(net->watchdog);
+        is_ready = is_call_over(call);
+    } while (!is_ready && host_monotonic_us() < deadline_us);
+}
+
 bool mockd_internal_block(const struct blocking_call *call)
 {
     if (!is_cluster_on_this_thread() || thread_net->watchdog->cluster->log.in_callback)
         return false;
 
-    struct watchdog *watchdog = thread_net->watchdog;
-    int64_t deadline_us = call->timeout_us < 0 ? INT64_MAX : host_monotonic_us() + call->timeout_us;
     int saved_errno = errno;
 
     thread_net->time->may_be_polling = true;
@@ -341,16 +380,7 @@ bool mockd_internal_block(const struct blocking_call *call)
 
     /* If this reads a client's last requests, poll_pairs reads the close before they are served. */
     virtual_net_notice_closes(thread_net);
-
-    /* Run at least once, so that a program whose calls all return at once cannot stop the clock. */
-    do {
-        int64_t limit_us = watchdog_begin_blocked_iteration(watchdog);
-        bool has_io = poll_pairs(thread_net) || is_ready;
-
-        virtual_time_run_blocked(thread_net->time, has_io, deadline_us < limit_us ? deadline_us : limit_us);
-        watchdog_end_blocked_iteration(watchdog);
-        is_ready = is_call_over(call);
-    } while (!is_ready && host_monotonic_us() < deadline_us);
+    run_until_over(thread_net, call, is_ready);
 
     errno = saved_errno; /* a program may sleep before it examines an earlier error */
     return true;

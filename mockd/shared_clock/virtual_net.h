@@ -68,7 +68,7 @@ __attribute__((visibility("default"))) bool mockd_internal_has_dropped_client(vo
 enum blocking_awaits {
     AWAITS_NODE,   /* nothing else */
     AWAITS_CHILD,  /* a child process, or the program may check on one afterward */
-    AWAITS_OUTPUT, /* a child process, in a timed poll of a descriptor that may be its output */
+    AWAITS_OUTPUT, /* a child process or another thread, in a timed poll of what may be its output */
     AWAITS_THREAD, /* another thread or a child process */
 };
 
@@ -76,6 +76,7 @@ struct blocking_call {
     enum blocking_awaits awaits;
     bool (*is_over)(void *ctx); /* NULL for a sleep; with AWAITS_THREAD, nothing runs after it returns true */
     bool (*has_hung_up)(void *ctx); /* for AWAITS_OUTPUT: true if a descriptor's other end is closed */
+    bool includes_node;             /* for AWAITS_OUTPUT: true if one of the descriptors leads to a node */
     void *ctx;
     int64_t timeout_us; /* negative if there is none */
 };

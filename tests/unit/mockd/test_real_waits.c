@@ -489,22 +489,88 @@ static void *sleep_in_background(void *ctx)
     return NULL;
 }
 
-TEST(long_wait_beside_sleeping_thread_fails, struct fixture *f)
+/* Runs `wait` while the only other thread sleeps, with 10 ms for waits in real time. Returns its refusal. */
+static const char *wait_beside_sleeping_thread(struct fixture *f, wait_fn *wait)
 {
     int64_t saved_limit_us = real_waits_limit_us;
     pthread_t thread;
 
+    f->child_fd = eventfd(0, 0);
     real_waits_limit_us = 10 * MILLISECONDS;
     assert_int_equal(pthread_create(&thread, NULL, sleep_in_background, NULL), 0);
 
-    const char *for_sleep = get_refusal(f, wait_in_sleep);
-    const char *for_semaphore = get_refusal(f, wait_on_semaphore);
+    const char *refusal = get_refusal(f, wait);
 
     pthread_cancel(thread);
     pthread_join(thread, NULL);
     real_waits_limit_us = saved_limit_us;
-    assert_string_equal(for_sleep, "");
-    assert_contains(for_semaphore, ".server_thread");
+    close(f->child_fd);
+    return refusal;
+}
+
+TEST(long_wait_beside_sleeping_thread_fails, struct fixture *f)
+{
+    assert_contains(wait_beside_sleeping_thread(f, wait_on_semaphore), ".server_thread");
+    assert_contains(wait_beside_sleeping_thread(f, wait_in_poll), ".server_thread");
+    assert_contains(wait_beside_sleeping_thread(f, wait_in_poll_with_node), ".server_thread");
+}
+
+TEST(wait_that_no_thread_can_end_ignores_sleeping_thread, struct fixture *f)
+{
+    assert_string_equal(wait_beside_sleeping_thread(f, wait_in_sleep), "");
+    assert_string_equal(wait_beside_sleeping_thread(f, wait_in_select), "");
+    assert_string_equal(wait_beside_sleeping_thread(f, wait_for_node), "");
+}
+
+static void poll_for_pong_or_wakeup(struct fixture *f)
+{
+    int fd = connect_to_served_node(f->server, 0);
+    struct pollfd polled[] = {{.fd = fd, .events = POLLIN}, {.fd = f->child_fd, .events = POLLIN}};
+
+    write_text(fd, "PING\r\n");
+    assert_int_equal(poll(polled, ARRAY_LEN(polled), TIMEOUT_S * 1000), 1);
+    close(fd);
+}
+
+TEST(reply_of_node_does_not_wait_for_sleeping_thread, struct fixture *f)
+{
+    assert_string_equal(wait_beside_sleeping_thread(f, poll_for_pong_or_wakeup), "");
+}
+
+static void *answer_slowly(void *fd)
+{
+    usleep(20 * MILLISECONDS);
+    eventfd_write(*(const int *)fd, 1);
+    return NULL;
+}
+
+/* Polls for a thread's answer and for `other_fd`, which may be -1. Returns true if the answer came. */
+static bool poll_for_thread(int other_fd)
+{
+    int fd = eventfd(0, 0);
+    struct pollfd polled[] = {{.fd = fd, .events = POLLIN}, {.fd = other_fd, .events = POLLIN}};
+    pthread_t thread;
+
+    assert_int_equal(pthread_create(&thread, NULL, answer_slowly, &fd), 0);
+    poll(polled, ARRAY_LEN(polled), TIMEOUT_S * 1000);
+    pthread_join(thread, NULL);
+    close(fd);
+    return polled[0].revents == POLLIN;
+}
+
+TEST(poll_that_thread_answers_takes_no_time)
+{
+    assert_true(poll_for_thread(-1));
+    assert_int_equal(elapsed_us(), 0);
+}
+
+TEST(poll_that_includes_node_waits_for_thread, struct fixture *f)
+{
+    int fd = connect_to_served_node(f->server, 0);
+
+    assert_true(poll_for_thread(fd));
+    assert_true(elapsed_us() < TIMEOUT_S * SECONDS);
+    close(fd);
 }
 
 static void *read_reply(void *fd)
