@@ -318,6 +318,7 @@ static void add_placeholder(struct recording *recording, struct recorded_conn *c
     conn->placeholder = recording_add_event(recording, conn, RECORDED_PLACEHOLDER, bytes_of(""));
     conn->placeholder->is_running = true; /* protects it from eviction */
     conn->needs_explicit_open = true;
+    conn->has_backlog = false;
 }
 
 /* Removes the connection's placeholder, if any, and frees the connection if it is no longer referenced. */
@@ -475,7 +476,12 @@ static void record_connection_end(struct recording *recording, struct recorded_c
 
     if (session->end == SESSION_RESET && session->unread.size > 0)
         conn->needs_stand_in = true;
-    if (conn->placeholder != NULL && record_unread_requests(recording, conn, false /* is_provisional */) > 0)
+
+    /* Requests that the node read before it was suspended, and never ran, had no effect. A replay would send
+     * them during the suspension, where they would delay the close. */
+    bool has_backlog = conn->placeholder != NULL && (conn->has_backlog || session->unread.size > 0);
+
+    if (has_backlog && record_unread_requests(recording, conn, false /* is_provisional */) > 0)
         conn->needs_stand_in = false;
     record_stand_in(recording, conn);
 
@@ -500,6 +506,18 @@ static void record_fault(const struct recorded_conn *conn, const char *fault)
         return;
     free(request->failure); /* replace any earlier fault on this request */
     request->failure = xmemdup(fault, strlen(fault) + 1);
+}
+
+static void record_deferred_input(struct recorded_conn *conn, const struct session *session)
+{
+    bool is_waiting_for_reply = client_is_blocked(&session->client) || session->throttle != NULL;
+
+    if (session->unread.size > 0)
+        conn->needs_stand_in = true;
+
+    /* A request that the node holds and could execute counts as unread (rule 3 in sim/inbox.h). */
+    if (session->unread.size > 0 || !is_waiting_for_reply)
+        conn->has_backlog = true;
 }
 
 /* Observer callback that records a change in the state of a client's session. */
@@ -544,8 +562,7 @@ static void on_session_change(void *ctx, struct session *session, enum session_c
         remove_placeholder(recording, conn); /* may free `conn` */
         break;
     case SESSION_DEFERRED:
-        if (session->unread.size > 0)
-            conn->needs_stand_in = true;
+        record_deferred_input(conn, session);
         break;
     case SESSION_OPENED:
         break;
