@@ -144,10 +144,9 @@ class StepBar {
 
     /** @param {string} nodeName */
     addJob(nodeName) {
-        const replicas = this.replicasSelect.value;
-        const step = `produce ${nodeName} queue=mail count=1`;
+        const replicas = this.replicasSelect.value || "auto";
 
-        this.runClient(replicas === "" ? step : `${step} replicate=${replicas}`);
+        this.runClient(`produce ${nodeName} queue=mail attempts=1 replicate=${replicas}`);
     }
 
     /** @param {string} nodeName */

@@ -144,6 +144,23 @@ static void skip_counts_of_waiting_requests(struct scenario *scenario, struct st
     }
 }
 
+/* ---- Format 3 ---- */
+
+/* `produce` sent each ADDJOB once, and left the default number of replicas to the node. */
+static void add_produce_attempts(struct scenario *scenario, struct step *step)
+{
+    struct word *count = find_option(step, "count");
+
+    if (count != NULL)
+        replace_word(scenario, count,
+                     text_format(&scenario->arena, "attempts=%.*s", BYTES_ARG(get_option_value(count))));
+    else
+        insert_word(scenario, step, step->words.count, "attempts=1");
+
+    if (find_option(step, "replicate") == NULL)
+        insert_word(scenario, step, step->words.count, "replicate=auto");
+}
+
 /* ---- Migrations ---- */
 
 static const struct migration {
@@ -160,6 +177,7 @@ static const struct migration {
     {2, "produce", add_produce_timeout},
     {2, "settle", allow_lost_jobs},
     {2, "check", relax_check},
+    {3, "produce", add_produce_attempts},
 };
 
 void migrate_recording(struct scenario *scenario)

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 TITLE = "# Recorded by mockd: 1 request in 1s"
-CURRENT_FORMAT = 2
+CURRENT_FORMAT = 3
 
 FORMAT_1 = {
     "random faults need not match": """
@@ -83,6 +83,30 @@ FORMAT_1 = {
         """,
 }
 
+FORMAT_2 = {
+    "produce sends each ADDJOB once": """
+        cluster 1
+        fault A on ADDJOB : close
+        produce p = A queue=mail count=3
+        wait 1s
+        hits p 2
+        """,
+    "produce makes one attempt by default": """
+        cluster 1
+        produce A queue=mail replicate=2
+        wait 1s
+        """,
+    "produce leaves its replicas to the node": """
+        cluster 3
+        produce A queue=mail
+        wait 1s
+        A> QPEEK mail 1
+          [[_, $job, _]]
+        A> SHOW $job
+          {"repl": 3, ...}
+        """,
+}
+
 
 def write_recording(title, steps):
     Path("test.scn").write_text(title + textwrap.dedent(steps))
@@ -95,7 +119,22 @@ def test_format_1_is_migrated(scn, steps):
     assert "replayed" in scn.passes("run test.scn")
 
 
+@pytest.mark.parametrize("title", [TITLE, f"{TITLE} (format 2)"])
+@pytest.mark.parametrize("steps", FORMAT_2.values(), ids=FORMAT_2)
+def test_format_2_is_migrated(scn, title, steps):
+    write_recording(title, steps)
+
+    assert "replayed" in scn.passes("run test.scn")
+
+
 @pytest.mark.parametrize("steps", FORMAT_1.values(), ids=FORMAT_1)
+def test_format_2_keeps_its_stricter_rules(scn, steps):
+    write_recording(f"{TITLE} (format 2)", steps)
+
+    assert "an earlier mockd" in scn.fails("run test.scn")
+
+
+@pytest.mark.parametrize("steps", FORMAT_2.values(), ids=FORMAT_2)
 def test_current_format_is_not_migrated(scn, steps):
     write_recording(f"{TITLE} (format {CURRENT_FORMAT})", steps)
 

@@ -59,7 +59,7 @@ def test_deleting_job_after_producer_has_left_passes(scn):
 def test_crash_fails_run_of_sweep(scn):
     steps = [
         "crash C",
-        "produce A queue=mail retry=1s timeout=0s",
+        "produce A queue=mail retry=1s timeout=0s replicate=3",
         "consume A queue=mail count=1",
         "after 10s restart C",
         "advance 30s",

@@ -13,6 +13,7 @@ import pytest
 STORED = Path(__file__).parents[1] / "stored"
 SAMPLES = STORED / "767a3a36"
 FORMAT_2 = STORED / "format-2"
+FORMAT_3 = STORED / "format-3"
 
 # The line on which each of these samples expects a reply that Disque would not give.
 WRONG_REPLIES = {
@@ -130,6 +131,21 @@ def test_format_2_replay_has_original_result(scn, name, lines):
 )
 def test_format_2_replay_still_checks_results(scn, name, original, changed):
     text = (FORMAT_2 / f"recordings/{name}.scn").read_text()
+    Path("test.scn").write_text(text.replace(original, changed))
+
+    assert "expected" in scn.fails("run test.scn")
+
+
+@pytest.mark.parametrize(
+    "name, original, changed",
+    [
+        ("producer-resends", "count=20", "attempts=20"),
+        ("producer-attempts", " replicate=auto", ""),
+        ("pipeline-before-freeze", "A.1 close", "A.1> PING\n  later\nA.1 close"),
+    ],
+)
+def test_format_3_replay_still_checks_results(scn, name, original, changed):
+    text = (FORMAT_3 / f"recordings/{name}.scn").read_text()
     Path("test.scn").write_text(text.replace(original, changed))
 
     assert "expected" in scn.fails("run test.scn")

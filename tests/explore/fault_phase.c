@@ -59,6 +59,7 @@ static const char *const faults[] = {
 
 static const char *const workloads[] = {
     "produce %A queue=stress count=%n0 every=%t retry=%ns",
+    "produce %A queue=stress attempts=%n0 every=%t retry=%ns replicate=auto",
     "produce %A queue=stress count=%n0 every=%t retry=0s replicate=1",
     "consume %A queue=stress takes=%t",
     "consume %A queue=stress",

@@ -207,44 +207,19 @@ TEST(settle_waits_for_worker_to_acknowledge_lost_job, struct fixture *f)
     assert_received(f->control, "+OK");
 }
 
-/* ---- A live program whose ADDJOBs the faults of `chaos` may be holding up ---- */
+/* ---- `chaos` with a live program ---- */
 
-static void complete_job(struct fixture *f)
+/* At this rate, the fault would otherwise come at the step's midpoint. */
+TEST(chaos_brings_fault_forward_to_first_job_of_live_program, struct fixture *f)
 {
-    struct conn *client = new_client(f, "A.w");
+    send_blocking(f->control, "chaos for 10s crash=1/1000d duration=1000d");
+    run_loop(f, 1 * SECONDS);
+    assert_true(mockd_node_is_up(f->cluster, 0));
 
-    assert_query(client, formatted("ACKJOB %s", hold_job_with(client, "q", "REPLICATE 1")), "1");
-}
+    add_job_with(new_client(f, "A.w"), "q", "REPLICATE 1");
+    run_loop(f, 20 * MILLISECONDS);
 
-/* Completes a job at the start of a `chaos` step, long before its only fault. */
-static void run_chaos_after_brief_load(struct fixture *f)
-{
-    struct step_outcome outcome;
-    struct mockd_step *chaos = mockd_step_parse(f->cluster, "chaos for 2s crash=1/1h", &outcome);
-    int rc = step_run_with_clients(f->cluster, chaos, &outcome);
-
-    complete_job(f);
-    while (rc == MOCKD_AGAIN) {
-        assert_ok(f->control, "advance 1s");
-        rc = step_run_with_clients(f->cluster, chaos, &outcome);
-    }
-    assert_int_equal(rc, 0);
-    mockd_step_free(chaos);
-}
-
-TEST_WITH(settle_passes_if_load_resumes_after_chaos, set_up_manual_clock, tear_down, struct fixture *f)
-{
-    run_chaos_after_brief_load(f);
-    complete_job(f);
-
-    assert_ok(f->control, "settle q");
-}
-
-TEST_WITH(settle_fails_if_load_ended_before_first_fault, set_up_manual_clock, tear_down, struct fixture *f)
-{
-    run_chaos_after_brief_load(f);
-
-    assert_contains(query(f->control, "settle"), "no job during any fault");
+    assert_false(mockd_node_is_up(f->cluster, 0));
 }
 
 TEST(chaos_fails_without_running_node, struct fixture *f)
