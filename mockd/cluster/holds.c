@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/cluster/holds.h"
 
-#include "mockd/command/client.h"
+#include "mockd/conn/loop.h"
+#include "mockd/conn/session.h"
 
 #include <stdlib.h>
 
@@ -36,15 +37,41 @@ const struct hold *holds_find_latest(const struct holds *holds)
     return container_of(holds->by_start.prev, const struct hold, by_start);
 }
 
-struct hold *holds_add(struct holds *holds, const struct job_id *id, const struct client *client,
+static bool is_holder_silent(const struct hold *hold, const struct loop *loop)
+{
+    LIST_FOR_EACH (const struct session, session, &loop->sessions, in_loop) {
+        if (session->connection != hold->connection)
+            continue;
+        return !session->is_closed && !session->has_input_ended && session->input_count == hold->input_count;
+    }
+    return false;
+}
+
+bool holds_have_silent_holder(const struct holds *holds, const struct loop *loop)
+{
+    LIST_FOR_EACH (const struct hold, hold, &holds->by_receipt, by_receipt) {
+        if (is_holder_silent(hold, loop))
+            return true;
+    }
+    return false;
+}
+
+struct hold *holds_add(struct holds *holds, const struct job_id *id, const struct session *session,
                        int64_t real_us)
 {
+    const struct client *client = &session->client;
     const char *holder = client->label != NULL ? client->label : client->address;
     size_t holder_size = strlen(holder) + 1;
     struct hold *earlier = holds_find(holds, id);
     struct hold *hold = xmalloc(sizeof(*hold) + holder_size);
 
-    *hold = (struct hold){.id = *id, .received_real_us = real_us, .started_real_us = real_us};
+    *hold = (struct hold){
+        .id = *id,
+        .received_real_us = real_us,
+        .started_real_us = real_us,
+        .connection = session->connection,
+        .input_count = session->input_count,
+    };
     memcpy(hold->holder, holder, holder_size);
 
     if (earlier != NULL)

@@ -13,12 +13,17 @@
 #include "mockd/base/map.h"
 #include "mockd/node/job_id.h"
 
-struct client;
+struct loop;
+struct session;
 
 struct hold {
     struct job_id id;
     int64_t received_real_us;
     int64_t started_real_us; /* the latest real time at which the job's handler may have started */
+
+    /* The holder's values of session->connection and session->input_count when the hold began. */
+    uint64_t connection;
+    uint64_t input_count;
 
     /* The connection that last sent WORKING: the index of its node, and its number there. The number is 0 if
      * there is none. */
@@ -47,8 +52,11 @@ struct hold *holds_find(const struct holds *holds, const struct job_id *id);
 /* Returns the hold whose handler may have started last, or NULL if there are no holds. */
 const struct hold *holds_find_latest(const struct holds *holds);
 
-/* Records that `client` holds a job from `real_us` on, in place of any earlier holder. */
-struct hold *holds_add(struct holds *holds, const struct job_id *id, const struct client *client,
+/* Returns true if a holder's connection is still open, and has sent nothing since its hold began. */
+bool holds_have_silent_holder(const struct holds *holds, const struct loop *loop);
+
+/* Records that `session` holds a job from `real_us` on, in place of any earlier holder. */
+struct hold *holds_add(struct holds *holds, const struct job_id *id, const struct session *session,
                        int64_t real_us);
 
 /* Ends a hold whose client has acknowledged or NACKed the job at `real_us`, and frees it. A worker that

@@ -356,7 +356,7 @@ static int run_steps(struct mockd_server *server, struct request *request)
         return step_fail(outcome, MOCKD_INVALID,
                          "cannot run a blocking step from an event callback, or after a callback has failed");
 
-    bool has_failed_waiting = request->rc == MOCKD_FAILED && request->step->within_us > 0;
+    bool has_failed_waiting = request->rc == MOCKD_FAILED && step_may_take_time(request->step);
 
     /* A program ends only after its steps, so it cannot be their reason to fail. */
     if (has_failed_waiting && request->program.run == NULL && has_service_ended(server)) {
@@ -373,8 +373,9 @@ static void free_request(struct request *request)
     free(request);
 }
 
+/* If `remedy` is not NULL, it receives the remedy of a failure, which is otherwise part of the outcome. */
 static int run_script(struct mockd_server *server, const char *script, struct mockd_program program,
-                      struct mockd_outcome *outcome)
+                      struct mockd_outcome *outcome, char *remedy)
 {
     METER_PAUSE(METER_FREE);
     /* The loop points to a waiting request, and an assertion in a callback can longjmp past this frame. */
@@ -391,6 +392,14 @@ static int run_script(struct mockd_server *server, const char *script, struct mo
     if (rc == 0)
         rc = run_steps(server, request);
 
+    if (rc == 0 && steps_have_ended_holds(request->steps))
+        fputs("mockd: To pass sooner, set .cluster.handler_timeout_us = 1000000. " STEP_SLOW_REASON "\n",
+              stderr);
+    if (remedy != NULL) {
+        snprintf(remedy, MOCKD_INTERNAL_REMEDY_SIZE, "%s", request->outcome.remedy);
+        request->outcome.remedy[0] = '\0';
+    }
+
     step_report_outcome(script, rc, &request->outcome, outcome);
     free_request(request);
     return rc;
@@ -398,14 +407,24 @@ static int run_script(struct mockd_server *server, const char *script, struct mo
 
 int mockd_server_step(struct mockd_server *server, const char *script, struct mockd_outcome *outcome)
 {
-    return run_script(server, script, (struct mockd_program){0}, outcome);
+    return run_script(server, script, (struct mockd_program){0}, outcome, NULL);
 }
 
 int mockd_server_step_during(struct mockd_server *server, const char *script,
                              const struct mockd_program *program, struct mockd_outcome *outcome)
 {
     assert(program->run != NULL && program->stop != NULL);
-    return run_script(server, script, *program, outcome);
+    return run_script(server, script, *program, outcome, NULL);
+}
+
+int mockd_internal_step(struct mockd_server *server, const char *script, const struct mockd_program *program,
+                        struct mockd_outcome *outcome, char remedy[MOCKD_INTERNAL_REMEDY_SIZE])
+{
+    if (program == NULL)
+        return run_script(server, script, (struct mockd_program){0}, outcome, remedy);
+
+    assert(program->run != NULL && program->stop != NULL);
+    return run_script(server, script, *program, outcome, remedy);
 }
 
 void mockd_internal_abandon_program(struct mockd_server *server)

@@ -272,6 +272,11 @@ const char *link_faults_find_active(const struct link_faults *faults)
     return container_of(faults->rules.next, struct rule, in_list)->entry->text;
 }
 
+bool link_fault_owns_activity(const struct activity *entry)
+{
+    return entry->stop == cancel_rule;
+}
+
 /* Like matches_link, but a link from a node to itself does not count. Otherwise, `A->*` would overlap `*->A`,
  * because both include A->A. */
 static bool shares_link(const struct link_rule *rule, int from, int to)

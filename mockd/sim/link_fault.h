@@ -61,4 +61,7 @@ bool link_faults_are_inactive_since(const struct link_faults *faults, int64_t si
 /* Returns the text of the step that started one of the active rules, or NULL if there are none. */
 const char *link_faults_find_active(const struct link_faults *faults);
 
+/* Returns true if the entry is that of a link fault. */
+bool link_fault_owns_activity(const struct activity *entry);
+
 #endif

@@ -15,17 +15,10 @@ enum {
     REAL_WAIT_MAX_US = 10000000, /* maximum real time to wait for clients before advancing the clock */
 };
 
-/* Returns true if the step's timeout is in real time. On a manual clock, `hits` and `expect` instead advance
- * the clock once they have waited in vain. */
-static bool times_out_in_real_time(const struct mockd *cluster, const struct mockd_step *step)
-{
-    return step_has_flag(step, IN_REAL_TIME) || cluster->auto_clock != NULL;
-}
-
-/* Returns how much real time the step gives external clients to satisfy its condition. */
+/* Returns how much real time `hits` or `expect` gives external clients to satisfy its condition. */
 static int64_t get_grace_period_us(const struct mockd *cluster, const struct mockd_step *step)
 {
-    if (times_out_in_real_time(cluster, step))
+    if (cluster->auto_clock != NULL)
         return step->within_us;
 
     /* Background clients act only when the cluster's clock advances, so waiting would just delay them. */
@@ -45,21 +38,25 @@ static int retry_in_real_time(struct mockd *cluster, int64_t delay_us, struct st
 
 static bool may_request_skip(const struct mockd *cluster, const struct mockd_step *step)
 {
-    if (!step_has_flag(step, SKIPS_IF_SAFE) || step->needs_program)
+    if (!step_has_flag(step, NEEDS_PROGRESS) || step->needs_program)
         return false;
 
     /* A program that slept through an outage has not shown that it can survive one. */
     return auto_clock_skips_on_silence(cluster->auto_clock) ||
-           timed_faults_find_longest(cluster).text == NULL;
+           timed_faults_find_longest(cluster, CLOCK_NEVER).text == NULL;
 }
 
 /* Lets a waiting step skip the automatic clock ahead only as far as is safe for a live program. */
-static void limit_skip(struct mockd *cluster, const struct mockd_step *step, struct step_outcome *outcome)
+static void limit_skip(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     int64_t limit_us = 0;
 
-    if (may_request_skip(cluster, step))
+    if (may_request_skip(cluster, step)) {
+        /* A slow handler looks like a failed one, so guess only when the alternative is to fail. */
+        if (progress_is_about_to_fail(cluster, step) && auto_clock_give_up_on_holds(cluster->auto_clock))
+            step->has_ended_holds = true;
         limit_us = auto_clock_request_skip(cluster->auto_clock).at_us;
+    }
 
     if (limit_us > mockd_now_us(cluster)) {
         outcome->again_at_us = MIN(outcome->again_at_us, limit_us);
@@ -104,8 +101,9 @@ static int skip_polls(const struct mockd *cluster, struct mockd_step *step, stru
     return MOCKD_AGAIN;
 }
 
-/* Holds back the virtual clock for a waiting step until the clients' grace period is over, by replacing the
- * retry time in `outcome`. Returns MOCKD_AGAIN, or the step's final result if it times out in real time. */
+/* Holds back the virtual clock for `hits` or `expect` until the clients' grace period is over, by replacing
+ * the retry time in `outcome`. Returns MOCKD_AGAIN, or the step's final result if it times out in real time.
+ */
 static int wait_for_clients(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     int64_t real_now_us = cluster->loop->real_us;
@@ -120,8 +118,9 @@ static int wait_for_clients(struct mockd *cluster, struct mockd_step *step, stru
         return retry_in_real_time(cluster, step->real_deadline_us - real_now_us, outcome);
     }
 
-    if (times_out_in_real_time(cluster, step)) {
-        /* Run the step once more with no time left, so that it describes its failure. */
+    /* A manual clock now advances. Otherwise, run the step with no time left, so that it describes its
+     * failure. */
+    if (cluster->auto_clock != NULL) {
         step->deadline_us = 0;
         step->within_us = 0;
         return mockd_step_run(cluster, step, outcome);
@@ -129,23 +128,22 @@ static int wait_for_clients(struct mockd *cluster, struct mockd_step *step, stru
     return MOCKD_AGAIN;
 }
 
+/* Keeps the manual clock still while `drain` or `settle` waits for live clients. */
+static void hold_manual_clock(struct mockd *cluster, const struct mockd_step *step,
+                              struct step_outcome *outcome)
+{
+    int64_t remaining_us = step->real_deadline_us - cluster->loop->real_us;
+
+    retry_in_real_time(cluster, MIN(remaining_us, CLIENT_POLL_US), outcome);
+}
+
 /* Returns true if the step is a `drain` that has only just started. Requests that the program sent earlier
  * use other connections, so they may arrive after the step does. */
 static bool awaits_earlier_requests(const struct mockd *cluster, const struct mockd_step *step)
 {
-    if (!step_has_flag(step, IN_REAL_TIME) || step->within_us == 0)
+    if (step->kind->run != step_run_drain || !step_may_take_time(step))
         return false;
     return cluster->loop->real_us - step->started_real_us < IN_FLIGHT_US;
-}
-
-/* Returns true if a waiting step gives clients real time to act. */
-static bool needs_clients(const struct mockd *cluster, const struct mockd_step *step)
-{
-    if (step_has_flag(step, NEEDS_CLIENTS))
-        return true;
-
-    /* If a skip counted toward the timeout of `settle`, one RETRY would leave the workers no time. */
-    return cluster->auto_clock != NULL ? step->needs_workers : step->needs_program;
 }
 
 int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
@@ -178,11 +176,13 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
         return rc;
     }
 
-    if (rc == MOCKD_AGAIN && needs_clients(cluster, step)) {
+    if (rc == MOCKD_AGAIN && step_has_flag(step, NEEDS_CLIENTS)) {
         if (clock_is_real(cluster->clock))
             poll_for_clients(cluster, outcome);
-        else if (!step->needs_cluster_time)
+        else if (!step_has_flag(step, NEEDS_PROGRESS))
             rc = wait_for_clients(cluster, step, outcome);
+        else if (cluster->auto_clock == NULL && !step->needs_cluster_time)
+            hold_manual_clock(cluster, step, outcome);
     }
 
     /* On the automatic clock, any request can make a skip unsafe, so every call has to decide anew. */
@@ -191,6 +191,15 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
     else
         step->again_at_us = outcome->again_at_us;
     return rc;
+}
+
+bool steps_have_ended_holds(const struct mockd_step *steps)
+{
+    for (const struct mockd_step *step = steps; step != NULL; step = step->next) {
+        if (step->has_ended_holds)
+            return true;
+    }
+    return false;
 }
 
 int step_run_advance(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)

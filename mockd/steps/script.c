@@ -61,8 +61,8 @@ static void print_failure(const char *script, int rc, const struct step_outcome 
         buffer_add_text(&message, "invalid step: ");
     else
         buffer_printf(&message, "failed step: %s: ", step_redact(&passwords, step_text, &arena));
-    if (rc == MOCKD_FAILED && outcome->actual[0] != '\0')
-        buffer_printf(&message, "expected %s, got %s", outcome->message, outcome->actual);
+    if (rc == MOCKD_FAILED)
+        step_print_failure(outcome, &message);
     else
         buffer_add_text(&message, outcome->message);
 
@@ -85,7 +85,14 @@ void step_report_outcome(const char *script, int rc, const struct step_outcome *
     snprintf(report->message, sizeof(report->message), "%s", outcome->message);
 
     /* A step that was interrupted while it waited has left an actual value too. */
-    snprintf(report->actual, sizeof(report->actual), "%s", rc == MOCKD_FAILED ? outcome->actual : "");
+    report->actual[0] = '\0';
+    if (rc == MOCKD_FAILED) {
+        struct step_outcome whole = *outcome;
+
+        if (outcome->remedy[0] != '\0')
+            step_append_actual(&whole, ". %s", outcome->remedy);
+        memcpy(report->actual, whole.actual, sizeof(report->actual));
+    }
 }
 
 /* Runs a step until it finishes, then fires all due timers so that the next step sees their effects. */

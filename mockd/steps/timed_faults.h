@@ -2,8 +2,9 @@
 #ifndef MOCKD_STEPS_TIMED_FAULTS_H
 #define MOCKD_STEPS_TIMED_FAULTS_H
 
-/* Timed faults, which the automatic clock does not shorten. A fault is timed while it is in effect and a step
- * is scheduled to end it, by `for D` or by `after`. A running `chaos` step counts as one too. */
+/* Timed faults, which neither `settle` nor the automatic clock shortens. A fault is timed while it is in
+ * effect and a step is scheduled to end it, by `for D` or by `after`. A running `chaos` step counts as one
+ * too. */
 
 #include <stdint.h>
 
@@ -14,7 +15,12 @@ struct timed_fault {
     int64_t ends_at_us;
 };
 
-/* Returns the timed fault that ends last. Its text is NULL if none is running. */
-struct timed_fault timed_faults_find_longest(const struct mockd *cluster);
+/* Returns the timed fault that ends last, ignoring those that end after `latest_us`. If there is none, its
+ * text is NULL, and it ends now. */
+struct timed_fault timed_faults_find_longest(const struct mockd *cluster, int64_t latest_us);
+
+/* Like timed_faults_find_longest, but for the faults that `settle` waits for, which are those of nodes and
+ * links, except a sweep's refusal. */
+struct timed_fault timed_faults_find_longest_in_cluster(const struct mockd *cluster);
 
 #endif

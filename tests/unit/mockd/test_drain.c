@@ -58,7 +58,8 @@ TEST_WITH(drain_ignores_consumer_of_other_queue, set_up_lone_node, tear_down, st
 }
 
 /* A peer, a blocked client or a nonzero RETRY would each keep a timer running, which would also end it. */
-TEST_WITH(skip_ends_an_hour_before_first_queued_job_expires, set_up_lone_node, tear_down, struct fixture *f)
+TEST_WITH(skip_ends_ten_minutes_before_first_queued_job_expires, set_up_lone_node, tear_down,
+          struct fixture *f)
 {
     struct conn *producer = new_client(f, "A.w");
 
@@ -68,7 +69,7 @@ TEST_WITH(skip_ends_an_hour_before_first_queued_job_expires, set_up_lone_node, t
 
     start_step(f, "drain mail", 1 * HOURS);
     assert_step_blocks_for(f, 1 * SECONDS);
-    assert_skipped_about(f, 4600 * SECONDS - 1 * HOURS);
+    assert_skipped_about(f, 4600 * SECONDS - 10 * MINUTES);
 }
 
 /* No timer can complete a lost job, so the step must leave the worker all of its time. */

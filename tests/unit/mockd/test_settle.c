@@ -58,14 +58,14 @@ TEST_WITH(settle_fails_if_job_stays_in_file, set_up_manual_clock, tear_down, str
 {
     strand_job_during_next_step(f);
 
-    assert_contains(query_and_wait(f->control, "settle", 1 * SECONDS), "1 outstanding");
+    assert_contains(query_and_wait(f->control, "settle", 1 * MINUTES), "1 outstanding");
 }
 
 TEST_WITH(settle_fails_if_job_of_named_queue_stays_in_file, set_up_manual_clock, tear_down, struct fixture *f)
 {
     strand_job_during_next_step(f);
 
-    assert_contains(query_and_wait(f->control, "settle mail", 1 * SECONDS), "1 outstanding");
+    assert_contains(query_and_wait(f->control, "settle mail", 1 * MINUTES), "1 outstanding");
 }
 
 /* The job's diagnosis is about the redelivery, so it does not explain why the step fails. */
@@ -101,7 +101,7 @@ TEST(settle_explains_held_job, struct fixture *f)
     const char *failure = run_failing_step(f, "settle", 1 * SECONDS);
 
     assert_contains(failure, "1 outstanding: A.w has not acknowledged");
-    assert_contains(failure, "timeout of `settle`");
+    assert_contains(failure, "`within`");
 }
 
 TEST(settle_explains_unread_queue, struct fixture *f)
@@ -111,11 +111,10 @@ TEST(settle_explains_unread_queue, struct fixture *f)
     hold_job(worker, "mail");
     add_job(worker, "dead");
 
-    assert_matches(run_failing_step(f, "settle", 1 * SECONDS),
-                   "*in queue dead; *settle only the other queues");
+    assert_matches(run_failing_step(f, "settle", 1 * SECONDS), "*settle only the other queues*in queue dead");
 }
 
-/* The default RETRY is five times the timeout of the step. */
+/* The default RETRY is five times the step's limit in real time. */
 TEST(settle_gives_worker_its_timeout_despite_skip, struct fixture *f)
 {
     struct conn *worker = new_client(f, "A.w");
@@ -146,7 +145,7 @@ TEST(settle_counts_attempts, struct fixture *f)
     start_step(f, "settle", 4 * SECONDS);
     assert_contains(query_and_wait(worker, "GETJOB FROM mail", 3 * SECONDS), id);
 
-    assert_matches(await_failure(f), "* 2 attempts *raise the timeout of `settle`");
+    assert_matches(await_failure(f), "*more attempts*`within`* 2 attempts *");
 }
 
 TEST_WITH(settle_names_expiring_job_that_prevents_skip, set_up_auto_clock, tear_down, struct fixture *f)
@@ -156,7 +155,8 @@ TEST_WITH(settle_names_expiring_job_that_prevents_skip, set_up_auto_clock, tear_
     add_job_with(producer, "mail", "DELAY 100");
     add_job_with(producer, "audit", "TTL 600");
 
-    assert_contains(run_failing_step(f, "settle mail", 2 * SECONDS), "in queue audit expires within an hour");
+    assert_contains(run_failing_step(f, "settle mail", 2 * SECONDS),
+                    "in queue audit expires within ten minutes");
 }
 
 /* The first job is outstanding too, but a RETRY 0 job that has left its queue does not fail `settle`. */

@@ -4,6 +4,7 @@
 
 /* Private to mockd/cmocka.h. Implements the mockd_assert macros. */
 
+#include <mockd/internal/cmocka_cluster.h>
 #include <mockd/internal/cmocka_message.h>
 
 /* Returns the size of the part of a step that can be shown, which ends before any password. */
@@ -29,6 +30,7 @@ static inline void mockd_internal_assert_step(const struct mockd_fixture *f, con
 {
     const char *step = script;
     struct mockd_outcome outcome;
+    char remedy[MOCKD_INTERNAL_REMEDY_SIZE];
     char position[32] = "";
     int step_size, reason_size;
     int rc;
@@ -38,8 +40,7 @@ static inline void mockd_internal_assert_step(const struct mockd_fixture *f, con
                             "mockd_assert_step_during is not available with .server_thread; run the program "
                             "on a thread that the setup starts, and use mockd_assert_step");
 
-    rc = program != NULL ? mockd_server_step_during(f->server, script, program, &outcome)
-                         : mockd_server_step(f->server, script, &outcome);
+    rc = mockd_internal_step(f->server, script, program, &outcome, remedy);
     if (rc == 0)
         return;
 
@@ -54,12 +55,19 @@ static inline void mockd_internal_assert_step(const struct mockd_fixture *f, con
     reason_size =
         mockd_internal_limit_size(outcome.message, strlen(outcome.message), sizeof(outcome.message) - 2);
 
+    /* cmocka prints the whole message after the teardown, so the line before the teardown need not repeat it.
+     */
+    if (remedy[0] != '\0')
+        snprintf(mockd_internal_current.short_reason, sizeof(mockd_internal_current.short_reason),
+                 "%s%.*s: expected %.*s", position, step_size, step, reason_size, outcome.message);
+
     if (outcome.actual[0] == '\0')
         mockd_internal_fail(file, line, "%s%.*s: %.*s", position, step_size, step, reason_size,
                             outcome.message);
     else
-        mockd_internal_fail(file, line, "%s%.*s: expected %.*s, got %s", position, step_size, step,
-                            reason_size, outcome.message, outcome.actual);
+        mockd_internal_fail(file, line, "%s%.*s: %s%s %.*s, got %s", position, step_size, step, remedy,
+                            remedy[0] != '\0' ? " Expected" : "expected", reason_size, outcome.message,
+                            outcome.actual);
 }
 
 static inline void mockd_internal_assert_run(const struct mockd_fixture *f, int64_t limit_us,

@@ -25,6 +25,7 @@ struct mockd_internal_cluster {
     char address_text[MOCKD_INTERNAL_NODES_MAX][MOCKD_INTERNAL_ADDRESS_SIZE];
     char nodes[MOCKD_INTERNAL_NODES_MAX * MOCKD_INTERNAL_ADDRESS_SIZE];
     char unfinished[2 * MOCKD_INTERNAL_MESSAGE_SIZE]; /* why the final check failed */
+    char short_reason[MOCKD_INTERNAL_MESSAGE_SIZE]; /* stands in for a failed step's long message, or is "" */
 };
 __attribute__((weak)) struct mockd_internal_cluster mockd_internal_current;
 
@@ -151,6 +152,7 @@ static inline int mockd_internal_setup(void **state)
 
     current->fixture = f;
     current->pid = getpid();
+    current->short_reason[0] = '\0';
     mockd_internal_on_stuck(current->server, mockd_internal_fail_current_test);
 
     f->base = current->base;

@@ -84,7 +84,10 @@ static inline int mockd_internal_teardown(void **state)
         mockd_server_print_failure(f->server, f->name);
 
     if (f->needs_teardown) {
-        mockd_internal_print_reason(mockd_internal_fail_current_test);
+        if (mockd_internal_current.short_reason[0] != '\0')
+            fprintf(stderr, "reason: %s\n", mockd_internal_current.short_reason);
+        else
+            mockd_internal_print_reason(mockd_internal_fail_current_test);
         mockd_internal_limit_teardown(f->server, f->name, false);
 
         /* An error would turn a failure or a skip into "could not run test", so the result is ignored. */
