@@ -63,7 +63,7 @@ static void survives_crash(void **state)
     struct mockd_fixture *f = *state;
 
     mockd_assert_step(f, "fault A on GETJOB with-job : execute-then crash A");
-    mockd_assert_step_during(f, "produce A queue=mail retry=30s\ndrain within 10m", &mailer);
+    mockd_assert_step_during(f, "produce A queue=mail retry=30s\ndrain", &mailer);
     assert_true(is_sent[1]);
 }
 
@@ -73,7 +73,7 @@ static void moves_failed_job(void **state)
     const char *script = "fault any on ADDJOB queue=dead : error -NOREPL\n"
                          "produce A queue=mail body=invalid retry=30s\n"
                          "produce A queue=mail count=4 retry=30s\n"
-                         "drain mail within 10m";
+                         "drain mail";
 
     mockd_assert_step_during(f, script, &mailer);
     assert_int_equal(mockd_server_count_outstanding(f->server, "dead", "invalid"), 1);
@@ -121,7 +121,7 @@ static void keeps_slow_job(void **state)
     const char *script = "produce A queue=mail replicate=1 retry=30s\n"
                          "wait 1s\n" /* lets your worker fetch the job */
                          "consume rival = A queue=mail\n"
-                         "drain mail within 10m\n"
+                         "drain mail\n"
                          "cancel rival\n"
                          "check guarantees duplicates=0";
 

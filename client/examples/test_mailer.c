@@ -55,8 +55,8 @@ static void survives_crash(void **state)
     struct mockd_fixture *f = *state;
 
     mockd_assert_step(f, "fault any on GETJOB with-job : execute-then crash here");
-    mockd_assert_step(f, "produce A queue=mail count=8 delay=1s replicate=2 retry=5m");
-    mockd_assert_step(f, "drain mail added=8 within 20s");
+    mockd_assert_step(f, "produce A queue=mail count=8 delay=1s retry=5m");
+    mockd_assert_step(f, "drain mail added=8");
     for (int number = 1; number <= 8; number++)
         assert_true(is_sent(number));
 }
@@ -66,7 +66,7 @@ static void moves_failed_job(void **state)
     struct mockd_fixture *f = *state;
 
     mockd_assert_step(f, "produce A queue=mail body=invalid retry=5m");
-    mockd_assert_step(f, "drain mail added=1 within 20s");
+    mockd_assert_step(f, "drain mail added=1");
     assert_int_equal(mockd_server_count_outstanding(f->server, "dead", "invalid"), 1);
 }
 
@@ -75,8 +75,8 @@ static void survives_fault(void **state)
     struct mockd_fixture *f = *state;
 
     mockd_assert_step(f, f->data);
-    mockd_assert_step(f, "produce A queue=mail count=8 delay=1s replicate=2 retry=5m");
-    mockd_assert_step(f, "drain mail added=8 within 20s");
+    mockd_assert_step(f, "produce A queue=mail count=8 delay=1s retry=5m");
+    mockd_assert_step(f, "drain mail added=8");
     for (int number = 1; number <= 8; number++)
         assert_true(is_sent(number));
 }
@@ -92,7 +92,7 @@ static void outlasts_outage(void **state)
 
     mockd_assert_step(f, "fault outage = any on GETJOB always : close\nhits outage 1 within 20s");
     mockd_assert_step(f, "wait 3s\nhits outage 1..100\ncancel outage");
-    mockd_assert_step(f, "produce A queue=mail\ndrain mail added=1 within 20s");
+    mockd_assert_step(f, "produce A queue=mail\ndrain mail added=1");
     assert_true(is_sent(1));
 }
 

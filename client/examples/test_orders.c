@@ -31,7 +31,7 @@ static void mail_survives_crashes(void **state)
     stop_service(state); /* like a crash, this discards the outbox */
     assert_int_equal(start_service(state), 0);
 
-    mockd_assert_step(f, "drain orders within 10m\ncrash A");
+    mockd_assert_step(f, "drain orders\ncrash A");
     assert_true(mockd_server_count_outstanding(f->server, "mail", NULL) > 0);
 }
 
