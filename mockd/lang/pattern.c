@@ -142,7 +142,7 @@ static struct bytes error_excerpt(const struct cursor *cursor, const char *at)
 
     while (end < cursor->end && end - at < EXCERPT_MAX && !is_space(*end))
         end++;
-    return (struct bytes){at, (size_t)(end - at)};
+    return word_omit_value((struct bytes){at, (size_t)(end - at)});
 }
 
 static bool report_missing_value(struct cursor *cursor, const char *at)

@@ -498,10 +498,15 @@ struct plain_word plain_word_next(struct bytes *line, struct arena *arena)
     struct words words = {0};
     struct plain_word word = {.is_quoted = is_at_quote(&cursor)};
 
-    if (word.is_quoted)
+    if (word.is_quoted) {
         word.is_quoted = word_parse_quoted(words_add(&words, &cursor), &cursor);
-    else if (text.size > 0)
-        words_parse_next(&words, &cursor, false);
+    } else if (text.size > 0 && !words_parse_next(&words, &cursor, false)) {
+        struct bytes bare = bytes_next_word(line);
+
+        /* Outside an option's value, a quote that does not parse is an apostrophe, as in "don't". */
+        if (memchr(bare.data, '\'', bare.size) != NULL && memchr(bare.data, '=', bare.size) == NULL)
+            return (struct plain_word){.source = bare, .value = arena_copy(arena, bare)};
+    }
 
     word.source = bytes_trim((struct bytes){text.data, (size_t)(cursor.at - text.data)});
     word.value = words.count > 0 ? word_to_string(words.list, NULL, arena) : bytes_of("");

@@ -5,7 +5,7 @@
 #include "scn/runner/run.h"
 #include "scn/runner/steps.h"
 
-#define REQUIREPASS_ITEM "\"requirepass\"," /* precedes the password in the reply to CONFIG GET */
+#define REQUIREPASS_ITEM "\"requirepass\"" /* precedes the password in the reply to CONFIG GET */
 
 /* Marks the passwords in a step, of which `arguments` is the part that its kind parses. */
 static void mark_step(struct redaction *redaction, const struct line_kind *kind, struct bytes arguments)
@@ -31,7 +31,11 @@ static void mark_reply(struct redaction *redaction, struct bytes reply)
 
     if (item == NULL)
         return;
-    reply = bytes_trim(bytes_skip_prefix(reply, (size_t)(item - reply.data) + strlen(REQUIREPASS_ITEM)));
+    reply = bytes_skip_prefix(reply, (size_t)(item - reply.data) + strlen(REQUIREPASS_ITEM));
+
+    /* An array has a comma before the value, and a map has a colon. */
+    while (reply.size > 0 && (is_space(reply.data[0]) || is_char_in_set(reply.data[0], ",:")))
+        reply = bytes_skip_prefix(reply, 1);
     if (bytes_has_prefix(reply, "\""))
         redaction_mark_word(redaction, reply);
 }
@@ -75,18 +79,18 @@ void redaction_init_scenario(struct redaction *redaction, const struct scenario 
             mark_reply(redaction, step->expect.source);
     }
 
-    /* A step keeps its password when it is commented out. */
+    /* A step keeps its password when it is commented out. Prose may also start like a step. */
     for (struct line_reader lines = line_reader_start(scenario->source); line_reader_next(&lines);) {
         if (!bytes_has_prefix(lines.text, "#"))
             continue;
 
-        struct bytes comment = bytes_trim(bytes_skip_prefix(lines.text, 1));
-        const struct line_kind *kind = parse_step_kind(&comment);
+        struct bytes comment = bytes_trim(bytes_skip_prefix(lines.text, strspn(lines.text.data, "#")));
+        struct bytes arguments = comment;
+        const struct line_kind *kind = parse_step_kind(&arguments);
 
         if (kind != NULL)
-            mark_step(redaction, kind, comment);
-        else
-            redaction_mark_options(redaction, comment);
+            mark_step(redaction, kind, arguments);
+        redaction_mark_options(redaction, comment);
         mark_reply(redaction, comment);
     }
 }

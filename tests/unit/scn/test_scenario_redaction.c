@@ -45,6 +45,12 @@ TEST_NO_FIXTURE(parsed_passwords_are_replaced)
         {"A>> \"*2\\r\\n$3\\r\\nAUTH\\r\\n$2\\r\\npw\"", "A>> \"password1\""},
         {"# sh -c 'redis-cli -a pw PING'", "# sh -c 'redis-cli -a password1 PING'"},
         {"# CLI='redis-cli -a pw'", "# CLI='redis-cli -a password1'"},
+        {"## A> AUTH pw", "## A> AUTH password1"},
+        {"# note: password=pw", "# note: password=password1"},
+        {"# restart with --requirepass pw", "# restart with --requirepass password1"},
+        {"# Don't use --password pw", "# Don't use --password password1"},
+        {"# It's redis-cli -a pw if it's up", "# It's redis-cli -a password1 if it's up"},
+        {"A<\n  {\"requirepass\": \"pw\"}", "A<\n  {\"requirepass\": \"password1\"}"},
         {"wait 1s # password=pw", "wait 1s # password=password1"},
         {"# v: auth pw", "# v: auth password1"},
         {"# cluster 3 config.requirepass=pw", "# cluster 3 config.requirepass=password1"},
@@ -116,6 +122,11 @@ TEST_NO_FIXTURE(invalid_line_and_later_lines_are_not_shown)
         assert_contains(listing, HEADER "x.scn:3:");
         assert_not_contains(listing, "qz");
     }
+}
+
+TEST_NO_FIXTURE(invalid_reply_is_shown_without_value)
+{
+    assert_not_contains(get_listing(HEADER "w: ping\n  password=qz"), "qz");
 }
 
 TEST_NO_FIXTURE(known_password_is_replaced_as_whole_word)
