@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Implements mockd_server_print_failure, which is declared in serve.h. */
 #include "mockd/base/printable.h"
+#include "mockd/base/table.h"
 #include "mockd/base/utf8.h"
 #include "mockd/cluster/cluster.h"
 #include "mockd/os/output_file.h"
@@ -22,24 +23,13 @@ enum { NAME_SIZE_MAX = 110 }; /* two such names, a number and an extension fit i
 
 /* ---- File names ---- */
 
-/* The file names that this process has used, one per line. They must outlive each test's server. */
-static struct buffer used_names;
+/* How often this process has used each file name, as an int. It must outlive each test's server. */
+static struct table used_names;
 static pthread_mutex_t used_names_mutex = PTHREAD_MUTEX_INITIALIZER;
 
 __attribute__((destructor)) static void free_used_names(void)
 {
-    buffer_fini(&used_names);
-}
-
-static int count_uses(const char *name)
-{
-    int uses = 0;
-
-    for (struct bytes rest = buffer_bytes(&used_names); rest.size > 0;) {
-        if (bytes_equal_text(bytes_next_token(&rest, '\n'), name))
-            uses++;
-    }
-    return uses;
+    table_fini(&used_names);
 }
 
 /* Appends one part of a file name. Dots separate the parts, so they are replaced too. */
@@ -55,36 +45,27 @@ static void append_name_part(const char *part, struct buffer *name)
     }
 }
 
-/* Stores PROGRAM.TEST in `name`, and records a use of it. The caller must hold the mutex. */
-static void record_name(const char *test_name, struct buffer *name)
+/* Stores PROGRAM.TEST in `name`, or PROGRAM.TEST.2 and so on if this process has used that already. */
+static void choose_name(const char *test_name, struct buffer *name)
 {
     append_name_part(program_invocation_short_name, name);
     buffer_add_char(name, '.');
     append_name_part(test_name, name);
-    buffer_printf(&used_names, "%s\n", name->data);
-}
-
-/* Stores PROGRAM.TEST in `name`, or PROGRAM.TEST.2 and so on if this process has used that already. */
-static void choose_name(const char *test_name, struct buffer *name)
-{
-    int uses;
 
     pthread_mutex_lock(&used_names_mutex);
-    record_name(test_name, name);
-    uses = count_uses(name->data);
-    pthread_mutex_unlock(&used_names_mutex);
+    int *uses = table_find_or_add(&used_names, buffer_bytes(name), sizeof(*uses));
 
-    if (uses > 1)
-        buffer_printf(name, ".%d", uses);
+    (*uses)++;
+    if (*uses > 1)
+        buffer_printf(name, ".%d", *uses);
+    pthread_mutex_unlock(&used_names_mutex);
 }
 
 void mockd_internal_reserve_failure_files(const char *test_name)
 {
     struct buffer name = {0};
 
-    pthread_mutex_lock(&used_names_mutex);
-    record_name(test_name, &name);
-    pthread_mutex_unlock(&used_names_mutex);
+    choose_name(test_name, &name);
     buffer_fini(&name);
 }
 
