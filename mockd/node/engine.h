@@ -5,6 +5,8 @@
 /* An engine is the behavior of a node, whereas struct node is its state: the jobs, queues, peers and clients
  * that checks and diagnoses read. Code above the engines changes a node only through this interface.
  *
+ * There are two engines: the model (command/model.h) and real Disque (real/engine/engine.h).
+ *
  * Freezing needs no operation, because it pauses the node's timer group and holds back its input. */
 
 #include "mockd/base/bytes.h"

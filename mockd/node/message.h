@@ -87,6 +87,8 @@ struct message {
 /* Looks up a message type by name, ignoring case. Returns -1 if there is no such type. */
 int message_find(struct bytes name);
 
+const char *message_name(enum message_type type);
+
 struct message *message_new(enum message_type type);
 struct message *message_new_for_job(enum message_type type, const struct job_id *id, unsigned flags,
                                     uint32_t number);
@@ -95,6 +97,12 @@ struct message *message_new_for_queue(enum message_type type, struct bytes queue
 /* Adds a copy of the job to a REPLJOB or YOURJOBS message, and reports when that copy appears and disappears.
  */
 void message_add_job(struct message *message, struct job *job);
+
+/* Like message_add_job, for a message that already contains the job. */
+void message_count_job(struct message *message, struct job *job);
+
+/* Logs a complete message that the node is about to give to the bus, and fills in what the bus needs. */
+void message_prepare(struct node *node, int to, struct message *message);
 
 static inline bool message_is_heartbeat(const struct message *message)
 {

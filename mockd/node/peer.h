@@ -41,6 +41,7 @@ struct peer {
     int64_t pong_received_at_ms; /* arrival time of the last PONG, or 0 if none has arrived */
     int64_t banned_until_ms;     /* gossip about a forgotten peer is ignored until this time */
     uint64_t gossip_number;      /* number of the last heartbeat that gossiped about this peer */
+    uint64_t listed_in;          /* real engine: number of the last list of peers that included this one */
     /* Outgoing connection. The peer sends only PONGs on it and uses its own connection for the rest. */
     struct channel channel;
     struct fail_report *reports;

@@ -217,6 +217,11 @@ struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s)
     return job;
 }
 
+void wire_read_job_fields(struct bytes fields, struct job *job)
+{
+    encode_or_decode_job_fields(&(struct wire){.in = fields}, job);
+}
+
 bool wire_read_job_id(struct bytes *in, struct job_id *id)
 {
     struct job_parts parts;

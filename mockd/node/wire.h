@@ -35,6 +35,9 @@ void wire_add_job_to_message(struct message *message, const struct job *job);
  * Returns NULL if the input is malformed. The caller must pass the job to job_add_replica or job_free. */
 struct job *wire_read_job(struct node *node, struct bytes *in, int64_t since_s);
 
+/* Decodes the fixed-size fields of a job, which follow its size, into `job`. */
+void wire_read_job_fields(struct bytes fields, struct job *job);
+
 /* Skips one job in `in` and stores its ID. Returns false at the end of the input or if it is malformed. */
 bool wire_read_job_id(struct bytes *in, struct job_id *id);
 

@@ -5,6 +5,7 @@
 #include "mockd/base/printable.h"
 #include "mockd/cluster/cluster.h"
 #include "mockd/conn/loop.h"
+#include "mockd/real/host/selection.h"
 #include "mockd/serve/serve_state.h"
 #include "mockd/server/hang_monitor.h"
 #include "mockd/server/host.h"
@@ -100,12 +101,15 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
     int rc;
 
     server->loop = loop_new();
-    reason = attach_event_loop(server);
+    reason = real_select_host(&config.options, REAL_DETACHED, &config.real_host);
+    if (reason == NULL)
+        reason = attach_event_loop(server);
     if (reason != NULL) {
         snprintf(error, NODE_PORTS_ERROR_SIZE, "%s", reason);
         return false;
     }
 
+    server->listen_options.has_real_nodes = config.real_host != NULL;
     server->ports = node_ports_new(&server->listen_options, &server->options.cluster, server->loop);
     if (!node_ports_reserve(server->ports, config.options.nodes, error))
         return false;

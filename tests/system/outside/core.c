@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Adds a job on one node and fetches it from another, without sockets, threads, files or system clocks. */
-#include "mockd/mockd.h"
+#include "mockd/cluster/cluster.h"
 #include "tests/support/durations.h"
 
 #include <stdio.h>
@@ -8,7 +8,7 @@
 
 int main(void)
 {
-    struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});
+    struct mockd *cluster = cluster_new(&(struct cluster_options){.options.nodes = 2});
     struct mockd_conn *producer = mockd_connect(cluster, "A");
     struct mockd_conn *consumer = mockd_connect(cluster, "B");
     const char *addjob = "ADDJOB mail hello 0\r\n";

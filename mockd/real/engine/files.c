@@ -1,0 +1,180 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/real/engine/files.h"
+
+#include "mockd/base/reply.h"
+#include "mockd/node/wire.h"
+
+#include <stdio.h>
+
+static const char *const file_names[DISK_FILE_COUNT] = {
+    [DISK_CONFIG] = "disque.conf", [DISK_NODES_CONF] = "nodes.conf", [DISK_JOBS] = "disque.aof"};
+
+/* ---- Starting ---- */
+
+/* The cluster's options have the syntax of CONFIG SET, so a value may need quotes in a file. */
+static void write_first_config(struct disk *disk)
+{
+    struct buffer text = {0};
+    struct buffer value = {0};
+
+    for (enum config_name name = 0; name < CONFIG_COUNT; name++) {
+        bool is_removed_password = name == CONFIG_REQUIREPASS && !disk->settings.needs_password;
+
+        if (!disk->settings.is_set[name] || is_removed_password)
+            continue;
+
+        value.size = 0;
+        config_format(&disk->settings, name, &value);
+        buffer_printf(&text, "%s ", config_parameter_name(name));
+        buffer_add_quoted_ascii(&text, buffer_bytes(&value));
+        buffer_add_char(&text, '\n');
+    }
+
+    disk_replace_file(disk, DISK_CONFIG, buffer_bytes(&text));
+    buffer_fini(&value);
+    buffer_fini(&text);
+}
+
+/* Gives the node the ID that it has in the model, and tells it about the others if the cluster is joined. */
+static void write_first_nodes_conf(struct node *node)
+{
+    const struct real_settings *settings = node->engine_settings;
+    int own_index = node->self->address.bus_index;
+    struct buffer text = {0};
+
+    for (int i = 0; i < node->bus->node_count; i++) {
+        bool is_joined = settings->is_joined && node->bus->node_count > 1;
+
+        if (i != own_index && !is_joined)
+            continue;
+        buffer_printf(&text, "%s %s:%d %s 0 0 connected\n",
+                      node_get_first_id(settings->seed, i, node->salt).text, is_joined ? REAL_NODE_HOST : "",
+                      node->bus->nodes[i].port, i == own_index ? "myself" : "noflags");
+    }
+
+    disk_replace_file(node->disk, DISK_NODES_CONF, buffer_bytes(&text));
+    buffer_fini(&text);
+}
+
+struct real_process *files_spawn(struct real_node *real, struct buffer *error)
+{
+    struct node *node = real->node;
+    bool has_config = disk_file_exists(node->disk, DISK_CONFIG);
+    struct real_launch launch = {0};
+    size_t count = 0;
+    char port[16];
+
+    if (node->run == 0 && has_config)
+        write_first_config(node->disk);
+    if (node->run == 0)
+        write_first_nodes_conf(node);
+
+    snprintf(port, sizeof(port), "%d", node->self->address.port);
+    if (has_config)
+        launch.arguments[count++] = file_names[DISK_CONFIG];
+    launch.arguments[count++] = "--port";
+    launch.arguments[count] = port;
+
+    for (enum disk_file file = 0; file < DISK_FILE_COUNT; file++) {
+        if (disk_file_exists(node->disk, file)) {
+            launch.files[file].name = file_names[file];
+            launch.files[file].contents = disk_get_contents(node->disk, file);
+        }
+    }
+    return real->host->spawn(real->host, &launch, error);
+}
+
+/* ---- Stopping ---- */
+
+/* Applies the next LOADJOB or DELJOB to JOB_IN_FILE. Returns false at the end of the file. */
+static bool replay_command(struct node *node, struct bytes *file)
+{
+    struct token header;
+    struct token name;
+    struct token argument;
+    struct job_id id;
+
+    if (token_parse(file, &header) <= 0 || token_parse(file, &name) <= 0 || token_parse(file, &argument) <= 0)
+        return false;
+
+    bool is_added = bytes_equal_text_nocase(name.text, "loadjob");
+    bool has_id = is_added ? wire_read_job_id(&argument.text, &id) : job_id_parse(argument.text, &id);
+    struct job *job = has_id ? node_find_job(node, &id) : NULL;
+
+    if (job != NULL && is_added)
+        job->flags |= JOB_IN_FILE;
+    else if (job != NULL)
+        job->flags &= (uint8_t)~JOB_IN_FILE;
+    return true;
+}
+
+void files_save_to_disk(struct real_node *real)
+{
+    struct node *node = real->node;
+
+    for (enum disk_file file = 0; file < DISK_FILE_COUNT; file++) {
+        struct buffer contents = {0};
+
+        if (real->host->read_file(real->process, file_names[file], &contents))
+            disk_replace_file(node->disk, file, buffer_bytes(&contents));
+        buffer_fini(&contents);
+    }
+
+    AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
+        job->flags &= (uint8_t)~JOB_IN_FILE;
+    for (struct bytes file = disk_get_contents(node->disk, DISK_JOBS); replay_command(node, &file);)
+        continue;
+}
+
+/* ---- The log ---- */
+
+enum { LOG_LINES_SHOWN = 6 };
+
+/* Appends the first LOG_LINES_SHOWN lines that are not blank. */
+static void append_first_lines(struct bytes text, struct buffer *out)
+{
+    int count = 0;
+
+    while (text.size > 0 && count < LOG_LINES_SHOWN) {
+        struct bytes line = bytes_trim(bytes_next_token(&text, '\n'));
+
+        if (line.size == 0)
+            continue;
+        buffer_printf(out, "\n  %.*s", BYTES_ARG(line));
+        count++;
+    }
+}
+
+/* Returns the end of `text` that has LOG_LINES_SHOWN lines. */
+static struct bytes get_last_lines(struct bytes text)
+{
+    size_t start = text.size;
+    int count = 0;
+
+    for (; start > 0; start--) {
+        if (text.data[start - 1] == '\n')
+            count++;
+        if (count == LOG_LINES_SHOWN)
+            break;
+    }
+    return bytes_skip_prefix(text, start);
+}
+
+void files_append_log_end(const struct real_host *host, struct real_process *process, struct buffer *out)
+{
+    static const char bug_report_title[] = "=== DISQUE BUG REPORT START";
+    struct buffer contents = {0};
+
+    host->read_file(process, REAL_LOG_FILE, &contents);
+
+    struct bytes log = bytes_trim(buffer_bytes(&contents));
+    const char *bug_report = memmem(log.data, log.size, bug_report_title, strlen(bug_report_title));
+
+    /* A bug report names the signal or assertion at its start, hundreds of lines before the log ends. */
+    if (bug_report != NULL) {
+        append_first_lines(bytes_skip_prefix(log, (size_t)(bug_report - log.data)), out);
+        buffer_add_text(out, "\n  ...");
+    }
+    append_first_lines(get_last_lines(log), out);
+    buffer_fini(&contents);
+}

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_REAL_ENGINE_REAL_NODE_H
+#define MOCKD_REAL_ENGINE_REAL_NODE_H
+
+/* The state of the real engine for one node, and the turns that update it. Private to this directory. */
+
+#include "mockd/node/message.h"
+#include "mockd/node/node.h"
+#include "mockd/real/engine/engine.h"
+#include "mockd/real/protocol.h"
+
+/* What a turn was started for. All fields are zero if it was a timer or a closed connection. */
+struct turn_cause {
+    const struct message *message;
+    struct client *client; /* the sender of the request */
+    const struct bytes *argv;
+    size_t argc;
+};
+
+struct real_node {
+    struct node *node;
+    const struct real_host *host;
+    struct real_process *process; /* NULL if it could not be started, or has been ended */
+    bool has_ended;               /* true once the process can take no more turns */
+    struct timer wake_timer;      /* fires when Disque needs a turn */
+
+    struct buffer input;  /* records for the next turn */
+    struct buffer output; /* records of the current turn */
+    bool is_in_turn;
+    struct turn_cause cause;
+
+    struct map clients;          /* struct real_client, by socket */
+    struct list_node unaccepted; /* those that Disque has not been told about */
+    size_t waiter_count;         /* those that are blocked in GETJOB */
+
+    struct list_node links;        /* struct link, for each connection that Disque has opened, newest first */
+    struct node_set inbound_links; /* bus indexes of the nodes whose connection Disque has accepted */
+
+    uint64_t peer_list_count; /* number of OUTPUT_PEERS records so far */
+    struct buffer removals;   /* array of struct removal, for the end of the turn */
+    struct job *handed_off;   /* a job that this turn's ADDJOB did not keep, or NULL */
+};
+
+static inline struct real_node *real_node_of(const struct node *node)
+{
+    return node->engine_state;
+}
+
+/* Returns true if the turn was started for the command with this lowercase name. */
+bool turn_is_for_command(const struct real_node *real, const char *name);
+
+bool turn_is_for_message(const struct real_node *real, enum message_type type);
+
+/* Adds a record to the input of the next turn. */
+void turn_add_input(struct real_node *real, struct record record);
+
+/* Gives the process a turn, and applies its output. If the node is frozen or already has its turn, the input
+ * waits for the next one. */
+void turn_run(struct real_node *real, struct turn_cause cause);
+
+/* Runs Disque's timers if they are due, so that the next turn has only the effects of its own input. */
+void turn_catch_up(struct real_node *real);
+
+/* Makes Disque have a turn at the current time, or when the node thaws. */
+void turn_schedule(struct real_node *real);
+
+#endif

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/real/host/processes.h"
+
+#include "mockd/base/list.h"
+#include "mockd/real/directory.h"
+#include "mockd/real/frame.h"
+#include "mockd/real/protocol.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/time.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* No turn takes nearly this long, so a test fails instead of hanging if Disque is stuck in a loop. */
+enum { TURN_TIMEOUT_S = 60 };
+
+struct real_process {
+    pid_t child; /* 0 if there is no child to reap */
+    pid_t owner; /* the process that started it, as opposed to a fork of that */
+    int channel; /* -1 until it is open */
+    struct buffer directory;
+};
+
+/* libmockd-clock overrides close, and would take these descriptors for the program's. */
+static void close_descriptor(int fd)
+{
+    if (fd >= 0)
+        syscall(SYS_close, fd);
+}
+
+/* Replaces `fd` by a descriptor that those of the new process cannot overwrite. Returns -1 if `fd` is -1. */
+static int move_out_of_the_way(int fd)
+{
+    if (fd < 0 || fd > REAL_LIBRARY_FD)
+        return fd;
+
+    int moved = fcntl(fd, F_DUPFD_CLOEXEC, REAL_LIBRARY_FD + 1);
+
+    close_descriptor(fd);
+    return moved;
+}
+
+static bool write_all(int fd, struct bytes bytes)
+{
+    while (bytes.size > 0) {
+        long written = syscall(SYS_write, fd, bytes.data, bytes.size);
+
+        if (written < 0 && errno != EINTR)
+            return false;
+        if (written > 0)
+            bytes = bytes_skip_prefix(bytes, (size_t)written);
+    }
+    return true;
+}
+
+/* ---- Files ---- */
+
+static int open_file(const struct real_process *process, const char *name, int flags)
+{
+    struct buffer path = {0};
+
+    buffer_printf(&path, "%s/%s", process->directory.data, name);
+
+    int fd = (int)syscall(SYS_openat, AT_FDCWD, path.data, flags | O_CLOEXEC, 0600);
+
+    buffer_fini(&path);
+    return fd;
+}
+
+static bool create_directory(struct real_process *process, const struct real_launch *launch)
+{
+    const char *parent = getenv("TMPDIR");
+
+    /* The path must stay valid when the process has entered the directory. */
+    buffer_printf(&process->directory, "%s/mockd-real-XXXXXX",
+                  parent != NULL && parent[0] == '/' ? parent : "/tmp");
+    if (mkdtemp(process->directory.data) == NULL)
+        return false;
+
+    for (size_t i = 0; i < REAL_FILES_MAX; i++) {
+        if (launch->files[i].name == NULL)
+            continue;
+
+        int fd = open_file(process, launch->files[i].name, O_WRONLY | O_CREAT);
+        bool is_written = fd >= 0 && write_all(fd, launch->files[i].contents);
+
+        close_descriptor(fd);
+        if (!is_written)
+            return false;
+    }
+    return true;
+}
+
+static bool read_file(struct real_process *process, const char *name, struct buffer *contents)
+{
+    enum { READ_SIZE = 65536 };
+    int fd = open_file(process, name, O_RDONLY);
+    long size;
+
+    if (fd < 0)
+        return false;
+
+    while ((size = syscall(SYS_read, fd, buffer_reserve(contents, READ_SIZE), READ_SIZE)) > 0)
+        contents->size += (size_t)size;
+    close_descriptor(fd);
+    return size == 0;
+}
+
+/* ---- Processes ---- */
+
+/* The descriptors that the new process inherits. */
+struct inherited {
+    int log;
+    int channel;
+    int library;
+};
+
+/* Returns false and sets errno on failure. The caller closes the descriptors in either case. */
+static bool open_descriptors(struct real_process *process, struct inherited *inherited)
+{
+    const struct timeval timeout = {.tv_sec = TURN_TIMEOUT_S};
+    int pair[2];
+
+    if (syscall(SYS_socketpair, AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
+        return false;
+    process->channel = pair[0];
+    inherited->channel = move_out_of_the_way(pair[1]);
+    syscall(SYS_setsockopt, process->channel, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
+
+    inherited->log = move_out_of_the_way(open_file(process, REAL_LOG_FILE, O_WRONLY | O_CREAT | O_APPEND));
+    inherited->library = move_out_of_the_way(memfd_create("mockd-lockstep", MFD_CLOEXEC));
+    if (inherited->channel < 0 || inherited->log < 0 || inherited->library < 0)
+        return false;
+    return write_all(inherited->library, (struct bytes){(const char *)real_library, real_library_size});
+}
+
+/* Returns 0 or an errno value. */
+static int start_child(const struct process_host *host, const struct real_launch *launch,
+                       const struct inherited *inherited, struct real_process *process)
+{
+    const char *argv[REAL_ARGUMENTS_MAX + 2] = {"disque-server"};
+    struct buffer directory = {0};
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    sigset_t no_signals;
+    sigset_t all_signals;
+
+    memcpy(argv + 1, launch->arguments, sizeof(launch->arguments));
+    buffer_printf(&directory, REAL_DIRECTORY_VARIABLE "=%s", process->directory.data);
+
+    static_assert(REAL_LIBRARY_FD == 4, "update LD_PRELOAD");
+    const char *environment[] = {"LD_PRELOAD=/proc/self/fd/4",
+                                 "JE_MALLOC_CONF=zero:true", /* see malloc in preload/system.c */
+                                 "TZ=UTC0",
+                                 directory.data,
+                                 host->parentage == REAL_DETACHED ? REAL_DETACH_VARIABLE "=1" : NULL,
+                                 NULL};
+
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, inherited->log, STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, inherited->log, STDERR_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, inherited->channel, REAL_CHANNEL_FD);
+    posix_spawn_file_actions_adddup2(&actions, inherited->library, REAL_LIBRARY_FD);
+    posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+
+    /* In a group of its own, the process survives a signal to the test's group, and can remove its files. */
+    sigemptyset(&no_signals);
+    sigfillset(&all_signals);
+    posix_spawnattr_init(&attributes);
+    posix_spawnattr_setsigmask(&attributes, &no_signals);
+    posix_spawnattr_setsigdefault(&attributes, &all_signals);
+    posix_spawnattr_setflags(&attributes,
+                             POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+
+    int rc = posix_spawnp(&process->child, host->executable, &actions, &attributes, (char *const *)argv,
+                          (char *const *)environment);
+
+    if (rc != 0)
+        process->child = 0;
+    posix_spawnattr_destroy(&attributes);
+    posix_spawn_file_actions_destroy(&actions);
+    buffer_fini(&directory);
+    return rc;
+}
+
+static void reap_child(struct real_process *process)
+{
+    while (syscall(SYS_wait4, process->child, NULL, 0, NULL) < 0 && errno == EINTR)
+        continue;
+    process->child = 0;
+}
+
+static void end_process(struct real_process *process)
+{
+    /* A detached process kills itself when the channel is shut down. */
+    if (process->owner == getpid()) {
+        if (process->child != 0) {
+            kill(-process->child, SIGKILL);
+            reap_child(process);
+        }
+        directory_remove(process->directory.data);
+        syscall(SYS_shutdown, process->channel, SHUT_RDWR);
+    }
+
+    close_descriptor(process->channel);
+    buffer_fini(&process->directory);
+    free(process);
+}
+
+/* Returns false and appends the reason to `error` on failure. */
+static bool start_process(const struct process_host *host, const struct real_launch *launch,
+                          struct real_process *process, struct buffer *error)
+{
+    struct inherited inherited = {-1, -1, -1};
+
+    if (!create_directory(process, launch)) {
+        buffer_printf(error, "cannot write to %s: %s", process->directory.data, strerror(errno));
+        return false;
+    }
+
+    int rc = open_descriptors(process, &inherited) ? start_child(host, launch, &inherited, process) : errno;
+
+    close_descriptor(inherited.log);
+    close_descriptor(inherited.channel);
+    close_descriptor(inherited.library);
+    if (rc != 0) {
+        buffer_add_text(error, strerror(rc));
+        return false;
+    }
+
+    if (host->parentage == REAL_DETACHED)
+        reap_child(process);
+    return true;
+}
+
+static struct real_process *spawn_process(const struct real_host *base, const struct real_launch *launch,
+                                          struct buffer *error)
+{
+    const struct process_host *host = container_of(base, const struct process_host, base);
+    struct real_process *process = xcalloc(1, sizeof(*process));
+
+    process->owner = getpid();
+    process->channel = -1;
+    if (start_process(host, launch, process, error))
+        return process;
+
+    end_process(process);
+    return NULL;
+}
+
+static bool exchange_frames(struct real_process *process, struct bytes input, struct buffer *output)
+{
+    return frame_send(process->channel, input) && frame_receive(process->channel, output);
+}
+
+void process_host_init(struct process_host *host, const char *executable, enum real_parentage parentage)
+{
+    *host = (struct process_host){
+        .base = {.spawn = spawn_process,
+                 .exchange = exchange_frames,
+                 .read_file = read_file,
+                 .end = end_process},
+        .executable = executable,
+        .parentage = parentage,
+    };
+}

@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/real/preload/lifetime.h"
+
+#include "mockd/real/directory.h"
+#include "mockd/real/preload/override.h"
+#include "mockd/real/preload/rewrite.h"
+#include "mockd/real/preload/turn.h"
+
+#include <dirent.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+enum { WATCHER_STACK_SIZE = 256 << 10 };
+
+static void *watch_channel(void *directory)
+{
+    struct pollfd channel = {.fd = REAL_CHANNEL_FD, .events = POLLRDHUP};
+
+    while (ppoll(&channel, 1, NULL, NULL) <= 0)
+        continue;
+
+    directory_remove(directory);
+    kill(0, SIGKILL); /* the host has given the process a group of its own */
+    return NULL;
+}
+
+/* A socket of the test that stayed open here would not close when the test closes it. */
+static void close_inherited_descriptors(void)
+{
+    DIR *descriptors = opendir("/proc/self/fd");
+    const struct dirent *entry;
+
+    if (descriptors == NULL)
+        return;
+
+    while ((entry = readdir(descriptors)) != NULL) {
+        int64_t fd;
+
+        if (!bytes_to_integer(bytes_of(entry->d_name), &fd))
+            continue;
+        if (fd > REAL_CHANNEL_FD && fd != dirfd(descriptors))
+            syscall(SYS_close, (int)fd);
+    }
+    closedir(descriptors);
+}
+
+/* Continues in a grandchild of the host, while the host reaps its child. */
+static void detach_from_host(void)
+{
+    pid_t pid = rewrite_fork_unnoticed();
+
+    if (pid != 0)
+        _exit(pid > 0 ? EXIT_SUCCESS : EXIT_FAILURE);
+}
+
+void lifetime_begin(void)
+{
+    const char *directory = getenv(REAL_DIRECTORY_VARIABLE);
+    pthread_attr_t attributes;
+    pthread_t watcher;
+
+    if (directory == NULL || syscall(SYS_chdir, directory) != 0)
+        _exit(EXIT_FAILURE);
+    close_inherited_descriptors();
+    if (getenv(REAL_DETACH_VARIABLE) != NULL)
+        detach_from_host();
+
+    /* Disque overwrites the environment with its process title, so the thread needs a copy. */
+    pthread_attr_init(&attributes);
+    pthread_attr_setstacksize(&attributes, WATCHER_STACK_SIZE);
+    if (pthread_create(&watcher, &attributes, watch_channel, xmemdup(directory, strlen(directory) + 1)) != 0)
+        turn_refuse("cannot start a thread in it");
+}
+
+void lifetime_await_end(void)
+{
+    for (;;)
+        pause();
+}
+
+/* Stays alive after Disque has exited, so that the files are still removed if the host is killed now. */
+OVERRIDE(void, exit, (int status))
+{
+    if (rewrite_is_child())
+        _exit(status);
+
+    fflush(NULL);
+    turn_yield(YIELD_EXIT, status);
+    lifetime_await_end();
+}

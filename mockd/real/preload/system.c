@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: MIT */
+/* Replaces what would make two runs of Disque differ: the time, random numbers, the process ID, the working
+ * directory, resource usage and the contents of new memory. */
+#include "mockd/real/preload/disque.h"
+#include "mockd/real/preload/event_loop.h"
+#include "mockd/real/preload/override.h"
+#include "mockd/real/preload/rewrite.h"
+#include "mockd/real/preload/turn.h"
+#include "mockd/sim/rng.h"
+
+#include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+/* ---- Time ---- */
+
+OVERRIDE(int, gettimeofday, (struct timeval * now, void *zone))
+{
+    int64_t now_us = event_loop_now_us();
+
+    *now = (struct timeval){.tv_sec = now_us / 1000000, .tv_usec = now_us % 1000000};
+    return 0;
+}
+
+OVERRIDE(time_t, time, (time_t * now))
+{
+    time_t now_s = event_loop_now_us() / 1000000;
+
+    if (now != NULL)
+        *now = now_s;
+    return now_s;
+}
+
+/* ---- Randomness ---- */
+
+/* Returns the next number of a stream, which is derived from the seed on first use. */
+static int draw(struct rng *rng, const char *purpose)
+{
+    if (rng->state == 0)
+        *rng = rng_derive_stream(turn.boot.seed, purpose, 0);
+    return (int)rng_next_below(rng, (uint64_t)RAND_MAX + 1);
+}
+
+static bool is_in_jitter_function(const void *address)
+{
+    /* dladdr searches all symbols, so remember its answers. Disque has only two callers of rand. */
+    static const void *jitter_caller;
+    static const void *other_caller;
+    Dl_info info;
+
+    if (address == jitter_caller || address == other_caller)
+        return address == jitter_caller;
+
+    if (dladdr(address, &info) != 0 && info.dli_saddr == disque.randomTimeError)
+        jitter_caller = address;
+    else
+        other_caller = address;
+    return address == jitter_caller;
+}
+
+OVERRIDE(int, rand, (void))
+{
+    enum { NO_JITTER = 250 }; /* the middle of Disque's range of 500 ms */
+    static struct rng rng;
+
+    if (turn.boot.no_jitter && is_in_jitter_function(__builtin_return_address(0)))
+        return NO_JITTER;
+    return draw(&rng, "rand");
+}
+
+OVERRIDE(long, random, (void))
+{
+    static struct rng rng;
+
+    return draw(&rng, "random");
+}
+
+OVERRIDE(FILE *, fopen, (const char *path, const char *mode))
+{
+    static uint64_t entropy[4];
+    FILE *(*libc_fopen)(const char *, const char *) = dlsym(RTLD_NEXT, "fopen");
+
+    if (strcmp(path, "/dev/urandom") != 0)
+        return libc_fopen(path, mode);
+
+    struct rng ids = rng_derive_stream(turn.boot.id_seed, "urandom", 0);
+    struct rng hashes = {0};
+
+    /* Disque has just seeded its hash function with the time, and has no hash table yet. */
+    disque.dictSetHashFunctionSeed((unsigned)draw(&hashes, "hashes"));
+
+    for (size_t i = 0; i < ARRAY_LEN(entropy); i++)
+        entropy[i] = rng_next(&ids);
+    return fmemopen(entropy, sizeof(entropy), "r");
+}
+
+OVERRIDE(FILE *, fopen64, (const char *path, const char *mode))
+{
+    return override_fopen(path, mode);
+}
+
+/* A dummy ACK has uninitialized fields, which SHOW prints and which decide whether Disque crashes (S-40). */
+OVERRIDE(void *, malloc, (size_t size))
+{
+    enum { ZEROED_SIZE_MAX = 256 };
+    static void *(*libc_malloc)(size_t size);
+
+    if (libc_malloc == NULL)
+        libc_malloc = dlsym(RTLD_NEXT, "malloc");
+
+    void *memory = libc_malloc(size);
+
+    if (memory != NULL && size <= ZEROED_SIZE_MAX)
+        memset(memory, 0, size);
+    return memory;
+}
+
+/* ---- The process ---- */
+
+/* The child must have its real ID, because both processes derive the name of the new file from it. */
+OVERRIDE(pid_t, getpid, (void))
+{
+    return rewrite_is_child() ? (pid_t)syscall(SYS_getpid) : turn.boot.process_id;
+}
+
+/* Disque's crash handler signals the ID that getpid returns, which belongs to another process. */
+OVERRIDE(int, kill, (pid_t pid, int signal))
+{
+    return (int)syscall(SYS_kill, pid == turn.boot.process_id ? syscall(SYS_getpid) : pid, signal);
+}
+
+OVERRIDE(int, getrusage, (int who, struct rusage *usage))
+{
+    *usage = (struct rusage){0};
+    return 0;
+}
+
+/* ---- Files ---- */
+
+/* A name for the node's directory that is the same in every run, so that a rewritten configuration file is
+ * valid after a restart. */
+static const char own_directory[] = "/proc/self/cwd";
+
+OVERRIDE(char *, getcwd, (char *path, size_t size))
+{
+    snprintf(path, size, "%s", own_directory);
+    return path;
+}
+
+/* CONFIG SET dir must not make a test write files that nothing removes. */
+OVERRIDE(int, chdir, (const char *path))
+{
+    if (strcmp(path, own_directory) == 0)
+        return 0;
+    errno = EACCES;
+    return -1;
+}
+
+/* On every tick, Disque reads its resident set size from /proc/PID/stat. It uses 0 if that fails. */
+OVERRIDE(int, open, (const char *path, int flags, mode_t mode))
+{
+    if (bytes_has_prefix(bytes_of(path), "/proc/") && is_digit(path[strlen("/proc/")])) {
+        errno = ENOENT;
+        return -1;
+    }
+    return (int)syscall(SYS_openat, AT_FDCWD, path, flags, mode);
+}
+
+OVERRIDE(int, open64, (const char *path, int flags, mode_t mode))
+{
+    return override_open(path, flags, mode);
+}
+
+/* The files only have to survive the process. */
+OVERRIDE(int, fsync, (int fd))
+{
+    return 0;
+}
+
+OVERRIDE(int, fdatasync, (int fd))
+{
+    return 0;
+}
