@@ -389,7 +389,7 @@ static void run_delayed_job(struct hazard_workload *workload)
 
     if (disq_addjob(client, WORK_QUEUE, "", 0, &options, id) != 0 || disq_show(client, id, &show) != 0)
         sim_fail(sim, "cannot add a delayed job: %s", disq_error_text(client));
-    if (show.ttl_s < DAY_S + 2 * options.delay_s - 1)
+    if (show.ttl_s < 31 * (int64_t)DAY_S + 2 * options.delay_s - 1)
         sim_fail(sim, "a job with DELAY %" PRId64 " has TTL %" PRId64, options.delay_s, show.ttl_s);
     disq_free(client);
     sim_cover(sim, COVERED_DELAYED_JOB);
