@@ -39,7 +39,7 @@ static int enqueue_command(struct disq_conn *conn, struct disq_expected *expecte
     return disq_conn_enqueue(conn, expected, command->buffer + command->begin, command->end - command->begin);
 }
 
-static int send_auth(const struct disq *client, struct disq_conn *conn, int64_t deadline_us)
+int disq_handshake_send_auth(const struct disq *client, struct disq_conn *conn, int64_t deadline_us)
 {
     const struct disq_writer *auth = client->trial_auth != NULL ? client->trial_auth : &client->auth;
     int rc;
@@ -70,7 +70,7 @@ int disq_handshake_send(const struct disq *client, struct disq_conn *conn, int64
     conn->hello.deadline_us = deadline_us;
 
     if (conn->needs_auth) {
-        rc = send_auth(client, conn, deadline_us);
+        rc = disq_handshake_send_auth(client, conn, deadline_us);
         if (rc != 0)
             return rc;
     }
@@ -104,7 +104,7 @@ void disq_handshake_refresh(struct disq *client, struct disq_conn *conn)
     if (conn->setup_replies == 0)
         disq_handshake_send(client, conn, DISQ_NEVER);
     else if (conn->needs_auth)
-        send_auth(client, conn, DISQ_NEVER);
+        disq_handshake_send_auth(client, conn, DISQ_NEVER);
 }
 
 /* ---- Replies ---- */

@@ -11,6 +11,9 @@
 /* Buffers HELLO, preceded by the setup commands that the connection needs. Returns 0 or DISQ_NO_MEMORY. */
 int disq_handshake_send(const struct disq *client, struct disq_conn *conn, int64_t deadline_us);
 
+/* Buffers only AUTH, for a connection that needs it. Returns 0 or DISQ_NO_MEMORY. */
+int disq_handshake_send_auth(const struct disq *client, struct disq_conn *conn, int64_t deadline_us);
+
 /* Handles the reply to one of these commands. Returns 0, or the reason to close the connection. */
 int disq_handshake_on_reply(struct disq *client, struct disq_conn *conn, const struct disq_expected *expected,
                             const struct disq_reply *reply);

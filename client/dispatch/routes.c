@@ -123,16 +123,21 @@ int disq_routes_add(struct disq_call *call, const char *id)
     return 0;
 }
 
+void disq_routes_pin(struct disq_request *request, struct disq_node *node)
+{
+    request->node = node;
+    request->fallback = NULL;
+    retain_node(node, request->call);
+}
+
 void disq_routes_speculate(struct disq_call *call, struct disq_node *node)
 {
     struct disq_request *request = call->requests;
 
     assert(request->next == NULL && request->state == DISQ_REQUEST_WAITING && !request->is_unrouted);
 
-    request->node = node;
-    request->fallback = NULL;
+    disq_routes_pin(request, node);
     request->is_speculative = true;
-    retain_node(node, call);
 }
 
 void disq_routes_resolve(struct disq_request *undecided)

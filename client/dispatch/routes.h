@@ -12,8 +12,12 @@
  * DISQ_NO_MEMORY. */
 int disq_routes_add(struct disq_call *call, const char *id);
 
-/* Sends a call to `node`, which may not know the job, instead of its usual route. If `node` is unreachable,
- * the call goes to the home node. The call must have just been started, and must have one request. */
+/* Sends a request to `node` from now on, with no fallback of its own. */
+void disq_routes_pin(struct disq_request *request, struct disq_node *node);
+
+/* Sends a call to `node`, which may not have the jobs, instead of its usual route. If `node` is unreachable,
+ * the call goes to the home or reading node. The call must have just been started, and must have one request.
+ */
 void disq_routes_speculate(struct disq_call *call, struct disq_node *node);
 
 /* Splits the job IDs in `undecided` into one request per node, then completes `undecided`. Call this once the

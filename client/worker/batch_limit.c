@@ -52,3 +52,12 @@ void disq_batch_limit_on_failure(struct batch_limit *limit, const struct disq_ca
     if (is_recurring && now_us + 2 * interval_us > limit->ceiling_until_us)
         limit->ceiling_until_us = now_us + 2 * interval_us;
 }
+
+int64_t disq_batch_limit_for_speed(int64_t old_limit, int64_t job_count, int64_t took_us)
+{
+    int64_t limit = disq_max(old_limit, 2 * job_count);
+
+    if (took_us == 0)
+        return limit;
+    return disq_max(disq_min(limit, job_count * 1000000 / took_us), 1);
+}

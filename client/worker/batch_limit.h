@@ -7,7 +7,10 @@
  *
  * - The limit is 1 at first, and after a failed GETJOB.
  * - It grows to twice the size of any batch that arrives quickly.
- * - It is halved if a batch times out partly received, or if its large jobs make it outlast the timeout. */
+ * - It is halved if a batch times out partly received, or if its large jobs make it outlast the timeout.
+ *
+ * Jobs that wait behind a slow one could be running on other workers, so the handler's speed is a second
+ * limit. It is the number of jobs per second in the last batch, but at least 1, and it at most doubles. */
 
 #include "client/state/call.h"
 
@@ -24,5 +27,8 @@ void disq_batch_limit_on_reply(struct batch_limit *limit, const struct disq_call
 /* Updates the limit after a GETJOB for `requested` jobs has failed. */
 void disq_batch_limit_on_failure(struct batch_limit *limit, const struct disq_call *getjob,
                                  int64_t requested);
+
+/* Returns the new limit for a handler that took `took_us` for a batch of `job_count` jobs. */
+int64_t disq_batch_limit_for_speed(int64_t old_limit, int64_t job_count, int64_t took_us);
 
 #endif

@@ -5,6 +5,9 @@
 
 #define CHECKPOINT_INTERVAL_US INT64_C(100000)
 
+/* A waiting job has all but this fraction of its retry time left when the next job starts. */
+enum { REFRESHES_PER_RETRY = 20 };
+
 /* Brings forward the heartbeats of the jobs that are waiting for their turn. The next job may block for
  * almost the whole retry time, so the usual interval of half that time would not protect them. */
 static void refresh_waiting_jobs(struct disq_worker *worker)
@@ -23,8 +26,9 @@ static void refresh_waiting_jobs(struct disq_worker *worker)
     for (struct held *held = disq_worker_next_job(worker); held != NULL; held = held->next) {
         bool was_postponed = held->retry_s > 0 && held->pause_count == 0;
         int64_t postponed_at_us = held->heartbeat_at_us - held->retry_s * INT64_C(1000000) / 2;
+        int64_t max_age_us = held->retry_s * INT64_C(1000000) / REFRESHES_PER_RETRY;
 
-        if (was_postponed && client->now_us - postponed_at_us >= DISQ_FIRST_HEARTBEAT_US) {
+        if (was_postponed && client->now_us - postponed_at_us >= max_age_us) {
             held->heartbeat_at_us = client->now_us;
             disq_worker_set_job_state(worker, held, HELD_FETCHED);
         }

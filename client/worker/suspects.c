@@ -20,8 +20,11 @@ void disq_suspects_reorder_batch(struct disq_worker *worker, int64_t redeliverie
     struct disq_heap *sorted = NULL;
 
     /* A job that has not started is not delayed, so its by_delay node is free for sorting. */
-    for (struct held *held = disq_worker_next_job(worker); held != NULL; held = held->next)
-        disq_heap_insert(&sorted, &held->by_delay, get_order(held->job, redeliveries));
+    for (struct held *held = disq_worker_next_job(worker); held != NULL; held = held->next) {
+        /* A first delivery has never crashed a worker, so it keeps its order, ahead of the others. */
+        if (disq_job_count_deliveries(held->job) > 1)
+            disq_heap_insert(&sorted, &held->by_delay, get_order(held->job, redeliveries));
+    }
 
     while (sorted != NULL) {
         struct held *held = DISQ_HEAP_ENTRY(sorted, struct held, by_delay);

@@ -7,7 +7,8 @@
  *
  * A job is a suspect once it has been redelivered twice without a NACK. If a batch contains one, the worker
  * sends each outcome before it starts the next job, so every job ahead of the culprit is finished for good.
- * It also changes the order with each delivery, so that every job gets ahead of the culprit.
+ * It runs first deliveries first, and changes the order of the others with each delivery, so that every job
+ * gets ahead of the culprit.
  *
  * That does not separate pending jobs, which overlap. The worker therefore also isolates a pending suspect
  * that is running out of deliveries: it neither starts nor fetches another job until that one has ended. A

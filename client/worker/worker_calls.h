@@ -2,7 +2,7 @@
 #ifndef DISQ_WORKER_WORKER_CALLS_H
 #define DISQ_WORKER_WORKER_CALLS_H
 
-/* The commands that a worker sends. GETJOB fetches jobs, WORKING postpones their redelivery,
+/* The commands that a worker sends. GETJOB fetches jobs (see fetch.h), WORKING postpones their redelivery,
  * and ACKJOB, NACK or ADDJOB reports their outcome. Calls started in the same step are pipelined, so one
  * write carries both the acknowledgments for a batch and the request for the next. */
 
@@ -22,8 +22,5 @@ bool disq_worker_has_unsent_results(const struct disq_worker *worker);
 
 /* Releases those jobs, leaving their redelivery to Disque. */
 void disq_worker_drop_unsent_results(struct disq_worker *worker);
-
-/* Returns true if the worker has room for more jobs and can start a GETJOB now. */
-bool disq_worker_can_fetch(const struct disq_worker *worker);
 
 #endif

@@ -77,7 +77,8 @@ static void fault_test_allows_duplicate(void **state)
 int main(void)
 {
     const char *requests[] = {"HELLO", "GETJOB", "GETJOB with-job", "ACKJOB"};
-    const char *actions[] = {"close", "execute-then close", "hang", "crash here", "freeze here for 40s"};
+    const char *actions[] = {"close", "execute-then close", "hang", "crash here for 40s",
+                             "freeze here for 40s"};
     char faults[ARRAY_LEN(requests)][ARRAY_LEN(actions)][100];
     struct CMUnitTest tests[TESTS_MAX];
     size_t count = 0;

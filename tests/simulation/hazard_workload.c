@@ -304,6 +304,7 @@ static void run_failing_dead_letters(struct hazard_workload *workload)
         run_step(sim, "fault full = A on ADDJOB always : error \"-MAXLEN Queue is too long\"");
 
     network_observe_requests(sim->network, on_request, workload);
+    sim->options.quiet = false;
     start_worker(workload, judge_job);
     run_and_expect_report(workload);
     free_worker(workload);

@@ -67,6 +67,7 @@ struct disq *fixture_client(struct client_fixture *f, struct disq_options option
     disq_free(f->client);
     options.nodes = options.nodes != NULL ? options.nodes : "a:1";
     options.env = scripted_env(f->net);
+    options.quiet = true;
     options.on_event = on_event;
     options.event_ctx = f;
     f->client = disq_new(&options);

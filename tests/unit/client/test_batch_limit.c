@@ -150,11 +150,11 @@ CLUSTER_TEST(large_job_does_not_delay_stop, struct worker_fixture *f)
     assert_in_range(elapsed_us(f), 1 * SECONDS, 1 * SECONDS + (POLL_MS + GRACE_MS) * MILLISECONDS);
 }
 
-/* Each job takes 2 s. */
+/* Each job takes 2 s. B is down, so the worker has to stay on A. */
 CLUSTER_TEST(count_is_halved_if_batch_outlasts_call_timeout, struct worker_fixture *f)
 {
     produce_jobs_with(f, 16 + 8, repeated("x", (size_t)4 * LARGE_SIZE), (struct disq_addjob_options){0});
-    run_passing_steps(f->cluster, SLOW_LINK);
+    run_passing_steps(f->cluster, "crash B\n" SLOW_LINK);
     start_worker(f);
     allow_full_batches(f);
     run_until(f, 47 * SECONDS);
@@ -162,6 +162,46 @@ CLUSTER_TEST(count_is_halved_if_batch_outlasts_call_timeout, struct worker_fixtu
     assert_int_equal(f->handler.calls, 16);
     expect_count(f, 16, "x1");
     expect_count(f, 8, "x1");
+}
+
+CLUSTER_TEST(worker_leaves_node_whose_batch_outlasts_call_timeout, struct worker_fixture *f)
+{
+    produce_job(f, repeated("x", (size_t)20 * LARGE_SIZE)); /* takes 10 s */
+    run_passing_steps(f->cluster, SLOW_LINK);
+    start_worker(f);
+    run_until(f, 11 * SECONDS);
+
+    assert_string_equal(disq_home_node_id(f->client), mockd_node_id(f->cluster, NODE_B));
+}
+
+/* ---- The handler's speed ---- */
+
+CLUSTER_TEST(count_is_capped_at_jobs_per_second, struct worker_fixture *f)
+{
+    enum { JOBS = 16 + 3 * 5 };
+
+    produce_jobs(f, JOBS);
+    f->handler.blocking_us = 200 * MILLISECONDS;
+    start_worker(f);
+    allow_full_batches(f);
+    run_and_stop_after_jobs(f, JOBS);
+
+    expect_count(f, 5, "x3");
+}
+
+CLUSTER_TEST(count_only_doubles_after_slow_batch, struct worker_fixture *f)
+{
+    produce_jobs(f, 100);
+    f->handler.blocking_us = 2 * SECONDS;
+    start_worker(f);
+    allow_full_batches(f);
+    run_until_handled(f, 16);
+    f->handler.blocking_us = 0;
+    run_and_stop_after_jobs(f, 16 + 1 + 2 + 4);
+
+    expect_count(f, 1, "x1");
+    expect_count(f, 2, "x1");
+    expect_count(f, 4, "x1");
 }
 
 RUN_TESTS

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests what a worker reports on stderr. */
+/* Tests what the library reports on stderr. */
 #include "tests/support/capture.h"
 #include "tests/support/worker_fixture.h"
 
@@ -39,7 +39,7 @@ CLUSTER_TEST(unreachable_cluster_is_reported_without_connect_timeout, struct wor
     create_client(f, .connect_timeout_ms = DISQ_NO_TIMEOUT);
     start_worker(f);
 
-    assert_contains(capture_until(f, 7 * SECONDS).text, disq_strerror(DISQ_REFUSED));
+    assert_contains(capture_until(f, 15 * SECONDS).text, disq_strerror(DISQ_REFUSED));
 }
 
 /* The reports are due after about 5, 65 and 125 seconds. */
@@ -130,7 +130,7 @@ CLUSTER_TEST(report_to_closed_pipe_raises_no_signal, struct worker_fixture *f)
     clearerr(stderr);
 }
 
-CLUSTER_TEST(on_event_replaces_reports, struct worker_fixture *f)
+CLUSTER_TEST(on_event_does_not_silence_reports, struct worker_fixture *f)
 {
     int event_count = 0;
 
@@ -138,9 +138,106 @@ CLUSTER_TEST(on_event_replaces_reports, struct worker_fixture *f)
     create_client(f, .on_event = count_event, .event_ctx = &event_count);
     start_worker(f);
 
-    assert_int_equal(capture_until(f, 1 * MINUTES).lines, 0);
+    assert_int_equal(capture_until(f, 1 * MINUTES).lines, 1);
     assert_int_not_equal(event_count, 0);
     free_worker_and_client(f); /* while event_count is still in scope */
+}
+
+CLUSTER_TEST(quiet_silences_reports, struct worker_fixture *f)
+{
+    run_passing_steps(f->cluster, "refuse A");
+    create_client(f, .quiet = true);
+    start_worker(f);
+
+    assert_int_equal(capture_until(f, 1 * MINUTES).lines, 0);
+}
+
+CLUSTER_TEST(call_without_connect_timeout_reports_its_search, struct worker_fixture *f)
+{
+    run_passing_steps(f->cluster, "refuse A for 30s");
+    create_client(f, .connect_timeout_ms = DISQ_NO_TIMEOUT);
+
+    struct capture capture = capture_start();
+    int rc = disq_ping(f->client);
+
+    capture_stop(&capture);
+    assert_int_equal(rc, 0);
+    assert_contains(capture.text, disq_strerror(DISQ_REFUSED));
+    assert_int_equal(capture.lines, 2); /* the second reports the recovery */
+}
+
+/* ---- Waits without a failure ---- */
+
+CLUSTER_TEST(pending_job_is_reported_once_a_minute, struct worker_fixture *f)
+{
+    produce_job(f, "x");
+    f->handler.outcome = DISQ_JOB_PENDING;
+    start_worker(f, .max_batch = 1, .no_heartbeat = true); /* nothing else wakes the worker */
+
+    assert_int_equal(capture_until(f, 59 * SECONDS).lines, 0);
+    assert_contains(capture_until(f, 61 * SECONDS).text, f->handler.last_id);
+    assert_int_equal(capture_until(f, 181 * SECONDS).lines, 2);
+}
+
+CLUSTER_TEST(job_that_waits_for_retry_is_not_reported, struct worker_fixture *f)
+{
+    produce_job(f, "x");
+    f->handler.calls_to_retry = 1;
+    f->handler.retry_delay_s = 600;
+    start_worker(f);
+
+    assert_int_equal(capture_until(f, 3 * MINUTES).lines, 0);
+}
+
+CLUSTER_TEST(hung_call_without_timeout_is_reported, struct worker_fixture *f)
+{
+    produce_job(f, "x");
+    run_passing_steps(f->cluster, "fault A on ADDJOB : hang");
+    create_client(f, .call_timeout_ms = DISQ_NO_TIMEOUT);
+    f->handler.outcome = DISQ_JOB_DEAD;
+    start_worker(f, .dead_queue = "dead");
+
+    assert_contains(capture_until(f, 62 * SECONDS).text, "ADDJOB");
+}
+
+static struct capture capture_delivery(struct worker_fixture *f, int delivery,
+                                       struct disq_worker_options options)
+{
+    produce_jobs(f, 2);
+    for (int i = 1; i < delivery; i++)
+        fetch_and_nack(f, 2);
+    start_worker_with(f, options);
+    return capture_until(f, 1 * SECONDS);
+}
+
+CLUSTER_TEST(ninth_delivery_is_not_reported, struct worker_fixture *f)
+{
+    assert_int_equal(capture_delivery(f, 9, (struct disq_worker_options){0}).lines, 0);
+}
+
+CLUSTER_TEST(tenth_deliveries_of_two_jobs_are_reported_once, struct worker_fixture *f)
+{
+    struct capture capture = capture_delivery(f, 10, (struct disq_worker_options){0});
+
+    assert_contains(capture.text, "10 times");
+    assert_int_equal(capture.lines, 1);
+}
+
+CLUSTER_TEST(tenth_delivery_is_not_reported_with_max_deliveries, struct worker_fixture *f)
+{
+    const struct disq_worker_options options = {.max_deliveries = 25, .dead_queue = "dead"};
+
+    assert_int_equal(capture_delivery(f, 10, options).lines, 0);
+}
+
+CLUSTER_TEST(healthy_node_without_route_is_reported, struct worker_fixture *f)
+{
+    run_passing_steps(f->cluster, "refuse B");
+    start_worker(f);
+
+    assert_int_equal(capture_until(f, 1 * MINUTES).lines, 0);
+    assert_contains(capture_until(f, 70 * SECONDS).text,
+                    formatted(":%d", mockd_node_port(f->cluster, NODE_B)));
 }
 
 RUN_TESTS

@@ -137,6 +137,18 @@ static void produce_suspects(struct worker_fixture *f, int count)
     }
 }
 
+CLUSTER_TEST(first_deliveries_run_in_order_ahead_of_suspect, struct worker_fixture *f)
+{
+    produce_suspects(f, 1);
+    for (int i = 1; i <= 6; i++)
+        produce_job(f, formatted("%d", i));
+    start_worker(f);
+    allow_full_batches(f);
+    run_until_handled(f, 7);
+
+    assert_string_equal(f->handler.bodies, "1|2|3|4|5|6|x|");
+}
+
 /* Returns the time that the worker takes to start ten suspects, none of which ends. */
 static int64_t time_ten_pending_suspects(struct worker_fixture *f, struct disq_worker_options options)
 {

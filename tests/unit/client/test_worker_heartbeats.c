@@ -464,7 +464,7 @@ CLUSTER_TEST(unhandled_batch_does_not_end_expedited_heartbeats, struct worker_fi
 /* At the usual interval, the third job's heartbeat would be due only after the second has started. */
 CLUSTER_TEST(job_shorter_than_retry_does_not_expire_waiting_jobs, struct worker_fixture *f)
 {
-    static const int64_t durations_s[] = {1, 2, 59, 25, 40};
+    static const int64_t durations_s[] = {1, 2, 56, 25, 40};
 
     produce_jobs(f, ARRAY_LEN(durations_s) + 1, .retry_s = 60);
     start_worker(f);
@@ -477,18 +477,31 @@ CLUSTER_TEST(job_shorter_than_retry_does_not_expire_waiting_jobs, struct worker_
     assert_int_equal(f->retry_expiries, 0);
 }
 
-CLUSTER_TEST(waiting_job_gets_at_most_two_heartbeats_per_second, struct worker_fixture *f)
+CLUSTER_TEST(waiting_job_gets_heartbeat_after_twentieth_of_retry, struct worker_fixture *f)
 {
     enum { JOBS = 16 };
 
-    produce_jobs(f, JOBS, .retry_s = 60);
+    produce_jobs(f, JOBS, .retry_s = 12);
     f->handler.blocking_us = 100 * MILLISECONDS;
     start_worker(f);
     allow_full_batches(f);
     run_and_stop_after_jobs(f, JOBS);
 
-    /* These are the jobs that are still waiting after 0.5 s, 1 s and 1.5 s. */
-    assert_counts(f, .done = JOBS, .heartbeats = 11 + 6 + 1);
+    /* These are the jobs that are still waiting after 0.5 s and 1.1 s. */
+    assert_counts(f, .done = JOBS, .heartbeats = 11 + 5);
+}
+
+/* The batches have 1, 2 and 4 jobs, and none lasts until its first heartbeats would be due. */
+CLUSTER_TEST(batch_after_slow_one_gets_heartbeats_at_once, struct worker_fixture *f)
+{
+    produce_jobs(f, 7);
+    f->handler.blocking_us = 150 * MILLISECONDS;
+    start_worker(f);
+
+    run_until_handled(f, 3);
+    assert_int_equal(disq_worker_get_counts(f->worker).heartbeats, 0);
+    start_next_job(f);
+    assert_int_equal(disq_worker_get_counts(f->worker).heartbeats, 4);
 }
 
 RUN_TESTS
