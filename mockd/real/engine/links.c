@@ -203,11 +203,11 @@ static struct socket_id get_receiving_socket(struct real_node *real, const struc
     return socket;
 }
 
-/* Notes a confirmation for an ADDJOB. Returns false if the producer has closed its connection, which Disque
- * would have noticed in the time that a real network takes. */
-static bool accept_gotjob(struct node *node, const struct peer *sender, const struct message *message)
+/* Notes the sender of a GOTJOB. Returns false if the producer has closed its connection, which Disque would
+ * have noticed in the time that a real network takes. */
+static bool note_confirmation(struct node *node, const struct peer *sender, const struct message *message)
 {
-    struct job *job = node_find_job(node, &message->job_id);
+    struct job *job = message->type == MSG_GOTJOB ? node_find_job(node, &message->job_id) : NULL;
 
     if (job == NULL || job->state != JOB_WAIT_REPL || job->replication_waiter == NULL)
         return true;
@@ -250,7 +250,7 @@ static void handle_message(struct real_node *real, const struct message *message
     }
 
     message_log_arrival(message, node->log);
-    if (message->type == MSG_GOTJOB && !accept_gotjob(node, sender, message))
+    if (sender != NULL && !note_confirmation(node, sender, message))
         return;
 
     log_begin_cause(node->log, "", bytes_of(message_name(message->type)), message->base.number);
