@@ -22,7 +22,7 @@ add_library(mockd_preload MODULE EXCLUDE_FROM_ALL
 target_link_libraries(mockd_preload PRIVATE mockd_base_flags gcc)
 target_compile_options(mockd_preload PRIVATE -O2 -fno-lto -fno-sanitize=all -fno-profile-arcs -U_FORTIFY_SOURCE -ffunction-sections
                                              -fdata-sections)
-target_link_options(mockd_preload PRIVATE -nostdlib -s LINKER:--gc-sections LINKER:-z,undefs)
+target_link_options(mockd_preload PRIVATE -nostdlib -s LINKER:--gc-sections LINKER:--unresolved-symbols=ignore-all)
 
 set(real_library_source ${CMAKE_CURRENT_BINARY_DIR}/real_library.c)
 add_custom_command(OUTPUT ${real_library_source}

@@ -12,6 +12,7 @@
  * followed by its data. Both sides come from the same build, so the protocol has no versions. */
 
 #include "mockd/base/bytes.h"
+#include "mockd/sim/rng.h"
 
 /* The descriptors with which disque-server starts, in addition to its log on 1 and 2. */
 enum { REAL_CHANNEL_FD = 3, REAL_LIBRARY_FD = 4 };
@@ -33,6 +34,7 @@ enum record_type {
     INPUT_DATA,        /* data: bytes for the socket */
     INPUT_CLOSE,       /* the other end has closed the socket */
     INPUT_CANCEL,      /* unblock the socket's client without a reply */
+    INPUT_JOB_ID,      /* data: the random field for the ID of the job that this turn's ADDJOB creates */
     INPUT_LEAVE,       /* set the node's leaving flag */
     INPUT_SHUT_DOWN,   /* finish writing the files */
     INPUT_HAS_WAITERS, /* a client is blocked in GETJOB, so this turn may need YIELD_OFFER */
@@ -88,7 +90,8 @@ struct socket_id {
 
 struct real_boot {
     uint64_t seed;
-    uint64_t id_seed; /* seed for /dev/urandom, from which Disque derives its job IDs */
+    uint64_t entropy_seed; /* seed for /dev/urandom */
+    struct rng jitter_rng;
     int32_t process_id;
     uint32_t no_jitter;
 };

@@ -220,6 +220,16 @@ static bool is_fetch_intercepted(struct client *client, const struct bytes *argv
     return false;
 }
 
+/* Offers Disque the random field of the model's next job ID. mirror.c consumes it once the job exists. */
+static void offer_job_id(struct real_node *real)
+{
+    struct rng rng = real->node->job_id_rng;
+    struct job_id id = job_id_new(&rng, &real->node->self->id, 0, false);
+    struct bytes field = {id.text + JOB_ID_RANDOM_OFFSET, JOB_ID_RANDOM_SIZE};
+
+    turn_add_input(real, (struct record){INPUT_JOB_ID, .data = field});
+}
+
 void clients_run_command(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct real_node *real = real_node_of(client->node);
@@ -244,6 +254,8 @@ void clients_run_command(struct client *client, const struct bytes *argv, size_t
     reply_bulk_array(&request, argv, argc);
     turn_add_input(real, (struct record){INPUT_DATA, get_socket(client), .data = buffer_bytes(&request)});
     buffer_fini(&request);
+    if (bytes_equal_text_nocase(argv[0], "addjob"))
+        offer_job_id(real);
     if (bytes_equal_text_nocase(argv[0], "cluster"))
         turn_add_input(real, (struct record){.type = INPUT_ASK_PEERS});
 

@@ -30,8 +30,10 @@ static struct real_node *real_node_new(struct node *node)
 static const char *real_start(struct node *node)
 {
     struct real_node *real = real_node_new(node);
-    const struct real_boot boot = {.seed = rng_next(&node->jitter_rng),
-                                   .id_seed = rng_next(&node->job_id_rng),
+    struct rng entropy = rng_derive_stream(node->job_id_rng.state, "entropy", 0);
+    const struct real_boot boot = {.seed = rng_next(&node->peer_rng),
+                                   .entropy_seed = rng_next(&entropy),
+                                   .jitter_rng = node->jitter_rng,
                                    .process_id = node->process_id != 0 ? node->process_id : 1,
                                    .no_jitter = node->no_jitter};
     struct buffer error = {0};

@@ -5,6 +5,8 @@
 #include "mockd/node/wire.h"
 #include "mockd/real/engine/clients.h"
 
+#include <assert.h>
+
 struct removal {
     struct job_id id;
     enum node_event reason;
@@ -153,6 +155,11 @@ static enum node_event get_added_event(const struct real_node *real, enum real_s
     return ADDED_FROM_FILE;
 }
 
+static void consume_job_id(struct node *node)
+{
+    job_id_new(&node->job_id_rng, &node->self->id, 0, false);
+}
+
 static void add_job(struct real_node *real, enum real_step step, const struct record *record)
 {
     struct node *node = real->node;
@@ -163,6 +170,8 @@ static void add_job(struct real_node *real, enum real_step step, const struct re
 
     job->qtime_ms = record->value;
     job->is_dummy = reason == ADDED_DUMMY_ACK;
+    if (reason == ADDED_BY_CLIENT)
+        consume_job_id(node);
     if (state == JOB_QUEUED)
         job->state = JOB_ACTIVE;
 
@@ -187,6 +196,7 @@ static void schedule_removal(struct real_node *real, struct removal removal)
 void mirror_add_handed_off_job(struct real_node *real, struct job *job)
 {
     job->state = JOB_ACTIVE;
+    consume_job_id(real->node);
     real->handed_off = job;
     job_emit_event(job, ADDED_BY_CLIENT);
 }
@@ -358,6 +368,29 @@ void mirror_apply_record(struct real_node *real, enum real_step step, const stru
     }
 }
 
+/* Asserts that each queue in the turn's last report has the reported length. The earlier ones are outdated.
+ */
+static void check_queue_lengths(struct node *node, struct bytes records)
+{
+#ifndef NDEBUG
+    bool has_mismatch = false;
+    struct record record;
+
+    while (record_read(&records, &record)) {
+        if (record.type == OUTPUT_STEP)
+            has_mismatch = false;
+        if (record.type != OUTPUT_QUEUE_LENGTH)
+            continue;
+
+        const struct queue *queue = queue_find(node, record.data);
+
+        if (queue != NULL && queue->jobs.count != (size_t)record.value)
+            has_mismatch = true;
+    }
+    assert(!has_mismatch);
+#endif
+}
+
 void mirror_end_turn(struct real_node *real, struct bytes records)
 {
     const struct removal *removals = (const void *)real->removals.data;
@@ -371,6 +404,8 @@ void mirror_end_turn(struct real_node *real, struct bytes records)
         job_emit_event(real->handed_off, GONE_HANDED_OFF);
     job_free(real->handed_off);
     real->handed_off = NULL;
+    if (!real->has_ended)
+        check_queue_lengths(real->node, records);
 
     while (record_read(&records, &record)) {
         struct queue *queue = record.type == OUTPUT_QUEUE_GONE ? queue_find(real->node, record.data) : NULL;

@@ -44,12 +44,29 @@ static void on_job_timer(struct timer *timer)
     touch_job(container_of(timer, struct observed_job, timer));
 }
 
+/* The random field of a job ID breaks ties between nodes (§8.6), so it must be the model's for their runs to
+ * be comparable. Such an ID is predictable, and so a client may already have acknowledged it. */
+static void replace_random_field(char *id)
+{
+    struct job_id replaced;
+
+    memcpy(replaced.text, id, JOB_ID_SIZE);
+    memcpy(replaced.text + JOB_ID_RANDOM_OFFSET, turn.job_id_field.data, JOB_ID_RANDOM_SIZE);
+    turn.job_id_field = (struct bytes){0};
+    if (map_get(&jobs, job_id_bytes(&replaced)) == NULL)
+        memcpy(id, replaced.text, JOB_ID_SIZE);
+}
+
 static unsigned hash_job(const void *id)
 {
     if (is_reporting)
         return disque.dictJobHash(id);
 
     struct observed_job *job = map_get(&jobs, (struct bytes){id, JOB_ID_SIZE});
+
+    /* The only unknown ID that ADDJOB hashes is that of its new job, which nothing has used yet. */
+    if (job == NULL && turn.job_id_field.size > 0)
+        replace_random_field((char *)id);
 
     if (job == NULL) {
         job = xcalloc(1, sizeof(*job));

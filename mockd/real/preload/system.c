@@ -66,12 +66,16 @@ static bool is_in_jitter_function(const void *address)
 
 OVERRIDE(int, rand, (void))
 {
-    enum { NO_JITTER = 250 }; /* the middle of Disque's range of 500 ms */
+    enum { JITTER_RANGE_MS = 500 };
     static struct rng rng;
 
-    if (turn.boot.no_jitter && is_in_jitter_function(__builtin_return_address(0)))
-        return NO_JITTER;
-    return draw(&rng, "rand");
+    if (!is_in_jitter_function(__builtin_return_address(0)))
+        return draw(&rng, "rand");
+
+    /* Disque subtracts half of the range. The stream is the model's, so that their runs are comparable. */
+    if (turn.boot.no_jitter)
+        return JITTER_RANGE_MS / 2;
+    return (int)rng_next_below(&turn.boot.jitter_rng, JITTER_RANGE_MS);
 }
 
 OVERRIDE(long, random, (void))
@@ -89,7 +93,7 @@ OVERRIDE(FILE *, fopen, (const char *path, const char *mode))
     if (strcmp(path, "/dev/urandom") != 0)
         return libc_fopen(path, mode);
 
-    struct rng ids = rng_derive_stream(turn.boot.id_seed, "urandom", 0);
+    struct rng ids = rng_derive_stream(turn.boot.entropy_seed, "urandom", 0);
     struct rng hashes = {0};
 
     /* Disque has just seeded its hash function with the time, and has no hash table yet. */

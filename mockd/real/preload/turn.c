@@ -23,6 +23,9 @@ static void apply_record(const struct record *record)
     case INPUT_TIME:
         turn.now_us = record->value;
         break;
+    case INPUT_JOB_ID:
+        turn.job_id_field = record->data;
+        break;
     case INPUT_LEAVE:
         disque_set_leaving();
         break;
@@ -51,6 +54,7 @@ static void receive_input(void)
     if (!frame_receive(REAL_CHANNEL_FD, &input))
         lifetime_await_end();
 
+    turn.job_id_field = (struct bytes){0};
     turn.has_waiters = false;
     turn.is_in_backlog = false;
     for (struct bytes rest = buffer_bytes(&input); record_read(&rest, &record);)

@@ -11,6 +11,7 @@
 struct turn {
     struct real_boot boot;
     int64_t now_us;
+    struct bytes job_id_field; /* from INPUT_JOB_ID until it has been used, otherwise empty */
     bool has_waiters;
     bool is_in_backlog;
     bool needs_peers;
