@@ -38,6 +38,24 @@ def test_expiry_fails_scenario(scn):
     assert REMEDY in scn.fails("run crash.scn")
 
 
+def test_immediate_acknowledgment_names_its_remedy(scn):
+    Path("crash.scn").write_text(
+        """\
+# An ACKJOB that precedes the reply to ADDJOB.
+cluster 2
+freeze B
+A.producer> ADDJOB mail hello 100
+  later
+A> JSCAN 0
+  [_, [$job]]
+A> ACKJOB $job
+thaw B
+wait 1s
+"""
+    )
+    assert "read its reply before you acknowledge the job" in scn.fails("run crash.scn")
+
+
 def test_allow_unfinished_does_not_excuse_crash(scn):
     write_steps("A> FASTACK $job", "A.producer close", options="allow_unfinished=yes")
     assert REMEDY in scn.fails("run crash.scn")
