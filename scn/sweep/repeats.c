@@ -2,6 +2,7 @@
 #include "scn/sweep/repeats.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* ---- Resends ---- */
 
@@ -84,18 +85,6 @@ bool repeats_has_resend(const struct plan *plan, const struct value *requests, c
 
 /* ---- Jobs that were added again ---- */
 
-/* The jobs that have one queue and body. */
-struct series {
-    uint64_t first_redelivery; /* 0-based index of the first one that follows the first job */
-    int64_t surplus;           /* number of jobs beyond the baseline's that have yet to be excused */
-};
-
-/* A job other than the first of its series. */
-struct repeat {
-    struct added_job *job;
-    struct series *series;
-};
-
 static int compare_numbers(uint64_t one, uint64_t two)
 {
     if (one == two)
@@ -103,7 +92,7 @@ static int compare_numbers(uint64_t one, uint64_t two)
     return one < two ? -1 : 1;
 }
 
-/* Orders jobs by series, and then by time. */
+/* Orders jobs by queue and body, and then by time. */
 static int compare_jobs(const void *a, const void *b)
 {
     const struct added_job *one = a;
@@ -116,79 +105,20 @@ static int compare_jobs(const void *a, const void *b)
     return compare_numbers(one->redeliveries_before, two->redeliveries_before);
 }
 
-/* Orders repeats by time, and breaks ties so that the result does not depend on qsort. */
-static int compare_repeats(const void *a, const void *b)
+/* The jobs have one queue and body, and are in order of time. */
+static void excuse_equal_jobs(struct added_job *jobs, size_t count)
 {
-    const struct added_job *one = ((const struct repeat *)a)->job;
-    const struct added_job *two = ((const struct repeat *)b)->job;
+    /* The first job is never surplus, although its body may differ from those of the baseline. */
+    int64_t surplus = (int64_t)count - MAX(jobs[0].baseline_count, 1);
+    int64_t excused = 0;
 
-    if (one->redeliveries_before != two->redeliveries_before)
-        return compare_numbers(one->redeliveries_before, two->redeliveries_before);
-    return compare_jobs(one, two);
-}
+    for (size_t i = 1; i < count && excused < surplus; i++) {
+        int64_t redeliveries = (int64_t)(jobs[i].redeliveries_before - jobs[0].redeliveries_before);
 
-/* Lists the repeats among `jobs`, which must be ordered by compare_jobs, and stores their number. */
-static struct repeat *list_repeats(struct added_job *jobs, size_t count, struct arena *arena,
-                                   size_t *repeat_count)
-{
-    struct repeat *repeats = NULL;
-    struct series *series = NULL;
-
-    *repeat_count = 0;
-    for (size_t i = 1; i < count; i++) {
-        const struct added_job *previous = &jobs[i - 1];
-
-        if (jobs[i].queue != previous->queue || jobs[i].body_hash != previous->body_hash) {
-            series = NULL;
-            continue;
+        if (redeliveries > excused) {
+            jobs[i].is_excused = true;
+            excused++;
         }
-
-        if (series == NULL) {
-            /* The first job is never surplus, although its body may differ from those of the baseline. */
-            int64_t expected_repeats = previous->baseline_count > 0 ? previous->baseline_count - 1 : 0;
-
-            series = arena_new(arena, 1, sizeof(*series));
-            series->first_redelivery = previous->redeliveries_before;
-            series->surplus = -expected_repeats;
-        }
-        series->surplus++;
-
-        repeats = arena_grow(arena, repeats, *repeat_count, sizeof(*repeats));
-        repeats[(*repeat_count)++] = (struct repeat){.job = &jobs[i], .series = series};
-    }
-    return repeats;
-}
-
-/* Returns the first unused redelivery at or after `index`. skips[i] is 0 if redelivery i is unused, and
- * otherwise a number of used ones that start there. Each search lengthens the skips for the next. */
-static uint64_t find_unused_redelivery(uint64_t *skips, uint64_t index)
-{
-    while (skips[index] > 0) {
-        skips[index] += skips[index + skips[index]];
-        index += skips[index];
-    }
-    return index;
-}
-
-/* Gives each repeat, in order of time, the earliest unused redelivery that follows the first job of its
- * series. That leaves the later ones, which more series can use, for the remaining repeats. */
-static void assign_redeliveries(struct repeat *repeats, size_t count, struct arena *arena)
-{
-    qsort(repeats, count, sizeof(*repeats), compare_repeats);
-
-    uint64_t *skips = arena_new(arena, repeats[count - 1].job->redeliveries_before + 1, sizeof(*skips));
-
-    for (size_t i = 0; i < count; i++) {
-        struct added_job *job = repeats[i].job;
-        struct series *series = repeats[i].series;
-        uint64_t redelivery = find_unused_redelivery(skips, series->first_redelivery);
-
-        if (series->surplus <= 0 || redelivery >= job->redeliveries_before)
-            continue;
-
-        skips[redelivery] = 1;
-        series->surplus--;
-        job->is_excused = true;
     }
 }
 
@@ -197,14 +127,14 @@ void repeats_excuse_jobs(struct added_job *jobs, size_t count)
     if (count == 0)
         return;
 
-    struct arena arena = {0};
-    size_t repeat_count;
-
     qsort(jobs, count, sizeof(*jobs), compare_jobs);
 
-    struct repeat *repeats = list_repeats(jobs, count, &arena, &repeat_count);
+    size_t first = 0;
 
-    if (repeat_count > 0)
-        assign_redeliveries(repeats, repeat_count, &arena);
-    arena_fini(&arena);
+    for (size_t i = 1; i <= count; i++) {
+        if (i < count && jobs[i].queue == jobs[first].queue && jobs[i].body_hash == jobs[first].body_hash)
+            continue;
+        excuse_equal_jobs(&jobs[first], i - first);
+        first = i;
+    }
 }

@@ -22,8 +22,8 @@ struct added_job {
 };
 
 /* Sets is_excused on the jobs that redeliveries explain, and reorders the array. Each redelivery excuses one
- * later job that repeats the queue and body of an earlier one, unless that repeat is within baseline_count.
- */
+ * later repeat of every earlier job, because an input can have several outputs, and later stages repeat
+ * theirs too. A repeat has the same queue and body, and needs no excuse if it is within baseline_count. */
 void repeats_excuse_jobs(struct added_job *jobs, size_t count);
 
 #endif

@@ -4,6 +4,7 @@
 usage: pipeline.py PORT MODE [SUFFIX], where SUFFIX is appended to the name of the second queue
     redeliver        never resend a request in the first stage, but wait for the order to be redelivered
     add-twice        like redeliver, but add the output twice for a redelivered order
+    fan-out          like redeliver, but also add a job to a third queue for each order
     resend           resend a failed request
     fragile-COMMAND  like resend, but exit if the second stage's GETJOB or ACKJOB fails
 """
@@ -40,13 +41,15 @@ def call_with_retry(command):
 
 
 def forward_order():
-    send = call if mode in ("redeliver", "add-twice") else call_with_retry
+    send = call if mode in ("redeliver", "add-twice", "fan-out") else call_with_retry
     for attempt in range(3):
         [[_, job, body]] = call_with_retry("GETJOB FROM orders")
         try:
             send(f"ADDJOB {ship} {body} 0 RETRY 1")
             if attempt > 0 and mode == "add-twice":
                 send(f"ADDJOB {ship} {body} 0 RETRY 1")
+            if mode == "fan-out":
+                send(f"ADDJOB bill {body} 0")
             send(f"ACKJOB {job}")
             return
         except OSError:

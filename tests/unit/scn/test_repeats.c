@@ -111,20 +111,17 @@ TEST_NO_FIXTURE(only_redelivery_between_two_jobs_excuses_second)
     assert_string_equal(list_excused("|", 1), "");
 }
 
-TEST_NO_FIXTURE(each_redelivery_excuses_one_job)
+TEST_NO_FIXTURE(each_redelivery_excuses_one_repeat_of_a_job)
 {
     assert_string_equal(list_excused("a|aa", 1), "a");
     assert_string_equal(list_excused("a||aa", 1), "aa");
-    assert_string_equal(list_excused("ab|ab", 1), "a");
     assert_string_equal(list_excused("a|bb|a", 1), "a");
 }
 
-TEST_NO_FIXTURE(redeliveries_excuse_as_many_jobs_as_possible)
+/* The second job is another output of the same stage, or that of the next stage. */
+TEST_NO_FIXTURE(one_redelivery_excuses_repeats_of_several_jobs)
 {
-    assert_string_equal(list_excused("a|b|ab", 1), "ab");
-    assert_string_equal(list_excused("a|b|ba", 1), "ab");
-    assert_string_equal(list_excused("ba|a|b", 1), "ab");
-    assert_string_equal(list_excused("abcdef|||||abcdef", 1), "abcde");
+    assert_string_equal(list_excused("ab|ab", 1), "ab");
 }
 
 TEST_NO_FIXTURE(repeat_that_baseline_has_too_needs_no_excuse)
