@@ -161,6 +161,15 @@ static void add_produce_attempts(struct scenario *scenario, struct step *step)
         insert_word(scenario, step, step->words.count, "replicate=auto");
 }
 
+/* `settle` did not wait for a timed fault that began during the step, and which may outlast its `within`. */
+static void remove_within(struct scenario *scenario, struct step *step)
+{
+    struct words *words = &step->words;
+
+    if (words->count > 2 && word_equals(&words->list[words->count - 2], "within"))
+        words->count -= 2;
+}
+
 /* ---- Migrations ---- */
 
 static const struct migration {
@@ -178,6 +187,7 @@ static const struct migration {
     {2, "settle", allow_lost_jobs},
     {2, "check", relax_check},
     {3, "produce", add_produce_attempts},
+    {3, "settle", remove_within},
 };
 
 void migrate_recording(struct scenario *scenario)

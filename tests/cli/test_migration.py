@@ -105,6 +105,12 @@ FORMAT_2 = {
         A> SHOW $job
           {"repl": 3, ...}
         """,
+    "settle does not wait for a fault that began during it": """
+        cluster 3
+        crash C for 5m
+        wait 20s
+        settle within 1m
+        """,
 }
 
 
