@@ -20,17 +20,20 @@ struct scenario_result {
      * same cause, for example the same failed assertion. */
     char title[240];
 
-    char job[48]; /* ID of the job that the oracle objected to, if any */
+    char job[48];     /* ID of the job that the oracle objected to, if any */
+    char detail[400]; /* comment lines for the saved scenario, which may vary among failures with one title */
 };
 
 #define TRIAL_TIMEOUT_US (20 * SECONDS) /* real-time limit for one run, which normally takes milliseconds */
 
-/* Runs the scenario in this process, once on each transport. `timeout_us` is the real-time
- * limit for each run, or 0 for no limit. */
-void trial_run(const struct buffer *scenario, int64_t timeout_us, struct scenario_result *result);
+/* Judges a scenario. `timeout_us` is the real-time limit for each run, or 0 for no limit. */
+typedef void trial_fn(const struct buffer *scenario, int64_t timeout_us, struct scenario_result *result);
 
-/* Like trial_run, but uses a child process so that crashes and hangs are also reported as failures.
- * Exits if the process cannot be started. */
-void trial_run_isolated(const struct buffer *scenario, struct scenario_result *result);
+/* Runs the scenario in this process, once on each transport. */
+trial_fn trial_run;
+
+/* Calls `trial` in a child process so that crashes and hangs are also reported as failures. Exits if the
+ * process cannot be started. */
+void trial_run_isolated(trial_fn *trial, const struct buffer *scenario, struct scenario_result *result);
 
 #endif
