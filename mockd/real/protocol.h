@@ -14,8 +14,9 @@
 #include "mockd/base/bytes.h"
 #include "mockd/sim/rng.h"
 
-/* The descriptors with which disque-server starts, in addition to its log on 1 and 2. */
-enum { REAL_CHANNEL_FD = 3, REAL_LIBRARY_FD = 4 };
+/* The descriptors with which disque-server starts, in addition to its log on 1 and 2. Each direction has its
+ * own socket. With only one, Linux would also wake the waiting side when its frame has been read. */
+enum { REAL_INPUT_FD = 3, REAL_OUTPUT_FD, REAL_LIBRARY_FD };
 
 /* The environment variables that the library reads. */
 #define REAL_DIRECTORY_VARIABLE "MOCKD_NODE_DIRECTORY"

@@ -26,7 +26,8 @@ enum { TURN_TIMEOUT_S = 60 };
 struct real_process {
     pid_t child; /* 0 if there is no child to reap */
     pid_t owner; /* the process that started it, as opposed to a fork of that */
-    int channel; /* -1 until it is open */
+    int input;   /* this end of its input socket, or -1 */
+    int output;  /* likewise */
     struct buffer directory;
 };
 
@@ -120,25 +121,37 @@ static bool read_file(struct real_process *process, const char *name, struct buf
 /* The descriptors that the new process inherits. */
 struct inherited {
     int log;
-    int channel;
+    int input;
+    int output;
     int library;
 };
 
-/* Returns false and sets errno on failure. The caller closes the descriptors in either case. */
-static bool open_descriptors(struct real_process *process, struct inherited *inherited)
+static bool open_socket_pair(int *own_end, int *inherited_end)
 {
     const struct timeval timeout = {.tv_sec = TURN_TIMEOUT_S};
     int pair[2];
 
     if (syscall(SYS_socketpair, AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
         return false;
-    process->channel = pair[0];
-    inherited->channel = move_out_of_the_way(pair[1]);
-    syscall(SYS_setsockopt, process->channel, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
+
+    syscall(SYS_setsockopt, pair[0], SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
+    syscall(SYS_setsockopt, pair[0], SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
+    *own_end = pair[0];
+    *inherited_end = move_out_of_the_way(pair[1]);
+    return *inherited_end >= 0;
+}
+
+/* Returns false and sets errno on failure. The caller closes the descriptors in either case. */
+static bool open_descriptors(struct real_process *process, struct inherited *inherited)
+{
+    if (!open_socket_pair(&process->input, &inherited->input))
+        return false;
+    if (!open_socket_pair(&process->output, &inherited->output))
+        return false;
 
     inherited->log = move_out_of_the_way(open_file(process, REAL_LOG_FILE, O_WRONLY | O_CREAT | O_APPEND));
     inherited->library = move_out_of_the_way(memfd_create("mockd-lockstep", MFD_CLOEXEC));
-    if (inherited->channel < 0 || inherited->log < 0 || inherited->library < 0)
+    if (inherited->log < 0 || inherited->library < 0)
         return false;
     return write_all(inherited->library, (struct bytes){(const char *)real_library, real_library_size});
 }
@@ -157,8 +170,8 @@ static int start_child(const struct process_host *host, const struct real_launch
     memcpy(argv + 1, launch->arguments, sizeof(launch->arguments));
     buffer_printf(&directory, REAL_DIRECTORY_VARIABLE "=%s", process->directory.data);
 
-    static_assert(REAL_LIBRARY_FD == 4, "update LD_PRELOAD");
-    const char *environment[] = {"LD_PRELOAD=/proc/self/fd/4",
+    static_assert(REAL_LIBRARY_FD == 5, "update LD_PRELOAD");
+    const char *environment[] = {"LD_PRELOAD=/proc/self/fd/5",
                                  "JE_MALLOC_CONF=zero:true", /* see malloc in preload/system.c */
                                  "TZ=UTC0",
                                  directory.data,
@@ -168,7 +181,8 @@ static int start_child(const struct process_host *host, const struct real_launch
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, inherited->log, STDOUT_FILENO);
     posix_spawn_file_actions_adddup2(&actions, inherited->log, STDERR_FILENO);
-    posix_spawn_file_actions_adddup2(&actions, inherited->channel, REAL_CHANNEL_FD);
+    posix_spawn_file_actions_adddup2(&actions, inherited->input, REAL_INPUT_FD);
+    posix_spawn_file_actions_adddup2(&actions, inherited->output, REAL_OUTPUT_FD);
     posix_spawn_file_actions_adddup2(&actions, inherited->library, REAL_LIBRARY_FD);
     posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
 
@@ -201,17 +215,18 @@ static void reap_child(struct real_process *process)
 
 static void end_process(struct real_process *process)
 {
-    /* A detached process kills itself when the channel is shut down. */
+    /* A detached process kills itself when its input is shut down. */
     if (process->owner == getpid()) {
         if (process->child != 0) {
             kill(-process->child, SIGKILL);
             reap_child(process);
         }
         directory_remove(process->directory.data);
-        syscall(SYS_shutdown, process->channel, SHUT_RDWR);
+        syscall(SYS_shutdown, process->input, SHUT_RDWR);
     }
 
-    close_descriptor(process->channel);
+    close_descriptor(process->input);
+    close_descriptor(process->output);
     buffer_fini(&process->directory);
     free(process);
 }
@@ -220,7 +235,7 @@ static void end_process(struct real_process *process)
 static bool start_process(const struct process_host *host, const struct real_launch *launch,
                           struct real_process *process, struct buffer *error)
 {
-    struct inherited inherited = {-1, -1, -1};
+    struct inherited inherited = {-1, -1, -1, -1};
 
     if (!create_directory(process, launch)) {
         buffer_printf(error, "cannot write to %s: %s", process->directory.data, strerror(errno));
@@ -230,7 +245,8 @@ static bool start_process(const struct process_host *host, const struct real_lau
     int rc = open_descriptors(process, &inherited) ? start_child(host, launch, &inherited, process) : errno;
 
     close_descriptor(inherited.log);
-    close_descriptor(inherited.channel);
+    close_descriptor(inherited.input);
+    close_descriptor(inherited.output);
     close_descriptor(inherited.library);
     if (rc != 0) {
         buffer_add_text(error, strerror(rc));
@@ -249,7 +265,8 @@ static struct real_process *spawn_process(const struct real_host *base, const st
     struct real_process *process = xcalloc(1, sizeof(*process));
 
     process->owner = getpid();
-    process->channel = -1;
+    process->input = -1;
+    process->output = -1;
     if (start_process(host, launch, process, error))
         return process;
 
@@ -259,7 +276,7 @@ static struct real_process *spawn_process(const struct real_host *base, const st
 
 static bool exchange_frames(struct real_process *process, struct bytes input, struct buffer *output)
 {
-    return frame_send(process->channel, input) && frame_receive(process->channel, output);
+    return frame_send(process->input, input) && frame_receive(process->output, output);
 }
 
 void process_host_init(struct process_host *host, const char *executable, enum real_parentage parentage)

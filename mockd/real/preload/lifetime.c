@@ -17,11 +17,11 @@
 
 enum { WATCHER_STACK_SIZE = 256 << 10 };
 
-static void *watch_channel(void *directory)
+static void *watch_input(void *directory)
 {
-    struct pollfd channel = {.fd = REAL_CHANNEL_FD, .events = POLLRDHUP};
+    struct pollfd input = {.fd = REAL_INPUT_FD, .events = POLLRDHUP};
 
-    while (ppoll(&channel, 1, NULL, NULL) <= 0)
+    while (ppoll(&input, 1, NULL, NULL) <= 0)
         continue;
 
     directory_remove(directory);
@@ -43,7 +43,7 @@ static void close_inherited_descriptors(void)
 
         if (!bytes_to_integer(bytes_of(entry->d_name), &fd))
             continue;
-        if (fd > REAL_CHANNEL_FD && fd != dirfd(descriptors))
+        if (fd > REAL_OUTPUT_FD && fd != dirfd(descriptors))
             syscall(SYS_close, (int)fd);
     }
     closedir(descriptors);
@@ -73,7 +73,7 @@ void lifetime_begin(void)
     /* Disque overwrites the environment with its process title, so the thread needs a copy. */
     pthread_attr_init(&attributes);
     pthread_attr_setstacksize(&attributes, WATCHER_STACK_SIZE);
-    if (pthread_create(&watcher, &attributes, watch_channel, xmemdup(directory, strlen(directory) + 1)) != 0)
+    if (pthread_create(&watcher, &attributes, watch_input, xmemdup(directory, strlen(directory) + 1)) != 0)
         turn_refuse("cannot start a thread in it");
 }
 

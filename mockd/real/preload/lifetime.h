@@ -2,9 +2,9 @@
 #ifndef MOCKD_REAL_PRELOAD_LIFETIME_H
 #define MOCKD_REAL_PRELOAD_LIFETIME_H
 
-/* Ties the process to the host's end of the channel. Once that is closed, for example because the test was
- * killed, a thread removes the node's directory and kills the process and its children, whatever Disque is
- * doing. */
+/* Ties the process to the host's end of its input socket. Once that is closed, for example because the test
+ * was killed, a thread removes the node's directory and kills the process and its children, whatever Disque
+ * is doing. */
 
 /* Enters the node's directory, closes the descriptors that it inherited, and starts that thread. */
 void lifetime_begin(void);

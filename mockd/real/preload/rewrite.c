@@ -38,7 +38,7 @@ OVERRIDE(pid_t, fork, (void))
         running_child = pid;
     if (pid == 0) {
         is_child = true;
-        syscall(SYS_close, REAL_CHANNEL_FD);
+        syscall(SYS_close, REAL_OUTPUT_FD); /* so that the host notices if the parent dies */
     }
     return pid;
 }

@@ -51,7 +51,7 @@ static void receive_input(void)
     struct record record;
 
     input.size = 0;
-    if (!frame_receive(REAL_CHANNEL_FD, &input))
+    if (!frame_receive(REAL_INPUT_FD, &input))
         lifetime_await_end();
 
     turn.job_id_field = (struct bytes){0};
@@ -63,7 +63,7 @@ static void receive_input(void)
 
 static void send_output(void)
 {
-    if (!frame_send(REAL_CHANNEL_FD, buffer_bytes(&output)))
+    if (!frame_send(REAL_OUTPUT_FD, buffer_bytes(&output)))
         lifetime_await_end();
     output.size = 0;
 }
