@@ -35,7 +35,8 @@ def ctest(program, build):
         """Returns the JUnit cases by name."""
         report = Path("junit.xml").absolute()
         paths = ["--test-dir", build, "--output-junit", report]
-        program("ctest").run(options, *paths, status=status, env=os.environ | {"BUG": bug})
+        variables = {"BUG": bug, "MARKER": str(Path("marker").absolute())}
+        program("ctest").run(options, *paths, status=status, env=os.environ | variables)
         return {case.get("name"): case for case in ElementTree.parse(report).iter("testcase")}
 
     return run
@@ -107,8 +108,28 @@ def test_program_that_was_not_built_fails(ctest):
 
 
 def test_listed_test_that_never_runs_fails(ctest):
-    [case] = ctest("-R may_hang", status=CTEST_FAILED, bug="changes tests").values()
+    [case] = ctest("-R may_hang", status=CTEST_FAILED, bug="fewer tests").values()
     assert "without reaching this test" in case.findtext("system-out")
+
+
+def test_test_that_was_not_listed_fails_the_others(ctest):
+    [case] = ctest("-R may_hang", status=CTEST_FAILED, bug="more tests").values()
+    assert "were not listed" in case.findtext("system-out")
+
+
+def test_each_test_gets_its_own_xml_file(ctest, monkeypatch, tmp_path):
+    monkeypatch.setenv("CMOCKA_MESSAGE_OUTPUT", "xml")
+    monkeypatch.setenv("CMOCKA_XML_FILE", str(tmp_path / "results.xml"))
+    ctest("-R ^plain", status=0)
+
+    names = {
+        path.name: ElementTree.parse(path).find(".//testcase").get("name") for path in Path().glob("res*")
+    }
+    assert names == {
+        "results.plain.1.xml": "has_its_settings",
+        "results.plain.2.xml": "may_hang",
+        "results.plain.3.xml": "skips",
+    }
 
 
 def test_program_still_runs_all_of_its_tests_by_itself(program, build):

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -42,6 +43,19 @@ static void skips(void **state)
     skip();
 }
 
+static void is_unlisted(void **state)
+{
+    (void)state;
+}
+
+/* The first run of each session of CTest lists the tests, and creates the directory that MARKER names. */
+static bool is_listing(void)
+{
+    const char *marker = getenv("MARKER");
+
+    return marker != NULL && mkdir(marker, 0700) == 0;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -49,11 +63,14 @@ int main(void)
         cmocka_unit_test(may_hang),
         cmocka_unit_test(skips),
     };
+    const struct CMUnitTest unlisted[] = {cmocka_unit_test(is_unlisted)};
 
     if (has_bug("no tests"))
         return 0;
-    if (has_bug("changes tests") && getenv("GREETING") != NULL) /* is not set while the tests are listed */
+    if (has_bug("fewer tests") && !is_listing())
         return 0;
+    if (has_bug("more tests") && !is_listing())
+        cmocka_run_group_tests(unlisted, NULL, NULL);
     if (has_bug("filter"))
         cmocka_set_skip_filter("may_hang");
 
