@@ -11,7 +11,7 @@ target_link_options(mockd_coverage_flags INTERFACE --coverage)
 target_compile_options(mockd_coverage_flags INTERFACE -ffunction-sections)
 target_link_options(mockd_coverage_flags INTERFACE LINKER:--gc-sections)
 
-# Programs also save their counters in _exit and on SIGTERM.
+# Programs also save their counters in _exit and on a fatal signal.
 add_library(mockd_save_counters OBJECT ${CMAKE_CURRENT_LIST_DIR}/save_counters.c)
 set_target_properties(mockd_save_counters PROPERTIES POSITION_INDEPENDENT_CODE ON C_VISIBILITY_PRESET default)
 target_sources(mockd_coverage_flags INTERFACE

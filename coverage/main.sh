@@ -4,7 +4,7 @@
 # It honors CC, CXX, CFLAGS and CXXFLAGS. If you select another version of gcc, set GCOV to its gcov.
 #
 # The file to copy is docs/ci/coverage.sh. In mockd's source tree, coverage/bundle generates it from coverage/main.sh
-# and its three tools: coverage-wrap, save_counters.c and report.py.
+# and the files that write_tools names.
 set -eu
 exec 3>&1 >&2
 cd -P .
@@ -14,7 +14,7 @@ tools=$out/coverage-tools
 main() {
     # An earlier build would contribute its counters and the data of deleted sources.
     rm -rf "$out"
-    mkdir -p "$tools/compilers"
+    mkdir -p "$tools/compilers" "$tools/links"
     write_tools
     python3 -I "$tools/report.py" "$out" --check-settings
     if ${CC:-cc} -dM -E - </dev/null | grep -q __clang__; then
@@ -22,21 +22,21 @@ main() {
     fi
     ${CC:-cc} -fPIC -c "$tools/save_counters.c" -o "$tools/program.o"
     ${CC:-cc} -fPIC -c "$tools/save_counters.c" -o "$tools/library.o" -DSHARED_LIBRARY
+    echo '{ __gcov_master; coverage_libraries; };' >"$tools/exports"
     use_wrapper
 
     cmake -S . -B "$out" "$@" -DCMAKE_BUILD_TYPE=Debug
     if grep -Eqs '^set\(CMAKE_(C|CXX)_COMPILER_ID ".*Clang' "$out"/CMakeFiles/*/CMake*Compiler.cmake; then
         reject_compiler
     fi
-    cmake --build "$out"
+    cmake --build "$out" --config Debug
     check_instrumentation
-
-    # Programs that the build ran, such as code generators, are not tests.
-    find "$out" -name '*.gcda' -delete
+    reset_counters
 
     # After a failed test, still write the reports, unless no test has recorded any coverage.
     status=0
-    ctest --test-dir "$out" --no-tests=error --output-on-failure --output-junit ctest.xml || status=$?
+    ctest --test-dir "$out" -C Debug --no-tests=error --output-on-failure --output-junit ctest.xml || status=$?
+    find "$out" -name '*.gcda' -empty -delete
     if [ "$status" -ne 0 ] && [ -z "$(find "$out" -name '*.gcda')" ]; then
         exit "$status"
     fi
@@ -50,11 +50,12 @@ reject_compiler() {
 }
 
 # A project can set its own compiler or its own launcher, so the wrapper is both.
-# shellcheck disable=SC2016 # the new scripts expand these variables
+# shellcheck disable=SC2016,SC2059 # the new scripts expand these variables, and share a format
 use_wrapper() {
-    # These must stay out of PATH, where they could find themselves.
-    printf '#!/bin/sh\nexec "${0%%/*}/../coverage-wrap" %s "$@"\n' "${CC:-cc}" >"$tools/compilers/cc"
-    printf '#!/bin/sh\nexec "${0%%/*}/../coverage-wrap" %s "$@"\n' "${CXX:-c++}" >"$tools/compilers/c++"
+    # These must stay out of PATH, where they could find themselves. Each is also the wrapper's one-word compiler.
+    script='#!/bin/sh\n[ -z "$COVERAGE_WRAPPED" ] || exec %s "$@"\nexec "${0%%/*}/../coverage-wrap" "$0" "$@"\n'
+    printf "$script" "${CC:-cc}" >"$tools/compilers/cc"
+    printf "$script" "${CXX:-c++}" >"$tools/compilers/c++"
     chmod +x "$tools/coverage-wrap" "$tools"/compilers/*
     export CC="$tools/compilers/cc" CXX="$tools/compilers/c++"
     for step in C_COMPILER CXX_COMPILER C_LINKER CXX_LINKER; do
@@ -74,10 +75,23 @@ check_instrumentation() {
     done
 }
 
+# Programs that the build ran, such as code generators, are not tests. Leaves the files writable for a service that drops
+# its privileges, and could not create them.
+reset_counters() {
+    find "$out" -name '*.gcda' -delete
+    find "$tools/links" -name starts -delete -exec sh -c 'umask 0 && truncate --size=4 "$@"' - {} +
+    find "$out" -name '*.gcno' ! -name '*.inline.gcno' \
+        -exec sh -c 'umask 0 && for notes; do : >"${notes%.gcno}.gcda"; done' - {} +
+}
+
 write_tools() {
     cp "$(dirname "$0")/coverage-wrap" "$tools"
 
+    cp "$(dirname "$0")/fork_and_exec.h" "$tools"
+
     cp "$(dirname "$0")/save_counters.c" "$tools"
+
+    cp "$(dirname "$0")/receipt.c" "$tools"
 
     cp "$(dirname "$0")/report.py" "$tools"
 }

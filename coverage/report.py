@@ -6,14 +6,17 @@ import re
 import subprocess
 import sys
 import time
+from bisect import bisect
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from fractions import Fraction
+from functools import cache
 from pathlib import Path
 from typing import Any, Collection, NamedTuple, Optional
 from xml.etree.ElementTree import Element, ElementTree, SubElement
 
 OUT = Path(sys.argv[1])
+LINKS = OUT / "coverage-tools/links"  # has a directory for each program and shared library
 EXCLUDED_DIRECTORIES = [Path(name).absolute() for name in ("build", "test", "tests", str(OUT))]
 EXCLUDED_DIRECTORIES += [path.resolve() for path in EXCLUDED_DIRECTORIES]
 SETTING_NAMES = ["exclude", "filter", "exclude-throw-branches", "fail-under-line", "fail-under-branch"]
@@ -23,7 +26,15 @@ COMMENT_OR_LITERAL = re.compile(r"""//.*|/\*.*?(\*/|$)|"(\\.|[^"\\])*"|'(\\.|[^'
 ASSERTION = re.compile(r"(?<![\w.>:])assert\s*\([^;]*")
 FUNCTION_HEADER = re.compile(r"^(?!else\b)\w[\w\s*]*[\s*]\w+\([^()]*\)\s*\{")
 MAY_BRANCH = re.compile(r"[()?]|&&|\|\|")  # parentheses cover conditions, loops and macros
-CONSTEXPR = re.compile(r"\bconstexpr\b")
+BLOCK_COMMENT_OR_LITERAL = re.compile(rf"/\*[\s\S]*?\*/|{COMMENT_OR_LITERAL.pattern}")
+DECLARATION = re.compile(r"[^;{}]*[;{}]")
+# A function that is constexpr (perhaps through a macro), defaulted, or implicit and thus without parameters.
+MAY_BE_CONSTANT = re.compile(r"(?i:constexpr|consteval)|=\s*default\b|^[^(]*$")
+
+
+class Position(NamedTuple):
+    line: int
+    column: int
 
 
 class Function(NamedTuple):
@@ -121,12 +132,28 @@ def is_measured(path: Path, settings: dict[str, list[str]]) -> bool:
     return any(map(matches, settings["filter"])) if settings["filter"] else path.is_relative_to(Path.cwd())
 
 
-def remove_constexpr_functions(path: Path, file: dict[str, Any]) -> None:
+@cache
+def find_constant_declarations(path: Path) -> list[tuple[Position, Position]]:
+    """Returns the start and end of each declaration that MAY_BE_CONSTANT matches."""
+    text = path.read_text("latin-1")
+    code = BLOCK_COMMENT_OR_LITERAL.sub(lambda match: re.sub(".", " ", match[0]), text)
+    line_starts = [0, *(newline.end() for newline in re.finditer("\n", code))]
+
+    def get_position(offset: int) -> Position:
+        line = bisect(line_starts, offset)
+        return Position(line, offset - line_starts[line - 1] + 1)
+
+    declarations = [match for match in DECLARATION.finditer(code) if MAY_BE_CONSTANT.search(match[0])]
+    return [(get_position(match.start()), get_position(match.end())) for match in declarations]
+
+
+def remove_constant_functions(path: Path, file: dict[str, Any]) -> None:
     """The compiler may have evaluated those that only the extra pass emits, so no test can cover them."""
-    lines = {
-        number for number, text in enumerate(read_lines(path), 1) if CONSTEXPR.search(text.partition("{")[0])
-    }
-    names = {function["name"] for function in file["functions"] if function["start_line"] in lines}
+    names = set()
+    for function in file["functions"]:
+        position = Position(function["start_line"], function["start_column"])
+        if any(start <= position < end for start, end in find_constant_declarations(path)):
+            names.add(function["name"])
     file["functions"] = [function for function in file["functions"] if function["name"] not in names]
     file["lines"] = [line for line in file["lines"] if line.get("function_name") not in names]
 
@@ -150,24 +177,52 @@ def add_counts(source: Source, file: dict[str, Any], skips_throws: bool) -> None
                 source.branches[line["line_number"]][owner, index] += max(branch["count"], 0)
 
 
+def run_gcov(notes: Path) -> Any:
+    program = os.environ.get("GCOV") or "gcov"
+    command = [program, "--branch-probabilities", "--json-format", "--stdout", str(notes)]
+    gcov = subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace")
+    if gcov.returncode != 0:
+        sys.exit(f"{gcov.stderr}coverage.sh: gcov failed on {notes}; set GCOV to the gcov of your gcc")
+    return json.loads(gcov.stdout)
+
+
+def count_receipts(link: Path) -> int:
+    [file] = run_gcov(link / "receipt.gcno")["files"]
+    [function] = [function for function in file["functions"] if function["name"] == "sign_receipt"]
+    return int(function["execution_count"])
+
+
+def check_counters_were_saved() -> None:
+    """Exits if a process left no receipt, because the lines that it ran would seem untested."""
+    losses = []
+    for link in LINKS.iterdir():
+        started = int.from_bytes((link / "starts").read_bytes(), sys.byteorder)
+        lost = started - count_receipts(link) if started else 0
+        if lost > 0:
+            name = os.path.relpath(os.fsdecode((link / "name").read_bytes()).strip())
+            losses.append(f"coverage.sh: {name} could not save its counters in {lost} of {started} processes")
+    if losses:
+        advice = (
+            "A process must end before its test does, not by SIGKILL, and be able to write the .gcda\n"
+            f"files in {OUT}."
+        )
+        sys.exit("\n".join([*sorted(losses), advice]))
+
+
 def read_counts(settings: dict[str, list[str]]) -> dict[Path, Source]:
     sources: dict[Path, Source] = defaultdict(Source)
     names: dict[Path, Path] = {}  # by real path, because several links can lead to one file
     for notes in sorted(OUT.rglob("*.gcno")):
-        program = os.environ.get("GCOV") or "gcov"
-        command = [program, "--branch-probabilities", "--json-format", "--stdout", str(notes)]
-        gcov = subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace")
-        if gcov.returncode != 0:
-            sys.exit(f"{gcov.stderr}coverage.sh: gcov failed on {notes}; set GCOV to the gcov of your gcc")
-
-        report = json.loads(gcov.stdout)
+        if notes.is_relative_to(LINKS):
+            continue
+        report = run_gcov(notes)
         for file in report["files"]:
             path = choose_name(find_source(file["file"], Path(report["current_working_directory"]), notes))
             # A #line directive can name a file that does not exist.
             if not (file["lines"] and is_measured(path, settings) and path.is_file()):
                 continue
             if notes.name.endswith(".inline.gcno"):
-                remove_constexpr_functions(path, file)
+                remove_constant_functions(path, file)
             source = sources[names.setdefault(path.resolve(), path)]
             add_counts(source, file, "yes" in settings["exclude-throw-branches"])
     return dict(sorted(sources.items()))
@@ -279,6 +334,7 @@ def main() -> int:
     if "--check-settings" in sys.argv:
         return 0
 
+    check_counters_were_saved()
     sources = read_counts(settings)
     for path, source in sources.items():
         remove_excluded_lines(path, source)

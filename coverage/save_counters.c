@@ -1,6 +1,6 @@
-/* gcov saves its counters only in exit(). Linked into a program, this also saves them in _exit() and when
- * SIGTERM has its default action. The program still sees SIG_DFL as that action, and can replace or restore
- * it. */
+/* gcov saves its counters only in exit(). Linked into a program, this also saves them in _exit() and when a
+ * signal's default action ends the process. The program still sees SIG_DFL as that action, and can replace or
+ * restore it. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <signal.h>
@@ -27,13 +27,16 @@ void __real___gcov_reset(void);
 /* gcov is not reentrant, and a partly written file would be corrupt. */
 static void dump_uninterrupted(void)
 {
-    sigset_t term;
+    sigset_t blocked;
     sigset_t old;
 
-    sigemptyset(&term);
-    sigaddset(&term, SIGTERM);
-    sigprocmask(SIG_BLOCK, &term, &old);
+    sigfillset(&blocked);
+    sigdelset(&blocked, SIGALRM); /* ends a dump that hangs; see save_counters */
+    sigprocmask(SIG_BLOCK, &blocked, &old);
     __real___gcov_dump();
+
+    /* gcov saves nothing more until it is reset, and a parent shares that state with its child of vfork. */
+    __real___gcov_reset();
     sigprocmask(SIG_SETMASK, &old, NULL);
 }
 
@@ -75,7 +78,7 @@ __attribute__((destructor(101))) static void remove_library(void)
 
 #else
 
-enum { SAVE_TIMEOUT_S = 5 };
+enum { SAVE_TIMEOUT_S = 5, STANDARD_SIGNAL_MAX = 31 };
 
 struct library *coverage_libraries;
 
@@ -125,6 +128,7 @@ static void save_counters(void)
     pid_t pid = (pid_t)syscall(SYS_clone, 0L, 0L, 0L, 0L, 0L);
 
     if (pid == 0) {
+        set_action(SIGABRT, SIG_DFL); /* abort() unblocks it, and a handler would start another copy */
         set_action(SIGALRM, SIG_DFL);
         alarm(SAVE_TIMEOUT_S);
         __wrap___gcov_dump();
@@ -139,7 +143,7 @@ static void save_counters(void)
     __wrap___gcov_reset();
 }
 
-static void on_sigterm(int number)
+static void on_fatal_signal(int number)
 {
     save_counters();
     set_action(number, SIG_DFL);
@@ -150,33 +154,47 @@ static void on_sigterm(int number)
 __attribute__((destructor(101))) static void tear_down(void)
 {
     set_action(SIGTERM, SIG_IGN);
+    set_action(SIGINT, SIG_IGN);
+}
+
+static bool is_fatal_by_default(int number)
+{
+    static const int others[] = {SIGCHLD, SIGCONT, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG, SIGWINCH};
+
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
+        if (number == others[i])
+            return false;
+    }
+    return getpid() != 1; /* a container's first process ignores it */
 }
 
 static sighandler_t to_real(int number, sighandler_t handler)
 {
-    bool is_fatal = handler == SIG_DFL && getpid() != 1; /* a container's first process ignores it */
-
-    return number == SIGTERM && is_fatal ? on_sigterm : handler;
+    return handler == SIG_DFL && is_fatal_by_default(number) ? on_fatal_signal : handler;
 }
 
 static sighandler_t to_visible(sighandler_t handler)
 {
-    return handler == on_sigterm ? SIG_DFL : handler;
+    return handler == on_fatal_signal ? SIG_DFL : handler;
 }
 
 /* The overrides call this too, because a library's constructor may use them first. */
 __attribute__((constructor(101))) static void set_up(void)
 {
-    struct sigaction action;
-
     if (real_sigaction != NULL)
         return;
     real_exit = dlsym(RTLD_NEXT, "_exit");
     real_sigaction = dlsym(RTLD_NEXT, "sigaction");
 
-    real_sigaction(SIGTERM, NULL, &action);
-    action.sa_handler = to_real(SIGTERM, action.sa_handler);
-    real_sigaction(SIGTERM, &action, NULL);
+    for (int number = 1; number <= STANDARD_SIGNAL_MAX; number++) {
+        struct sigaction action;
+
+        if (number == SIGKILL || number == SIGSTOP)
+            continue;
+        real_sigaction(number, NULL, &action);
+        action.sa_handler = to_real(number, action.sa_handler);
+        real_sigaction(number, &action, NULL);
+    }
 }
 
 OVERRIDE int sigaction(int number, const struct sigaction *action, struct sigaction *old)

@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+import tempfile
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -192,8 +193,11 @@ def read_hits(path):
         {"before_target": "set(CMAKE_UNITY_BUILD ON)"},
         {"before_target": "add_compile_options(-fno-profile-arcs -fno-test-coverage)"},
         {"before_project": "set(CMAKE_C_COMPILER gcc)"},
+        {"before_target": "add_compile_options(-fprofile-dir=elsewhere -fprofile-exclude-files=shop)"},
+        {"before_target": "add_compile_options(-fsanitize=undefined -Wall -Wpedantic -Werror)"},
+        {"before_target": "add_link_options(-Wl,--wrap=open,--wrap,malloc -Xlinker --wrap=getpid)"},
     ],
-    ids=["appended", "replaced", "lto", "prefix_map", "launcher", "unity", "disabled", "compiler"],
+    ids="appended replaced lto prefix_map launcher unity disabled compiler profile sanitizer mocks".split(),
 )
 def test_project_settings_do_not_hide_untested_line(program, settings):
     write_project(PRICE, **settings)
@@ -201,6 +205,19 @@ def test_project_settings_do_not_hide_untested_line(program, settings):
     output = program(SCRIPT).passes("")
     assert_total(output, "lines", 4, 5)
     assert_total(output, "branches", 1, 2)
+
+
+def test_environment_does_not_move_counters(program, monkeypatch, tmp_path):
+    write_project(RUN)
+    monkeypatch.setenv("GCOV_PREFIX", str(tmp_path / "elsewhere"))
+
+    assert_total(program(SCRIPT).passes(""), "lines", 1, 1)
+
+
+def test_multi_config_generator_runs_tests(program):
+    write_project(RUN)
+
+    assert_total(program(SCRIPT).passes("-G 'Ninja Multi-Config'"), "lines", 1, 1)
 
 
 def test_subdirectory_with_own_flags_counts(program):
@@ -368,6 +385,52 @@ def test_terminated_child_counts_and_ends_as_usual(program, set_up, is_expected)
     assert (hits[6], hits[7]) == (1, 1)
 
 
+@pytest.mark.parametrize("fork, flags", [("fork", "-std=c11"), ("vfork", "")])
+def test_child_that_calls_exec_counts(program, fork, flags):
+    end = 'execlp("sh", "sh", "-c", "exit 7", NULL)'
+    source = WORKER.format(fork=fork, set_up="", end=end, stop="", is_expected=EXITED)
+    write_project(source, before_target=f"add_compile_options({flags})")
+
+    program(SCRIPT).passes("")
+    hits = read_hits("shop.c")
+    assert (hits[6], hits[7]) == (1, 1)
+
+
+@pytest.mark.parametrize("name", ["SIGINT", "SIGABRT"])
+def test_child_that_other_signal_ends_counts(program, name):
+    set_up = f"signal({name}, SIG_DFL)"
+    is_expected = f"WTERMSIG(status) == {name}"
+    stop = f"kill(pid, {name})"
+    write_project(
+        WORKER.format(fork="fork", set_up=set_up, end="pause()", stop=stop, is_expected=is_expected)
+    )
+
+    program(SCRIPT).passes("")
+    assert read_hits("shop.c")[6] == 1
+
+
+def test_killed_child_is_an_error(program):
+    write_project(WORKER.format(fork="fork", set_up="", end="pause()", stop="kill(pid, 9)", is_expected="1"))
+
+    output = program(SCRIPT).fails("")
+    output.assert_lines("coverage.sh: build/coverage/shop could not save its counters in 1 of 2 processes")
+    assert "lines:" not in output
+
+
+@pytest.mark.skipif(os.getuid() != 0, reason="only root can change its user")
+@pytest.mark.parametrize("mode, status", [(0o755, 0), (0o700, 1)], ids=["reachable", "private"])
+def test_child_that_drops_root_counts_or_is_an_error(program, monkeypatch, mode, status):
+    with tempfile.TemporaryDirectory(dir="/tmp") as directory:  # pytest's directories are private
+        os.chmod(directory, mode)
+        monkeypatch.chdir(directory)
+        write_project(
+            WORKER.format(fork="fork", set_up="setuid(1)", end="exit(7)", stop="", is_expected=EXITED)
+        )
+
+        output = program(SCRIPT).run("", status=status)
+        assert "could not save" in output if status else read_hits("shop.c")[6] == 1
+
+
 @pytest.mark.parametrize(
     "set_up, workers, is_expected",
     [("pthread_create(&thread, 0, idle, 0)", 3, TERMINATED), ("signal(SIGTERM, on_signal)", 300, EXITED)],
@@ -376,7 +439,8 @@ def test_terminated_child_counts_and_ends_as_usual(program, set_up, is_expected)
 def test_child_terminated_in_malloc_ends_as_usual(program, set_up, workers, is_expected):
     write_supervised_project(ALLOCATOR.format(set_up=set_up), workers, 2000, is_expected)
 
-    program(SCRIPT).passes("")
+    program(SCRIPT).start("").wait()  # it fails if a worker could not save its counters
+    assert ElementTree.parse("build/coverage/ctest.xml").find("testcase").get("status") == "run"
 
 
 def test_child_terminated_around_exec_ends_as_usual(program):
@@ -644,6 +708,21 @@ def test_constexpr_function_counts_only_if_called_at_run_time(program):
     assert read_hits("shop.cpp") == {2: 0, 4: 0, 5: 1}
 
 
+def test_function_that_compiler_evaluates_does_not_count(program):
+    source = """struct Stats { Stats() = default; int done = 0; };
+    struct Implicit { int done = 0; };
+    constexpr int /* ; */
+    twice(int n) { return 2 * n; }
+    /* Not
+       constexpr. */ inline int refund() { return 1; }
+    int run() { Stats a; Implicit b; constexpr int c = twice(0); return a.done + b.done + c; }
+    """
+    write_project(source, "cpp")
+
+    program(SCRIPT).passes("")
+    assert read_hits("shop.cpp") == {6: 0, 7: 1}
+
+
 def test_functions_from_one_macro_count_separately(program):
     source = """#define SIGN(name) int name(int n) { if (n < 0) return -1; return 1; }
     SIGN(tested) SIGN(untested)
@@ -721,6 +800,7 @@ def test_build_directory_can_be_rebuilt_without_script(program):
         ("report.py", "mypy", "--strict"),
         ("save_counters.c", "gcc", "-fsyntax-only -Wall -Wextra -Werror"),
         ("save_counters.c", "gcc", "-fsyntax-only -Wall -Wextra -Werror -DSHARED_LIBRARY"),
+        ("receipt.c", "gcc", "-fsyntax-only -Wall -Wextra -Werror"),
         ("save_counters.c", "clang-tidy", "--"),
         ("save_counters.c", "clang-tidy", "-- -DSHARED_LIBRARY"),
     ],
