@@ -5,22 +5,20 @@
 #include "mockd/serve.h"
 #include "mockd/steps/save.h"
 
-static const struct output_kind recording = {"^" SAVE_TITLE, "file exists and is not a recording"};
+static const struct output_kind recording = {.header_pattern = "^" SAVE_TITLE,
+                                             .mismatch_error = "file exists and is not a recording"};
 
 /* Returns NULL on success, or an error message without the path. */
 static const char *save_file_write(struct mockd *cluster, const char *path)
 {
-    struct output output;
     struct buffer text = {0};
-    const char *error = output_open(&output, path, &recording);
-
-    if (error != NULL)
-        return error;
 
     recording_write_scenario(cluster, &text);
-    fwrite(text.data, 1, text.size, output.file);
+
+    const char *error = output_write(path, &recording, buffer_bytes(&text));
+
     buffer_fini(&text);
-    return output_close(&output);
+    return error;
 }
 
 int mockd_save(struct mockd *cluster, const char *path, char *error, size_t error_size)

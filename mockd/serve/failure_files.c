@@ -98,46 +98,6 @@ static const char *prepare_paths(struct failure *failure, const char *test_name)
     return NULL;
 }
 
-/* Creates a temporary file next to `path`, and stores its name in `temp_path`. Unlike mkstemp, this lets the
- * umask decide the permissions. Returns NULL and sets errno on failure. */
-static FILE *create_temp_file(const char *path, struct buffer *temp_path)
-{
-    for (unsigned number = 0;; number++) {
-        FILE *file;
-
-        temp_path->size = 0;
-        buffer_printf(temp_path, "%s.%u.tmp", path, number);
-        file = fopen(temp_path->data, "wxe");
-        if (file != NULL || errno != EEXIST)
-            return file;
-    }
-}
-
-/* Replaces `path` atomically, because another process may be saving a test of the same name. Returns an error
- * message or NULL. */
-static const char *replace_file(const char *path, struct bytes text)
-{
-    struct buffer temp_path = {0};
-    struct output output = {create_temp_file(path, &temp_path)};
-    const char *error;
-
-    if (output.file == NULL) {
-        error = strerror(errno);
-        goto out;
-    }
-
-    fwrite(text.data, 1, text.size, output.file);
-    error = output_close(&output);
-    if (error == NULL && rename(temp_path.data, path) != 0)
-        error = strerror(errno);
-    if (error != NULL)
-        remove(temp_path.data);
-
-out:
-    buffer_fini(&temp_path);
-    return error;
-}
-
 /* Writes the summary, and saves both files. Returns an error message or NULL. */
 static const char *save_failure(struct mockd *cluster, const char *test_name, struct failure *failure)
 {
@@ -158,9 +118,9 @@ static const char *save_failure(struct mockd *cluster, const char *test_name, st
     failure_summary_write(cluster, &failure->summary);
     buffer_printf(&details, "%s\n%s", failure->summary.data, failure->report.data);
 
-    error = replace_file(failure->scenario_path.data, buffer_bytes(&scenario));
+    error = output_replace(failure->scenario_path.data, buffer_bytes(&scenario));
     if (error == NULL)
-        error = replace_file(failure->report_path.data, buffer_bytes(&details));
+        error = output_replace(failure->report_path.data, buffer_bytes(&details));
 
     buffer_fini(&details);
     buffer_fini(&scenario);

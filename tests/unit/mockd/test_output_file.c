@@ -5,6 +5,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -12,7 +14,8 @@
 #define NEW_REPORT "# My report\none thing failed\n"
 #define LOG        "1700000000.000000 cluster 1\n"
 
-static const struct output_kind report = {"^# My report\n", "file exists and is not a report"};
+static const struct output_kind report = {.header_pattern = "^# My report\n",
+                                          .mismatch_error = "file exists and is not a report"};
 
 struct fixture {
     const char *dir;
@@ -50,13 +53,7 @@ static void assert_content(const char *path, struct bytes expected)
 /* Writes `text` to the output file at `path`. Returns NULL on success, or an error message. */
 static const char *write_output(const char *path, const struct output_kind *kind, const char *text)
 {
-    struct output output;
-    const char *error = output_open(&output, path, kind);
-
-    if (error != NULL)
-        return error;
-    fputs(text, output.file);
-    return output_close(&output);
+    return output_write(path, kind, bytes_of(text));
 }
 
 TEST(file_of_another_kind_is_preserved, struct fixture *f)
@@ -111,6 +108,51 @@ TEST(event_log_is_truncated_on_open, struct fixture *f)
     fflush(output.file);
     assert_content(f->path, bytes_of(LOG));
     assert_null(output_close(&output));
+}
+
+TEST(failed_write_keeps_older_report, struct fixture *f)
+{
+    struct rlimit saved;
+
+    write_file(f->path, OLD_REPORT);
+    getrlimit(RLIMIT_FSIZE, &saved);
+    signal(SIGXFSZ, SIG_IGN);
+    setrlimit(RLIMIT_FSIZE, &(struct rlimit){strlen(NEW_REPORT) - 1, saved.rlim_max});
+
+    const char *error = write_output(f->path, &report, NEW_REPORT);
+
+    setrlimit(RLIMIT_FSIZE, &saved);
+    signal(SIGXFSZ, SIG_DFL);
+    assert_string_equal(error, strerror(EFBIG));
+    assert_content(f->path, bytes_of(OLD_REPORT));
+}
+
+TEST(new_report_is_absent_until_closed, struct fixture *f)
+{
+    struct output output;
+
+    assert_null(output_open(&output, f->path, &report));
+    fputs(NEW_REPORT, output.file);
+    fflush(output.file);
+    assert_int_equal(access(f->path, F_OK), -1);
+    assert_null(output_close(&output));
+    assert_content(f->path, bytes_of(NEW_REPORT));
+}
+
+TEST(replaced_report_keeps_link_and_permissions, struct fixture *f)
+{
+    const char *link = formatted("%s/link", f->dir);
+    struct stat status;
+
+    write_file(f->path, OLD_REPORT);
+    assert_int_equal(chmod(f->path, 0640), 0);
+    assert_int_equal(symlink("out", link), 0);
+    assert_null(write_output(link, &report, NEW_REPORT));
+    unlink(link);
+
+    assert_content(f->path, bytes_of(NEW_REPORT));
+    assert_int_equal(stat(f->path, &status), 0);
+    assert_int_equal(status.st_mode & 0777, 0640);
 }
 
 TEST(read_only_file_is_preserved, struct fixture *f)
