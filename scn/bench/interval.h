@@ -32,7 +32,7 @@ double interval_margin(struct interval cost);
 /* Returns true if the range is wider than its margin. */
 bool interval_is_estimate(struct interval cost);
 
-/* Returns true if the range includes zero or is within its margin of zero. */
+/* Returns true for an estimate that comes within its margin of zero, or another cost that rounds to zero. */
 bool interval_may_be_zero(struct interval cost);
 
 /* Returns the distance from the range that a limit must exceed to get a verdict. This is the margin or, for

@@ -57,35 +57,45 @@ static struct interval get_likely_range(struct interval calls)
     return round_interval((struct interval){calls.low - width, calls.high + width});
 }
 
-int limits_check_system_calls(const struct limits *limits, struct interval calls, bool is_comparison,
-                              const char *subject)
+static void print_error_prefix(const char *subject)
 {
-    bool has_default = is_comparison && limits->instructions.is_set;
-
-    if (!limits->system_calls.is_set && !has_default)
-        return EXIT_PASSED;
-
-    struct interval likely = get_likely_range(calls);
-    double limit = limits->system_calls.per_job;
-
-    if (likely.high <= limit)
-        return EXIT_PASSED;
-
     fputs("scn: ", stderr);
     if (subject != NULL)
         text_printf(stderr, "%s: ", subject);
+}
 
-    if (likely.low > limit) {
-        fprintf(stderr,
-                "the result exceeds the limit of %.10g system calls per job; if that is intended, pass "
-                "--syscall-limit %.2f\n",
-                limit, likely.high);
-        return EXIT_FAILED;
+static int report_excess(double limit, struct interval likely, const char *subject)
+{
+    print_error_prefix(subject);
+    fprintf(stderr,
+            "the result exceeds the limit of %.10g system calls per job; if that is intended, pass "
+            "--syscall-limit %.2f\n",
+            limit, likely.high);
+    return EXIT_FAILED;
+}
+
+int limits_check_system_calls(const struct limits *limits, struct interval calls, bool is_comparison,
+                              const char *subject)
+{
+    struct interval likely = get_likely_range(calls);
+    double limit = limits->system_calls.per_job;
+
+    /* The user did not ask for the default limit, so it fails only an increase that every run shows. */
+    if (!limits->system_calls.is_set) {
+        bool has_default = is_comparison && limits->instructions.is_set;
+
+        return has_default && round_calls(calls.low) > 0 ? report_excess(0, likely, subject) : EXIT_PASSED;
     }
+
+    if (likely.high <= limit)
+        return EXIT_PASSED;
+    if (likely.low > limit)
+        return report_excess(limit, likely, subject);
 
     /* The next measurement has a range of its own, so the top of this one would be too tight a limit. */
     double roomy_limit = likely.high + (calls.high - calls.low);
 
+    print_error_prefix(subject);
     fprintf(
         stderr,
         "no verdict: another run may give anywhere from %.2f to %.2f system calls per job, which includes "

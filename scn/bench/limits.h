@@ -24,8 +24,8 @@ bool limits_changes_system_calls(struct interval difference);
 /* Prints the system calls per job, which are a difference if `is_comparison` is true. */
 void limits_print_system_calls(struct interval calls, bool is_comparison);
 
-/* Applies --syscall-limit, which defaults to 0 for a comparison with --limit. Prints any error, after
- * `subject` unless that is NULL, and returns an exit_code. */
+/* Applies --syscall-limit. Without it, a comparison with --limit fails if the whole range is above 0. Prints
+ * any error, after `subject` unless that is NULL, and returns an exit_code. */
 int limits_check_system_calls(const struct limits *limits, struct interval calls, bool is_comparison,
                               const char *subject);
 
