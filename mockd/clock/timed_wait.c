@@ -12,6 +12,7 @@
 #include <semaphore.h>
 #include <stdarg.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <threads.h>
 #include <unistd.h>
@@ -116,8 +117,10 @@ static struct waiter *add_waiter(const void *cond)
 
     struct waiter *added = calloc(1, sizeof(*added));
 
-    if (added == NULL)
+    if (added == NULL) {
+        fputs("mockd-clock: out of memory\n", stderr);
         abort();
+    }
     added->cond = cond;
     while (!atomic_compare_exchange_weak(&waiters, &added->next, added))
         continue;

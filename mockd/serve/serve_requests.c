@@ -493,7 +493,7 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
 
     int64_t deadline_us = limit_us < INT64_MAX - started_at_us ? started_at_us + limit_us : INT64_MAX;
 
-    timer = evtimer_new(base, on_timeout, NULL);
+    timer = abort_if_null(evtimer_new(base, on_timeout, NULL));
     event_add(timer, &(struct timeval){.tv_sec = limit_us / 1000000, .tv_usec = limit_us % 1000000});
 
     server->run_depth++;

@@ -39,7 +39,8 @@ struct precise_timer *precise_timer_new(struct event *target)
     struct precise_timer *timer = xcalloc(1, sizeof(*timer));
 
     *timer = (struct precise_timer){.fd = fd, .target = target, .at_us = INT64_MAX};
-    timer->expired = event_new(event_get_base(target), fd, EV_READ | EV_PERSIST, on_expired, timer);
+    timer->expired =
+        abort_if_null(event_new(event_get_base(target), fd, EV_READ | EV_PERSIST, on_expired, timer));
     event_add(timer->expired, NULL);
     return timer;
 }

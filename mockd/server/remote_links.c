@@ -219,7 +219,8 @@ static struct remote_link *link_new(struct remote_links *links, struct bus *bus,
     list_append(&links->links, &link->in_links);
     if (fd < 0)
         return link;
-    link->stream = bufferevent_socket_new(host_get_event_base(links->loop), fd, BEV_OPT_CLOSE_ON_FREE);
+    link->stream =
+        abort_if_null(bufferevent_socket_new(host_get_event_base(links->loop), fd, BEV_OPT_CLOSE_ON_FREE));
     bufferevent_setcb(link->stream, on_readable, NULL, on_event, link);
     bufferevent_set_max_single_write(link->stream, WRITE_BYTES_MAX);
     return link;

@@ -179,7 +179,7 @@ static struct session *start_session(struct virtual_net *net, const struct liste
     pair->node_fd = node_fd;
     pair->client_fd = client_fd;
     pair->client_inode = descriptor_get_socket_inode(client_fd);
-    pair->late_input = event_new(base, node_fd, EV_READ, on_late_input, pair);
+    pair->late_input = abort_if_null(event_new(base, node_fd, EV_READ, on_late_input, pair));
     list_append(&net->pairs, &pair->in_net);
 
     host_begin_direct_call(listener->loop);

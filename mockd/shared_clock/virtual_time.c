@@ -148,7 +148,7 @@ const char *virtual_time_check_unused(void)
 /* Reveals libevent's time through a timer without a delay. */
 static int64_t read_libevent_time_us(struct event_base *base)
 {
-    struct event *timer = evtimer_new(base, NULL, NULL);
+    struct event *timer = abort_if_null(evtimer_new(base, NULL, NULL));
 
     event_add(timer, &(struct timeval){0});
 

@@ -494,4 +494,21 @@ DAEMON_TEST(daemon_raises_open_file_limit, struct daemon_fixture *f)
     assert_int_equal(actual.rlim_cur, lowered.rlim_max);
 }
 
+DAEMON_TEST(client_gets_error_when_descriptors_run_out, struct daemon_fixture *f)
+{
+    enum { DESCRIPTORS_MAX = 64 };
+
+    START(f, "--port", "0", "--control", "0");
+    assert_int_equal(prlimit(f->pid, RLIMIT_NOFILE, &(struct rlimit){DESCRIPTORS_MAX, DESCRIPTORS_MAX}, NULL),
+                     0);
+    for (int i = 0; i < DESCRIPTORS_MAX; i++)
+        new_client(f, NODE_A);
+
+    const char *limit = formatted(" %d open files", DESCRIPTORS_MAX);
+
+    assert_contains(read_until(new_client(f, NODE_A), "\r\n"), limit);
+    assert_contains(read_until(connect_port(f, f->control), "\r\n"), limit);
+    assert_contains(read_until(f->err, "\n"), limit);
+}
+
 RUN_TESTS

@@ -3,7 +3,13 @@
 #include "mockd/base/duration.h"
 #include "mockd/base/printable.h"
 #include "tests/support/byte_strings.h"
+#include "tests/support/capture.h"
 #include "tests/support/durations.h"
+
+#include <signal.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 static int64_t parse_integer(const char *text)
 {
@@ -347,6 +353,23 @@ TEST_NO_FIXTURE(shell_word_is_quoted_when_needed)
     FOR_EACH_ROW (i, unsafe)
         assert_string_equal(to_shell_word(unsafe[i]), formatted("'%s'", unsafe[i]));
     assert_string_equal(to_shell_word("it's"), "'it'\\''s'");
+}
+
+TEST_NO_FIXTURE(failed_allocation_is_reported)
+{
+    struct capture capture = capture_start();
+    int status = 0;
+
+    if (fork() == 0) {
+        setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+        abort_if_null(NULL);
+        _exit(0);
+    }
+    wait(&status);
+    capture_stop(&capture);
+
+    assert_int_equal(WTERMSIG(status), SIGABRT);
+    assert_contains(capture.text, "out of memory");
 }
 
 RUN_TESTS

@@ -130,8 +130,10 @@ static inline struct CMUnitTest mockd_internal_new_test(const char *function_nam
     struct mockd_fixture *f = malloc(sizeof(*f) + name_size + config_size);
     char *strings;
 
-    if (f == NULL)
+    if (f == NULL) {
+        fputs("mockd: out of memory\n", stderr);
         abort();
+    }
     *f = *options;
     strcpy(f->tag, MOCKD_INTERNAL_TAG);
     f->file = file;
