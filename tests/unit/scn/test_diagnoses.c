@@ -30,4 +30,22 @@ TEST_NO_FIXTURE(identical_diagnoses_are_merged)
     arena_fini(&arena);
 }
 
+TEST_NO_FIXTURE(long_list_of_jobs_is_abridged)
+{
+    struct arena arena = {0};
+    struct buffer lines = {0};
+    struct buffer text = {0};
+    const struct value no_jobs = {.kind = VALUE_ARRAY};
+
+    for (int i = 1; i <= 100; i++)
+        buffer_printf(&lines, "lost D-%d: A crashed\n", i);
+
+    struct value reasons = split_lines(&arena, take_text(&lines));
+
+    diagnoses_print(&text, &reasons, &no_jobs);
+    assert_string_equal(take_text(&text),
+                        "job D-1 was lost: A crashed. Also affected: D-2, D-3, D-4, D-5, D-6 and 94 more\n");
+    arena_fini(&arena);
+}
+
 RUN_TESTS
