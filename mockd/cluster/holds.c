@@ -71,6 +71,7 @@ struct hold *holds_add(struct holds *holds, const struct job_id *id, const struc
         .started_real_us = real_us,
         .connection = session->connection,
         .input_count = session->input_count,
+        .service = session->service,
     };
     memcpy(hold->holder, holder, holder_size);
 

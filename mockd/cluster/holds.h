@@ -5,9 +5,9 @@
 /* The jobs that live clients hold, which keep the automatic clock from skipping.
  *
  * A client holds a job from when it receives it, or sends WORKING for it, until any node executes its
- * acknowledgment or queues it again, or the job is no longer outstanding. Nothing else shows that the client
- * has let go. It may resend an ACKJOB that was lost, outlive its node, use any connection for any command,
- * and fetch more jobs before it has finished this one. */
+ * acknowledgment or queues it again, or the job is no longer outstanding, or the client is a service that has
+ * ended. Nothing else shows that the client has let go. It may resend an ACKJOB that was lost, outlive its
+ * node, use any connection for any command, and fetch more jobs before it has finished this one. */
 
 #include "mockd/base/list.h"
 #include "mockd/base/map.h"
@@ -15,6 +15,7 @@
 
 struct loop;
 struct session;
+struct supervised_service;
 
 struct hold {
     struct job_id id;
@@ -24,6 +25,7 @@ struct hold {
     /* The holder's values of session->connection and session->input_count when the hold began. */
     uint64_t connection;
     uint64_t input_count;
+    const struct supervised_service *service; /* the holder's service, or NULL */
 
     /* The connection that last sent WORKING: the index of its node, and its number there. The number is 0 if
      * there is none. */

@@ -37,6 +37,7 @@ static struct recorded_conn *create_conn(struct recording *recording, struct ses
     conn->node = session->client.node->self->address.bus_index;
     conn->number = session->client.number;
     conn->is_helper = session->is_helper;
+    conn->service = session->service;
     conn->is_logged_by_number = session->name[0] == '\0';
     conn->connection = session->program_connection;
     conn->opened_after = session->opened_after;

@@ -192,6 +192,9 @@ static void print_failure(void *ctx, struct mockd *cluster)
 int mockd_server_print_failure(struct mockd_server *server, const char *test_name)
 {
     assert(test_name != NULL);
+    if (server->attachment != NULL) /* the sweep prints its own report */
+        return 0;
+
     fflush(stdout); /* keep the summary below the test's own output if both go to the same file */
     serve_report_ended_service(server);
     return mockd_server_call(server, print_failure, &test_name);

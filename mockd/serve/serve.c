@@ -143,18 +143,24 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
     return true;
 }
 
-struct mockd_server *mockd_serve(const struct mockd_serve_options *options, char *error, size_t error_size)
+struct mockd_server *serve_allocate(void)
 {
-    meter_init();
-    METER_PAUSE(METER_FREE);
     struct mockd_server *server = xcalloc(1, sizeof(*server));
-    char start_error[NODE_PORTS_ERROR_SIZE];
-    const char *reason;
 
     server->request_pipe[0] = -1;
     server->request_pipe[1] = -1;
     pthread_mutex_init(&server->mutex, NULL);
     pthread_cond_init(&server->changed, NULL);
+    return server;
+}
+
+struct mockd_server *mockd_serve(const struct mockd_serve_options *options, char *error, size_t error_size)
+{
+    meter_init();
+    METER_PAUSE(METER_FREE);
+    struct mockd_server *server = serve_allocate();
+    char start_error[NODE_PORTS_ERROR_SIZE];
+    const char *reason;
 
     reason = apply_options(server, options);
     if (reason == NULL && !start_server(server, start_error))
@@ -182,6 +188,9 @@ int mockd_server_free(struct mockd_server *server)
         return 0;
     assert(!server->has_thread || !pthread_equal(pthread_self(), server->thread));
 
+    bool have_services_passed = mockd_server_stop_services(server) == 0;
+
+    serve_close_control_port(server);
     if (server->has_thread) {
         mockd_server_call(server, stop_host_loop, server->loop);
         pthread_join(server->thread, NULL);
@@ -212,6 +221,7 @@ int mockd_server_free(struct mockd_server *server)
     virtual_time_stop(&server->time);
     virtual_net_free(server->virtual_net);
     arena_fini(&server->replies);
+    free(server->attachment);
     if (server->request_pipe[0] >= 0) { /* valgrind reports close(-1) as an error */
         close(server->request_pipe[0]);
         close(server->request_pipe[1]);
@@ -219,5 +229,5 @@ int mockd_server_free(struct mockd_server *server)
     pthread_cond_destroy(&server->changed);
     pthread_mutex_destroy(&server->mutex);
     free(server);
-    return rc;
+    return have_services_passed ? rc : MOCKD_FAILED;
 }

@@ -98,6 +98,19 @@ static void run_call_in_event_loop(struct command_call *call)
         call->result = "livelock";
 }
 
+static void run_call_in_sweep(struct command_call *call)
+{
+    struct mockd_server *server = call->server;
+    struct buffer text = {0};
+
+    attached_send_command(server, attached_find_node(server, call->node), buffer_bytes(&call->encoded),
+                          REPLY_TIMEOUT_US / 1000, &text);
+
+    pthread_mutex_lock(&server->mutex);
+    call->result = arena_move_buffer(&server->replies, &text).data;
+    pthread_mutex_unlock(&server->mutex);
+}
+
 /* Runs the call on the server thread; see serve_run_task. */
 static int64_t resume_call(void *ctx)
 {
@@ -155,11 +168,15 @@ static const char *encode_command(const char *command, struct buffer *out)
 static const char *prepare_to_send(struct mockd_server *server, const char *node)
 {
     static const char in_callback[] = "cannot wait for the reply in a callback; send it from the test itself";
+    static const char no_node[] =
+        "no such node; expected the name or address of a node, such as A or A.admin";
 
+    if (server->attachment != NULL)
+        return attached_find_node(server, node) < 0 ? no_node : NULL;
     if (!server->has_thread && server->options.set_clock == NULL)
         return "not available without a server thread or set_clock; use a client such as hiredis";
     if (mockd_node_index(server->cluster, node) < 0)
-        return "no such node; expected the name or address of a node, such as A or A.admin";
+        return no_node;
     if (server->has_thread)
         return serve_is_on_thread(server) ? in_callback : NULL;
     if (server->run_depth > 0 || server->is_busy || server->cluster->log.in_callback)
@@ -182,6 +199,8 @@ const char *mockd_server_command(struct mockd_server *server, const char *node, 
 
     if (error != NULL)
         text_printf(stderr, "mockd: invalid command: %s> %s: %s\n", node, command, error);
+    else if (server->attachment != NULL)
+        run_call_in_sweep(&call);
     else if (!server->has_thread)
         run_call_in_event_loop(&call);
     else if (serve_run_task(server, resume_call, &call) == MOCKD_RESET)

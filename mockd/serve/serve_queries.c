@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
 /* Answers a test's questions about a served cluster. */
-#include "mockd/cluster/ledger.h"
 #include "mockd/serve/serve_state.h"
 #include "mockd/server/meter.h"
 #include "mockd/steps/step.h"
@@ -16,21 +15,8 @@ struct job_query {
 static void count_outstanding(void *ctx, struct mockd *cluster)
 {
     struct job_query *query = ctx;
-    const struct ledger_queue *queue = ledger_find_queue(cluster->ledger, bytes_of(query->queue));
 
-    if (queue == NULL || queue->totals.in_state[LEDGER_OUTSTANDING] == 0)
-        return;
-    if (query->body == NULL) {
-        query->count = (int64_t)(queue->totals.in_state[LEDGER_OUTSTANDING] - queue->unconfirmed_jobs);
-        return;
-    }
-
-    LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
-        if (job->queue != queue || job->state != LEDGER_OUTSTANDING || job->is_unconfirmed)
-            continue;
-        if (bytes_equal_text(ledger_job_body(job), query->body))
-            query->count++;
-    }
+    query->count = jobs_count_outstanding(cluster, query->queue, query->body);
 }
 
 int64_t mockd_server_count_outstanding(struct mockd_server *server, const char *queue, const char *body)
@@ -40,6 +26,8 @@ int64_t mockd_server_count_outstanding(struct mockd_server *server, const char *
     int rc = 0;
 
     assert(queue != NULL);
+    if (server->attachment != NULL)
+        return attached_count_outstanding(server, queue, body);
 
     /* A request wakes the event loop, which would spin in real time if `done` made one in each iteration. */
     if (server->options.base != NULL)
@@ -58,7 +46,10 @@ char *mockd_server_report(struct mockd_server *server)
 {
     struct buffer report = {0};
 
-    mockd_server_call(server, write_report, &report);
+    if (server->attachment != NULL)
+        attached_write_report(server, &report);
+    else
+        mockd_server_call(server, write_report, &report);
 
     /* The caller frees the result, so libc has to allocate it; see meter_heap.c. */
     char *copy = report.data != NULL ? strdup(report.data) : NULL;
@@ -69,5 +60,7 @@ char *mockd_server_report(struct mockd_server *server)
 
 int mockd_server_port(const struct mockd_server *server, int node)
 {
-    return mockd_node_port(server->cluster, node);
+    if (server->attachment == NULL)
+        return mockd_node_port(server->cluster, node);
+    return node >= 0 && node < server->options.cluster.nodes ? server->attachment->ports[node] : -1;
 }

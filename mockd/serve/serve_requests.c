@@ -154,7 +154,9 @@ int serve_start_thread(struct mockd_server *server)
 
 bool serve_is_on_thread(const struct mockd_server *server)
 {
-    return server->options.base == NULL && pthread_equal(pthread_self(), server->thread);
+    bool has_own_thread = server->options.base == NULL && server->attachment == NULL;
+
+    return has_own_thread && pthread_equal(pthread_self(), server->thread);
 }
 
 static bool has_service_ended(const struct mockd_server *server)
@@ -314,6 +316,12 @@ static int submit_request(struct mockd_server *server, struct request *request)
 
 int mockd_server_call(struct mockd_server *server, void (*fn)(void *ctx, struct mockd *cluster), void *ctx)
 {
+    if (server->attachment != NULL) {
+        fputs("mockd: mockd_server_call is not available under scn sweep, whose cluster runs in another "
+              "process; use a step or mockd_server_command\n",
+              stderr);
+        return MOCKD_INVALID;
+    }
     return submit_request(server, &(struct request){.fn = fn, .ctx = ctx});
 }
 
@@ -336,6 +344,9 @@ static int run_steps(struct mockd_server *server, struct request *request)
 {
     struct step_outcome *outcome = &request->outcome;
     int rc;
+
+    if (server->attachment != NULL)
+        return attached_run_steps(server, request->steps, outcome);
 
     /* If the request is refused, it is the first step that has failed. */
     if (request->step != NULL)

@@ -5,6 +5,8 @@
 /* The state of a served cluster, which is shared by the files that implement mockd/serve.h. */
 
 #include "mockd/base/arena.h"
+#include "mockd/cluster/cluster.h"
+#include "mockd/lang/value.h"
 #include "mockd/serve.h"
 #include "mockd/server/node_ports.h"
 #include "mockd/shared_clock/service_loop.h"
@@ -12,12 +14,25 @@
 #include "mockd/shared_clock/watchdog.h"
 
 #include <pthread.h>
+#include <stdio.h>
 
 /* See mockd_internal_limit_teardown. */
 struct teardown_limit {
     const char *test_name;
     bool needs_report;
     int ticks; /* number that have started */
+};
+
+/* A running `mockd supervise`. */
+struct supervisor_process {
+    pid_t pid;
+    FILE *reports; /* its standard output */
+};
+
+/* The cluster of `scn sweep`, which runs in another process. */
+struct attachment {
+    int ports[CLUSTER_NODES_MAX];
+    int helper_ports[CLUSTER_NODES_MAX];
 };
 
 struct mockd_server {
@@ -42,11 +57,21 @@ struct mockd_server {
     void (*fail_test)(const char *reason); /* see mockd_internal_on_stuck; may be NULL */
     struct teardown_limit teardown_limit;
 
+    struct attachment *attachment;     /* if set, the server has no loop, ports, cluster or thread */
+    int control_port;                  /* the sweep's, or else 0 until the first service starts */
+    struct control *control;           /* NULL unless the server has its own control port */
+    struct listener *control_listener; /* likewise */
+    struct supervisor_process *supervisors;
+    size_t supervisor_count;
+
     pthread_mutex_t mutex;  /* protects the fields below */
     pthread_cond_t changed; /* signaled when a request completes or a field below changes */
     size_t waiting;         /* number of threads blocked on a request */
     bool is_stopping;
 };
+
+/* Allocates a server that serves nothing yet. Free it with mockd_server_free. */
+struct mockd_server *serve_allocate(void);
 
 /* Starts the server thread with asynchronous signals blocked, so that they are delivered to the program's own
  * threads. Signals that a thread raises itself, such as SIGSEGV, stay unblocked. Returns 0 or an errno. */
@@ -61,6 +86,25 @@ void serve_report_ended_service(struct mockd_server *server);
 
 /* Like mockd_server_call, but repeats `resume` until it returns TASK_DONE; see struct task in conn/loop.h. */
 int serve_run_task(struct mockd_server *server, int64_t (*resume)(void *ctx), void *ctx);
+
+/* Closes the control port of the services, if it is open. The server thread must still be running. */
+void serve_close_control_port(struct mockd_server *server);
+
+/* The following functions stand in for public ones if the server has an attachment (serve_attached.c). */
+
+/* Runs a script that is known to be valid. Returns 0, or an error that `outcome` describes. */
+int attached_run_steps(struct mockd_server *server, const struct mockd_step *steps,
+                       struct step_outcome *outcome);
+
+/* Returns the node's index, or -1. `name` is as for mockd_connect. */
+int attached_find_node(const struct mockd_server *server, const char *name);
+
+/* Sends an encoded request, and appends the result of mockd_server_command to `out`. */
+void attached_send_command(struct mockd_server *server, int node, struct bytes request, int timeout_ms,
+                           struct buffer *out);
+
+int64_t attached_count_outstanding(struct mockd_server *server, const char *queue, const char *body);
+void attached_write_report(struct mockd_server *server, struct buffer *out);
 
 /* Like mockd_server_print_failure, for the thread that runs the cluster. */
 void failure_files_print(struct mockd *cluster, const char *test_name);

@@ -5,6 +5,7 @@
 #include "mockd/conn/loop.h"
 #include "mockd/steps/background.h"
 #include "mockd/steps/step.h"
+#include "mockd/steps/supervision.h"
 #include "mockd/steps/timed_faults.h"
 
 #include <sys/param.h>
@@ -155,6 +156,12 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
         step->started_real_us = cluster->loop->real_us;
         cluster->loop->activity++; /* whoever runs a step is not idle */
     }
+
+    /* Other steps still work after a service has failed, because a test may use them to clean up. */
+    bool is_waiting = step->was_run || step_has_flag(step, NEEDS_CLIENTS);
+
+    if (is_waiting && supervision_check(cluster, outcome) != 0)
+        return MOCKD_FAILED;
     if (awaits_earlier_requests(cluster, step))
         return retry_in_real_time(cluster, STEP_POLL_US, outcome);
 

@@ -7,7 +7,7 @@ const char *format_request_row(struct request_row row)
 {
     return formatted("[\"conn\", %d, \"opened-after\", %d, \"node\", \"%s\", \"command\", \"%s\", "
                      "\"fault\", \"%s\", \"found-job\", 0, \"probed-after\", -1, \"queue\", \"%s\", "
-                     "\"digest\", \"\", \"follows-redelivery\", 0]",
+                     "\"digest\", \"\", \"follows-redelivery\", 0, \"service\", \"\"]",
                      row.conn, row.opened_after, row.node, row.command, row.fault != NULL ? row.fault : "",
                      row.queue != NULL ? row.queue : "");
 }

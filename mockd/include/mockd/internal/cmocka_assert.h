@@ -87,4 +87,16 @@ static inline void mockd_internal_assert_run(const struct mockd_fixture *f, int6
         mockd_internal_fail(file, line, "cannot run the event loop in a callback, or after one has failed");
 }
 
+static inline void mockd_internal_start_service(const struct mockd_fixture *f,
+                                                const struct mockd_service *service, const char *file,
+                                                int line)
+{
+    char error[MOCKD_INTERNAL_MESSAGE_SIZE];
+
+    if (!f->server_thread)
+        mockd_internal_fail(file, line, "a service runs in real time, so it requires .server_thread = true");
+    if (mockd_server_start_service(f->server, service, error, sizeof(error)) != 0)
+        mockd_internal_fail(file, line, "%s", error);
+}
+
 #endif

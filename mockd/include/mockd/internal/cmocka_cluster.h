@@ -19,6 +19,7 @@ struct mockd_internal_cluster {
     struct event_base *base;
     struct mockd_server *server;
     const struct mockd_fixture *fixture;
+    bool is_in_sweep;
     pid_t pid;                                     /* the process that runs the test, unlike a forked child */
     void (*on_event)(void *ctx, const char *line); /* the user's callback, or NULL once the test has ended */
     const char *addresses[MOCKD_INTERNAL_NODES_MAX];
@@ -77,12 +78,12 @@ static inline void mockd_internal_stop(void)
         event_base_free(base);
 }
 
-static inline void mockd_internal_set_addresses(struct mockd_fixture *f, int node_count)
+static inline void mockd_internal_set_addresses(struct mockd_fixture *f)
 {
     struct mockd_internal_cluster *current = &mockd_internal_current;
     char *end = current->nodes;
 
-    for (int i = 0; i < node_count; i++) {
+    for (int i = 0; mockd_server_port(f->server, i) >= 0; i++) {
         char *address = current->address_text[i];
 
         snprintf(address, MOCKD_INTERNAL_ADDRESS_SIZE, "127.0.0.1:%d", mockd_server_port(f->server, i));
@@ -110,6 +111,19 @@ static inline uint64_t mockd_internal_job_id_seed(const struct mockd_fixture *f)
     return hash;
 }
 
+/* Fails a test that cannot run on a cluster in another process. */
+static inline void mockd_internal_check_sweepable(const struct mockd_fixture *f)
+{
+    if (!f->server_thread)
+        mockd_internal_fail(f->file, f->line,
+                            "scn sweep requires .server_thread = true; without that option, a cmocka test "
+                            "shares a virtual clock with its own cluster, which the sweep cannot reach");
+    if (f->cluster.on_event != NULL)
+        mockd_internal_fail(f->file, f->line,
+                            "scn sweep cannot call .cluster.on_event, because its cluster runs in another "
+                            "process");
+}
+
 static inline int mockd_internal_setup(void **state)
 {
     struct mockd_internal_cluster *current = &mockd_internal_current;
@@ -126,6 +140,10 @@ static inline int mockd_internal_setup(void **state)
         mockd_internal_fail(f->file, f->line,
                             ".cluster.clock requires .server_thread = true; without that option, the test "
                             "shares a virtual clock with the cluster");
+
+    f->server = NULL;
+    if (mockd_internal_is_in_sweep())
+        mockd_internal_check_sweepable(f);
 
     options.cluster = f->cluster;
     options.cluster.allow_unfinished = true; /* checked by mockd_internal_finish instead */
@@ -144,20 +162,27 @@ static inline int mockd_internal_setup(void **state)
         if (f->cluster.seed == 0 && f->cluster.job_id_seed == 0)
             options.cluster.job_id_seed = mockd_internal_job_id_seed(f);
     }
-    current->server = mockd_serve(&options, error, sizeof(error));
+
+    if (!mockd_internal_is_in_sweep())
+        current->server = mockd_serve(&options, error, sizeof(error));
+    else if (mockd_internal_skips_sweep(&options.cluster, f->name))
+        return 0; /* cmocka cannot skip in a setup, so mockd_internal_run does */
+    else
+        current->server = mockd_internal_attach(error, sizeof(error));
     if (current->server == NULL) {
         mockd_internal_stop();
         mockd_internal_fail(f->file, f->line, "cannot start the cluster: %s", error);
     }
 
     current->fixture = f;
+    current->is_in_sweep = mockd_internal_is_in_sweep();
     current->pid = getpid();
     current->short_reason[0] = '\0';
     mockd_internal_on_stuck(current->server, mockd_internal_fail_current_test);
 
     f->base = current->base;
     f->server = current->server;
-    mockd_internal_set_addresses(f, options.cluster.nodes);
+    mockd_internal_set_addresses(f);
     return 0;
 }
 

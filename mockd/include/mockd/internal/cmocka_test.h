@@ -42,11 +42,22 @@ static inline void mockd_internal_call(struct mockd_fixture *f, CMFixtureFunctio
         mockd_internal_fail(f->file, f->line, "the %s function failed: it returned %d", role, rc);
 }
 
+static inline void mockd_internal_assert_services_stop(const struct mockd_fixture *f)
+{
+    char error[MOCKD_INTERNAL_MESSAGE_SIZE];
+
+    if (mockd_internal_stop_services(f->server, error, sizeof(error)) != 0)
+        mockd_internal_fail(f->file, f->line, "%s", error);
+}
+
 /* cmocka does not tell a teardown whether its test failed, and skips it if the setup fails. The user's setup
  * and teardown therefore run as part of the test. */
 static inline void mockd_internal_run(void **state)
 {
     struct mockd_fixture *f = *state;
+
+    if (f->server == NULL)
+        skip();
 
     f->state = f;
     f->needs_teardown = false;
@@ -56,10 +67,17 @@ static inline void mockd_internal_run(void **state)
     f->needs_teardown = f->teardown != NULL;
     f->test(&f->state);
     mockd_internal_abort_if_child();
+    mockd_internal_assert_services_stop(f);
     f->needs_teardown = false;
 
     mockd_internal_limit_teardown(f->server, f->name, true);
     mockd_internal_call(f, f->teardown, "teardown");
+
+    /* The sweep's fault can keep the test's own faults from triggering, so there is no final check. */
+    if (mockd_internal_current.is_in_sweep) {
+        f->has_passed = true;
+        return;
+    }
 
     if (mockd_server_call(f->server, mockd_internal_finish, f) != 0)
         mockd_internal_fail(f->file, f->line,
@@ -73,6 +91,8 @@ static inline int mockd_internal_teardown(void **state)
     struct mockd_fixture *f = *state;
 
     mockd_internal_abort_if_child();
+    if (f->server == NULL) /* the test was skipped */
+        return 0;
 
     /* Another failed assertion in on_event would interrupt the cleanup. */
     __atomic_store_n(&mockd_internal_current.on_event, NULL, __ATOMIC_SEQ_CST);
@@ -82,6 +102,7 @@ static inline int mockd_internal_teardown(void **state)
 
     if (!f->has_passed)
         mockd_server_print_failure(f->server, f->name);
+    mockd_internal_stop_services(f->server, NULL, 0); /* the test already has its verdict */
 
     if (f->needs_teardown) {
         if (mockd_internal_current.short_reason[0] != '\0')

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/conn/services.h"
+
+#include "mockd/base/reply.h"
+#include "mockd/conn/client_fault.h"
+#include "mockd/conn/loop.h"
+#include "mockd/conn/session.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+void services_init(struct services *services)
+{
+    *services = (struct services){0};
+    list_init(&services->list);
+}
+
+void services_fini(struct services *services)
+{
+    LIST_FOR_EACH_SAFE (struct supervised_service, service, &services->list, in_list) {
+        if (service->supervisor != NULL)
+            client_kill(service->supervisor);
+        buffer_fini(&service->failure);
+        free(service);
+    }
+    buffer_fini(&services->stray_fault);
+    buffer_fini(&services->stray_reason);
+}
+
+struct supervised_service *services_find(const struct services *services, const char *conn_name)
+{
+    LIST_FOR_EACH (struct supervised_service, service, &services->list, in_list) {
+        struct bytes name = {conn_name, strcspn(conn_name, ".")};
+
+        if (bytes_equal_text(name, service->name))
+            return service;
+    }
+    return NULL;
+}
+
+struct supervised_service *services_add(struct services *services, const char *name)
+{
+    struct supervised_service *service = services_find(services, name);
+
+    assert(strlen(name) <= SERVICE_NAME_MAX);
+    if (service != NULL)
+        return service;
+
+    service = xcalloc(1, sizeof(*service));
+    snprintf(service->name, sizeof(service->name), "%s", name);
+    list_append(&services->list, &service->in_list);
+    return service;
+}
+
+const struct supervised_service *services_find_ending(const struct services *services)
+{
+    LIST_FOR_EACH (const struct supervised_service, service, &services->list, in_list) {
+        if (service->state != SERVICE_RUNNING)
+            return service;
+    }
+    return NULL;
+}
+
+const struct supervised_service *services_find_failed(const struct services *services)
+{
+    LIST_FOR_EACH (const struct supervised_service, service, &services->list, in_list) {
+        if (service->failure.size > 0)
+            return service;
+    }
+    return NULL;
+}
+
+void services_record_stray_fault(struct services *services, const char *fault, const struct session *session)
+{
+    const struct client *client = &session->client;
+
+    if (services->stray_fault.size > 0)
+        return;
+
+    buffer_add_text(&services->stray_fault, fault);
+    buffer_printf(&services->stray_reason,
+                  "it hit %s, which is not a service; start the program through the fixture, and name that "
+                  "service in the fault",
+                  client->label != NULL ? client->label : client->address);
+}
+
+bool service_has_left_session(const struct session *session)
+{
+    return session->service != NULL && session->connection <= session->service->last_ended_connection;
+}
+
+/* ---- Orders and reports ---- */
+
+static void send_order(struct supervised_service *service, const char *order)
+{
+    struct client *supervisor = service->supervisor;
+
+    if (supervisor == NULL)
+        return;
+    reply_status(&supervisor->out, order);
+    supervisor->on_wake(supervisor);
+}
+
+void service_order_kill(struct supervised_service *service)
+{
+    service->state = SERVICE_DYING;
+    send_order(service, "kill");
+}
+
+void service_order_term(struct supervised_service *service)
+{
+    service->state = SERVICE_AWAITING_SIGNAL;
+    send_order(service, "term");
+}
+
+static void release_replies(const struct supervised_service *service, struct loop *loop)
+{
+    LIST_FOR_EACH (struct session, session, &loop->sessions, in_loop) {
+        if (session->service != service || session->throttle == NULL || !session->throttle->ends_with_signal)
+            continue;
+
+        client_fault_detach(session);
+        loop_wake_unblocked(loop, session);
+    }
+}
+
+void service_record_signal(struct supervised_service *service, struct loop *loop)
+{
+    if (service->state != SERVICE_AWAITING_SIGNAL)
+        return;
+    service->state = SERVICE_TERMINATING;
+    release_replies(service, loop);
+}
+
+void service_record_end(struct supervised_service *service, struct loop *loop)
+{
+    service->state = SERVICE_RUNNING;
+    service->last_ended_connection = loop->connections;
+    release_replies(service, loop);
+}
+
+void services_detach_supervisor(struct loop *loop, const struct client *client)
+{
+    LIST_FOR_EACH (struct supervised_service, service, &loop->services->list, in_list) {
+        if (service->supervisor != client)
+            continue;
+
+        /* Nobody is left to carry out an order, or to hear of the failure. */
+        service->supervisor = NULL;
+        service->state = SERVICE_RUNNING;
+        buffer_fini(&service->failure);
+        release_replies(service, loop);
+    }
+}

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_CONN_SERVICES_H
+#define MOCKD_CONN_SERVICES_H
+
+/* The programs under test that a fault can kill. Each runs under `mockd supervise` (daemon/supervisor.c),
+ * which is the only process that ever signals it. A kill goes as follows:
+ *
+ * 1. The supervisor registers on the control port. From then on, the host names each connection from the
+ *    service's processes after the service (server/peer_owner.h).
+ * 2. A request triggers the fault. Its reply is withheld, and the supervisor gets the order `kill` or `term`.
+ * 3. After a `term`, the supervisor reports that it has sent SIGTERM, which releases the reply.
+ * 4. Once none of the service's processes is left, the supervisor reports the end, and restarts the service.
+ *
+ * Each report runs a `supervised` step, which is all that a replay needs of the supervisor. */
+
+#include "mockd/base/bytes.h"
+#include "mockd/base/list.h"
+
+struct client;
+struct loop;
+struct session;
+
+enum { SERVICE_NAME_MAX = 40 }; /* leaves room for a number in the label of a connection */
+
+enum service_state {
+    SERVICE_RUNNING,
+    SERVICE_AWAITING_SIGNAL, /* its supervisor has yet to send SIGTERM */
+    SERVICE_TERMINATING,
+    SERVICE_DYING, /* its supervisor has been told to kill it */
+};
+
+struct supervised_service {
+    char name[SERVICE_NAME_MAX + 1];
+    enum service_state state;
+    uint64_t last_ended_connection; /* the connections up to this one belong to processes that have ended */
+
+    struct client *supervisor; /* NULL in a replay, and once the supervisor has disconnected */
+    int pid;                   /* root of the service's process tree; valid if there is a supervisor */
+    struct buffer failure;     /* why the supervisor has given up on the service, or empty */
+    struct list_node in_list;
+};
+
+/* An entry lasts as long as the cluster, so sessions, holds and the recording can point to it. */
+struct services {
+    struct list_node list;
+
+    /* The first `kill` or `term` fault that hit a client of no service, and why that fails. Empty if none. */
+    struct buffer stray_fault;
+    struct buffer stray_reason;
+};
+
+void services_init(struct services *services);
+
+/* Disconnects the supervisors, which then kill their services. Call this after freeing the nodes' sessions.
+ */
+void services_fini(struct services *services);
+
+/* Returns the service that a connection such as "worker" or "worker.7" is named after, or NULL. */
+struct supervised_service *services_find(const struct services *services, const char *conn_name);
+
+/* Returns the service with this name, which is added if it is new. */
+struct supervised_service *services_add(struct services *services, const char *name);
+
+/* Returns a service that a fault is ending, or NULL. */
+const struct supervised_service *services_find_ending(const struct services *services);
+
+/* Returns a service whose supervisor has given up on it and is still connected, or NULL. */
+const struct supervised_service *services_find_failed(const struct services *services);
+
+/* Records that `fault` has hit a session that belongs to no service. */
+void services_record_stray_fault(struct services *services, const char *fault, const struct session *session);
+
+/* Forgets the supervisor of a control session that is closing, if it has one. */
+void services_detach_supervisor(struct loop *loop, const struct client *client);
+
+/* Returns true if the session belongs to a service's processes that have since ended. */
+bool service_has_left_session(const struct session *session);
+
+/* These functions send the order to the supervisor, if there is one. */
+void service_order_kill(struct supervised_service *service);
+void service_order_term(struct supervised_service *service);
+
+/* These functions record the supervisor's reports. */
+void service_record_signal(struct supervised_service *service, struct loop *loop);
+void service_record_end(struct supervised_service *service, struct loop *loop);
+
+#endif

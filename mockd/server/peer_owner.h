@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_SERVER_PEER_OWNER_H
+#define MOCKD_SERVER_PEER_OWNER_H
+
+/* Finds the service at the other end of a TCP connection. The kernel's socket diagnostics give the inode of
+ * the client's socket, and /proc shows which process has it open. */
+
+struct services;
+
+/* Returns the name of the service that has opened the accepted connection `fd`, or "" if none has. */
+const char *peer_owner_find_service(const struct services *services, int fd);
+
+#endif

@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: MIT */
+#ifndef MOCKD_STEPS_SUPERVISION_H
+#define MOCKD_STEPS_SUPERVISION_H
+
+/* mockd's side of the protocol of `mockd supervise`; see conn/services.h. */
+
+#include "mockd/steps/step.h"
+
+#define SUPERVISE_USAGE "supervise NAME register PID|signaled|ended|failed REASON"
+
+/* Runs the control command `supervise`, given the arguments after its name, and replies to `client`. Returns
+ * false on invalid arguments (see args.h). */
+bool supervision_run_command(struct mockd *cluster, struct client *client, struct args *args);
+
+/* Returns MOCKD_FAILED, and fills in `outcome`, if a service has failed or a fault has found none to end.
+ * Otherwise, returns 0. */
+int supervision_check(const struct mockd *cluster, struct step_outcome *outcome);
+
+#endif

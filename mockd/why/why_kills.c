@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/why/why_kills.h"
+
+#include "mockd/cluster/cluster.h"
+#include "mockd/why/history_requests.h"
+#include "mockd/why/log_filter.h"
+
+static void note_kill(const struct mockd *cluster, const struct job_history *history,
+                      const struct log_event *hit, struct diagnosis_list *out)
+{
+    const struct supervised_service *service =
+        services_find(&cluster->services, cluster_conn_name(hit->from));
+    const struct log_event *request = history_find_request(history, hit, NULL);
+
+    if (service == NULL || request == NULL || !request_was_executed(request))
+        return;
+    if (!is_one_of(request->word, "ACKJOB FASTACK") || request->argc < 2)
+        return;
+
+    history->out->size = 0;
+    history->citations->size = 0;
+    history_cite(history, request);
+    history_report(history, hit, "service %s was killed just after it acknowledged %.*s%s, ", service->name,
+                   BYTES_ARG(request->argv[1]), request->argc > 2 ? " and other jobs" : "");
+    history_printf(history, "so any work that it had left for after the acknowledgment is lost");
+    diagnosis_list_add_note(out, hit->from, history->out, history->citations);
+}
+
+void why_explain_kills(const struct mockd *cluster, struct diagnosis_list *out)
+{
+    if (list_is_empty(&cluster->services.list))
+        return;
+
+    size_t count;
+    const struct log_event *events = log_events(&cluster->log, &count);
+    struct buffer text = {0};
+    struct buffer citations = {0};
+    const struct job_history history = {
+        .events = events, .end = events + count, .out = &text, .citations = &citations};
+
+    for (const struct log_event *event = events; event < history.end; event++) {
+        if (event->kind == EVENT_HIT && strcmp(event->word, "execute-then kill") == 0)
+            note_kill(cluster, &history, event, out);
+    }
+
+    buffer_fini(&text);
+    buffer_fini(&citations);
+}
