@@ -1,0 +1,256 @@
+"""Tests `mockd supervise`, the faults that end a service, and their recordings and sweeps."""
+
+import json
+import shlex
+import signal
+import socket
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+sys.path.insert(0, str(ROOT / "fixtures/pytest"))
+
+from pytest_disque_mockd import Cluster  # noqa: E402
+
+WORKER = [sys.executable, "-S", str(ROOT / "tests/fixtures/service_worker.py")]
+KILL_ROWS = "killed-before,killed-after,terminated"
+
+
+@pytest.fixture
+def mockd(program, pytestconfig, monkeypatch):
+    path = pytestconfig.getoption("scn").with_name("mockd")
+    monkeypatch.setenv("MOCKD", str(path))
+    return program(path)
+
+
+@pytest.fixture
+def disque(mockd):
+    server = mockd.start("--nodes 3 --port 0 --control 0 --clock auto", stdout=subprocess.PIPE)
+    return Cluster(json.loads(server.stdout.readline())["control"])
+
+
+@pytest.fixture
+def cmocka(mockd, program, pytestconfig):
+    return program(pytestconfig.getoption("cmocka_service"))
+
+
+def wait_until(condition):
+    """Relies on the test's timeout."""
+    while not condition():
+        time.sleep(0.01)
+
+
+def read_words(path):
+    return Path(path).read_text().split() if Path(path).exists() else []
+
+
+def start_worker(disque, mode="correct", name="worker"):
+    disque.start_service(name, [*WORKER, mode, disque.addresses[0]], output=name)
+
+
+def start_script(disque, script, **options):
+    """Starts a shell script as a service, and waits for its first word."""
+    disque.start_service("script", ["sh", "-c", script], output="script", **options)
+    wait_until(lambda: read_words("script"))
+
+
+def count_deliveries(disque):
+    return {job.body: job.deliveries for job in disque.jobs()}
+
+
+def is_running(pid):
+    return Path("/proc", str(pid)).exists()
+
+
+FAULTS = {
+    "worker on ACKJOB : execute-then kill": 1,
+    "worker on ACKJOB : kill": 2,
+    "worker on GETJOB with-job : execute-then kill": 2,
+    "worker on GETJOB with-job : term": 1,
+}
+
+
+class TestFaults:
+    @pytest.mark.parametrize("fault, deliveries", FAULTS.items())
+    def test_service_is_restarted_and_run_replays(self, disque, scn, fault, deliveries):
+        disque.command("A", "ADDJOB", "mail", "first", 0)
+        disque.command("A", "ADDJOB", "mail", "second", 0)
+        disque.fault(fault)
+        start_worker(disque)
+        disque.drain(within="30s")
+        disque.stop_services()
+
+        assert count_deliveries(disque) == {"first": deliveries, "second": 1}
+        assert disque.step("transcript").count("supervised worker ended") == 2
+        scn.passes("run", disque.step("save run.scn"))
+
+    def test_term_reaches_service_that_is_blocked(self, disque):
+        port = disque.ports["A"]
+        script = f"echo $$; exec 3<>/dev/tcp/127.0.0.1/{port}; echo GETJOB FROM mail >&3; read <&3"
+        disque.fault("worker on GETJOB : term")
+        disque.start_service("worker", ["bash", "-c", script], output="pids")
+        wait_until(lambda: len(read_words("pids")) == 2)
+        disque.stop_services()
+
+    def test_other_service_keeps_its_job(self, disque):
+        disque.command("A", "ADDJOB", "slow", "held", 0)
+        start_worker(disque, "slow", name="survivor")
+        wait_until(lambda: read_words("survivor"))
+
+        disque.command("A", "ADDJOB", "mail", "abandoned", 0)
+        disque.fault("worker on ACKJOB : kill")
+        start_worker(disque)
+        disque.drain(within="30s")
+        assert count_deliveries(disque) == {"held": 1, "abandoned": 2}
+
+    @pytest.mark.parametrize("action", ["kill", "term"])
+    def test_fault_on_other_client_fails(self, disque, action):
+        disque.fault(f"any on PING : {action}")
+        with socket.create_connection(("127.0.0.1", disque.ports["A"])) as client:
+            client.sendall(b"PING\r\n")
+            client.recv(1)
+        with pytest.raises(AssertionError, match="not a service"):
+            disque.step("finish")
+
+    def test_registered_process_gets_no_signal(self, disque, program):
+        worker = program("sh").start(
+            "-c 'read go; exec \"$@\"' sh", *WORKER, "correct", disque.addresses[0], stdin=subprocess.PIPE
+        )
+        disque.fault("other on GETJOB : kill")
+        with socket.create_connection(("127.0.0.1", disque.control)) as control, control.makefile(
+            "rb"
+        ) as lines:
+            control.sendall(b"supervise other register %d\r\n" % worker.pid)
+            assert lines.readline() == b"+OK\r\n"
+            worker.stdin.close()
+            assert lines.readline() == b"+kill\r\n"
+
+        worker.send_signal(signal.SIGUSR1)
+        worker.finish(status=-signal.SIGUSR1)
+
+
+class TestNames:
+    @pytest.mark.parametrize("host", ["127.0.0.1", "::1", "::ffff:127.0.0.1"])
+    def test_connection_of_descendant_is_named(self, disque, host):
+        try:
+            socket.create_connection((host, disque.ports["B"])).close()
+        except OSError:
+            pytest.skip("IPv6 is not available")
+
+        worker = shlex.join([*WORKER, "correct", f"{host}:{disque.ports['A']}"])
+        fault = disque.fault("A.worker on GETJOB : kill")
+        disque.start_service("worker", ["sh", "-c", f"{worker}; exit"])
+        fault.wait_for_hits(1, within="30s")
+
+    def test_concurrent_connections_replay(self, disque, scn):
+        worker = shlex.join([*WORKER, "correct", disque.addresses[0]])
+        disque.start_service("worker", ["sh", "-c", f"{worker} & {worker} & wait"])
+        wait_until(lambda: any(line.startswith("A.worker.2>") for line in disque.step("transcript")))
+
+        disque.fault("worker on ACKJOB x4 : kill")
+        disque.step("produce A queue=mail count=4")
+        disque.drain(within="30s")
+        disque.stop_services()
+        scn.passes("run", disque.step("save run.scn"))
+
+    @pytest.mark.parametrize("name", ["any", "helper", "Worker", "a.b", "w" * 41])
+    def test_invalid_name_is_refused(self, disque, name):
+        with pytest.raises(AssertionError, match="cannot supervise"):
+            disque.start_service(name, ["true"])
+
+    def test_name_is_taken_until_service_stops(self, disque):
+        start_worker(disque)
+        with pytest.raises(AssertionError, match="already running"):
+            start_worker(disque)
+        disque.stop_services()
+        start_worker(disque)
+
+
+class TestEnd:
+    def test_exit_fails_waiting_step_with_status_and_output(self, disque):
+        disque.command("A", "ADDJOB", "mail", "hello", 0)
+        disque.start_service("worker", ["sh", "-c", "seq 1000; echo out of disk >&2; exit 3"])
+        with pytest.raises(AssertionError, match="status 3 .* 1000 out of disk"):
+            disque.drain(within="1h")
+        with pytest.raises(AssertionError, match="status 3"):
+            disque.stop_services()
+
+    @pytest.mark.parametrize("status", [0, 143])
+    def test_clean_shutdown_passes(self, disque, status):
+        start_script(disque, f"trap 'exit {status}' TERM; echo ready; while :; do sleep 0.1; done")
+        disque.stop_services()
+
+    def test_crash_during_shutdown_fails(self, disque):
+        start_script(disque, "trap 'kill -KILL $$' TERM; echo ready; while :; do sleep 0.1; done")
+        with pytest.raises(AssertionError, match="signal 9 .* after SIGTERM"):
+            disque.stop_services()
+
+    @pytest.mark.slow
+    def test_descendant_that_outlives_sigterm_fails_and_is_killed(self, disque):
+        start_script(disque, "setsid sh -c 'echo $$; exec sleep 600' & wait")
+        with pytest.raises(AssertionError, match="needed SIGKILL"):
+            disque.stop_services()
+        assert not is_running(read_words("script")[0])
+
+    def test_service_ends_with_killed_parent(self, disque, mockd, program):
+        supervise = f"{mockd.path} supervise --control {disque.control} --name worker --output pid"
+        parent = program("sh").start("-c", f"{supervise} sh -c 'setsid sleep 600 & echo $!; wait'; exit")
+        wait_until(lambda: read_words("pid"))
+        parent.kill()
+        wait_until(lambda: not is_running(read_words("pid")[0]))
+
+    def test_service_ends_with_its_cluster(self, disque):
+        start_script(disque, "echo $$; exec sleep 600")
+        Cluster(disque.control).step("new")
+        wait_until(lambda: not is_running(read_words("script")[0]))
+
+
+class TestCmocka:
+    def test_only_early_acknowledgment_fails(self, cmocka, scn, monkeypatch):
+        monkeypatch.setenv("FAULT", "fault worker on ACKJOB : execute-then kill")
+        cmocka.passes("sends_mail", *WORKER, "correct")
+        assert "killed just after it acknowledged" in cmocka.fails("sends_mail", *WORKER, "ack-first")
+        scn.passes("run mockd-failures")
+
+    def test_end_of_test_checks_service(self, cmocka):
+        assert "status 3 after SIGTERM" in cmocka.fails("leaves_service_running")
+
+    def test_missing_mockd_is_explained(self, cmocka, monkeypatch):
+        monkeypatch.setenv("MOCKD", "./no-mockd")
+        assert "set MOCKD" in cmocka.fails("sends_mail true")
+
+    def test_virtual_clock_has_no_services(self, cmocka):
+        assert ".server_thread" in cmocka.fails("virtual_clock true")
+
+
+class TestSweep:
+    def sweep(self, scn, cmocka, mode, *, status, options=f"--quick --only {KILL_ROWS}", test="sends_mail"):
+        return scn.run(f"sweep {options} --", cmocka.path, test, *WORKER, mode, status=status)
+
+    def test_early_acknowledgment_fails_only_when_killed_after(self, scn, cmocka):
+        output = self.sweep(scn, cmocka, "ack-first", status=1)
+        output.assert_lines(
+            "killed-after * ok * 1 failed", "*killed just after*", "6 runs *: 5 passed, 1 failed"
+        )
+
+    def test_stage_of_pipeline_may_add_its_output_twice(self, scn, cmocka):
+        output = self.sweep(scn, cmocka, "forward", status=0)
+        output.assert_lines("9 runs *: 9 passed, 0 failed")
+        assert "no process was killed" not in output
+
+    def test_sweep_without_service_says_so(self, scn):
+        ping = str(Path(__file__).parent / "programs/send-ping")
+        assert "no process was killed" in scn.errors(f"sweep --only {KILL_ROWS} --", ping, "{port}")
+        assert "no process was killed" in scn.passes("sweep --only partition,terminated --", ping, "{port}")
+
+    def test_virtual_clock_is_refused(self, scn, cmocka):
+        assert "requires .server_thread" in self.sweep(scn, cmocka, "correct", status=2, test="virtual_clock")
+
+    def test_cluster_options_must_match(self, scn, cmocka):
+        assert "--cluster '5'" in self.sweep(scn, cmocka, "correct", status=2, test="five_nodes")
+        options = "--cluster 5 --quick --only ACKJOB,terminated"
+        self.sweep(scn, cmocka, "correct", status=0, options=options, test="five_nodes")
