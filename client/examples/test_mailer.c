@@ -1,54 +1,40 @@
 /* SPDX-License-Identifier: MIT */
 /* The finished tests/test_mailer.c from docs/c-threads.md. It runs ./mailer, which is built from mailer.c. */
-#define _DEFAULT_SOURCE 1 /* declares kill and pread, even with -std=c11 */
-
 #include <mockd/cmocka.h>
-#include <signal.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 
-static pid_t service;
-static FILE *output;
+static char output_path[32];
 
 static int start_service(void **state)
 {
     struct mockd_fixture *f = *state;
+    const char *argv[] = {"./mailer", f->nodes, NULL};
 
-    output = tmpfile();
-    assert_non_null(output);
-    service = fork();
-    if (service == 0) {
-        prctl(PR_SET_PDEATHSIG, SIGKILL); /* never outlive the test */
-        dup2(fileno(output), STDOUT_FILENO);
-        execl("./mailer", "mailer", f->nodes, (char *)NULL);
-        perror("cannot run the service");
-        _exit(127);
-    }
-    return service > 0 ? 0 : -1;
+    snprintf(output_path, sizeof(output_path), "mailer-%d.log", (int)getpid());
+    mockd_start_service_with(f, .name = "mailer", .argv = argv, .output = output_path);
+    return 0;
 }
 
-static int stop_service(void **state)
+static int remove_output(void **state)
 {
-    int status = -1;
-
-    kill(service, SIGTERM);
-    waitpid(service, &status, 0);
-    fclose(output);
-    return WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM ? 0 : status;
+    return remove(output_path);
 }
 
 static bool is_sent(int number)
 {
+    FILE *output = fopen(output_path, "r");
     char text[65536] = "";
     char line[32];
 
+    assert_non_null(output);
+    text[fread(text, 1, sizeof(text) - 1, output)] = '\0';
+    fclose(output);
     snprintf(line, sizeof(line), "sent %d\n", number);
-    return pread(fileno(output), text, sizeof(text) - 1, 0) > 0 && strstr(text, line) != NULL;
+    return strstr(text, line) != NULL;
 }
 
 #define WITH_SERVICE                                                                                         \
     .server_thread = true, .cluster.handler_timeout_us = 1000000, .setup = start_service,                    \
-    .teardown = stop_service
+    .teardown = remove_output
 
 static void survives_crash(void **state)
 {
@@ -105,6 +91,7 @@ int main(void)
         fault_test("fault any on ACKJOB : close"),
         fault_test("fault any on GETJOB x4 : hang"),
         fault_test("fault any on GETJOB : error -LEAVING"),
+        fault_test("fault mailer on ACKJOB : execute-then kill"),
         mockd_unit_test(outlasts_outage, WITH_SERVICE),
     };
     return cmocka_run_group_tests(tests, NULL, NULL) != 0;

@@ -1,23 +1,22 @@
 #!/bin/bash
 # Checks that a program like the examples in docs/workers adds and processes three jobs. The program must print
-# the body of each job that it processes, and exit with status 0 on SIGTERM.
+# the body of each job that it processes.
 # usage: scn sweep --allow added-twice -- add_and_work.sh COMMAND...
+# shellcheck source-path=SCRIPTDIR
 set -eu
 bodies=(tea cups spoons)
-declare -A printed_bodies=()
+log=$(mktemp)
+trap 'rm -f "$log"' EXIT
+. "$(dirname "$0")/../../fixtures/shell/mockd.sh"
 
-exec {output}< <(exec "$@" "$DISQUE_NODES" orders "${bodies[@]}")
-worker_pid=$!
+# The program may resend an ADDJOB, and adds all of its jobs again when it is restarted.
+disque start-service worker --output "$log" "$@" "$DISQUE_NODES" orders "${bodies[@]}"
+disque drain orders added=3..9
+disque stop-services
 
-while ((${#printed_bodies[@]} < ${#bodies[@]})); do
-    if ! read -r -u "$output" line; then
-        echo "the program exited before printing every job"
+for body in "${bodies[@]}"; do
+    if ! grep -qx "$body" "$log"; then
+        echo "the program did not print the job $body" >&2
         exit 1
     fi
-    if [[ -n $line ]]; then
-        printed_bodies[$line]=1
-    fi
 done
-
-kill "$worker_pid"
-wait "$worker_pid"

@@ -44,6 +44,7 @@ class CoverageGuide(unittest.TestCase):
         prefix = cls.enterClassContext(tempfile.TemporaryDirectory())
         subprocess.check_output(["cmake", "--install", BUILD, "--prefix", prefix])
         os.environ["CMAKE_PREFIX_PATH"] = prefix
+        os.environ["PATH"] = f"{prefix}/bin:{os.environ['PATH']}"
         os.environ["CTEST_PARALLEL_LEVEL"] = "8"  # the tests mostly wait
 
     def setUp(self):

@@ -14,7 +14,7 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 cp --parents docs/workers/worker.py "$dir"
 cp fixtures/shell/mockd.sh "$dir"
-sed -n '/^set -euo pipefail/,/^```/p' docs/incidents.md | sed -e '$d' -e "s|^python3|$python|" >"$dir/incident.sh"
+sed -n '/^set -euo pipefail/,/^```/p' docs/incidents.md | sed -e '$d' -e "s|python3|$python|" >"$dir/incident.sh"
 cd "$dir"
 
 # usage: expect_failure PATTERN
