@@ -19,6 +19,7 @@ add_library(mockd_preload MODULE EXCLUDE_FROM_ALL
 
 # The library runs in a process that was not built with our flags, so it must not be instrumented. It names no libc and no
 # symbol versions, and so binds to whichever libc disque-server uses, even if mockd itself is static or built elsewhere.
+# Its code must therefore not rely on the size of a type in which musl and glibc differ, such as pthread_attr_t.
 target_link_libraries(mockd_preload PRIVATE mockd_base_flags gcc)
 target_compile_options(mockd_preload PRIVATE -O2 -fno-lto -fno-sanitize=all -fno-profile-arcs -U_FORTIFY_SOURCE -ffunction-sections
                                              -fdata-sections)

@@ -15,8 +15,6 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-enum { WATCHER_STACK_SIZE = 256 << 10 };
-
 static void *watch_input(void *directory)
 {
     struct pollfd input = {.fd = REAL_INPUT_FD, .events = POLLRDHUP};
@@ -61,7 +59,6 @@ static void detach_from_host(void)
 void lifetime_begin(void)
 {
     const char *directory = getenv(REAL_DIRECTORY_VARIABLE);
-    pthread_attr_t attributes;
     pthread_t watcher;
 
     if (directory == NULL || syscall(SYS_chdir, directory) != 0)
@@ -71,9 +68,7 @@ void lifetime_begin(void)
         detach_from_host();
 
     /* Disque overwrites the environment with its process title, so the thread needs a copy. */
-    pthread_attr_init(&attributes);
-    pthread_attr_setstacksize(&attributes, WATCHER_STACK_SIZE);
-    if (pthread_create(&watcher, &attributes, watch_input, xmemdup(directory, strlen(directory) + 1)) != 0)
+    if (pthread_create(&watcher, NULL, watch_input, xmemdup(directory, strlen(directory) + 1)) != 0)
         turn_refuse("cannot start a thread in it");
 }
 

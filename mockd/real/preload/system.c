@@ -141,7 +141,8 @@ OVERRIDE(int, kill, (pid_t pid, int signal))
 
 OVERRIDE(int, getrusage, (int who, struct rusage *usage))
 {
-    *usage = (struct rusage){0};
+    /* musl's struct has padding after this field, for which a Disque built with glibc has no room. */
+    memset(usage, 0, offsetof(struct rusage, ru_nivcsw) + sizeof(usage->ru_nivcsw));
     return 0;
 }
 
