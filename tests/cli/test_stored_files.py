@@ -412,8 +412,12 @@ def test_every_entry_of_allow_list_matches(scn, producer):
     output = scn.passes(f"sweep --allow-file known.txt --update -- {producer}")
 
     # --update removes any entry that matches no failure, and adds one for any failure that is not allowed.
-    assert Path("known.txt").read_text() == (SAMPLES / "allow-list.txt").read_text()
-    assert "; 11 known failures" in output
+    # The sample predates the misconf fault.
+    assert (
+        Path("known.txt").read_text()
+        == (SAMPLES / "allow-list.txt").read_text() + "failed misconf at ADDJOB\n"
+    )
+    assert "; 12 known failures" in output
 
 
 def test_allow_list_allows_no_other_failure(scn, producer):
