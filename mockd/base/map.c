@@ -2,11 +2,14 @@
 #include "mockd/base/map.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <stdlib.h>
 
 #define HASH_MULTIPLIER UINT64_C(0x9e3779b97f4a7c15) /* 2^64 divided by the golden ratio */
 
 enum { ID_KEY_SIZE = 40 }; /* most keys are job IDs */
+
+enum { SIZE_MIN = 8, SPARSE_RATIO = 10 };
 
 void map_init(struct map *map, struct bytes (*key_of)(const void *entry), size_t link_offset)
 {
@@ -33,12 +36,12 @@ static uint64_t read_word(const char *bytes)
     uint64_t word;
 
     memcpy(&word, bytes, sizeof(word));
-    return word;
+    return le64toh(word);
 }
 
-static inline uint64_t hash_key(struct bytes key)
+static inline uint64_t hash_key(uint64_t seed, struct bytes key)
 {
-    uint64_t hash = key.size;
+    uint64_t hash = seed ^ key.size;
     size_t at = 0;
 
     /* With a constant size, the loop takes half as many instructions. */
@@ -58,7 +61,7 @@ static inline uint64_t hash_key(struct bytes key)
 
 static inline struct map_link **find_bucket(const struct map *map, struct bytes key)
 {
-    return &map->buckets[hash_key(key) & (map->size - 1)];
+    return &map->buckets[hash_key(map->seed, key) & (map->size - 1)];
 }
 
 static struct map_link *entry_to_link(const struct map *map, void *entry)
@@ -89,13 +92,13 @@ static void insert_link(struct map *map, struct map_link *link)
     *head = link;
 }
 
-/* Doubles the number of buckets and rehashes every entry. */
-static void grow_map(struct map *map)
+/* Changes the number of buckets and rehashes every entry. */
+static void resize_map(struct map *map, size_t size)
 {
     struct map_link **old_buckets = map->buckets;
     size_t old_size = map->size;
 
-    map->size = old_size == 0 ? 8 : old_size * 2;
+    map->size = size;
     map->buckets = xcalloc(map->size, sizeof(struct map_link *));
 
     for (size_t i = 0; i < old_size; i++) {
@@ -115,7 +118,7 @@ void map_add(struct map *map, void *entry)
 {
     assert(map_get(map, map->key_of(entry)) == NULL);
     if (map->count == map->size)
-        grow_map(map);
+        resize_map(map, map->size == 0 ? SIZE_MIN : map->size * 2);
     insert_link(map, entry_to_link(map, entry));
     map->count++;
 }
@@ -131,4 +134,36 @@ void map_remove(struct map *map, void *entry)
     }
     *at = (*at)->next;
     map->count--;
+}
+
+bool map_shrink_if_sparse(struct map *map)
+{
+    size_t size = SIZE_MIN;
+
+    if (map->size <= SIZE_MIN || map->count * SPARSE_RATIO >= map->size)
+        return false;
+
+    while (size < map->count)
+        size *= 2;
+    resize_map(map, size);
+    return true;
+}
+
+uint64_t map_scan(const struct map *map, uint64_t cursor, map_visit_fn *visit, void *ctx)
+{
+    if (map->count == 0)
+        return 0;
+
+    cursor &= map->size - 1;
+    for (struct map_link *link = map->buckets[cursor]; link != NULL; link = link->next)
+        visit(ctx, link_to_entry(map, link));
+
+    /* Count with the bits reversed. The buckets that one splits into are then visited consecutively, so a
+     * cursor stays valid when the map is resized. */
+    for (uint64_t bit = map->size / 2; bit > 0; bit /= 2) {
+        cursor ^= bit;
+        if ((cursor & bit) != 0)
+            break;
+    }
+    return cursor;
 }

@@ -92,6 +92,12 @@ static enum resp_result parse_inline_request(struct resp *resp)
         line.end--;
     resp->start += (size_t)(newline + 1 - start);
 
+    /* Disque skips two bytes at the end of a line, even after a bare LF (§1.1). */
+    if (line.end == newline && resp_unread_size(resp) > 0 && !resp->is_lenient) {
+        resp->start++;
+        resp->has_skipped_byte = true;
+    }
+
     for (;;) {
         struct bytes word;
         enum line_result result = line_next_word(&line, &word);
@@ -114,7 +120,7 @@ static inline bool parse_short_length(struct bytes *rest, int64_t max, int64_t *
 
     for (; i < rest->size && i < FAST_HEADER_MAX && is_digit(rest->data[i]); i++)
         number = number * 10 + rest->data[i] - '0';
-    if (i == 1 || number > max)
+    if (i == 1 || number > max || (i > 2 && rest->data[1] == '0'))
         return false;
     if (i + 1 >= rest->size || memcmp(rest->data + i, "\r\n", CRLF_SIZE) != 0)
         return false;
@@ -122,6 +128,14 @@ static inline bool parse_short_length(struct bytes *rest, int64_t max, int64_t *
     *length = number;
     *rest = bytes_skip_prefix(*rest, i + CRLF_SIZE);
     return true;
+}
+
+/* Returns true if an integer has a plus sign or a leading zero, which Disque rejects in a length (§1.1). */
+static bool is_padded(struct bytes digits)
+{
+    bool has_leading_zero = digits.size > 1 && digits.data[0] == '0';
+
+    return has_leading_zero || bytes_has_prefix(digits, "+") || bytes_has_prefix(digits, "-0");
 }
 
 /* The rest of parse_length. Like Disque, it does not check that a line feed follows the carriage return. */
@@ -144,6 +158,8 @@ static enum resp_result parse_any_length(struct resp *resp, struct bytes *rest, 
     if (rest->size < header_size)
         return RESP_MORE;
     if (digits.size == 0 || !bytes_to_integer(digits, length) || *length > max)
+        return protocol_error(resp, error);
+    if (is_padded(digits) && !resp->is_lenient)
         return protocol_error(resp, error);
 
     resp->is_regular = false;

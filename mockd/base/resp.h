@@ -14,6 +14,9 @@ struct resp {
     const char *request; /* last known address of the request, used to detect that `in` has moved */
     bool is_regular;     /* true if it is an array, and every header so far had the usual form */
 
+    bool is_lenient;       /* set by the owner to accept bare LFs and padded lengths, unlike Disque */
+    bool has_skipped_byte; /* true once a bare LF has cost the next request a byte; the owner may clear it */
+
     struct bytes *argv; /* arguments of the current request */
     size_t argc;
     size_t capacity; /* largest argc since argv was allocated */
@@ -27,6 +30,9 @@ enum {
     RESP_ARGS_MAX = 1048576,   /* maximum number of arguments in a request */
     RESP_BULK_MAX = 536870912, /* maximum length of an argument, in bytes */
     RESP_READ_SIZE = 16384,    /* bytes that Disque reads from one client before serving the next */
+
+    /* Bytes that Disque executes before a failed write tells it that the client has closed the connection. */
+    RESP_READ_AHEAD_SIZE = 2 * RESP_READ_SIZE,
 };
 
 enum resp_result {

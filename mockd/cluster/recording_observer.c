@@ -5,6 +5,7 @@
 
 #include "mockd/base/reply.h"
 #include "mockd/cluster/ledger.h"
+#include "mockd/command/client_timer.h"
 #include "mockd/command/command.h"
 #include "mockd/conn/client_fault.h"
 #include "mockd/conn/loop.h"
@@ -56,6 +57,8 @@ static inline struct recorded_conn *find_or_create_conn(struct recording *record
     /* The node is refusing new clients, so a replay must connect at the recorded time instead of now. */
     if (session->client.node->is_refusing)
         conn->needs_explicit_open = true;
+    if (clients_take_turns(session->client.node))
+        recording->has_crowded_node = true;
     if (session->name[0] != '\0' || session->client.name.size > 0)
         update_conn_name(conn, session);
     return conn;

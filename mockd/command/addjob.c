@@ -173,9 +173,13 @@ static struct job *create_job(struct client *client, const struct addjob *add, s
 
     /* Set the initial enqueue time. Without a DELAY, job_enqueue soon overwrites this value, but it must
      * still be positive because 0 means that the job is never queued. */
-    job->qtime_ms = (int64_t)((uint64_t)node_now_ms(node) + enqueue_after_s * 1000);
+    job->qtime_ms = (int64_t)((uint64_t)node_cached_time_ms(node) + enqueue_after_s * 1000);
     if (job->qtime_ms <= 0)
         job->qtime_ms = node_now_ms(node);
+    if (add->delay_s > 0 && node_cached_time_ms(node) < node_now_ms(node))
+        log_warning(node->log, node->name,
+                    .text =
+                        "a DELAY was set to end early, as it does on a node without jobs: allow for 100 ms");
 
     if (node_can_store_jobs(node)) {
         node_set_add(&job->holders, node->self->index);

@@ -22,13 +22,13 @@ typedef void command_fn(struct client *client, const struct bytes *argv, size_t 
 /* Applies a command to a single job. Returns true if the job was affected. */
 typedef bool command_job_fn(struct node *node, const struct job_id *id);
 
-/* Command flags, as reported by COMMAND. Only CMD_DENYOOM affects execution. */
+/* Command flags, as reported by COMMAND. Only CMD_DENYOOM and CMD_LOADING affect execution. */
 enum command_flag {
     CMD_WRITE = 1,
     CMD_READONLY = 2,
     CMD_DENYOOM = 4, /* rejected when the node is out of memory */
     CMD_ADMIN = 8,
-    CMD_LOADING = 16,
+    CMD_LOADING = 16, /* allowed while the node is loading its append-only file */
     CMD_FAST = 32,
 };
 

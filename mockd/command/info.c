@@ -83,7 +83,7 @@ static void info_persistence(struct buffer *text, const struct node *node)
     const struct aof_rewrite *rewrite = &aof->rewrite;
     int64_t elapsed_s = (clock_now_us(node->clock) - rewrite->started_at_us) / 1000000;
 
-    buffer_printf(text, "loading:0\r\naof_enabled:%d\r\n", aof->state != AOF_OFF);
+    buffer_printf(text, "loading:%d\r\naof_enabled:%d\r\n", aof_is_loading(aof), aof->state != AOF_OFF);
     buffer_printf(text, "aof_state:%s\r\n", state_names[aof->state]);
     buffer_printf(text, "aof_rewrite_in_progress:%d\r\naof_rewrite_scheduled:0\r\n", aof_is_rewriting(aof));
     buffer_printf(text, "aof_last_rewrite_time_sec:%" PRId64 "\r\n",

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/command/model.h"
 
+#include "mockd/command/client_timer.h"
 #include "mockd/command/command.h"
 #include "mockd/node/node_invariants.h"
 #include "mockd/node/nodes_conf.h"
 
 static void model_stop(struct node *node, enum stop_reason reason)
 {
+    if (reason != STOP_WITH_CLUSTER) /* the log and the ledger have ended */
+        aof_discard_postponed_writes(node);
     if (reason != STOP_BY_CRASH)
         aof_prepare_stop(node);
 
@@ -18,7 +21,20 @@ static void model_stop(struct node *node, enum stop_reason reason)
 static void model_free(struct node *node)
 {
     clock_disarm(node->clock, &node->client_tick);
-    aof_cancel_rewrite(node);
+    clock_disarm(node->clock, &node->serve_timer);
+    aof_fini(node);
+}
+
+static void model_connect(struct client *client)
+{
+    client_join_rotation(client);
+    client_admit(client);
+}
+
+static void model_disconnect(struct client *client)
+{
+    client_leave_rotation(client);
+    client_cancel_request(client);
 }
 
 static void model_leave(struct node *node)
@@ -39,8 +55,8 @@ const struct engine model_engine = {
     .start = node_load,
     .stop = model_stop,
     .free = model_free,
-    .connect = client_admit,
-    .disconnect = client_cancel_request,
+    .connect = model_connect,
+    .disconnect = model_disconnect,
     .run_command = command_run,
     .deliver = message_dispatch,
     .leave = model_leave,

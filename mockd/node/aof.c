@@ -14,6 +14,9 @@ enum { REWRITE_MARGIN_BYTES = 64 << 20 };
 /* Disque's rewriting process exits once no command has been logged for 20 ms, or after a second (§12.1). */
 enum { REWRITE_QUIET_US = 20000, REWRITE_MAX_US = 1000000 };
 
+/* Typical durations of a background fsync, and of loading a backlog. */
+enum { FSYNC_US = 10000, LOADING_US = 300000 };
+
 static const char write_error[] = "its append-only file cannot be written";
 
 static void write_loadjob(struct buffer *file, const struct job *job)
@@ -29,6 +32,24 @@ static void write_loadjob(struct buffer *file, const struct job *job)
 static void write_deljob(struct buffer *file, const struct job *job)
 {
     reply_bulk_array(file, (struct bytes[]){bytes_of("DELJOB"), job_id_bytes(&job->id)}, 2);
+}
+
+static bool are_writes_postponed(const struct node *node)
+{
+    return timer_is_armed(&node->aof.fsync_timer) &&
+           config_get_number(&node->config, CONFIG_APPENDFSYNC) == FSYNC_EVERYSEC;
+}
+
+/* Empties the buffer of unwritten commands, and raises `event` for each postponed deletion among them. */
+static void clear_unwritten(struct node *node, enum node_event event)
+{
+    struct aof *aof = &node->aof;
+    const struct job_id *ids = (const void *)aof->postponed_deletions.data;
+
+    for (size_t i = 0; i < aof->postponed_deletions.size / sizeof(*ids); i++)
+        node_event(node, event, &ids[i]);
+    aof->postponed_deletions.size = 0;
+    aof->unwritten.size = 0;
 }
 
 /* ---- Rewriting ---- */
@@ -68,6 +89,7 @@ static bool install_new_file(struct node *node)
         else
             job->flags &= (uint8_t)~JOB_IN_FILE;
     }
+    clear_unwritten(node, DELETION_WRITTEN); /* the new file has these commands */
     node->aof.base_size = file.size;
     if (node->aof.state == AOF_WAIT_REWRITE)
         node->aof.state = AOF_ON;
@@ -134,7 +156,7 @@ void aof_log_job_added(struct job *job)
         return;
 
     if (node->aof.state == AOF_ON) {
-        write_loadjob(disk_get_append_buffer(node->disk, DISK_JOBS), job);
+        write_loadjob(&node->aof.unwritten, job);
         job->flags |= JOB_IN_FILE;
     }
     if (aof_is_rewriting(&node->aof)) {
@@ -152,8 +174,12 @@ void aof_log_job_deleted(struct job *job)
         return;
 
     if (node->aof.state == AOF_ON) {
-        write_deljob(disk_get_append_buffer(node->disk, DISK_JOBS), job);
+        write_deljob(&node->aof.unwritten, job);
         job->flags &= (uint8_t)~JOB_IN_FILE;
+        if (are_writes_postponed(node)) {
+            buffer_add(&node->aof.postponed_deletions, &job->id, sizeof(job->id));
+            node_event(node, DELETION_POSTPONED, &job->id);
+        }
     }
     if (aof_is_rewriting(&node->aof)) {
         write_deljob(&node->aof.rewrite.file, job);
@@ -162,16 +188,17 @@ void aof_log_job_deleted(struct job *job)
     }
 }
 
-void aof_flush(struct node *node)
+/* Appends the logged commands to the file, and rewrites it if it has grown too large. */
+static void write_commands(struct node *node)
 {
-    size_t size;
+    struct aof *aof = &node->aof;
+    struct buffer *file = disk_get_append_buffer(node->disk, DISK_JOBS);
     bool is_written;
 
-    if (node->aof.state != AOF_ON)
-        return;
+    buffer_add_bytes(file, buffer_bytes(&aof->unwritten));
+    clear_unwritten(node, DELETION_WRITTEN);
 
-    size = disk_get_contents(node->disk, DISK_JOBS).size;
-    if (size > 2 * node->aof.base_size + REWRITE_MARGIN_BYTES && !aof_is_rewriting(&node->aof)) {
+    if (file->size > 2 * aof->base_size + REWRITE_MARGIN_BYTES && !aof_is_rewriting(aof)) {
         take_snapshot(node);
         is_written = install_new_file(node);
     } else {
@@ -179,6 +206,28 @@ void aof_flush(struct node *node)
     }
     if (!is_written)
         node_exit(node, write_error);
+}
+
+static void on_fsync_timer(struct timer *timer)
+{
+    aof_flush(container_of(timer, struct node, aof.fsync_timer));
+}
+
+void aof_flush(struct node *node)
+{
+    struct aof *aof = &node->aof;
+
+    if (aof->unwritten.size == 0 || are_writes_postponed(node))
+        return;
+    write_commands(node);
+
+    bool is_everysec = config_get_number(&node->config, CONFIG_APPENDFSYNC) == FSYNC_EVERYSEC;
+
+    if (is_everysec && node_now_s(node) > aof->fsync_at_s) {
+        aof->fsync_at_s = node_now_s(node);
+        aof->fsync_timer = (struct timer){.fire = on_fsync_timer, .group = &node->group};
+        clock_arm(node->clock, &aof->fsync_timer, clock_now_us(node->clock) + FSYNC_US);
+    }
 }
 
 /* ---- Enabling and loading ---- */
@@ -211,6 +260,8 @@ bool aof_apply_config(struct node *node)
 
     if (is_enabled) {
         aof_cancel_rewrite(node);
+        if (node->aof.unwritten.size > 0)
+            write_commands(node);
         node->aof.state = AOF_OFF;
         return true;
     }
@@ -340,4 +391,59 @@ const char *aof_start(struct node *node)
     if (!create_file(node))
         return write_error;
     return NULL;
+}
+
+static void on_loading_timer(struct timer *timer)
+{
+    /* Only whether the timer is armed matters. */
+}
+
+void aof_begin_loading(struct node *node)
+{
+    if (node->aof.base_size == 0)
+        return;
+    node->aof.loading_timer = (struct timer){.fire = on_loading_timer, .group = &node->group};
+    clock_arm(node->clock, &node->aof.loading_timer, clock_now_us(node->clock) + LOADING_US);
+}
+
+/* ---- Going down ---- */
+
+static void discard_command(struct node *node, struct bytes name, struct bytes arg)
+{
+    bool is_loadjob = bytes_equal_text(name, "LOADJOB");
+    struct job_id id;
+
+    if (is_loadjob)
+        wire_read_job_id(&arg, &id);
+    else
+        job_id_parse(arg, &id);
+
+    struct job *job = node_find_job(node, &id);
+
+    if (job != NULL)
+        job->flags &= (uint8_t)~JOB_IN_FILE;
+
+    log_warning(node->log, node->name, .job = id.text, .word = is_loadjob ? "LOADJOB" : "DELJOB",
+                .text = "the node went down before it wrote a confirmed change to its append-only file: set "
+                        "appendfsync always; " NOT_IN_LOCKSTEP);
+}
+
+void aof_discard_postponed_writes(struct node *node)
+{
+    struct bytes rest = buffer_bytes(&node->aof.unwritten);
+    struct token name;
+    struct token arg;
+
+    while (rest.size > 0 && parse_command(&rest, &name, &arg) > 0)
+        discard_command(node, name.text, arg.text);
+    clear_unwritten(node, DELETION_DISCARDED);
+}
+
+void aof_fini(struct node *node)
+{
+    aof_cancel_rewrite(node);
+    clock_disarm(node->clock, &node->aof.fsync_timer);
+    clock_disarm(node->clock, &node->aof.loading_timer);
+    buffer_fini(&node->aof.unwritten);
+    buffer_fini(&node->aof.postponed_deletions);
 }

@@ -23,6 +23,7 @@ const struct config_parameter config_parameters[CONFIG_COUNT] = {
     [CONFIG_CLUSTER_NODE_TIMEOUT] = INTEGER("cluster-node-timeout", 15000, 0, NODE_TIMEOUT_MAX_MS),
     [CONFIG_MAXMEMORY_POLICY] = KEYWORD("maxmemory-policy", EVICT_ACKS, "acks", "noeviction"),
     [CONFIG_APPENDONLY] = YES_NO("appendonly", 0),
+    [CONFIG_APPENDFSYNC] = KEYWORD("appendfsync", FSYNC_EVERYSEC, "everysec", "always", "no"),
 
     [CONFIG_PORT] = INTEGER("port", 7711, 0, 65535),
     [CONFIG_DAEMONIZE] = YES_NO("daemonize", 0),
@@ -40,7 +41,6 @@ const struct config_parameter config_parameters[CONFIG_COUNT] = {
 
     [CONFIG_ACTIVEREHASHING] = YES_NO("activerehashing", 1),
     [CONFIG_AOF_REWRITE_INCREMENTAL_FSYNC] = YES_NO("aof-rewrite-incremental-fsync", 1),
-    [CONFIG_APPENDFSYNC] = KEYWORD("appendfsync", 0, "everysec", "always", "no"),
     [CONFIG_AUTO_AOF_REWRITE_MIN_SIZE] = SIZE("auto-aof-rewrite-min-size", 64 << 20, INT64_MIN),
     [CONFIG_AUTO_AOF_REWRITE_PERCENTAGE] = INTEGER("auto-aof-rewrite-percentage", 100, 0, INT_MAX),
     [CONFIG_CLIENT_OUTPUT_BUFFER_LIMIT] = WORDS("client-output-buffer-limit", "normal 0 0 0"),

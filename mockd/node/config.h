@@ -16,6 +16,7 @@ enum config_name {
     CONFIG_CLUSTER_NODE_TIMEOUT,
     CONFIG_MAXMEMORY_POLICY,
     CONFIG_APPENDONLY,
+    CONFIG_APPENDFSYNC,
 
     /* These apply to disque-server and can only be set at startup. */
     CONFIG_PORT,
@@ -38,7 +39,6 @@ enum config_name {
     /* These have no effect, and are only checked and kept for CONFIG REWRITE. */
     CONFIG_ACTIVEREHASHING,
     CONFIG_AOF_REWRITE_INCREMENTAL_FSYNC,
-    CONFIG_APPENDFSYNC,
     CONFIG_AUTO_AOF_REWRITE_MIN_SIZE,
     CONFIG_AUTO_AOF_REWRITE_PERCENTAGE,
     CONFIG_CLIENT_OUTPUT_BUFFER_LIMIT,
@@ -60,6 +60,8 @@ enum config_name {
 enum { CONFIG_PASSWORD_SIZE_MAX = 512 };
 
 enum eviction_policy { EVICT_ACKS, EVICT_NOTHING };
+
+enum fsync_policy { FSYNC_EVERYSEC, FSYNC_ALWAYS, FSYNC_NO };
 
 enum config_type {
     CONFIG_TYPE_TEXT,

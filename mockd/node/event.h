@@ -43,6 +43,9 @@ enum node_event {
     GONE_FROM_MESSAGE, /* follows ADDED_TO_MESSAGE when the message has been handled or dropped */
     GONE_FROM_FILE, /* follows LEFT_IN_FILE when the node has restarted, whether or not it loaded the job */
     GONE_FROM_FILE_TTL, /* replaces GONE_FROM_FILE if the job expired while the node was down */
+    DELETION_POSTPONED, /* a job's deletion is waiting to be written to the append-only file */
+    DELETION_WRITTEN,   /* one of these two follows DELETION_POSTPONED */
+    DELETION_DISCARDED,
     EVENT_COUNT
 };
 

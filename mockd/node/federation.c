@@ -188,8 +188,8 @@ void federation_handle_needjobs(struct node *node, struct peer *sender, const st
 }
 
 /* Imports a job and takes ownership of `replica`. As in Disque, the job is queued even if this node has
- * already marked it as acknowledged (S-31). */
-static void import_job(struct node *node, struct peer *sender, struct job *replica)
+ * already marked it as acknowledged (S-31). Returns false if the import crashes Disque. */
+static bool import_job(struct node *node, struct peer *sender, struct job *replica)
 {
     struct job *job = node_find_job(node, &replica->id);
 
@@ -197,10 +197,15 @@ static void import_job(struct node *node, struct peer *sender, struct job *repli
         job = replica;
         job_add_replica(job, ADDED_IMPORT);
     } else {
-        /* Keep this node's own record. A dummy ACK cannot be queued, because it has no queue. */
+        /* Keep this node's own record. */
         job_free(replica);
+
+        /* A dummy ACK has no queue, so Disque crashes if its uninitialized fields let it be queued. They do
+         * once it reuses the memory of a deleted job (S-40). */
+        if (job->is_dummy && node->has_deleted_job)
+            return false;
         if (job->is_dummy)
-            return;
+            return true;
 
         /* A replica was queued and exported while the job's ADDJOB was still blocked here (S-30). */
         if (job->state == JOB_WAIT_REPL)
@@ -209,10 +214,11 @@ static void import_job(struct node *node, struct peer *sender, struct job *repli
     }
 
     if (!job_enqueue_imported(job))
-        return;
+        return true;
     assert(job->state == JOB_QUEUED);
     record_import_source(job->in_queue, sender->index);
     record_job_import(job->in_queue);
+    return true;
 }
 
 void federation_handle_yourjobs(struct node *node, struct peer *sender, const struct message *message)
@@ -224,6 +230,9 @@ void federation_handle_yourjobs(struct node *node, struct peer *sender, const st
 
         if (replica == NULL)
             break;
-        import_job(node, sender, replica);
+        if (!import_job(node, sender, replica)) {
+            node_segfault(node);
+            break;
+        }
     }
 }

@@ -7,7 +7,9 @@
 
 #include <assert.h>
 
-enum { PING_TICKS = 10, PING_SAMPLE = 5, FIRST_TICK_US = 1000 };
+/* Disque pings a random node on every tenth tick. The first tick is at startup, so these PINGs do not fall on
+ * the whole seconds at which tests tend to act. */
+enum { PING_TICKS = 10, PING_TICK = PING_TICKS - 1, PING_SAMPLE = 5 };
 
 #define NO_DEADLINE_MS (INT64_MAX / 1000)
 
@@ -138,7 +140,7 @@ static void connect_to_peers(struct node *node)
         struct peer *peer = node->known[i];
         int64_t ping_sent_at_ms = peer->ping_sent_at_ms;
 
-        if (!peer_needs_connection(peer))
+        if (!peer_needs_connection(peer) || peer->abandoned_at_ms == node_now_ms(node))
             continue;
 
         peer_connect(peer);
@@ -188,6 +190,22 @@ static int64_t next_ping_time_ms(const struct peer *peer)
     return peer->pong_received_at_ms + node_timeout_ms(peer->node) / 2 + 1;
 }
 
+/* The connection may be broken even if the peer is up, so close it. The next tick reconnects (§7.6). */
+static void close_link_if_silent(struct peer *peer)
+{
+    struct node *node = peer->node;
+
+    if (!bus_is_open(&peer->channel) || peer->is_in_handshake || peer->ping_sent_at_ms == 0)
+        return;
+    if (reconnect_deadline_ms(peer) > node_now_ms(node))
+        return;
+
+    log_event(node->log, EVENT_LINK, .node = node->name,
+              .from = bus_node_name(node->bus, peer->address.bus_index), .word = "lost");
+    bus_close(&peer->channel);
+    peer->abandoned_at_ms = node_now_ms(node);
+}
+
 /* Runs the per-tick checks for a peer: sends a PING if one is due and handles PING timeouts. */
 static void check_peer(struct peer *peer)
 {
@@ -201,13 +219,7 @@ static void check_peer(struct peer *peer)
     if (peer->ping_sent_at_ms == 0)
         return;
 
-    /* The connection may be broken even if the peer is up, so close it. The next tick reconnects (§7.6). */
-    if (bus_is_open(&peer->channel) && reconnect_deadline_ms(peer) <= now_ms) {
-        log_event(peer->node->log, EVENT_LINK, .node = peer->node->name,
-                  .from = bus_node_name(peer->node->bus, peer->address.bus_index), .word = "lost");
-        bus_close(&peer->channel);
-    }
-
+    close_link_if_silent(peer);
     if (suspicion_deadline_ms(peer) <= now_ms)
         failure_mark_peer_suspected(peer);
 }
@@ -241,7 +253,7 @@ void heartbeat_handle_timer(struct timer *timer)
 
     handshake_expire(node);
     connect_to_peers(node);
-    if (tick % PING_TICKS == 0)
+    if (tick % PING_TICKS == PING_TICK)
         ping_random_node(node);
     for (size_t i = 0; i < node->known_count; i++)
         check_peer(node->known[i]);
@@ -252,7 +264,7 @@ void heartbeat_handle_timer(struct timer *timer)
         return;
 
     /* Skip ahead to the next random PING or the earliest peer deadline, whichever comes first. */
-    next_us = node_next_tick_time_us(node, PING_TICKS * TICK_US, 0);
+    next_us = node->start_at_us + (tick + PING_TICKS - (tick + 1) % PING_TICKS) * TICK_US;
     for (size_t i = 0; i < node->known_count; i++) {
         int64_t due_us = node_clock_us(node, next_deadline_ms(node->known[i]));
 
@@ -267,7 +279,20 @@ void heartbeat_start(struct node *node)
     if (node->known_count == 1)
         return;
     membership_refresh(node);
-    clock_arm(node->clock, &node->heartbeat, clock_now_us(node->clock) + FIRST_TICK_US);
+    clock_arm(node->clock, &node->heartbeat, clock_now_us(node->clock));
+}
+
+void heartbeat_resume(struct node *node)
+{
+    int64_t now_us = clock_now_us(node->clock);
+    bool is_overdue = timer_is_armed(&node->heartbeat) && node->heartbeat.at_us <= now_us;
+
+    if (!is_overdue || node->group.paused > 0)
+        return;
+
+    for (size_t i = 0; i < node->known_count; i++)
+        close_link_if_silent(node->known[i]);
+    clock_arm(node->clock, &node->heartbeat, now_us);
 }
 
 /* Learns this node's own address from the connection that carried the first PING or any MEET. */

@@ -14,8 +14,13 @@
 void heartbeat_handle_timer(struct timer *timer);
 
 /* Starts the heartbeat timer at node startup. As in Disque, the peers listed in nodes.conf are assumed to be
- * reachable, and the node connects to them on the first tick, 1 ms later. */
+ * reachable, and the node connects to them on the first tick, which is due at once. */
 void heartbeat_start(struct node *node);
+
+/* Orders an overdue tick after the job timers of a node that has just resumed, as in Disque. Their messages
+ * are lost if a link is closed, or if the tick closes it, because Disque has not written them by then (§9.1).
+ */
+void heartbeat_resume(struct node *node);
 
 /* Ensures that the next tick is not skipped. Call this after a state change that the tick must handle. */
 static inline void heartbeat_wake(struct node *node)

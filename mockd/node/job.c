@@ -195,9 +195,14 @@ void node_unregister_job(struct job *job)
 
 void node_add_job(struct job *job, enum node_event reason)
 {
+    struct node *node = job_node(job);
+
+    if (node->jobs.count == 0)
+        node->time_stale_until_us = node_next_tick_time_us(node, TICK_US, 0);
+
     node_register_job(job, reason);
     job_rearm_timer(job);
-    memory_adjust_usage(job_node(job), job_memory_usage(job));
+    memory_adjust_usage(node, job_memory_usage(job));
 }
 
 void job_notify_waiter(struct job *job, bool succeeded)
@@ -246,12 +251,11 @@ void node_drop_job(struct job *job, enum node_event reason)
 {
     struct node *node = job_node(job);
 
-    job_emit_event(job, reason);
-
     /* A job that is still replicating is not in the append-only file yet, and an acknowledged one has already
-     * been deleted from it. */
+     * been deleted from it. This comes first, because it tells the ledger whether the job may return. */
     if (job->state == JOB_ACTIVE || job->state == JOB_QUEUED)
         aof_log_job_deleted(job);
+    job_emit_event(job, reason);
 
     if (job->state == JOB_QUEUED) {
         queue_remove(job);
@@ -265,5 +269,7 @@ void node_drop_job(struct job *job, enum node_event reason)
     crash_if_waiter_is_stranded(job);
     clock_disarm(node->clock, &job->timer);
     memory_adjust_usage(node, -job_memory_usage(job));
+    node->has_deleted_job = true;
+    node->job_deleted_at_us = clock_now_us(node->clock);
     job_free(job);
 }

@@ -87,6 +87,7 @@ struct peer *peer_add(struct node *node, const struct node_id *id, const struct 
     peer->index = PEER_NO_INDEX;
     peer->address = *address;
     peer->created_at_ms = node_now_ms(node);
+    peer->hash = rng_next(&node->hash_rng);
     peer->channel.on_lost = on_channel_lost;
 
     insert_known_peer(peer);

@@ -37,11 +37,13 @@ struct peer {
     struct address address;      /* for node->self, the host is empty until a peer connects (§5.10) */
     int64_t created_at_ms;       /* time when the handshake started */
     int64_t connected_at_ms;     /* time when the channel was opened */
+    int64_t abandoned_at_ms;     /* time when the channel was last closed for lack of a PONG */
     int64_t ping_sent_at_ms;     /* send time of the outstanding PING, or 0 if there is none */
     int64_t pong_received_at_ms; /* arrival time of the last PONG, or 0 if none has arrived */
     int64_t banned_until_ms;     /* gossip about a forgotten peer is ignored until this time */
     uint64_t gossip_number;      /* number of the last heartbeat that gossiped about this peer */
     uint64_t listed_in;          /* real engine: number of the last list of peers that included this one */
+    uint64_t hash;               /* position in HELLO and CLUSTER NODES, which differs between nodes */
     /* Outgoing connection. The peer sends only PONGs on it and uses its own connection for the rest. */
     struct channel channel;
     struct fail_report *reports;

@@ -10,9 +10,14 @@
  * channel to a peer, and the channel carries messages in order in both directions, like a TCP connection.
  * Messages are opaque to the bus. Link faults determine the outcome of each message.
  *
- * A fault can hold messages, like an unplugged cable. Held messages are delivered when the fault ends, even
- * if the sender has since closed the channel or crashed. A channel opened while a fault holds the node's
- * outgoing traffic stays unconnected, and its messages are lost if the node closes it.
+ * A fault can hold messages, like an unplugged cable. Held messages are delivered when the fault ends. A
+ * channel opened while a fault holds the node's outgoing traffic stays unconnected, and its messages are lost
+ * if the node closes it.
+ *
+ * If a node closes a channel or goes down while a partition holds its messages, its kernel goes on
+ * retransmitting them with exponential backoff. They arrive at the first retransmission after the partition,
+ * so messages on a newer channel can overtake them. Only the first arrives if the peer answers it before the
+ * rest, because the answer makes the closed socket reset the connection.
  *
  * Nodes repeat some messages for as long as a fault lasts. To bound its memory, a bus that stores more than
  * BUS_BACKLOG_MAX_BYTES keeps only the first and the latest of any further copies that a node would read all
@@ -54,7 +59,8 @@ struct bus_message {
     struct connection *connection;
     bool is_reverse;     /* true if sent toward the node that opened the channel */
     const void *held_by; /* fault holding the message, or NULL */
-    int64_t due_us;      /* earliest arrival time; CLOCK_NEVER if held since it was sent */
+    int64_t sent_at_us;
+    int64_t due_us; /* earliest arrival time; CLOCK_NEVER if held since it was sent */
     struct message_delay late;
     struct timer timer; /* arrival timer; disarmed while the message is held or unread */
     struct list_node on_bus;
@@ -98,6 +104,8 @@ struct connection {
     int from;
     int to;
     enum connection_state state;
+    bool is_retransmitting;    /* true if the channel was closed during a partition */
+    int64_t backoff_from_us;   /* if so, when the first of its held messages was sent */
     unsigned refcount;         /* one reference for the channel, plus one per message */
     void *link;                /* transport state if either node is remote, otherwise NULL */
     struct bus_end ends[2];    /* receiving ends at `to` (index 0) and at `from` (index 1) */
@@ -114,6 +122,13 @@ struct message_verdict {
     struct message_delay late;
 };
 
+/* What happens to the held messages of a channel that is closed. */
+enum close_verdict {
+    CLOSE_KEEPS_ALL, /* they arrive as soon as the fault ends */
+    CLOSE_RETRANSMITS_ALL,
+    CLOSE_RETRANSMITS_FIRST,
+};
+
 /* Hooks for injecting link faults. A zero-initialized struct injects none. */
 struct bus_faults {
     void *ctx;
@@ -125,6 +140,9 @@ struct bus_faults {
     /* Decides whether the message is lost or delayed, and records the fault hits. Called once per message, as
      * soon as no fault holds it. `delay_us` is the normal bus delay. */
     struct message_verdict (*apply)(void *ctx, const struct bus_message *message, int64_t delay_us);
+
+    /* Called with the first held message of a channel that is being closed. May be NULL. */
+    enum close_verdict (*judge_close)(void *ctx, const struct bus_message *first);
 };
 
 /* Callbacks for exchanging messages with remote nodes. */
@@ -161,6 +179,12 @@ struct bus {
     struct clock *clock;
     int node_count;
     int64_t delay_us;
+
+    /* Messages of these kinds, a mask of 1 << kind, take urgent_delay_us instead. To keep their order, those
+     * ahead of them on the connection arrive early too. */
+    uint32_t urgent_kinds;
+    int64_t urgent_delay_us;
+
     struct log *log; /* event log for message outcomes, or NULL */
     struct bus_faults faults;
     /* Returns true if `host` is an alternative address of the local nodes. May be NULL. */
@@ -232,7 +256,7 @@ static inline bool bus_is_peer_down(const struct channel *channel)
 }
 
 /* Closes a channel, or does nothing if it is already closed. Incoming messages are lost. Outgoing messages
- * are still delivered if the channel was connected. */
+ * are still delivered if the channel was connected, but see above for a partition. */
 void bus_close(struct channel *channel);
 
 /* Sends a message on an open channel's connection and takes ownership of the message. The sender is the node
@@ -241,6 +265,15 @@ void bus_send(struct connection *connection, struct bus_message *message, bool i
 
 /* Returns true if earlier messages on the channel are still waiting for a remote node to read them. */
 bool bus_has_backlog(const struct channel *channel);
+
+/* Returns true if another message has arrived right behind `message`, which is being delivered. */
+bool bus_is_followed(const struct bus_message *message);
+
+/* Returns true if the message is no longer held, but waits for its closed connection to retransmit it. */
+static inline bool bus_awaits_retransmission(const struct bus_message *message)
+{
+    return message->connection->is_retransmitting && timer_is_armed(&message->timer);
+}
 
 /* Returns true if `index`, which may be -1, is a local node that `freeze` or DEBUG SLEEP has suspended. */
 bool bus_is_node_frozen(const struct bus *bus, int index);

@@ -217,6 +217,16 @@ static struct message_verdict apply_rules(void *ctx, const struct bus_message *m
     return (struct message_verdict){.late = {.cause = delay, .us = delay_us - bus_delay_us}};
 }
 
+/* Real nodes lose the messages about as often as not. A `hold` promises to deliver them, so it is exempt. */
+static enum close_verdict judge_close(void *ctx, const struct bus_message *first)
+{
+    const struct rule *holder = first->held_by;
+
+    if ((holder->spec.effects & LINK_EFFECT(PARTITION)) == 0)
+        return CLOSE_KEEPS_ALL;
+    return next_random_for_link(ctx, first, 2) == 0 ? CLOSE_RETRANSMITS_FIRST : CLOSE_RETRANSMITS_ALL;
+}
+
 void link_faults_add_rule(struct link_faults *faults, const struct link_rule *spec, const char *name,
                           const char *text)
 {
@@ -244,8 +254,10 @@ void link_faults_add_rule(struct link_faults *faults, const struct link_rule *sp
     else
         list_prepend(&faults->rules, &rule->in_list);
 
-    faults->bus->faults =
-        (struct bus_faults){.ctx = faults, .find_holder = find_rule_holding_message, .apply = apply_rules};
+    faults->bus->faults = (struct bus_faults){.ctx = faults,
+                                              .find_holder = find_rule_holding_message,
+                                              .apply = apply_rules,
+                                              .judge_close = judge_close};
     bus_update_held_messages(faults->bus);
 }
 

@@ -308,6 +308,11 @@ static void print_event_text(const struct log_event *event, struct buffer *out)
     case EVENT_ABANDONED:
         buffer_printf(out, "time stops waiting for %.*s", EVENT_JOB_SIZE, event->job);
         break;
+    case EVENT_WARNING:
+        buffer_printf(out, "%s warning: %s", event->node, event->text);
+        if (event->job[0] != '\0')
+            buffer_printf(out, " (job %.*s)", EVENT_JOB_SIZE, event->job);
+        break;
     default:
         print_message_event(event, out);
     }

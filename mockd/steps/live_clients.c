@@ -3,6 +3,7 @@
  * that time, and when it lets the clock skip ahead. */
 #include "mockd/cluster/auto_clock.h"
 #include "mockd/conn/loop.h"
+#include "mockd/node/node.h"
 #include "mockd/steps/background.h"
 #include "mockd/steps/step.h"
 #include "mockd/steps/supervision.h"
@@ -37,14 +38,30 @@ static int retry_in_real_time(struct mockd *cluster, int64_t delay_us, struct st
     return MOCKD_AGAIN;
 }
 
+/* Returns true if a node is loading its append-only file, or is about to be restarted after a crash. */
+static bool has_restarting_node(const struct mockd *cluster)
+{
+    for (int i = 0; i < cluster->process_count; i++) {
+        const struct process *process = &cluster->processes[i];
+
+        if (timer_is_armed(&process->restart_timer))
+            return true;
+        if (process->node != NULL && !process->node->is_frozen && aof_is_loading(&process->node->aof))
+            return true;
+    }
+    return false;
+}
+
 static bool may_request_skip(const struct mockd *cluster, const struct mockd_step *step)
 {
     if (!step_has_flag(step, NEEDS_PROGRESS) || step->needs_program)
         return false;
 
+    if (auto_clock_skips_on_silence(cluster->auto_clock))
+        return true;
+
     /* A program that slept through an outage has not shown that it can survive one. */
-    return auto_clock_skips_on_silence(cluster->auto_clock) ||
-           timed_faults_find_longest(cluster, CLOCK_NEVER).text == NULL;
+    return timed_faults_find_longest(cluster, CLOCK_NEVER).text == NULL && !has_restarting_node(cluster);
 }
 
 /* Lets a waiting step skip the automatic clock ahead only as far as is safe for a live program. */

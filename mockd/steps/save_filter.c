@@ -54,7 +54,7 @@ static void omit_setup_command(struct recorded_event *event)
 }
 
 /* Restores the RECORDED_OPEN of each connection that a replay would otherwise open after a newer one to the
- * same node. The order matters because a node checks its blocked clients from oldest to newest. */
+ * same node. The order matters because a node checks its blocked clients from newest to oldest. */
 static void keep_connection_order(struct recording *recording)
 {
     /* The scan runs backward, so the last event has position -1, and 0 means never. For each node, this is
@@ -114,7 +114,7 @@ void save_filter_events(struct recording *recording, bool keeps_opens)
             continue;
 
         /* A replay normally connects when it sends the first request, if there is one. */
-        if (event->kind == RECORDED_OPEN && !keeps_opens)
+        if (event->kind == RECORDED_OPEN && !keeps_opens && !recording->has_crowded_node)
             event->is_omitted = conn->has_requests && !conn->needs_explicit_open;
 
         /* Omit MONITOR and everything that follows it on the same connection. */

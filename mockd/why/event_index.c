@@ -278,6 +278,7 @@ void event_index_add(struct job_events *events, const struct log_event *event)
         index_reply(events, event);
         break;
     case EVENT_ABANDONED:
+    case EVENT_WARNING:
         add_event(events, map_get(&events->groups, bytes_of(event->job)), event);
         break;
     case EVENT_SENT:

@@ -170,6 +170,18 @@ static void remove_within(struct scenario *scenario, struct step *step)
         words->count -= 2;
 }
 
+/* ---- Format 4 ---- */
+
+/* Every write reached the append-only file before its reply, whatever `appendfsync` said. Without any option,
+ * the nodes have no configuration file, and so never load that file. */
+static void add_appendfsync(struct scenario *scenario, struct step *step)
+{
+    struct mockd_options *cluster = &scenario->cluster;
+
+    if (cluster->config != NULL)
+        cluster->config = text_format(&scenario->arena, "%sappendfsync always\n", cluster->config);
+}
+
 /* ---- Migrations ---- */
 
 static const struct migration {
@@ -188,6 +200,7 @@ static const struct migration {
     {2, "check", relax_check},
     {3, "produce", add_produce_attempts},
     {3, "settle", remove_within},
+    {4, "cluster", add_appendfsync},
 };
 
 void migrate_recording(struct scenario *scenario)

@@ -132,6 +132,6 @@ def test_largest_cluster_stops_quickly(program, pytestconfig):
 
 def test_passing_replay_is_not_searched_for_passwords(count_instructions):
     steps = 'A> ADDJOB q "' + "some words " * 10_000 + '" 0'
-    title = "# Recorded by mockd: 1 request in 0ms (format 3)"
+    title = "# Recorded by mockd: 1 request in 0ms (format 4)"
     without_report = count_instructions(steps, title, options=["--quiet"])
     assert count_instructions(steps, title) < without_report * 1.1

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 TITLE = "# Recorded by mockd: 1 request in 1s"
-CURRENT_FORMAT = 3
+CURRENT_FORMAT = 4
 
 FORMAT_1 = {
     "random faults need not match": """
@@ -113,6 +113,30 @@ FORMAT_2 = {
         """,
 }
 
+BURST_SURVIVES_CRASH = """
+        A> ADDJOB mail first 0
+        A> ADDJOB mail second 0
+        crash A
+        restart A
+        A> INFO jobs
+          /registered_jobs:2/
+        """
+
+FORMAT_3 = {
+    "every write reaches the file": """
+        cluster 1 config.appendonly=yes"""
+    + BURST_SURVIVES_CRASH,
+    "appendfsync has no effect": """
+        cluster 1 config.appendonly=yes config.appendfsync=everysec"""
+    + BURST_SURVIVES_CRASH,
+    "every write reaches a file that was enabled later": """
+        cluster 1 config.hz=20
+        A> CONFIG SET appendonly yes
+        A> CONFIG REWRITE
+        wait 1s"""
+    + BURST_SURVIVES_CRASH,
+}
+
 
 def write_recording(title, steps):
     Path("test.scn").write_text(title + textwrap.dedent(steps))
@@ -133,6 +157,14 @@ def test_format_2_is_migrated(scn, title, steps):
     assert "replayed" in scn.passes("run test.scn")
 
 
+@pytest.mark.parametrize("title", [TITLE, f"{TITLE} (format 3)"])
+@pytest.mark.parametrize("steps", FORMAT_3.values(), ids=FORMAT_3)
+def test_format_3_is_migrated(scn, title, steps):
+    write_recording(title, steps)
+
+    assert "replayed" in scn.passes("run test.scn")
+
+
 @pytest.mark.parametrize("steps", FORMAT_1.values(), ids=FORMAT_1)
 def test_format_2_keeps_its_stricter_rules(scn, steps):
     write_recording(f"{TITLE} (format 2)", steps)
@@ -140,7 +172,7 @@ def test_format_2_keeps_its_stricter_rules(scn, steps):
     assert "an earlier mockd" in scn.fails("run test.scn")
 
 
-@pytest.mark.parametrize("steps", FORMAT_2.values(), ids=FORMAT_2)
+@pytest.mark.parametrize("steps", [*FORMAT_2.values(), *FORMAT_3.values()], ids=[*FORMAT_2, *FORMAT_3])
 def test_current_format_is_not_migrated(scn, steps):
     write_recording(f"{TITLE} (format {CURRENT_FORMAT})", steps)
 

@@ -14,6 +14,7 @@ STORED = Path(__file__).parents[1] / "stored"
 SAMPLES = STORED / "767a3a36"
 FORMAT_2 = STORED / "format-2"
 FORMAT_3 = STORED / "format-3"
+FORMAT_4 = STORED / "format-4"
 
 # The line on which each of these samples expects a reply that Disque would not give.
 WRONG_REPLIES = {
@@ -164,6 +165,21 @@ def test_format_3_replay_still_checks_results(scn, name, original, changed):
 )
 def test_replay_still_checks_results(scn, name, original, changed):
     text = (SAMPLES / f"recordings/{name}.scn").read_text()
+    Path("test.scn").write_text(text.replace(original, changed))
+
+    assert "expected" in scn.fails("run test.scn")
+
+
+@pytest.mark.parametrize(
+    "name, original, changed",
+    [
+        ("lagging-node", "link_delay=auto", "link_delay=0ms"),
+        ("unwritten-job", "config.appendonly=yes", "config.appendonly=yes config.appendfsync=always"),
+        ("loading-after-chaos", "after 0ms restart", "restart"),
+    ],
+)
+def test_format_4_replay_still_checks_results(scn, name, original, changed):
+    text = (FORMAT_4 / f"recordings/{name}.scn").read_text()
     Path("test.scn").write_text(text.replace(original, changed))
 
     assert "expected" in scn.fails("run test.scn")

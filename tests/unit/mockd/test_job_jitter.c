@@ -37,6 +37,9 @@ static void sample_job_timers(struct samples *samples, struct node *a, struct no
     AGE_LIST_FOR_EACH (struct job, job, &a->jobs_by_age, by_age) {
         const struct job *replica = node_find_job(b, &job->id);
 
+        if (!bytes_equal_text(job_queue_name(job), "q"))
+            continue;
+
         record_jitter(&samples->queued, job->qtime_ms, node_now_ms(a) - LINK_DELAY_MS + RETRY_MS);
         record_jitter(&samples->replica, replica->qtime_ms, node_now_ms(b) + RETRY_MS);
         if (replica->qtime_ms == job->qtime_ms + LINK_DELAY_MS)
@@ -73,11 +76,15 @@ static const struct samples *get_samples(void)
     struct mockd *cluster = mockd_new(&(struct mockd_options){.nodes = 2});
     struct mockd_conn *producer = connect_client(cluster, "A");
 
+    /* Until a tick finds a job, a node's time is stale (§9.1). */
+    send_text(producer, "ADDJOB early x 0 REPLICATE 2\r\n");
+    advance(cluster, TICK_US);
+
     for (int i = 0; i < JOBS; i++)
         send_text(producer, formatted("ADDJOB q x 0 RETRY %d REPLICATE 2 ASYNC\r\n", RETRY_MS / 1000));
     advance(cluster, LINK_DELAY_MS * MILLISECONDS);
     run_passing_steps(cluster, "freeze B");
-    assert_int_equal(cluster->processes[NODE_B].node->jobs.count, JOBS);
+    assert_int_equal(cluster->processes[NODE_B].node->jobs.count, JOBS + 1);
 
     sample_job_timers(&samples, cluster->processes[NODE_A].node, cluster->processes[NODE_B].node);
     sample_dummy_acks(&samples.dummy_ack, cluster->processes[NODE_A].node);

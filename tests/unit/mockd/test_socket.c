@@ -208,4 +208,23 @@ TEST(jobs_do_not_reach_client_that_left_after_its_pipeline, struct fixture *f)
     assert_int_equal(get_served_cluster(f->server)->ledger->totals.reached_client, 0);
 }
 
+TEST(long_pipeline_ends_after_32_kb_if_its_client_has_left, struct fixture *f)
+{
+    enum { REQUESTS = 3000, EXECUTED = 32 * 1024 / (sizeof("ADDJOB q x 0 ASYNC\r\n") - 1) };
+    const struct mockd *cluster = get_served_cluster(f->server);
+    int producer = connect_to_served_node(f->server, 0);
+    struct buffer pipeline = {0};
+
+    for (int i = 0; i < REQUESTS; i++)
+        buffer_add_text(&pipeline, "ADDJOB q x 0 ASYNC\r\n");
+    write_text(producer, pipeline.data);
+    buffer_fini(&pipeline);
+    close(producer);
+    await_requests(f, EXECUTED);
+    write_text(f->fd, "PING\r\n");
+    assert_receives(f, "+PONG\r\n");
+
+    assert_int_equal(cluster->ledger->totals.created, EXECUTED);
+}
+
 RUN_TESTS
