@@ -5,6 +5,8 @@
 #include "client/state/pool.h"
 #include "client/worker/warnings.h"
 
+#include <stdlib.h>
+
 #define REDIAL_INTERVAL_US INT64_C(10000000)
 
 /* This many attempts take a minute, by which time HELLO lists a node that has failed as unhealthy. */
@@ -56,6 +58,10 @@ static void check_node(struct disq_worker *worker, struct disq_node *node)
     struct disq_writer writer = {0};
     size_t count = 0;
 
+    if (conn->checks == NULL)
+        conn->checks = calloc(DISQ_CHECKS_MAX, sizeof(*conn->checks));
+    if (conn->checks == NULL)
+        return;
     if (conn->needs_auth && disq_handshake_send_auth(worker->client, conn, deadline_us) != 0)
         return;
 
