@@ -1,12 +1,25 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/cluster/log_facts.h"
 
+#include "mockd/base/table.h"
 #include "mockd/cluster/cluster.h"
 #include "mockd/cluster/job_index.h"
+#include "mockd/cluster/ledger.h"
 #include "mockd/cluster/outages.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+
+enum { QUEUE_SIZE_MAX = 256 };
+
+/* ---- Jobs ---- */
+
+void log_facts_print_queue(struct bytes name, struct buffer *out)
+{
+    buffer_add_quoted(out, name, QUEUE_SIZE_MAX);
+    if (name.size > QUEUE_SIZE_MAX)
+        buffer_printf(out, " (hash %016" PRIx64 ")", ledger_hash(name));
+}
 
 void log_facts_print_jobs(const struct job_index *index, struct bytes text, struct buffer *out)
 {
@@ -20,10 +33,90 @@ void log_facts_print_jobs(const struct job_index *index, struct bytes text, stru
 
         buffer_printf(out, "#job %.*s %" PRIu64 " %" PRIu32 " ", JOB_ID_SIZE, id.text, job->number,
                       job->retry_s);
-        buffer_add_quoted(out, job->queue, LOG_FACTS_QUEUE_SIZE_MAX);
+        log_facts_print_queue(job->queue, out);
         buffer_add_char(out, '\n');
     }
 }
+
+static void print_digests(const struct ledger *ledger, struct buffer *out)
+{
+    LIST_FOR_EACH (const struct ledger_job, job, &ledger->jobs, in_list)
+        buffer_printf(out, "#digest %.*s %016" PRIx64 "%016" PRIx64 "\n", JOB_ID_SIZE, job->id.text,
+                      ledger_hash(buffer_bytes(&job->queue->name)), job->body_hash);
+}
+
+/* ---- Clients ---- */
+
+static void print_client(const struct log_name *entry, struct buffer *out)
+{
+    buffer_printf(out, "#client %s %s %" PRIu64 " %" PRId64, entry->label, entry->name, entry->begin.count,
+                  entry->begin.at_us);
+    if (entry->has_ended)
+        buffer_printf(out, " %" PRIu64 " %" PRId64, entry->end.count, entry->end.at_us);
+    buffer_add_char(out, '\n');
+}
+
+void log_facts_print_changed_clients(struct log *log, struct buffer *out)
+{
+    struct list_node *names = log_names_get_list(log);
+
+    for (struct list_node *link = names->prev; link != names; link = link->prev) {
+        struct log_name *entry = container_of(link, struct log_name, in_list);
+
+        if (entry->is_published)
+            break;
+        entry->is_published = true;
+        print_client(entry, out);
+    }
+}
+
+static void print_handlers(const struct log *log, const struct table *jobs, struct buffer *out)
+{
+    size_t count;
+    const struct log_event *events = log_events(log, &count);
+
+    for (size_t i = 0; i < count; i++) {
+        const struct log_event *event = &events[i];
+
+        if (event->kind != EVENT_JOB || event->from[0] == '\0')
+            continue;
+        if (table_find(jobs, (struct bytes){event->job, EVENT_JOB_SIZE}) != NULL)
+            buffer_printf(out, "#handled %.*s %s %" PRIu64 "\n", EVENT_JOB_SIZE, event->job, event->from,
+                          log_count_discarded(log) + i);
+    }
+}
+
+void log_facts_print_clients(const struct log *log, struct bytes text, struct buffer *out)
+{
+    struct table words = {0};
+    size_t start = out->size;
+
+    while (text.size > 0) {
+        struct bytes word = bytes_next_token(&text, ' ');
+
+        /* A label may be followed by punctuation or by "'s". */
+        word.size = strcspn(word.data, " ,;:')\n");
+        table_add_key(&words, bytes_has_prefix(word, "(") ? bytes_skip_prefix(word, 1) : word);
+    }
+
+    LIST_FOR_EACH (const struct log_name, entry, log_names_get_list(log), in_list) {
+        if (table_find(&words, bytes_of(entry->label)) != NULL)
+            print_client(entry, out);
+    }
+    if (out->size > start)
+        print_handlers(log, &words, out);
+    table_fini(&words);
+}
+
+static void print_clients_after(const struct log *log, uint64_t omitted_count, struct buffer *out)
+{
+    LIST_FOR_EACH (const struct log_name, entry, log_names_get_list(log), in_list) {
+        if (!entry->has_ended || entry->end.count > omitted_count)
+            print_client(entry, out);
+    }
+}
+
+/* ---- Outages and faults ---- */
 
 static void print_outages(const struct mockd *cluster, uint64_t omitted_count, struct buffer *out)
 {
@@ -89,6 +182,8 @@ static void print_active_faults(const struct mockd *cluster, struct buffer *out)
     }
 }
 
+/* ---- Excerpts ---- */
+
 void log_facts_print_excerpt(const struct mockd *cluster, size_t count, struct buffer *out)
 {
     uint64_t omitted_count = log_print_header(&cluster->log, count, '\n', out);
@@ -96,6 +191,7 @@ void log_facts_print_excerpt(const struct mockd *cluster, size_t count, struct b
     /* The outages come first, so that the events can end them. */
     print_outages(cluster, omitted_count, out);
     log_print(&cluster->log, count, '\n', out);
+    print_clients_after(&cluster->log, omitted_count, out);
 
     if (omitted_count == 0)
         return;
@@ -113,12 +209,23 @@ struct mockd_bytes mockd_events_for_page(struct mockd *cluster)
     lines->size = 0;
     log_facts_print_excerpt(cluster, count, lines);
 
-    /* A report numbers the jobs itself, and shows a job's RETRY only where it has elapsed. */
+    /* A report numbers the jobs itself. It needs a job's RETRY only where that has elapsed, and its queue
+     * only if the log has truncated the name. */
     for (size_t i = 0; i < count; i++) {
-        if (events[i].kind == EVENT_JOB && strcmp(events[i].by, "RETRY") == 0)
-            log_facts_print_jobs(index, (struct bytes){events[i].job, EVENT_JOB_SIZE}, lines);
+        const struct log_event *event = &events[i];
+
+        if (event->kind != EVENT_JOB)
+            continue;
+        if (strcmp(event->by, "RETRY") == 0 || event->queue.size > LOG_QUOTED_SIZE_MAX)
+            log_facts_print_jobs(index, (struct bytes){event->job, EVENT_JOB_SIZE}, lines);
     }
+    print_digests(cluster->ledger, lines);
 
     job_index_free(index);
     return (struct mockd_bytes){buffer_bytes(lines).data, lines->size};
+}
+
+uint64_t mockd_event_count(const struct mockd *cluster)
+{
+    return cluster->log.count;
 }

@@ -61,6 +61,7 @@ static void client_setname(struct client *client, const struct bytes *argv, size
 
     client->name.size = 0;
     buffer_add(&client->name, name.data, name.size);
+    log_names_set(client->node->log, &client->naming, client->label, name);
     reply_status(&client->out, "OK");
 }
 

@@ -22,7 +22,11 @@ function throttle(refresh, delayMs) {
         lastCall = lastCall.then(async () => {
             await sleep(delayMs);
             isRequested = false;
+
+            const beginMs = performance.now();
+
             await refresh();
+            await sleep(Math.min(performance.now() - beginMs, HEARTBEAT_MS)); // leaves time to mockd and the user
         });
     };
 }
@@ -31,16 +35,26 @@ function throttle(refresh, delayMs) {
 class LiveCluster {
     constructor() {
         this.stepBar = new StepBar(document.getElementById("steps"));
-        this.pauseButton = button("Pause", () => this.togglePause());
+        this.status = new LiveStatus(button("Pause", () => this.togglePause()));
+        this.faultList = undefined;
         this.example = element("code", {});
         this.panels = [];
-        this.isConnected = false;
         this.shownDiagnosesKey = undefined;
         this.requestState = throttle(() => this.refreshState(), STATE_DELAY_MS);
         this.requestDiagnoses = throttle(() => this.refreshDiagnoses(), DIAGNOSIS_DELAY_MS);
 
-        document.querySelector(".top").append(this.pauseButton);
+        document.querySelector(".top").append(this.status.pauseButton);
+        document.onselectionchange = () => this.onPauseChange();
+
+        /* The press would clear the selection, and so turn "Resume" into "Pause" before the click. */
+        this.status.pauseButton.onmousedown = (event) => event.preventDefault();
         document.ondrop = (event) => event.preventDefault(); // a dropped file must not replace the live log
+    }
+
+    start() {
+        this.status.draw();
+        this.status.checkForever();
+        this.streamForever();
     }
 
     async streamForever() {
@@ -51,8 +65,7 @@ class LiveCluster {
                 await this.streamEvents(controller.signal);
             } catch {
                 controller.abort(); // the stream is still open if another request failed
-                this.isConnected = false;
-                this.showStatus();
+                this.status.setConnected(false);
             }
             await sleep(RECONNECT_DELAY_MS);
         }
@@ -88,8 +101,9 @@ class LiveCluster {
         this.stepBar.reset(state, help);
         this.panels = state.nodes.slice(0, NODES_MAX).map((node) => new NodePanel(node, view, this.stepBar));
         this.shownDiagnosesKey = undefined;
-        this.isConnected = true;
+        this.faultList = new FaultList(this.stepBar);
 
+        view.find(".why").before(this.faultList.root);
         view.addToSummary(
             element("p", { className: "facts" }, hint, this.example),
             element("ul", { className: "nodes" }, ...this.panels.map((panel) => panel.root)),
@@ -97,7 +111,8 @@ class LiveCluster {
         view.feed.limitEvents(EVENTS_MAX);
         view.feed.addFlushListener(() => this.onNewEvents());
         this.showState(state);
-        this.showStatus();
+        view.filterBar.setValues(readPlace());
+        this.status.setConnected(true);
     }
 
     onNewEvents() {
@@ -115,7 +130,9 @@ class LiveCluster {
         const { view } = page;
         const result = await request().catch(() => undefined); // streamForever reports a lost connection
 
-        return view === page.view && !view.feed.isPaused ? result : undefined;
+        const isSameView = view !== undefined && view === page.view;
+
+        return isSameView && view.feed.findPauseCause() === undefined ? result : undefined;
     }
 
     async refreshState() {
@@ -132,7 +149,9 @@ class LiveCluster {
         const faults = activities.map(({ step }) => ({ step, affected: parseAffected(log, step) })).reverse();
 
         updateText(this.example, `redis-cli -p ${nodes[0].port} ADDJOB mail hello 0`);
-        filterBar.addQueues(queues.map(({ name }) => name));
+        filterBar.clusterQueues = queues.map(({ name }) => name);
+        filterBar.updateOptions(page.view.shownLogs());
+        this.faultList.update(activities);
 
         /* The state may belong to a smaller cluster that has just replaced this one. */
         for (const [i, panel] of this.panels.slice(0, nodes.length).entries()) {
@@ -172,27 +191,20 @@ class LiveCluster {
     /* Events that arrive while the display is paused are buffered and shown on resume. */
     togglePause() {
         page.view?.feed.togglePause();
-        this.showStatus();
+        this.onPauseChange();
+    }
+
+    onPauseChange() {
+        const wasPaused = document.body.dataset.status === "paused";
+
+        this.status.draw();
 
         /* The pause may have discarded an update. */
-        if (this.isConnected) {
+        if (wasPaused && this.status.isConnected) {
             this.requestState();
             this.requestDiagnoses();
         }
     }
-
-    showStatus() {
-        const isPaused = page.view?.feed.isPaused;
-
-        this.pauseButton.textContent = isPaused ? "Resume" : "Pause";
-        if (!this.isConnected) {
-            page.setSummary("Lost the connection to mockd. Reconnecting…");
-        } else if (isPaused) {
-            page.setSummary("Paused. The cluster is still running.");
-        } else {
-            page.setSummary("Live. Add a job or crash a node to see how the cluster responds.");
-        }
-    }
 }
 
-document.addEventListener("DOMContentLoaded", () => new LiveCluster().streamForever());
+document.addEventListener("DOMContentLoaded", () => new LiveCluster().start());

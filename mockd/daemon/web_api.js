@@ -16,10 +16,19 @@
  * @prop {string} host
  * @prop {number} port
  * @prop {string[]} outages any of "down", "frozen", "refusing" and "ignoring"
- * @prop {{name: string, length: number}[]} queues the oldest few, with their names in quotes
- * @prop {number} queueCount
- * @prop {{id: string, number?: number, queue?: string, state: string}[]} jobs the oldest few
+ * @prop {{name: string, length: number}[]} queues all of them, with their names in quotes
+ * @prop {ClusterJob[]} jobs the oldest few
  * @prop {number} jobCount
+ */
+
+/**
+ * @typedef {object} ClusterJob
+ * @prop {string} id
+ * @prop {string} state
+ * @prop {number} [number]
+ * @prop {string} [queue]
+ * @prop {string} [worker] the label of the client that has fetched the job, while it is connected
+ * @prop {string} [workerName] the name that it has set
  */
 
 /**

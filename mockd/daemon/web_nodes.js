@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 /* The web UI's panel for one node, with its address, its buttons and the state that mockd reports for it. */
 
+const LISTED_QUEUES_MAX = 12; // until the user asks for all of them
+
 /**
  * Leaves the same text in place, because replacing it would clear the user's selection.
  * @param {HTMLElement} target
@@ -24,6 +26,10 @@ class NodePanel {
         this.otherNames = view.log.nodes.map((node) => node.name).filter((each) => each !== name);
         this.isDown = false;
         this.isFrozen = false;
+        this.listsAllQueues = false;
+
+        /** @type {ClusterNode & {incidents: string[]} | undefined} */
+        this.state = undefined;
 
         this.crashButton = button("Crash", () => stepBar.run(`${this.isDown ? "restart" : "crash"} ${name}`));
         this.freezeButton = button("Freeze", () =>
@@ -34,12 +40,20 @@ class NodePanel {
             button("Get job", () => stepBar.getJob(name)),
             this.freezeButton,
         ];
-        this.stateBox = element("div", { className: "node-state" });
+        this.contents = element("div", {});
+        this.stateBox = element("div", { className: "node-state" }, this.contents);
+
+        /* This is outside `contents`, because a busy cluster replaces those between a press and its release. */
+        this.queuesButton = button("", () => {
+            this.listsAllQueues = !this.listsAllQueues;
+            this.drawState();
+        });
+        this.queuesButton.className = "more";
         this.address = element("span", { className: "facts" });
         this.root = element(
             "li",
             {},
-            element("p", {}, element("b", {}, name), this.address),
+            element("p", {}, element("b", {}, name), this.address, this.queuesButton),
             this.drawButtons(stepBar),
             this.stateBox,
         );
@@ -79,24 +93,42 @@ class NodePanel {
         this.isFrozen = node.outages.includes("frozen");
 
         updateText(this.address, ` ${node.host}:${node.port}`);
-        this.crashButton.textContent = this.isDown ? "Restart" : "Crash";
-        this.freezeButton.textContent = this.isFrozen ? "Thaw" : "Freeze";
+        updateText(this.crashButton, this.isDown ? "Restart" : "Crash");
+        updateText(this.freezeButton, this.isFrozen ? "Thaw" : "Freeze");
         for (const each of this.upOnlyButtons) {
             each.disabled = this.isDown;
         }
 
+        this.state = { ...node, incidents: [...node.outages, ...faultSteps] };
+        this.drawState();
+    }
+
+    drawState() {
         const { log } = this.view;
-        const incidents = [...node.outages, ...faultSteps];
-        const jobs = node.jobs.map((each) => ({ job: log.identifyJob(each), state: each.state }));
+        const sorted = sortQueues(this.state.queues);
+        const queues = this.listsAllQueues ? sorted : sorted.slice(0, LISTED_QUEUES_MAX);
+        const jobs = this.state.jobs.map((each) => ({
+            job: log.identifyJob(each),
+            state: each.state,
+            worker: each.worker && formatClient(each.worker, each.workerName),
+        }));
 
         /* Look the job up again, because the log forgets the jobs that have no events in it. */
         const follow = (job) => this.view.follow(log.identifyJob(job));
-        const paragraphs = drawNodeState({ ...node, incidents, jobs }, follow, "no jobs");
+        const paragraphs = drawNodeState({ ...this.state, queues, jobs }, follow, "no jobs");
         const text = paragraphs.map((paragraph) => paragraph.textContent).join("");
 
         /* Skip needless redraws, which could replace a button mid-click. */
-        if (text !== this.stateBox.textContent) {
-            this.stateBox.replaceChildren(...paragraphs);
+        if (text !== this.contents.textContent) {
+            this.contents.replaceChildren(...paragraphs);
         }
+
+        this.queuesButton.hidden = sorted.length <= LISTED_QUEUES_MAX;
+        this.queuesButton.disabled = this.queuesButton.hidden;
+        this.root.classList.toggle("expanded", this.listsAllQueues && !this.queuesButton.hidden);
+        updateText(
+            this.queuesButton,
+            this.listsAllQueues ? "Show fewer queues" : `Show all ${sorted.length} queues`,
+        );
     }
 }

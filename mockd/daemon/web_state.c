@@ -6,13 +6,14 @@
 #include "mockd/cluster/ledger.h"
 #include "mockd/cluster/log_facts.h"
 #include "mockd/cluster/outages.h"
+#include "mockd/command/client.h"
 #include "mockd/node/job.h"
 #include "mockd/node/node.h"
 #include "mockd/node/queue.h"
 
 #include <inttypes.h>
 
-enum { LISTED_MAX = 12 }; /* limit for the jobs and queues of a node, and for the failed producers */
+enum { LISTED_MAX = 12 }; /* limit for the jobs of a node, and for the failed producers */
 
 /* Appends the comma that every element of an array needs, except for the first. */
 static void begin_element(struct buffer *out)
@@ -31,7 +32,7 @@ static void print_queue_member(struct buffer *out, const char *name, struct byte
 {
     struct buffer quoted = {0};
 
-    buffer_add_quoted(&quoted, queue, LOG_FACTS_QUEUE_SIZE_MAX);
+    log_facts_print_queue(queue, &quoted);
     print_text_member(out, name, buffer_bytes(&quoted));
     buffer_fini(&quoted);
 }
@@ -40,20 +41,26 @@ static void print_queue_member(struct buffer *out, const char *name, struct byte
 
 static void print_queues(const struct node *node, struct buffer *out)
 {
-    int count = 0;
-
-    buffer_printf(out, "\"queueCount\":%zu,\"queues\":[", node->queues.count);
+    buffer_add_text(out, "\"queues\":[");
     AGE_LIST_FOR_EACH (const struct queue, queue, &node->queues_by_age, by_age) {
-        if (count == LISTED_MAX)
-            break;
-        count++;
-
         begin_element(out);
         buffer_printf(out, "{\"length\":%zu", (size_t)queue->jobs.count);
         print_queue_member(out, "name", queue_name(queue));
         buffer_add_char(out, '}');
     }
     buffer_add_char(out, ']');
+}
+
+static void print_worker(const struct job *job, struct buffer *out)
+{
+    const struct client *worker = client_find_worker(job);
+
+    if (job->state != JOB_ACTIVE || worker == NULL || worker->label == NULL)
+        return;
+
+    print_text_member(out, "worker", bytes_of(worker->label));
+    if (worker->naming.current != NULL)
+        print_text_member(out, "workerName", bytes_of(worker->naming.current->name));
 }
 
 static void print_jobs(const struct job_index *index, const struct node *node, struct buffer *out)
@@ -75,6 +82,7 @@ static void print_jobs(const struct job_index *index, const struct node *node, s
             buffer_printf(out, ",\"number\":%" PRIu64, entry->number);
             print_queue_member(out, "queue", entry->queue);
         }
+        print_worker(job, out);
         buffer_add_char(out, '}');
     }
     buffer_add_char(out, ']');
@@ -106,7 +114,7 @@ static void print_node(const struct mockd *cluster, int index, struct buffer *ou
     buffer_add_text(out, "],");
 
     if (node == NULL) {
-        buffer_add_text(out, "\"queueCount\":0,\"queues\":[],\"jobCount\":0,\"jobs\":[]}");
+        buffer_add_text(out, "\"queues\":[],\"jobCount\":0,\"jobs\":[]}");
         return;
     }
     print_queues(node, out);

@@ -3,15 +3,32 @@
 
 const CLIENT_POLL_MS = 250; // interval between checks of the client that a button has started
 const NEW_CLUSTER_STEP = /^\s*new\b/i;
+const REPLY_WORD = /(?<string>"(?:[^"\\]|\\.)*")|nil\[\]|[^\s,[\]]+/g;
+const ESCAPE = /\\(?<letter>.)/g;
+const JSON_ESCAPE_LETTERS = '"\\nrt';
 
 /**
- * Parses an array reply as JSON, which matches scenario notation except for rare escapes.
+ * Converts a word of a reply to a JSON string. An escape that JSON lacks, such as \xa0, stays visible.
+ * @param {string} word
+ * @param {string | undefined} string the word, if it is quoted
+ */
+function toJsonString(word, string) {
+    if (string === undefined) {
+        return JSON.stringify(word);
+    }
+    return string.replace(ESCAPE, (match, letter) =>
+        JSON_ESCAPE_LETTERS.includes(letter) ? match : `\\${match}`,
+    );
+}
+
+/**
+ * Parses an array reply in scenario notation into nested arrays of strings.
  * @param {string} reply
  * @returns {any[] | undefined} undefined if parsing fails
  */
 function parseList(reply) {
     try {
-        return reply.startsWith("[") ? JSON.parse(reply) : undefined;
+        return reply.startsWith("[") ? JSON.parse(reply.replace(REPLY_WORD, toJsonString)) : undefined;
     } catch {
         return undefined;
     }
@@ -86,7 +103,7 @@ class StepBar {
             button("Hold", () => this.startFault(`hold ${route()}`)),
             button("Release", () => this.run(`release ${route()}`)),
             button("Drop", () => this.startFault(`link ${route()} loss=100%`)),
-            button("Heal all", () => this.run("heal")),
+            button("Heal links", () => this.run("heal")),
         );
         this.clock.append(button("Advance clock", () => this.run(`advance ${find(".duration").value}`)));
         this.output.onclick = () => this.clearOutput();

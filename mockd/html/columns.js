@@ -4,8 +4,8 @@
 const TIME_WIDTH = 94;
 const RIGHT_MARGIN = 10;
 const COLUMN_PADDING = 8;
-const CHAR_WIDTH = { label: 7, nodeName: 8.4, digit: 5.5 };
-const UNNAMED_CLIENT = /\.\d+$/; // "A.3", as opposed to "A.worker"
+const CHAR_WIDTH = { label: 7, nodeName: 8.4, clientName: 7, digit: 5.5 };
+const HEADING_CHARS_MAX = 24;
 
 /* A replica is a bar in one lane of its node's column. Each limit is tried in turn until the diagram fits. */
 const LANE_LIMITS = [7, 4, 2];
@@ -16,6 +16,13 @@ const OVERFLOW = { width: 4, room: 3 };
 const NODE = { margin: 12, labelRoom: 68, labelRoomBeforeClient: 46, labelGap: 5 };
 const CLIENT = { widthMin: 26, half: 2, nameGap: 2, labelRoom: 50, labelGap: 6, dotRadius: 2.5 };
 const LABEL_SHARE_MIN = 0.6;
+
+/* A connection that has set a name is represented by its Naming, because the next one with that label may be
+ * someone else. */
+const isNaming = (participant) => participant.label !== undefined;
+const findClientParticipant = (log, { client, serial }) => log.names.find(client.name, serial) ?? client;
+const estimateHeadingWidth = (name) =>
+    estimateWidth(truncate(name, HEADING_CHARS_MAX)) * CHAR_WIDTH.clientName;
 
 const clamp = (value, low, high) => Math.max(low, Math.min(high, value));
 
@@ -59,23 +66,21 @@ class Lanes {
 /* Maps each node and client to its column: `left` is the left edge, `x` is the center line, `half` is half
  * the total width of the lanes, and `pitch` is the width of one lane. */
 class Columns {
-    constructor(nodes, participants, lanes, labelShare) {
-        const isParticipant = (each) => participants.has(each);
-
+    constructor(groupsByNode, lanes, labelShare) {
         this.lanes = lanes;
         this.byParticipant = new Map();
         this.width = TIME_WIDTH;
 
-        for (const node of nodes.filter(isParticipant)) {
-            const clients = node.clients.filter(isParticipant);
-            const labelRoom = clients.length > 0 ? NODE.labelRoomBeforeClient : NODE.labelRoom;
+        for (const [node, groups] of groupsByNode) {
+            const labelRoom = groups.length > 0 ? NODE.labelRoomBeforeClient : NODE.labelRoom;
 
             this.appendNodeColumn(node, labelRoom * labelShare);
-            for (const group of groupClients(clients)) {
-                this.appendClientColumn(group, CLIENT.labelRoom * labelShare);
+            for (const group of groups) {
+                this.appendClientColumn(group, labelShare);
             }
         }
         this.width += RIGHT_MARGIN;
+        this.ordered = unique(this.byParticipant.values());
     }
 
     appendNodeColumn(node, labelRoom) {
@@ -95,11 +100,16 @@ class Columns {
         this.width += leftWidth + rightWidth;
     }
 
-    appendClientColumn(clients, labelRoom) {
-        const width = CLIENT.widthMin + labelRoom;
+    appendClientColumn(clients, labelShare) {
+        const name = clientGroupName(clients);
+        const nameRoom = isNaming(clients[0])
+            ? estimateHeadingWidth(name) + CLIENT.labelGap - CLIENT.widthMin
+            : 0;
+        const width = CLIENT.widthMin + Math.max(CLIENT.labelRoom, nameRoom) * labelShare;
         const column = {
             isNode: false,
-            name: clientGroupName(clients),
+            name,
+            isNamed: isNaming(clients[0]) || !UNNAMED_CLIENT.test(clients[0].name),
             x: this.width + COLUMN_PADDING,
             half: CLIENT.half,
             left: this.width,
@@ -122,20 +132,32 @@ class Columns {
 
     /* Returns the columns from left to right. */
     all() {
-        return unique(this.byParticipant.values());
+        return this.ordered;
     }
 }
 
 /* Returns columns that fit `widthMax` if possible, giving up lanes to make room for labels. */
-function fitColumns(nodes, participants, replicas, widthMax) {
+function fitColumns({ nodes, names }, participants, replicas, widthMax) {
+    const isParticipant = (each) => participants.has(each);
+    const groupsByNode = new Map();
+
+    for (const node of nodes.filter(isParticipant)) {
+        const namings = node.clients.flatMap((client) => names.of(client.name)).filter(isParticipant);
+
+        groupsByNode.set(node, [
+            ...groupClients(node.clients.filter(isParticipant)),
+            ...groupNamings(namings),
+        ]);
+    }
+
     for (const lanesMax of LANE_LIMITS) {
         const lanes = new Lanes(nodes, replicas, lanesMax);
-        const narrowest = new Columns(nodes, participants, lanes, 0).width;
-        const widest = new Columns(nodes, participants, lanes, 1).width;
+        const narrowest = new Columns(groupsByNode, lanes, 0).width;
+        const widest = new Columns(groupsByNode, lanes, 1).width;
         const labelShare = clamp((widthMax - narrowest) / (widest - narrowest), 0, 1);
 
         if (labelShare > LABEL_SHARE_MIN || lanesMax === LANE_LIMITS.at(-1)) {
-            return new Columns(nodes, participants, lanes, labelShare);
+            return new Columns(groupsByNode, lanes, labelShare);
         }
     }
 }
@@ -157,4 +179,23 @@ function groupClients(clients) {
         }
     }
     return groups;
+}
+
+/* Connections with the same name share a column if their lifetimes do not overlap. The columns are sorted by
+ * name, so that they stay in place when a client reconnects. */
+function groupNamings(namings) {
+    const groupsByHeading = new Map();
+
+    for (const naming of namings.toSorted((a, b) => a.begin - b.begin)) {
+        const heading = clientGroupName([naming]);
+        const groups = groupsByHeading.get(heading) ?? [];
+        const group = groups.find((each) => last(each).end <= naming.begin);
+
+        if (group === undefined) {
+            groupsByHeading.set(heading, [...groups, [naming]]);
+        } else {
+            group.push(naming);
+        }
+    }
+    return [...groupsByHeading.keys()].sort(compareNames).flatMap((heading) => groupsByHeading.get(heading));
 }

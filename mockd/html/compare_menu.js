@@ -62,6 +62,19 @@ class CompareMenu {
         this.onChoose(isComparing ? this.choices[Number(value)] : undefined);
     }
 
+    /** @param {ComparableRun | undefined} run a run of the report, or undefined to stop comparing */
+    chooseRun(run) {
+        if (run !== undefined && !this.choices.includes(run)) {
+            this.select.append(...this.addChoices([run]));
+        }
+        this.choose(run === undefined ? NO_CHOICE : String(this.choices.indexOf(run)));
+    }
+
+    /** @param {string} name */
+    askForFile(name) {
+        this.message.textContent = `This link compares the run with ${name}. Choose it under "Compare with…".`;
+    }
+
     /** @param {File} file */
     async openFile(file) {
         const { runs, problem } = await readLogFile(file);

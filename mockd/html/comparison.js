@@ -16,6 +16,15 @@ const CLOCK_VALUES = new Map([
 const COMMAND_NAME = / > "(?<name>\w+)"/;
 const PROCESS_ID = /(?<=\\x0aprocess_id:)\d+/;
 const TRUNCATED_END = /(?:D-[\w+/-]*)?\.{3}$/; // a partial job ID, which has no name, and the dots
+const NODE_ID = /(?<=\W|\\x0a)[0-9a-f]{40}\b/g; // in CLUSTER NODES, it follows an escaped line break
+const ANY_NODE = "\0"; // replaces a node ID, because no line of a log can contain it
+const NODE_LIST_SEPARATORS = new Map([
+    ["HELLO", / (?=\*4 )/],
+    ["CLUSTER", new RegExp(`(?=${ANY_NODE})`)],
+]);
+const PARTIAL_ID = /(?:D-[\w+/-]*|\b[0-9a-f]{1,40})(?=\.{3}$)/; // of a job or node, at the end of a reply
+const TRUNCATED_REPLY_BYTES_MIN = 512;
+const TRUNCATED_LINE_BYTES_MIN = 1020; // the log cuts a line at 1,023 bytes, without dots
 const REQUEST_WORD = /"(?:[^"\\]|\\.)*"(?:\.{3})?|\S+/g;
 
 /* Matches a partial job ID or character, the closing quote and the dots. */
@@ -28,14 +37,18 @@ class Comparison {
         this.names = [run, otherRun].map(describeOrigin);
         this.commonCount = 0; // the number of events before the first one that differs, other than in its time
         this.simultaneousCount = 0; // how many of those precede the first difference in timing
+        this.uncheckedCount = 0; // how many of those may differ in a part that a log omits
         this.mark = undefined; // the first difference, if any
         this.update();
     }
 
     update() {
         this.removeMarks();
-        this.commonCount = countCommonEvents(...this.logs);
-        this.simultaneousCount = countSimultaneousEvents(...this.logs, this.commonCount);
+        const sides = this.logs.map((log) => new ComparedLog(log));
+
+        this.commonCount = countCommonEvents(sides);
+        this.simultaneousCount = countSimultaneousEvents(sides, this.commonCount);
+        this.uncheckedCount = countUncheckedEvents(this.logs, this.commonCount);
         this.mark = this.findDifference();
 
         if (this.mark !== undefined) {
@@ -100,14 +113,27 @@ class Comparison {
             return `The runs cannot be compared after ${common}, because a log omits the events that follow.`;
         }
         if (!this.hasSameEvents()) {
-            const hasEnded = this.listDivergingEvents().length === 1;
-
-            return `The runs diverge after ${common}${hasEnded ? ", where one log ends" : ""}.`;
+            return `The runs diverge after ${common}${this.describeDivergence()}.`;
+        }
+        if (this.logs.some((log) => log.missingUntilUs > -Infinity || log.hasGap)) {
+            return "The logs match, but the runs may differ in the events that they omit.";
+        }
+        if (this.uncheckedCount > 0) {
+            return `The logs match, but the runs may differ in the truncated end of ${count(this.uncheckedCount, "event")}.`;
         }
         if (this.simultaneousCount < this.commonCount) {
             return "The runs have the same events, and differ only in timing.";
         }
         return "The runs are identical.";
+    }
+
+    describeDivergence() {
+        if (this.listDivergingEvents().length === 1) {
+            return ", where one log ends";
+        }
+        return hasDifferentDigests(this.logs, this.commonCount)
+            ? ", where a job's body or queue differs"
+            : "";
     }
 }
 
@@ -121,10 +147,108 @@ function describeOrigin(run) {
     return path === fileName ? runName(run) : `${fileName}: ${runName(run)}`;
 }
 
-/* Returns an event's text without the random job IDs and the process ID, which tell nothing about a run. */
-function comparableText(log, event) {
-    return log.shorten(event.text).replace(PROCESS_ID, "");
+/* A log, without the random IDs and the process ID, which tell nothing about a run. */
+class ComparedLog {
+    constructor(log) {
+        this.log = log;
+        this.events = log.events;
+        this.nodeIds = findNodeIds(log);
+    }
+
+    textAt(index) {
+        const event = this.events[index];
+        const text = this.log
+            .shorten(event.text)
+            .replace(NODE_ID, (id) => (this.nodeIds.has(id) ? ANY_NODE : id))
+            .replace(PROCESS_ID, "");
+
+        if (!isReply(event)) {
+            return text;
+        }
+        const separator = NODE_LIST_SEPARATORS.get(findCommand(event.request));
+
+        if (separator === undefined) {
+            return isTruncatedReply(event) ? text.replace(PARTIAL_ID, "") : text;
+        }
+
+        /* The order of the nodes depends on their IDs, and so does which of them a truncated reply shows. */
+        const [head, ...entries] = text.split(separator);
+
+        return isTruncatedReply(event) ? head : [head, ...entries.sort()].join(" ");
+    }
 }
+
+const findCommand = (request) => request?.text.match(COMMAND_NAME)?.groups.name.toUpperCase();
+
+/* A word that first appears in a request, such as a SHA-1 hash in a body, only looks like a node ID. CLUSTER is
+ * the only command that takes a real one. */
+function findNodeIds(log) {
+    const seen = new Set();
+    const nodeIds = new Set();
+
+    for (const event of log.events) {
+        for (const id of event.text.match(NODE_ID) ?? []) {
+            const canIntroduceNode = isReply(event) || findCommand(event) === "CLUSTER";
+
+            if (canIntroduceNode && !seen.has(id)) {
+                nodeIds.add(id);
+            }
+            seen.add(id);
+        }
+    }
+    return nodeIds;
+}
+
+/* ---- What a log omits ---- */
+
+function isTruncatedReply(event) {
+    return (
+        isReply(event) &&
+        event.text.endsWith(ELLIPSIS) &&
+        toUtf8(event.text).length > TRUNCATED_REPLY_BYTES_MIN
+    );
+}
+
+function isTruncated(event) {
+    if (isReply(event)) {
+        return isTruncatedReply(event);
+    }
+    return (
+        event.text.match(REQUEST_WORD).some(isTruncatedWord) ||
+        toUtf8(event.text).length >= TRUNCATED_LINE_BYTES_MIN
+    );
+}
+
+/* Returns the digests of the event's jobs, or undefined if it has no jobs or the log lacks a digest. */
+function findDigests(log, index) {
+    const digests = log.events[index].jobs.map((job) => log.digests.get(job.id));
+
+    return digests.length > 0 && digests.every(Boolean) ? digests.join() : undefined;
+}
+
+function hasDifferentDigests(logs, index) {
+    const [a, b] = logs.map((log) => findDigests(log, index));
+
+    if (a === undefined || b === undefined || a === b) {
+        return false;
+    }
+    return logs.every((log) => isTruncated(log.events[index]));
+}
+
+function countUncheckedEvents(logs, length) {
+    let total = 0;
+
+    for (let i = 0; i < length; i++) {
+        const lacksDigests = logs.some((log) => findDigests(log, i) === undefined);
+
+        if (lacksDigests && logs.some((log) => isTruncated(log.events[i]))) {
+            total++;
+        }
+    }
+    return total;
+}
+
+/* ---- Comparing events ---- */
 
 function isTruncatedArgumentOf(word, longer) {
     return word.endsWith(`"${ELLIPSIS}`) && longer.startsWith(word.replace(TRUNCATED_ARGUMENT_END, ""));
@@ -140,18 +264,17 @@ function isSameRequest(texts) {
 
 /* Returns the entry of CLOCK_VALUES for a reply, or undefined if the event cannot depend on the clock. */
 function findClockPattern(event) {
-    if (!isReply(event)) {
-        return undefined;
-    }
-    const command = event.request?.text.match(COMMAND_NAME)?.groups.name;
-
-    return CLOCK_VALUES.get(command?.toUpperCase());
+    return isReply(event) ? CLOCK_VALUES.get(findCommand(event.request)) : undefined;
 }
 
 /* Returns true if the events at `index` are the same, apart from values that depend on the clock. */
-function isSameEvent(logs, index) {
-    const texts = logs.map((log) => comparableText(log, log.events[index]));
+function isSameEvent(sides, index) {
+    const logs = sides.map(({ log }) => log);
+    const texts = sides.map((side) => side.textAt(index));
 
+    if (hasDifferentDigests(logs, index)) {
+        return false;
+    }
     if (texts[0] === texts[1]) {
         return true;
     }
@@ -174,11 +297,11 @@ function isTruncationOf(text, longer) {
 }
 
 /* Counts the events before the first difference other than in timing. */
-function countCommonEvents(log, other) {
-    const length = Math.min(log.events.length, other.events.length);
+function countCommonEvents(sides) {
+    const length = Math.min(...sides.map(({ events }) => events.length));
 
     for (let i = 0; i < length; i++) {
-        if (!isSameEvent([log, other], i)) {
+        if (!isSameEvent(sides, i)) {
             return i;
         }
     }
@@ -187,14 +310,14 @@ function countCommonEvents(log, other) {
 
 /* Counts how many of the first `length` events happen equally long after the start of their logs, and report
  * the same times. */
-function countSimultaneousEvents(log, other, length) {
+function countSimultaneousEvents(sides, length) {
+    const [log, other] = sides.map((side) => side.log);
+
     for (let i = 0; i < length; i++) {
         if (log.events[i].us - log.startUs !== other.events[i].us - other.startUs) {
             return i;
         }
-        const hasSameText = comparableText(log, log.events[i]) === comparableText(other, other.events[i]);
-
-        if (isReply(log.events[i]) && !hasSameText) {
+        if (isReply(log.events[i]) && sides[0].textAt(i) !== sides[1].textAt(i)) {
             return i;
         }
     }

@@ -22,10 +22,16 @@ function traceDiagnosis(log, diagnosis) {
 
 /* Looks up a cited event. "1700000005.001000+2" is the third event with that timestamp. */
 function findEvent(log, ref) {
-    const [seconds, micros, nth = 0] = ref.split(/[.+]/);
-    const us = parseTimestamp(seconds, micros);
+    const [_time, nth = 0] = ref.split("+");
+    const us = parseRefTime(ref);
 
     return log.events.find((event) => event.us === us && event.nth === Number(nth));
+}
+
+function parseRefTime(ref) {
+    const [seconds, micros] = ref.split(/[.+]/);
+
+    return parseTimestamp(seconds, micros);
 }
 
 /* Returns true if the log has lost events that are behind the diagnosis. */
@@ -42,8 +48,7 @@ function lacksEvents(log, { job, eventRefs }) {
 
 /* An event after the missing ones is not lost, although a live log may not have received it yet. */
 function isLostEvent(log, ref) {
-    const [seconds, micros] = ref.split(/[.+]/);
-    const us = parseTimestamp(seconds, micros);
+    const us = parseRefTime(ref);
 
     return us === log.missingUntilUs ? findEvent(log, ref) === undefined : us < log.missingUntilUs;
 }

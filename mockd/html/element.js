@@ -14,11 +14,14 @@ function element(tag, properties, ...children) {
 const button = (text, onclick) => element("button", { type: "button", textContent: text, onclick });
 const option = (value, text) => element("option", { value, textContent: text });
 
-/* Creates a link that calls onClick() instead of navigating. */
-function link(text, onClick) {
-    const anchor = element("a", { href: "" }, text);
+/* Creates a link that calls onClick() instead of navigating. With `href`, it can also be opened in a new tab. */
+function link(text, onClick, href = "") {
+    const anchor = element("a", { href }, text);
 
     anchor.onclick = (event) => {
+        if (href !== "" && (isBrowserShortcut(event) || event.shiftKey)) {
+            return;
+        }
         event.preventDefault();
         onClick();
     };
@@ -27,6 +30,9 @@ function link(text, onClick) {
 
 /* Formats a number followed by a singular or plural noun, e.g. "1 job" or "2 jobs". */
 const count = (number, noun) => `${number} ${noun}${number === 1 ? "" : "s"}`;
+
+/* Sorts "q2" before "q10". */
+const compareNames = new Intl.Collator("en", { numeric: true }).compare;
 
 const unique = (list) => [...new Set(list)];
 

@@ -8,7 +8,7 @@ const HEADING_BASELINE = -12;
 const PANE_NAME = { height: 22, baseline: -34 }; // above the column headings, in a comparison
 const TIME_PADDING = 12;
 
-/* Returns the markup of the panes side by side, cut off at `height`. */
+/* Returns the markup of the panes side by side. */
 function exportSvg(panes, height) {
     const groups = [];
     let width = 0;
@@ -16,8 +16,13 @@ function exportSvg(panes, height) {
     for (const pane of panes) {
         /* The pane's own diagram may have been narrowed to fit the window. */
         const diagram = new Diagram(pane.placement, pane.options, Infinity);
+        const group = svg("g", { transform: `translate(${width})` });
 
-        groups.push(svg("g", { transform: `translate(${width})` }, ...exportPane(pane, diagram, height)));
+        /* A long run has too many shapes to pass as arguments. */
+        for (const shape of exportPane(pane, diagram, height)) {
+            group.append(shape);
+        }
+        groups.push(group);
         width += diagram.width + DESCRIPTION.width;
     }
 
@@ -50,7 +55,7 @@ function exportPane(pane, diagram, height) {
         previousUs = event.us;
     }
 
-    const marks = pane.log.marks.filter((mark) => pane.placement.markTop(mark) <= height);
+    const marks = pane.listMarks();
     const headings = diagram.columns.all().map(exportColumnHead);
 
     if (pane.name !== undefined) {
@@ -69,7 +74,12 @@ function exportColumnHead({ isNode, name, x }) {
     if (isNode) {
         return drawText("node-name", x, HEADING_BASELINE, name, "middle");
     }
-    return drawText("client-name", x - CLIENT_NAME_OVERHANG, HEADING_BASELINE, name);
+    return drawText(
+        "client-name",
+        x - CLIENT_NAME_OVERHANG,
+        HEADING_BASELINE,
+        truncate(name, HEADING_CHARS_MAX),
+    );
 }
 
 function exportMark({ placement, width }, mark) {

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* Parses the facts that mockd adds to a log for these pages. See mockd/cluster/log_facts.h for the lines. */
 
-const FACT_LINE = /^#(job|ongoing) /;
+const FACT_LINE = /^#(job|digest|client|handled|ongoing) /;
 const JOB_FACT = /^#job (?<id>\S+) (?<number>\d+) (?<retry>\d+) (?<queue>.*)$/;
+const DIGEST_FACT = /^#digest (?<id>\S+) (?<hash>\w+)$/;
+const CLIENT_FACT =
+    /^#client (?<label>\S+) (?<name>\S+) (?<begin>\d+) (?<beginUs>\d+)(?: (?<end>\d+) (?<endUs>\d+))?$/;
+const HANDLED_FACT = /^#handled (?<id>\S+) (?<label>\S+) (?<serial>\d+)$/;
 const ONGOING_FAULT = /^#ongoing fault (?<number>\d+) begins (?<step>.*)$/;
 const ONGOING_OUTAGE = /^#ongoing (?<name>[A-Z]+) (?<what>\w+)$/;
 
@@ -12,12 +16,28 @@ const ONGOING_OUTAGE = /^#ongoing (?<name>[A-Z]+) (?<what>\w+)$/;
  */
 function parseFact(log, line) {
     const job = matchGroups(JOB_FACT, line);
+    const digest = matchGroups(DIGEST_FACT, line);
+    const client = matchGroups(CLIENT_FACT, line);
+    const handled = matchGroups(HANDLED_FACT, line);
     const fault = matchGroups(ONGOING_FAULT, line);
     const outage = matchGroups(ONGOING_OUTAGE, line);
 
     if (job.id !== undefined) {
         log.identifyJob({ id: job.id, number: Number(job.number), queue: job.queue }).retrySeconds =
             job.retry;
+    } else if (digest.id !== undefined) {
+        log.digests.set(digest.id, digest.hash);
+    } else if (client.label !== undefined) {
+        log.names.add({
+            label: client.label,
+            name: client.name,
+            begin: Number(client.begin),
+            end: Number(client.end ?? Infinity),
+            beginUs: Number(client.beginUs),
+            endUs: Number(client.endUs ?? Infinity),
+        });
+    } else if (handled.id !== undefined) {
+        log.job(handled.id).handlers.set(Number(handled.serial), handled.label);
     } else if (fault.number !== undefined && !log.faults.has(fault.number)) {
         assumeFault(log, fault.number, fault.step);
     } else if (outage.name !== undefined) {

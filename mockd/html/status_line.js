@@ -92,7 +92,7 @@ function listOmissions({ chart, log, run, comparison }) {
         sentences.push("Filter by job or queue to see more.");
     }
     if (layout.height > chart.printedHeight()) {
-        sentences.push(`Saved and printed diagrams are limited to ${PRINTED_ROWS_MAX} rows.`);
+        sentences.push(`A printed diagram is limited to ${PRINTED_ROWS_MAX} rows.`);
     }
     if (skippedCount > 0) {
         sentences.push(`${count(skippedCount, "line")} could not be parsed.`);

@@ -13,7 +13,6 @@ enum {
     REPLY_SIZE_MAX = 512,
     LONG_ARGUMENTS_END = 720, /* more than REPLY_SIZE_MAX, because a request escapes the quotes in JSON */
     REQUEST_SIZE_MAX = 880,   /* leaves room for the options that follow a long body */
-    QUOTED_SIZE_MAX = 64,     /* limit for a queue name, and for an argument after LONG_ARGUMENTS_END */
     CRLF_SIZE = 2,
 };
 
@@ -31,7 +30,7 @@ static void add_request(const struct log_event *event, struct buffer *out)
         if (i > 0)
             buffer_add_char(out, ' ');
 
-        size_t room = MAX(LONG_ARGUMENTS_END, out->size + QUOTED_SIZE_MAX) - out->size;
+        size_t room = MAX(LONG_ARGUMENTS_END, out->size + LOG_QUOTED_SIZE_MAX) - out->size;
 
         buffer_add_quoted(out, arg, bytes_fit_escaped(arg, room));
     }
@@ -180,7 +179,7 @@ void log_generate_text(const struct log *log, const struct log_event *event, str
     text->size = 0;
     buffer_add_text(text, event->text);
     if (event->queue.data != NULL)
-        buffer_add_quoted(text, event->queue, QUOTED_SIZE_MAX);
+        buffer_add_quoted(text, event->queue, LOG_QUOTED_SIZE_MAX);
     add_request(event, text);
     add_reply(event->reply, text);
     if (log->ports == NULL || text->size == 0)

@@ -9,6 +9,9 @@
 struct log;
 struct log_event;
 
+/* Limit for a queue name, and for an argument that follows a long one. */
+enum { LOG_QUOTED_SIZE_MAX = 64 };
+
 /* Returns a prefix of `reply` that has the same text as the whole, and is all that the log has to store. */
 struct bytes log_shorten_reply(struct bytes reply);
 

@@ -8,4 +8,7 @@
  * Returns 0 or MOCKD_FAILED. */
 int chaos_check_load(struct mockd *cluster, struct step_outcome *outcome);
 
+/* Makes a `chaos` step inject no more faults, and removes it from the list of active ones. */
+void chaos_stop(struct mockd *cluster, struct mockd_step *step);
+
 #endif

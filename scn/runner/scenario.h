@@ -44,7 +44,8 @@ struct step {
 
 struct scenario {
     struct buffer error; /* parse error ("FILE:LINE:COLUMN: ..."), or empty if the scenario is valid */
-    struct arena arena;  /* owns the memory of all fields below */
+    int error_line;
+    struct arena arena; /* owns the memory of all fields below */
     const char *path;
     struct bytes source;          /* contents of the file, up to the line of any error */
     struct bytes title;           /* text of the first comment, or empty */

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: MIT
-"""The base class for tests of the web UI. Takes the path of mockd from the command line."""
+"""The base classes for tests of the web UI. Takes the path of mockd from the command line."""
+import http.client
 import json
 import signal
+import socket
 import subprocess
 import sys
+from contextlib import closing
 
-from browser import BrowserTest, query
+from browser import TIMEOUT_S, BrowserTest, query
 
 MOCKD = sys.argv.pop(1)
 
@@ -13,6 +16,9 @@ MOCKD = sys.argv.pop(1)
 NODE_A = ".nodes li:nth-child(1)"
 NODE_B = ".nodes li:nth-child(2)"
 NODE_C = ".nodes li:nth-child(3)"
+
+# About 11,000 events, of which a page that is loaded afterward receives the last 10,000.
+FLOOD = "produce A queue=flood count=1100 replicate=2 then advance 2s"
 
 # Sets window.hasRefreshed once the page has handled the reply to its next request for the diagnoses.
 WATCH_REFRESHES = """{
@@ -38,6 +44,7 @@ class LivePageTest(BrowserTest):
         self.mockd = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         ready = json.loads(self.mockd.stdout.readline())
         self.ports = [node["port"] for node in ready["nodes"]]
+        self.control_port = ready.get("control")
         self.web_port = ready["web"]
         self.url = f"http://localhost:{self.web_port}/"
 
@@ -78,3 +85,34 @@ class LivePageTest(BrowserTest):
 
     def watch_diagnosis_refreshes(self):
         self.browser.run(WATCH_REFRESHES)
+
+
+class StateTest(LivePageTest):
+    def request(self, path, body=None, **headers):
+        """Sends an HTTP request to mockd, bypassing the page. Returns the status and the body."""
+        with closing(http.client.HTTPConnection("127.0.0.1", self.web_port, timeout=TIMEOUT_S)) as connection:
+            connection.request("GET" if body is None else "POST", path, body, headers)
+            response = connection.getresponse()
+            return response.status, response.read().decode()
+
+    def send_step(self, step):
+        _, reply = self.request("/step", step.encode(), **{"Content-Type": "application/x-mockd-step"})
+        self.assertFalse(reply.startswith("-"), reply)
+        return reply
+
+    def send_command(self, command):
+        """Sends an inline command to node A."""
+        with socket.create_connection(("127.0.0.1", self.ports[0]), TIMEOUT_S) as client:
+            client.sendall(f"{command}\r\n".encode())
+            return client.recv(1000).decode()
+
+    def start_and_flood(self, *steps):
+        """Runs the steps, and opens the page only once their events have scrolled out of its reach."""
+        self.start_mockd("--clock", "manual")
+        for step in (*steps, FLOOD):
+            self.send_step(step)
+        self.browser.open_url(self.url)
+        self.wait_for_text(".rows", "Ended: produce A queue=flood")
+
+    def list_faults(self):
+        return [step for _, _, _, step, _, _ in json.loads(self.send_step("faults"))]

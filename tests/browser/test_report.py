@@ -485,12 +485,12 @@ class CompareTest(FileTest):
 
         self.assertIn("differ only in timing", self.text(".note"))
 
-    def test_body_that_older_log_truncates_is_same(self):
+    def test_body_that_older_log_truncates_is_no_divergence(self):
         start = "x" * 63
         old = self.write_log("old", rf'A.1 > "ADDJOB" "q" "{start}\xc3"... "0"')
 
         self.compare_logs(old, self.write_log("same", f'A.1 > "ADDJOB" "q" "{start}été" "0"'))
-        self.assertIn("identical", self.text(".note"))
+        self.assertIn("The logs match", self.text(".note"))
 
         for arguments in (f'"y{start}" "0"', f'"{start}été" "1"', f'"{start}été" "0" "ASYNC"'):
             self.compare_logs(old, self.write_log("other", f'A.1 > "ADDJOB" "q" {arguments}'))

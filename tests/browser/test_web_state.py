@@ -1,51 +1,15 @@
 # SPDX-License-Identifier: MIT
 """Tests that the web UI shows what the cluster knows. Usage: test_web_state.py MOCKD"""
-import http.client
 import json
-import socket
 import unittest
-from contextlib import closing
 
 from browser import TIMEOUT_S
-from live_page import NODE_A, NODE_B, NODE_C, LivePageTest
+from live_page import FLOOD, NODE_A, NODE_B, NODE_C, StateTest
 
-# About 11,000 events, of which a page that is loaded afterward receives the last 10,000.
-FLOOD = "produce A queue=flood count=1100 replicate=2 then advance 2s"
 # Adds a few rows to the diagram, below those of the previous step.
 TRAILER = "produce A queue=trailer replicate=1 then advance 1ms"
 ROWS = ".rows .row"
 GONE = "no longer in the log"
-
-
-class StateTest(LivePageTest):
-    def request(self, path, body=None, **headers):
-        """Sends an HTTP request to mockd, bypassing the page. Returns the status and the body."""
-        with closing(http.client.HTTPConnection("127.0.0.1", self.web_port, timeout=TIMEOUT_S)) as connection:
-            connection.request("GET" if body is None else "POST", path, body, headers)
-            response = connection.getresponse()
-            return response.status, response.read().decode()
-
-    def send_step(self, step):
-        _, reply = self.request("/step", step.encode(), **{"Content-Type": "application/x-mockd-step"})
-        self.assertFalse(reply.startswith("-"), reply)
-        return reply
-
-    def send_command(self, command):
-        """Sends an inline command to node A."""
-        with socket.create_connection(("127.0.0.1", self.ports[0]), TIMEOUT_S) as client:
-            client.sendall(f"{command}\r\n".encode())
-            return client.recv(1000).decode()
-
-    def start_and_flood(self, *steps):
-        """Runs the steps, and opens the page only once their events have scrolled out of its reach."""
-        self.start_mockd("--clock", "manual")
-        for step in (*steps, FLOOD):
-            self.send_step(step)
-        self.browser.open_url(self.url)
-        self.wait_for_text(".rows", "Ended: produce A queue=flood")
-
-    def list_faults(self):
-        return [step for _, _, _, step, _, _ in json.loads(self.send_step("faults"))]
 
 
 class ReloadTest(StateTest):
@@ -389,7 +353,7 @@ class RequestTest(StateTest):
 
         self.assertEqual((self.send_step("log"), self.send_step("transcript")), before)
 
-    def test_state_lists_few_jobs_and_queues(self):
+    def test_state_lists_few_jobs_and_all_queues(self):
         self.start_mockd("--clock", "manual")
         for i in range(20):
             self.send_step(f"produce A queue=q{i} count=50 replicate=1")
@@ -397,7 +361,7 @@ class RequestTest(StateTest):
         node = json.loads(self.request("/state")[1])["nodes"][0]
 
         self.assertEqual((node["jobCount"], len(node["jobs"])), (1000, 12))
-        self.assertEqual((node["queueCount"], len(node["queues"])), (20, 12))
+        self.assertEqual(len(node["queues"]), 20)
 
     def test_other_sites_are_refused(self):
         self.start_mockd()

@@ -142,6 +142,8 @@ static void note_client(const struct answer *answer)
         return;
     answer->client->name.size = 0;
     buffer_add_bytes(&answer->client->name, answer->argv[ARG_NAME]);
+    log_names_set(answer->client->node->log, &answer->client->naming, answer->client->label,
+                  answer->argv[ARG_NAME]);
 }
 
 static void note_monitor(const struct answer *answer)

@@ -1,0 +1,210 @@
+# SPDX-License-Identifier: MIT
+"""Tests that a report's verdicts, marks and links are true.
+
+Usage: test_report_facts.py SCN, from the source root.
+"""
+import unittest
+
+from test_page import JOB, PARTITION, REQUEUE
+from test_report import FileTest
+
+LONG = "x" * 2000
+RIGHT_JOB_ROW = ".pane + .pane .row.job .what"
+
+
+class FactsTest(FileTest):
+    def compare_scenarios(self, left, right):
+        """Opens a report of both scenarios side by side, and returns what it says about them."""
+        first = self.write_scenario(*left).rename(self.directory / "first.scn")
+        self.open_comparison(first, self.write_scenario(*right))
+        return self.text(".note")
+
+    def open_in_new_page(self, url):
+        self.browser.open_url("about:blank")
+        self.browser.open_url(url)
+
+    def reload(self):
+        self.open_in_new_page(self.browser.run("location.href"))
+
+
+class VerdictTest(FactsTest):
+    @staticmethod
+    def add_and_fetch(body, seed=1):
+        return [f"cluster 1 seed={seed}", f"A> ADDJOB q {body} 0", "A> GETJOB FROM q"]
+
+    def test_long_bodies_that_differ_at_end_diverge(self):
+        note = self.compare_scenarios(self.add_and_fetch(f"{LONG}a"), self.add_and_fetch(f"{LONG}b"))
+
+        self.assertIn("diverge after 2 events, where a job's body", note)
+
+    def test_same_long_bodies_are_identical(self):
+        self.assertIn(
+            "identical", self.compare_scenarios(self.add_and_fetch(LONG), self.add_and_fetch(LONG, 2))
+        )
+
+    def test_truncated_request_without_job_is_not_called_identical(self):
+        note = self.compare_scenarios(["cluster 1", f"A> QLEN {LONG}a"], ["cluster 1", f"A> QLEN {LONG}b"])
+
+        self.assertIn("may differ in the truncated end of 1 event", note)
+
+    def test_node_ids_are_no_difference(self):
+        steps = ["A> HELLO", "A> CLUSTER NODES"]
+
+        self.assertIn(
+            "identical", self.compare_scenarios(["cluster 3", *steps], ["cluster 3 seed=2", *steps])
+        )
+
+    def test_bodies_that_look_like_node_ids_diverge(self):
+        self.assertIn(
+            "diverge", self.compare_scenarios(self.add_and_fetch("a" * 40), self.add_and_fetch("b" * 40))
+        )
+
+
+class FailureTest(FactsTest):
+    WRONG_LENGTH = ["cluster 2", "A> ADDJOB mail x 0", "A> QLEN mail\n  2"]
+
+    def rows_above_mark(self):
+        mark_top = self.get(".mark.failed", "offsetTop")
+        rows = zip(self.texts(".row .what"), self.get_all(".row", "offsetTop"))
+        return [text for text, top in rows if top < mark_top]
+
+    def test_run_opens_on_failed_command(self):
+        self.open_scenario(*self.WRONG_LENGTH)
+
+        self.assertEqual(self.text(".mark"), "Line 3 failed here")
+        self.assertEqual(self.rows_above_mark()[-2:], ["A.1 sent: QLEN mail", "A.1 received: 1"])
+        self.assertTrue(self.browser.probe("isSelectionVisible"))
+        self.assertEqual(self.count(".why .shown"), 0)
+
+    def test_diagnosis_keeps_failed_command_above_mark(self):
+        self.open_scenario(*self.WRONG_LENGTH)
+        self.activate(".why li > a")
+
+        self.assertEqual(self.rows_above_mark()[-1], "A.1 received: 1")
+
+    def test_filter_hides_mark_with_its_command(self):
+        self.open_scenario(*self.WRONG_LENGTH)
+        self.filter_by_job(1)
+
+        self.assertEqual(self.count(".mark"), 0)
+
+    def test_step_without_events_does_not_blame_earlier_command(self):
+        self.open_scenario("cluster 1", "A> ADDJOB mail x 0\n  $id", 'check why $id lost "never"')
+
+        self.assertEqual(self.text(".mark"), "The run ended because line 4 failed")
+
+    def test_replies_are_visible_on_small_screen(self):
+        self.browser.set_viewport(1366, 650)
+        scenario = self.write_scenario(
+            "# " + "A long title. " * 12,
+            "cluster 1",
+            f"A> ADDJOB mail {LONG} 0",
+            f'A> GETJOB FROM mail\n  "{"y" * 600}"',
+        )
+        self.open_report(scenario, REQUEUE)
+        self.go_to_run(1)
+        story = self.browser.box(".story")
+
+        self.assertGreaterEqual(self.browser.box(".failure .expected").top, story.top)
+        self.assertLessEqual(self.browser.box(".failure .got").bottom, story.bottom + 1)
+
+    def test_line_of_syntax_error_is_marked(self):
+        self.open_scenario("cluster 1", "A> PING", "wait 10x", "A> PING")
+
+        self.assertEqual(self.get_all(".scenario .line", "matches('.failed')"), [False, False, True])
+
+    def test_job_is_not_called_job_twice(self):
+        text = f"the later job {JOB} has the same body"
+        self.show_log(
+            f'A job {JOB} queued in "q"', f"why duplicate {JOB}: {text}", result="failed", line=1, got=text
+        )
+
+        for panel in (".failure", ".why"):
+            self.assertIn("the later job 1 has", self.text(panel))
+
+    def test_long_line_number_stays_on_its_line(self):
+        self.open_scenario("cluster 1", "A> PING\n" * 1000)
+
+        self.assertEqual(len(set(self.get_all(".scenario .line", "offsetHeight"))), 1)
+
+    def test_clients_have_their_names(self):
+        self.open_scenario("cluster 1", "A> CLIENT SETNAME alice", "A.mailer> CLIENT SETNAME bob")
+
+        self.assertEqual(self.texts(".client-name"), ["alice", "bob (A.mailer)"])
+
+
+class LinkTest(FactsTest):
+    def test_link_restores_event_of_right_pane(self):
+        self.open_comparison(REQUEUE, PARTITION)
+        self.browser.click(RIGHT_JOB_ROW)
+        line = self.text(".details .line")
+        self.reload()
+
+        self.assertEqual(self.count(".pane + .pane .row.selected"), 1)
+        self.assertEqual(self.text(".details .line"), line)
+
+    def test_link_asks_for_compared_file(self):
+        log = self.directory / "other.log"
+        self.open_report("--log", log, PARTITION)
+        self.open_report(REQUEUE)
+        self.compare_with_log(log)
+        self.browser.click(RIGHT_JOB_ROW)
+        self.reload()
+        self.assertIn("compares the run with other.log", self.text(".compare-message"))
+
+        self.compare_with_log(log)
+        self.assertEqual(self.count(".pane + .pane .row.selected"), 1)
+
+    def test_link_restores_filters(self):
+        self.open_report(REQUEUE)
+        self.set_value("select.node", "B")
+        self.set_value(".picture .find", "job 1")
+        rows = self.rows()
+        self.reload()
+
+        self.assertEqual(self.rows(), rows)
+
+    def test_svg_has_end_of_long_run(self):
+        self.open_scenario("cluster 1", "A> PING\n" * 1500, "A> QLEN last")
+
+        self.assertIn("QLEN last", self.browser.probe("exportSvg"))
+
+    def test_filters_have_values_of_right_run(self):
+        self.compare_scenarios(["cluster 1", "A> PING"], ["cluster 2", "B> ADDJOB sms x 0"])
+
+        self.assertLessEqual({"job 1", '"sms"', "B"}, set(self.get_all(".tools option", "value")))
+
+    def test_history_link_has_address_of_its_event(self):
+        self.open_report(REQUEUE)
+        self.select("ADDJOB")
+        text, url = self.texts(".history a")[-1], self.get_all(".history a", "href")[-1]
+        self.open_in_new_page(url)
+
+        self.assertEqual(self.selected_event(), text)
+
+    def test_link_to_missing_run_says_so(self):
+        for scenarios in ([REQUEUE], [REQUEUE, PARTITION]):
+            self.open_in_new_page(f"file://{self.open_report(*scenarios)}#7")
+
+            self.assertIn("run 7, which does not exist", self.text("#summary"))
+
+
+class KeyboardTest(FactsTest):
+    def test_job_buttons_keep_focus(self):
+        self.open_report(REQUEUE)
+        self.select("ADDJOB")
+        for position, label in ((2, "Next →"), (3, "Stop following")):
+            self.browser.click(f".details .steps button:nth-child({position})")
+
+            self.assertEqual(self.browser.run("document.activeElement.textContent"), label)
+
+    def test_escape_closes_menu_of_event_types(self):
+        self.open_report(REQUEUE)
+        self.browser.click(".kinds summary")
+        self.browser.press("Escape")
+
+        self.assertFalse(self.get(".kinds", "open"))
+
+
+if __name__ == "__main__":
+    unittest.main()
