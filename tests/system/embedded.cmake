@@ -7,6 +7,17 @@ run("cannot configure" ${CMAKE_COMMAND} --fresh -G Ninja -S ${SOURCE}/tests/syst
 run("cannot build" ${CMAKE_COMMAND} --build ${dir})
 run("a program failed" ${CMAKE_CTEST_COMMAND} --test-dir ${dir} --output-on-failure --no-tests=error)
 
+# With gcc, RelWithDebInfo enables LTO in our libraries. They must not be compiled twice, and the parent needs no LTO to link.
+set(dir ${BINARY}/tests/embedded_optimized)
+run("cannot configure with RelWithDebInfo" ${CMAKE_COMMAND} --fresh -G Ninja -S ${SOURCE}/tests/system/embedded -B ${dir}
+    -DCMAKE_BUILD_TYPE=RelWithDebInfo -DCMAKE_EXE_LINKER_FLAGS=-fno-lto)
+file(STRINGS ${dir}/build.ninja fat_commands REGEX "-ffat-lto-objects")
+if(fat_commands)
+    message(FATAL_ERROR "the parent project compiles fat LTO objects")
+endif()
+run("cannot build with RelWithDebInfo" ${CMAKE_COMMAND} --build ${dir} --target job_static)
+run("the optimized program failed" ${dir}/job_static)
+
 # The FetchContent project in docs/install.md, which also installs its program here, must build only what it links.
 set(dir ${BINARY}/tests/fetch_content)
 file(REMOVE_RECURSE ${dir})
