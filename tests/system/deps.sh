@@ -29,12 +29,12 @@ INSTALL_DEPS=no "$deps" absent-package >output 2>&1
 grep -q absent-package output
 [ "$(grep -c 'PASSWORD PROMPT' output)" -eq 0 ]
 
-for version in 3.9.6 3.22.1; do
+for version in 3.31.6 4.3.1; do
     stub cmake "echo cmake version $version"
     if "$deps" >output 2>&1; then exit 1; fi
     grep -q "$version.*$required_cmake.*docs/install.md" output
 done
-for version in "$required_cmake.0" 4.0.0; do
+for version in "$required_cmake.0" 4.10.0; do
     stub cmake "echo cmake version $version"
     "$deps"
 done
