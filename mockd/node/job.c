@@ -251,6 +251,8 @@ void node_drop_job(struct job *job, enum node_event reason)
 {
     struct node *node = job_node(job);
 
+    node->time_cached_at_us = node_cached_time_us(node); /* it stops advancing if this is the last job */
+
     /* A job that is still replicating is not in the append-only file yet, and an acknowledged one has already
      * been deleted from it. This comes first, because it tells the ledger whether the job may return. */
     if (job->state == JOB_ACTIVE || job->state == JOB_QUEUED)
@@ -270,6 +272,5 @@ void node_drop_job(struct job *job, enum node_event reason)
     clock_disarm(node->clock, &job->timer);
     memory_adjust_usage(node, -job_memory_usage(job));
     node->has_deleted_job = true;
-    node->job_deleted_at_us = clock_now_us(node->clock);
     job_free(job);
 }
