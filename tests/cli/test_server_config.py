@@ -378,6 +378,23 @@ def test_paths_that_mockd_saved_open_and_are_saved_again(server):
     assert Path("data/logs/log").exists()
 
 
+@pytest.mark.parametrize("ending", ["SIGTERM", "SHUTDOWN"])
+@pytest.mark.parametrize(("appendfsync", "is_lost"), [("everysec", True), ("always", False)])
+def test_lost_write_is_logged_at_exit(server, ending, appendfsync, is_lost):
+    # On the manual clock, the fsync that follows the first job never ends.
+    server.start(f"appendonly yes\nappendfsync {appendfsync}\nlogfile log", "--clock manual --control 0")
+    server.call("ADDJOB mail first 0")
+    server.call("ADDJOB mail second 0")
+
+    if ending == "SHUTDOWN":
+        server.call("SHUTDOWN")
+    else:
+        server.process.terminate()
+    server.process.finish(status=0)
+
+    assert ("set appendfsync always" in Path("log").read_text()) == is_lost
+
+
 def test_saved_path_opens_while_append_only_file_is_off(server):
     server.start('timeout "5"\nappendfilename "data/jobs.aof"')
     server.call("CONFIG REWRITE")
