@@ -213,6 +213,13 @@ static struct buffer find_outcome(const struct scenario *scenario, uint64_t seed
     struct run run = {.timeout_us = timeout_us};
     struct buffer error = {0};
     struct buffer outcome = {0};
+    struct buffer config = {0};
+
+    /* Lockstep has no fsync, so only the model would lose writes. */
+    if (options.config != NULL) {
+        buffer_printf(&config, "%sappendfsync always\n", options.config);
+        options.config = config.data;
+    }
 
     options.seed = (options.seed != 0 ? options.seed : 1) + seed_offset;
     options.on_event = observe_event;
@@ -228,6 +235,7 @@ static struct buffer find_outcome(const struct scenario *scenario, uint64_t seed
     run_fini(&run);
     target_free(target);
     observer_fini(&observer);
+    buffer_fini(&config);
     return outcome;
 }
 
