@@ -32,7 +32,8 @@ static void set_flag(struct peer *peer, size_t flag, bool value)
     *(bool *)((char *)peer + flags[flag].offset) = value;
 }
 
-void nodes_conf_write(struct buffer *text, const struct peer *peer, const struct address *address)
+static void write_line(struct buffer *text, const struct peer *peer, const struct address *address,
+                       bool omits_suspicion)
 {
     bool is_self = peer == peer->node->self;
     bool is_connected = is_self || bus_is_open(&peer->channel);
@@ -43,6 +44,8 @@ void nodes_conf_write(struct buffer *text, const struct peer *peer, const struct
     if (is_self)
         buffer_add_text(text, "myself");
     for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+        if (omits_suspicion && flags[i].offset == offsetof(struct peer, is_suspected))
+            continue;
         if (get_flag(peer, i)) {
             buffer_printf(text, "%s%s", has_flags ? "," : "", flags[i].name);
             has_flags = true;
@@ -55,14 +58,20 @@ void nodes_conf_write(struct buffer *text, const struct peer *peer, const struct
                   is_connected ? "connected" : "disconnected");
 }
 
+void nodes_conf_write(struct buffer *text, const struct peer *peer, const struct address *address)
+{
+    write_line(text, peer, address, false /* omits_suspicion */);
+}
+
 int nodes_conf_save(struct node *node)
 {
     struct buffer text = {0};
     int rc;
 
+    /* Disque does not save the file when it starts to suspect a peer, so a restart forgets that (§7.2). */
     for (size_t i = 0; i < node->known_count; i++) {
         if (!node->known[i]->is_in_handshake)
-            nodes_conf_write(&text, node->known[i], &node->known[i]->address);
+            write_line(&text, node->known[i], &node->known[i]->address, true /* omits_suspicion */);
     }
     if (node->run > 0)
         buffer_printf(&text, VARS RUN "%" PRIu64 "\n", node->run);

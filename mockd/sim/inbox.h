@@ -14,9 +14,9 @@
  * 1. The node still reads the input of a client that closed its connection normally, even if a write to that
  *    client has failed. Such a write is common, because an overdue timer can reply to a GETJOB before the
  *    node has read anything. Disque's first write to a closed connection succeeds, so it goes on to read the
- *    input, up to 32 KB. After a TCP reset or a `hang` fault, a failed write ends the connection and discards
- * its input. A scenario's client always closes normally, although a real close with unread replies sends a
- * reset.
+ *    input, up to 32 KB. After a TCP reset or a `hang` fault, a failed write ends the connection and
+ *    discards its input. A scenario's client always closes normally, although a real close with unread
+ *    replies sends a reset.
  *
  * 2. The requests that the node has already read from one client run together, ahead of the backlog. They
  *    were waiting behind a blocked request, and Disque executes them as soon as it unblocks the client,
