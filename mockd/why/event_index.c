@@ -28,7 +28,8 @@ static void add_subgroup_to_job(struct job_events *events, struct job_event_grou
     job->parts[job->part_count++] = part;
 }
 
-struct job_event_group *event_index_create_group(struct job_events *events, struct map *map, struct bytes key)
+/* Creates a group, replacing any earlier group with the same key in `map`. */
+static struct job_event_group *create_group(struct job_events *events, struct map *map, struct bytes key)
 {
     struct job_event_group *older = map_get(map, key);
     struct job_event_group *group = arena_new(&events->arena, 1, sizeof(*group));
@@ -45,7 +46,7 @@ static struct job_event_group *find_or_create_job_group(struct job_events *event
     struct job_event_group *job = map_get(&events->groups, id);
 
     if (job == NULL) {
-        job = event_index_create_group(events, &events->groups, id);
+        job = create_group(events, &events->groups, id);
         list_append(&events->jobs, &job->in_list);
     }
     return job;
@@ -106,13 +107,8 @@ static void add_executed_getjob(struct job_events *events, struct job_event_grou
  * therefore holds the last GETJOB, all later NEEDJOBS messages, and any earlier entries still incomplete. */
 static void add_getjob(struct job_events *events, struct bytes queue, struct job_event_group *request)
 {
-    struct job_event_group *group = map_get(&events->queues, queue);
+    struct job_event_group *group = table_find_or_add(&events->queues, queue, sizeof(*group));
     size_t kept = 0;
-
-    if (group == NULL) {
-        group = event_index_create_group(events, &events->queues, queue);
-        list_append(&events->requested_queues, &group->in_list);
-    }
 
     for (size_t i = 0; i < group->part_count; i++) {
         struct job_event_group *part = group->parts[i];
@@ -134,7 +130,7 @@ static void add_getjob(struct job_events *events, struct bytes queue, struct job
 /* Attaches the queue's GETJOB requests to an expired job, because add_getjob may remove them later. */
 static void attach_getjob_requests(struct job_events *events, struct job_event_group *job)
 {
-    const struct job_event_group *getjobs = map_get(&events->queues, job->events[0]->queue);
+    const struct job_event_group *getjobs = table_find(&events->queues, job->events[0]->queue);
 
     if (getjobs == NULL)
         return;
@@ -171,11 +167,11 @@ static void index_request(struct job_events *events, const struct log_event *eve
 /* Attaches a NEEDJOBS message to its queue, and any other message to the jobs that the message concerns. */
 static void index_message(struct job_events *events, const struct log_event *event)
 {
-    struct job_event_group *message = event_index_create_group(events, &events->groups, subgroup_key(event));
+    struct job_event_group *message = create_group(events, &events->groups, subgroup_key(event));
 
     add_event(events, message, event);
     if (event->job[0] == '\0') {
-        add_subgroup_to_job(events, map_get(&events->queues, event->queue), message);
+        add_subgroup_to_job(events, table_find(&events->queues, event->queue), message);
         return;
     }
 
@@ -202,7 +198,7 @@ static void index_state_change(struct job_events *events, const struct log_event
 
     /* The request may have been dropped from the log, but its reply still needs a group. */
     if (cause == NULL && event->from[0] != '\0')
-        cause = event_index_create_group(events, &events->groups, subgroup_key(event));
+        cause = create_group(events, &events->groups, subgroup_key(event));
     add_subgroup_to_job(events, job, cause);
 
     add_event(events, job, event);
@@ -237,20 +233,11 @@ static void index_reply(struct job_events *events, const struct log_event *event
     }
 }
 
-static void index_pause(struct job_events *events, const struct log_event *event)
-{
-    struct job_event_group *pauses = map_get(&events->pauses, event->queue);
-
-    if (pauses == NULL)
-        pauses = event_index_create_group(events, &events->pauses, event->queue);
-    add_event(events, pauses, event);
-}
-
 void event_index_add(struct job_events *events, const struct log_event *event)
 {
     /* A client name can be reused once its connection has closed. */
     if (log_event_matches(event, &FILTER(EVENT_CLIENT, "connected")))
-        event_index_create_group(events, &events->connections, bytes_of(event->from));
+        create_group(events, &events->connections, bytes_of(event->from));
 
     switch (event->kind) {
     case EVENT_JOB:
@@ -265,10 +252,11 @@ void event_index_add(struct job_events *events, const struct log_event *event)
             add_event(events, &events->membership_changes, event);
         break;
     case EVENT_PAUSE:
-        index_pause(events, event);
+        add_event(events, table_find_or_add(&events->pauses, event->queue, sizeof(struct job_event_group)),
+                  event);
         break;
     case EVENT_REQUEST:
-        index_request(events, event, event_index_create_group(events, &events->groups, subgroup_key(event)));
+        index_request(events, event, create_group(events, &events->groups, subgroup_key(event)));
         break;
     case EVENT_UNREAD:
         /* Keep this group out of the map, so that no reply is attached to an unread request. */

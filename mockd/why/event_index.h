@@ -9,10 +9,6 @@
 /* Adds an event to the groups that it belongs to. Events must be added in log order. */
 void event_index_add(struct job_events *events, const struct log_event *event);
 
-/* Creates a group, replacing any earlier group with the same key in `map`. */
-struct job_event_group *event_index_create_group(struct job_events *events, struct map *map,
-                                                 struct bytes key);
-
 /* Returns the group of the GETJOBs that `node` has executed for a queue, or NULL. */
 struct job_event_group *event_index_find_getjobs(const struct job_event_group *queue, const char *node);
 

@@ -29,7 +29,7 @@ static int compare_event_order(const void *a, const void *b)
 
 static bool has_logged_pause(const struct job_events *events, const char *node, struct bytes queue)
 {
-    const struct job_event_group *pauses = map_get(&events->pauses, queue);
+    const struct job_event_group *pauses = table_find(&events->pauses, queue);
 
     for (size_t i = 0; pauses != NULL && i < pauses->event_count; i++) {
         if (strcmp(pauses->events[i]->node, node) == 0)
@@ -112,8 +112,8 @@ const struct log_event *job_events_collect(const struct job_events *events, cons
     if (job->event_count > 0) {
         struct bytes queue = job->events[0]->queue;
 
-        add_group(&pointers, map_get(&events->queues, queue));
-        add_group(&pointers, map_get(&events->pauses, queue));
+        add_group(&pointers, table_find(&events->queues, queue));
+        add_group(&pointers, table_find(&events->pauses, queue));
         add_evicted_pauses(events, queue, to);
     }
     add_shared_events(events, job, &pointers);
