@@ -238,7 +238,7 @@ static bool fail_abandoned_drain(const struct mockd_server *server, struct reque
     if (request->consumed_drain == step)
         return false;
 
-    uint64_t outstanding = drain_count_outstanding(server->cluster, step);
+    uint64_t outstanding = drain_count_jobs(server->cluster, step).outstanding;
 
     if (outstanding > 0) {
         step_set_expected(&request->outcome, "all jobs to be done");

@@ -2,7 +2,7 @@
 #include "mockd/steps/timed_faults.h"
 
 #include "mockd/cluster/node_action.h"
-#include "mockd/steps/deferred_steps.h"
+#include "mockd/steps/step.h"
 
 /* Returns the text of a fault that a step such as `restart A B` would clear now, or NULL. */
 static const char *find_node_fault(const struct mockd *cluster, const struct mockd_step *step)
@@ -80,12 +80,12 @@ static struct timed_fault find_longest(const struct mockd *cluster, int64_t late
         longest = (struct timed_fault){"chaos", cluster->chaos_ends_at_us};
 
     LIST_FOR_EACH (const struct deferred_step, deferred, &cluster->deferred_steps, in_list) {
-        int64_t due_at_us = deferred_step_get_time_us(deferred);
+        int64_t due_at_us = deferred->timer.at_us;
 
         if (due_at_us <= longest.ends_at_us || due_at_us > latest_us)
             continue;
 
-        const char *text = find_fault(cluster, deferred_step_get_step(deferred));
+        const char *text = find_fault(cluster, deferred->step);
 
         if (text != NULL)
             longest = (struct timed_fault){text, due_at_us};
