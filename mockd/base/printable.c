@@ -11,25 +11,32 @@ static size_t printable_char_size(struct bytes text)
     return utf8_visible_size(text);
 }
 
+/* Returns the size of the prefix that needs no escapes. */
+static size_t measure_printable(struct bytes text)
+{
+    size_t size = 0;
+
+    while (size < text.size) {
+        size_t char_size = printable_char_size(bytes_skip_prefix(text, size));
+
+        if (char_size == 0)
+            break;
+        size += char_size;
+    }
+    return size;
+}
+
 void text_add_printable(struct buffer *text, struct bytes bytes)
 {
-    size_t copied = 0; /* printable characters are copied in runs, because event logs can be large */
-    size_t at = 0;
+    for (;;) {
+        size_t size = measure_printable(bytes); /* copied as one run, because event logs can be large */
 
-    while (at < bytes.size) {
-        size_t char_size = printable_char_size(bytes_skip_prefix(bytes, at));
-
-        if (char_size > 0) {
-            at += char_size;
-            continue;
-        }
-
-        buffer_add(text, bytes.data + copied, at - copied);
-        buffer_printf(text, "\\x%02x", (unsigned char)bytes.data[at]);
-        at++;
-        copied = at;
+        buffer_add(text, bytes.data, size);
+        if (size == bytes.size)
+            return;
+        buffer_printf(text, "\\x%02x", (unsigned char)bytes.data[size]);
+        bytes = bytes_skip_prefix(bytes, size + 1);
     }
-    buffer_add_bytes(text, bytes_skip_prefix(bytes, copied));
 }
 
 void text_print(struct bytes bytes, FILE *out)
@@ -64,18 +71,6 @@ void text_add_printable_line(struct buffer *text, struct bytes bytes)
     text_add_printable(text, line);
 }
 
-static bool is_printable(struct bytes bytes)
-{
-    while (bytes.size > 0) {
-        size_t char_size = printable_char_size(bytes);
-
-        if (char_size == 0)
-            return false;
-        bytes = bytes_skip_prefix(bytes, char_size);
-    }
-    return true;
-}
-
 /* Appends `word` as $'...', which is the only shell syntax that has escapes. */
 static void add_escaped_shell_word(struct buffer *buffer, const char *word)
 {
@@ -101,7 +96,7 @@ void buffer_add_shell_word(struct buffer *buffer, const char *word)
         buffer_add_text(buffer, word);
         return;
     }
-    if (!is_printable(bytes_of(word))) {
+    if (measure_printable(bytes_of(word)) < strlen(word)) {
         add_escaped_shell_word(buffer, word);
         return;
     }

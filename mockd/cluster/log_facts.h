@@ -34,7 +34,7 @@ void log_facts_print_clients(const struct log *log, struct bytes text, struct bu
 /* Appends a #job line for each job ID in `text` that is in the index. */
 void log_facts_print_jobs(const struct job_index *index, struct bytes text, struct buffer *out);
 
-/* Appends the lines of log_print_with_header, and #ongoing lines for what the omitted events started: the
+/* Appends the log's header and last events, and #ongoing lines for what the omitted events started: the
  * outages, the active faults, and the faults that end in the excerpt and whose start is still in the log.
  * Also appends the #client lines for the excerpt. */
 void log_facts_print_excerpt(const struct mockd *cluster, size_t count, struct buffer *out);

@@ -384,9 +384,9 @@ static void free_request(struct request *request)
     free(request);
 }
 
-/* If `remedy` is not NULL, it receives the remedy of a failure, which is otherwise part of the outcome. */
-static int run_script(struct mockd_server *server, const char *script, struct mockd_program program,
-                      struct mockd_outcome *outcome, char *remedy)
+/* If `remedy` is NULL, the remedy of a failure is part of the outcome. */
+int mockd_internal_step(struct mockd_server *server, const char *script, const struct mockd_program *program,
+                        struct mockd_outcome *outcome, char remedy[MOCKD_INTERNAL_REMEDY_SIZE])
 {
     METER_PAUSE(METER_FREE);
     /* The loop points to a waiting request, and an assertion in a callback can longjmp past this frame. */
@@ -395,10 +395,13 @@ static int run_script(struct mockd_server *server, const char *script, struct mo
 
     buffer_add_text(&request->script, script);
     request->step = request->steps;
-    request->program = program;
-    if (rc == 0 && program.run != NULL && server->options.set_clock == NULL)
+    if (program != NULL) {
+        assert(program->run != NULL && program->stop != NULL);
+        request->program = *program;
+    }
+    if (rc == 0 && program != NULL && server->options.set_clock == NULL)
         rc = step_fail(&request->outcome, MOCKD_INVALID, "running a program requires set_clock");
-    if (rc == 0 && program.run != NULL && server->program_request != NULL)
+    if (rc == 0 && program != NULL && server->program_request != NULL)
         rc = step_fail(&request->outcome, MOCKD_INVALID, "a program is already running");
     if (rc == 0)
         rc = run_steps(server, request);
@@ -418,24 +421,14 @@ static int run_script(struct mockd_server *server, const char *script, struct mo
 
 int mockd_server_step(struct mockd_server *server, const char *script, struct mockd_outcome *outcome)
 {
-    return run_script(server, script, (struct mockd_program){0}, outcome, NULL);
+    return mockd_internal_step(server, script, NULL, outcome, NULL);
 }
 
 int mockd_server_step_during(struct mockd_server *server, const char *script,
                              const struct mockd_program *program, struct mockd_outcome *outcome)
 {
-    assert(program->run != NULL && program->stop != NULL);
-    return run_script(server, script, *program, outcome, NULL);
-}
-
-int mockd_internal_step(struct mockd_server *server, const char *script, const struct mockd_program *program,
-                        struct mockd_outcome *outcome, char remedy[MOCKD_INTERNAL_REMEDY_SIZE])
-{
-    if (program == NULL)
-        return run_script(server, script, (struct mockd_program){0}, outcome, remedy);
-
-    assert(program->run != NULL && program->stop != NULL);
-    return run_script(server, script, *program, outcome, remedy);
+    assert(program != NULL);
+    return mockd_internal_step(server, script, program, outcome, NULL);
 }
 
 void mockd_internal_abandon_program(struct mockd_server *server)

@@ -26,9 +26,6 @@ void client_note_close(struct run *run, int index);
 /* Fails the run at `step`, which abandons the connection at `index`, if that hides an unexpected close. */
 bool client_check_not_closed(struct run *run, int index, const struct step *step);
 
-/* Returns the reply timeout for `step`, in microseconds. */
-int64_t client_reply_timeout_us(const struct run *run, const struct step *step);
-
 /* Fails the run at `step`, reporting the client's reply or the reason it has none. Always returns false. */
 bool client_fail_expectation(struct run *run, struct run_client *client, const struct step *step,
                              const char *expected);

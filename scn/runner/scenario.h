@@ -66,11 +66,9 @@ struct scenario {
     double wait_us; /* total duration of all `wait` steps, including repetitions */
 };
 
-/* Parses the contents of a scenario file without opening `path`. On failure, sets the result's `error`. */
-struct scenario *parse_scenario(const char *path, const void *bytes, size_t size);
-
-/* Like parse_scenario, but fails after `timeout_us` of real time, unless that is 0. */
-struct scenario *parse_scenario_within(const char *path, struct bytes contents, int64_t timeout_us);
+/* Parses the contents of a scenario file without opening `path`. Gives up after `timeout_us` of real time,
+ * unless that is 0. On failure, sets the result's `error`. */
+struct scenario *parse_scenario(const char *path, struct bytes contents, int64_t timeout_us);
 
 /* Frees the scenario. Does nothing if `scenario` is NULL. */
 void scenario_free(struct scenario *scenario);

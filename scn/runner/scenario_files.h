@@ -20,7 +20,7 @@ int files_add(struct files *files, const char *path);
 /* Reads and parses a scenario file. Both I/O errors and syntax errors are stored in scenario->error. */
 struct scenario *load_scenario(const char *path);
 
-/* Like load_scenario, with the timeout of parse_scenario_within. */
+/* Like load_scenario, with the timeout of parse_scenario. */
 struct scenario *load_scenario_within(const char *path, int64_t timeout_us);
 
 /* Creates a placeholder scenario whose error is "path: reason", for a path that cannot be loaded. */

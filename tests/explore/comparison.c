@@ -308,7 +308,7 @@ static void describe_difference(struct bytes model, struct bytes real, struct sc
 
 void comparison_run(const struct buffer *text, int64_t timeout_us, struct scenario_result *result)
 {
-    struct scenario *scenario = parse_scenario("random.scn", text->data, text->size);
+    struct scenario *scenario = parse_scenario("random.scn", buffer_bytes(text), 0);
     struct outcomes outcomes = {0};
 
     if (scenario->error.size > 0)

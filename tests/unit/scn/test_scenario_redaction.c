@@ -9,7 +9,7 @@
 /* Returns the redacted source, followed by any parse error. */
 static const char *get_listing(const char *source)
 {
-    struct scenario *scenario = parse_scenario("x.scn", source, strlen(source));
+    struct scenario *scenario = parse_scenario("x.scn", bytes_of(source), 0);
     struct redaction redaction;
     struct buffer listing = {0};
 
