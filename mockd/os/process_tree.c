@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/os/process_tree.h"
 
+#include "mockd/base/bytes.h"
+
 #include <dirent.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -12,7 +15,116 @@
 enum {
     KILL_INTERVAL_MS = 10, /* interval between kill attempts, since orphans may fork */
     KILLS_MAX = 500,       /* maximum number of kill attempts */
+    PATH_SIZE = 64,
 };
+
+/* ---- Reading /proc ---- */
+
+void id_list_add(struct id_list *list, pid_t id)
+{
+    list->ids = array_grow(list->ids, list->count, sizeof(id));
+    list->ids[list->count++] = id;
+}
+
+struct id_list process_tree_list_ids(const char *path)
+{
+    struct id_list list = {0};
+    DIR *directory = opendir(path);
+    const struct dirent *entry;
+
+    if (directory == NULL)
+        return list;
+
+    while ((entry = readdir(directory)) != NULL) {
+        if (is_digit(entry->d_name[0]))
+            id_list_add(&list, (pid_t)strtol(entry->d_name, NULL, 10));
+    }
+    closedir(directory);
+    return list;
+}
+
+struct id_list process_tree_list_threads(pid_t process)
+{
+    char path[PATH_SIZE];
+
+    snprintf(path, sizeof(path), "/proc/%d/task", process);
+    return process_tree_list_ids(path);
+}
+
+static FILE *open_proc_file(pid_t process, pid_t thread, const char *name)
+{
+    char path[PATH_SIZE];
+
+    if (thread == WHOLE_PROCESS)
+        snprintf(path, sizeof(path), "/proc/%d/%s", process, name);
+    else
+        snprintf(path, sizeof(path), "/proc/%d/task/%d/%s", process, thread, name);
+    return fopen(path, "re");
+}
+
+void process_tree_add_children(struct id_list *list, pid_t process, pid_t thread)
+{
+    FILE *children = open_proc_file(process, thread, "children");
+    pid_t child;
+
+    if (children == NULL)
+        return;
+    while (fscanf(children, "%d", &child) == 1)
+        id_list_add(list, child);
+    fclose(children);
+}
+
+struct proc_stat process_tree_read_stat(pid_t process, pid_t thread)
+{
+    FILE *file = open_proc_file(process, thread, "stat");
+    struct proc_stat result = {0};
+    long ticks[4] = {0};
+    char text[512];
+
+    if (file == NULL)
+        return result;
+    text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
+    fclose(file);
+
+    /* The name is in parentheses, and may contain more of them, as in Python's "Thread-1 (run)". */
+    const char *name_end = strrchr(text, ')');
+
+    if (name_end == NULL)
+        return result;
+
+    /* Read fields 3, 4, 9, and 14 to 17 (utime, stime, cutime and cstime); see proc(5). */
+    sscanf(name_end, ") %c %d %*d %*d %*d %*d %u %*u %*u %*u %*u %ld %ld %ld %ld", &result.state,
+           &result.parent, &result.flags, &ticks[0], &ticks[1], &ticks[2], &ticks[3]);
+    result.cpu_ticks = ticks[0] + ticks[1] + ticks[2] + ticks[3];
+    return result;
+}
+
+bool process_tree_holds_socket(pid_t thread, ino_t inode)
+{
+    char path[PATH_SIZE];
+    char wanted[32];
+    const struct dirent *entry;
+    bool is_held = false;
+
+    snprintf(path, sizeof(path), "/proc/%d/fd", thread);
+    snprintf(wanted, sizeof(wanted), "socket:[%llu]", (unsigned long long)inode);
+
+    DIR *directory = opendir(path);
+
+    if (directory == NULL)
+        return false;
+
+    while (!is_held && (entry = readdir(directory)) != NULL) {
+        char link[sizeof(wanted)];
+        ssize_t size = readlinkat(dirfd(directory), entry->d_name, link, sizeof(link));
+
+        is_held = size > 0 && bytes_equal_text((struct bytes){link, (size_t)size}, wanted);
+    }
+    closedir(directory);
+    return is_held;
+}
+
+/* ---- Starting and killing ---- */
 
 int process_tree_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid)
 {
@@ -55,24 +167,14 @@ bool process_tree_has_children(void)
     return pid == 0;
 }
 
-FILE *process_tree_open_thread_file(pid_t process, pid_t thread, const char *name)
-{
-    char path[64];
-
-    snprintf(path, sizeof(path), "/proc/%d/task/%d/%s", (int)process, (int)thread, name);
-    return fopen(path, "re");
-}
-
 static void kill_children(void)
 {
-    FILE *children = process_tree_open_thread_file(getpid(), getpid(), "children");
-    int pid;
+    struct id_list children = {0};
 
-    if (children == NULL)
-        return;
-    while (fscanf(children, "%d", &pid) == 1)
-        kill(pid, SIGKILL);
-    fclose(children);
+    process_tree_add_children(&children, getpid(), getpid());
+    for (size_t i = 0; i < children.count; i++)
+        kill(children.ids[i], SIGKILL);
+    free(children.ids);
 }
 
 /* Killing a child makes the caller adopt that child's own children, so this takes several rounds. */
@@ -91,16 +193,11 @@ void process_tree_kill_descendants(void)
 
 void process_tree_close_cloexec_fds(int kept)
 {
-    DIR *files = opendir("/proc/self/fd");
+    struct id_list fds = process_tree_list_ids("/proc/self/fd");
 
-    if (files == NULL)
-        return;
-
-    for (struct dirent *entry = readdir(files); entry != NULL; entry = readdir(files)) {
-        int fd = atoi(entry->d_name);
-
-        if (fd != dirfd(files) && fd != kept && fcntl(fd, F_GETFD) == FD_CLOEXEC)
-            close(fd);
+    for (size_t i = 0; i < fds.count; i++) {
+        if (fds.ids[i] != kept && fcntl(fds.ids[i], F_GETFD) == FD_CLOEXEC)
+            close(fds.ids[i]);
     }
-    closedir(files);
+    free(fds.ids);
 }

@@ -2,11 +2,40 @@
 #ifndef MOCKD_OS_PROCESS_TREE_H
 #define MOCKD_OS_PROCESS_TREE_H
 
-/* Starts, inspects and kills trees of processes, for scn and for `mockd supervise`. */
+/* Starts, inspects and kills trees of processes. */
 
 #include <stdbool.h>
-#include <stdio.h>
 #include <sys/types.h>
+
+/* A list of process or thread IDs. A zero-initialized list is empty. The owner frees `ids`. */
+struct id_list {
+    pid_t *ids;
+    size_t count;
+};
+
+struct proc_stat {
+    char state; /* a letter from proc(5), such as 'R' */
+    pid_t parent;
+    unsigned flags;
+    long cpu_ticks; /* includes the children that have been reaped */
+};
+
+enum { WHOLE_PROCESS = 0 }; /* in place of a thread ID */
+
+void id_list_add(struct id_list *list, pid_t id);
+
+/* Returns the numbered entries of a directory, or none if it is gone. */
+struct id_list process_tree_list_ids(const char *path);
+struct id_list process_tree_list_threads(pid_t process);
+
+/* Appends the IDs of the processes that a thread has started. */
+void process_tree_add_children(struct id_list *list, pid_t process, pid_t thread);
+
+/* Returns zeros if the process or thread is gone. */
+struct proc_stat process_tree_read_stat(pid_t process, pid_t thread);
+
+/* A process ID stands for the process's main thread. */
+bool process_tree_holds_socket(pid_t thread, ino_t inode);
 
 /* Spawns a program with the given stdout and stderr, which are inherited if `output_fd` is -1. The program
  * gets its own process group, because scripts often clean up with `kill 0`. Returns 0 or an errno value. */
@@ -20,8 +49,5 @@ void process_tree_kill_descendants(void);
 
 /* Closes all close-on-exec descriptors except `kept`, as exec would. */
 void process_tree_close_cloexec_fds(int kept);
-
-/* Opens a file in a thread's directory in /proc for reading. Returns NULL if the thread is gone. */
-FILE *process_tree_open_thread_file(pid_t process, pid_t thread, const char *name);
 
 #endif

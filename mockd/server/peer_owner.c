@@ -5,7 +5,6 @@
 #include "mockd/os/kernel_io.h"
 #include "mockd/os/process_tree.h"
 
-#include <dirent.h>
 #include <linux/inet_diag.h>
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
@@ -79,119 +78,47 @@ static uint32_t find_peer_inode(int fd)
 /* ---- The process that has it open ---- */
 
 struct search {
-    char link[32]; /* the target of the socket's links in /proc */
+    uint32_t inode;
     bool is_found;
 
     /* A thread was exiting. Its descriptors vanish from /proc before its sockets close. */
     bool is_uncertain;
 };
 
-enum thread_state { THREAD_LIVE, THREAD_EXITING, THREAD_ZOMBIE };
-
-static enum thread_state read_thread_state(pid_t process, pid_t thread)
+/* Also appends the process's children to `tree`. */
+static void search_process(struct search *search, pid_t process, struct id_list *tree)
 {
-    FILE *file = process_tree_open_thread_file(process, thread, "stat");
-    char text[512];
-    unsigned flags;
-    char state;
-
-    if (file == NULL)
-        return THREAD_EXITING;
-    text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
-    fclose(file);
-
-    /* Read fields 3 and 9, which follow a name that may contain anything; see proc(5). */
-    const char *name_end = strrchr(text, ')');
-
-    if (name_end == NULL || sscanf(name_end, ") %c %*d %*d %*d %*d %*d %u", &state, &flags) != 2)
-        return THREAD_EXITING;
-    if (state == 'Z')
-        return THREAD_ZOMBIE;
-    return (flags & EXITING_FLAG) != 0 ? THREAD_EXITING : THREAD_LIVE;
-}
-
-static void search_descriptors(struct search *search, pid_t process, pid_t thread)
-{
-    char path[64];
-
-    snprintf(path, sizeof(path), "/proc/%d/task/%d/fd", (int)process, (int)thread);
-
-    DIR *descriptors = opendir(path);
-
-    if (descriptors == NULL)
-        return;
-
-    for (struct dirent *entry = readdir(descriptors); entry != NULL; entry = readdir(descriptors)) {
-        char link[sizeof(search->link)];
-        ssize_t size = readlinkat(dirfd(descriptors), entry->d_name, link, sizeof(link));
-
-        if (size > 0 && bytes_equal_text((struct bytes){link, (size_t)size}, search->link)) {
-            search->is_found = true;
-            break;
-        }
-    }
-    closedir(descriptors);
-}
-
-/* Appends the IDs of the processes that a thread has started. */
-static void list_children(pid_t process, pid_t thread, struct buffer *pids)
-{
-    FILE *children = process_tree_open_thread_file(process, thread, "children");
-    pid_t child;
-
-    if (children == NULL)
-        return;
-    while (fscanf(children, "%d", &child) == 1)
-        buffer_add(pids, &child, sizeof(child));
-    fclose(children);
-}
-
-static void search_process(struct search *search, pid_t process, struct buffer *children)
-{
-    char path[64];
+    struct id_list threads = process_tree_list_threads(process);
     bool has_seen_descriptors = false;
 
-    snprintf(path, sizeof(path), "/proc/%d/task", (int)process);
-
-    DIR *threads = opendir(path);
-
-    if (threads == NULL)
-        return;
-
-    for (struct dirent *entry = readdir(threads); entry != NULL && !search->is_found;
-         entry = readdir(threads)) {
-        pid_t thread = (pid_t)strtol(entry->d_name, NULL, 10);
-
-        if (!is_digit(entry->d_name[0]))
-            continue;
-        list_children(process, thread, children);
+    for (size_t i = 0; i < threads.count && !search->is_found; i++) {
+        process_tree_add_children(tree, process, threads.ids[i]);
         if (has_seen_descriptors)
             continue;
 
         /* The threads share their descriptors, so one that is still alive afterward has shown them all. */
-        search_descriptors(search, process, thread);
+        search->is_found = process_tree_holds_socket(threads.ids[i], search->inode);
 
-        enum thread_state state = read_thread_state(process, thread);
+        struct proc_stat thread = process_tree_read_stat(process, threads.ids[i]);
 
-        has_seen_descriptors = state == THREAD_LIVE;
-        if (state == THREAD_EXITING)
+        if (thread.state == 'Z')
+            continue;
+        if (thread.state == '\0' || (thread.flags & EXITING_FLAG) != 0)
             search->is_uncertain = true;
+        else
+            has_seen_descriptors = true;
     }
-    closedir(threads);
+    free(threads.ids);
 }
 
 static void search_tree(struct search *search, pid_t root)
 {
-    struct buffer pids = {0};
+    struct id_list tree = {0};
 
-    buffer_add(&pids, &root, sizeof(root));
-    for (size_t at = 0; at < pids.size && !search->is_found; at += sizeof(pid_t)) {
-        pid_t process;
-
-        memcpy(&process, pids.data + at, sizeof(process));
-        search_process(search, process, &pids);
-    }
-    buffer_fini(&pids);
+    id_list_add(&tree, root);
+    for (size_t i = 0; i < tree.count && !search->is_found; i++)
+        search_process(search, tree.ids[i], &tree);
+    free(tree.ids);
 }
 
 static const struct supervised_service *search_services(struct search *search,
@@ -217,10 +144,7 @@ static const struct supervised_service *find_owner(const struct services *servic
 
     /* A search can overlook a process that changes its parent meanwhile, so it takes two to rule one out. */
     for (int i = 0; i < EXIT_POLLS_MAX && misses < 2; i++) {
-        struct search search = {0};
-
-        snprintf(search.link, sizeof(search.link), "socket:[%u]", (unsigned)inode);
-
+        struct search search = {.inode = inode};
         const struct supervised_service *owner = search_services(&search, services);
 
         if (owner != NULL)

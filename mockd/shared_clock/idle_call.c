@@ -2,9 +2,8 @@
 #include "mockd/shared_clock/idle_call.h"
 
 #include "mockd/base/bytes.h"
-#include "mockd/shared_clock/proc_scan.h"
+#include "mockd/os/process_tree.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
@@ -77,38 +76,15 @@ static bool find_peer(ino_t inode, ino_t *peer)
     return reply.header.type == SOCK_DIAG_BY_FAMILY && reply.attribute_type == UNIX_DIAG_PEER;
 }
 
-static bool process_holds_socket(pid_t pid, ino_t inode)
-{
-    char path[PATH_SIZE];
-    const struct dirent *entry;
-    bool is_held = false;
-
-    snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-
-    DIR *directory = opendir(path);
-
-    if (directory == NULL)
-        return false;
-
-    while (!is_held && (entry = readdir(directory)) != NULL) {
-        struct stat status;
-
-        if (fstatat(dirfd(directory), entry->d_name, &status, 0) == 0)
-            is_held = S_ISSOCK(status.st_mode) && status.st_ino == inode;
-    }
-    closedir(directory);
-    return is_held;
-}
-
 static bool has_foreign_peer(const struct blocked_call *call, ino_t inode)
 {
     ino_t peer = 0;
 
-    if (!find_peer(inode, &peer) || process_holds_socket(getpid(), peer))
+    if (!find_peer(inode, &peer) || process_tree_holds_socket(getpid(), peer))
         return false;
 
     for (size_t i = 0; i < call->children->count; i++) {
-        if (process_holds_socket(call->children->ids[i], peer))
+        if (process_tree_holds_socket(call->children->ids[i], peer))
             return false;
     }
     return true;

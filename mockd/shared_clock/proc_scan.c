@@ -4,7 +4,6 @@
 #include "mockd/base/bytes.h"
 #include "mockd/shared_clock/idle_call.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -46,12 +45,6 @@ static const char *find_field(const char *status, const char *label)
     return found != NULL ? found + strlen(label) : "";
 }
 
-static void id_list_add(struct id_list *list, pid_t id)
-{
-    list->ids = array_grow(list->ids, list->count, sizeof(id));
-    list->ids[list->count++] = id;
-}
-
 static bool id_list_contains(const struct id_list *list, pid_t id)
 {
     for (size_t i = 0; i < list->count; i++) {
@@ -59,24 +52,6 @@ static bool id_list_contains(const struct id_list *list, pid_t id)
             return true;
     }
     return false;
-}
-
-/* Returns the numbered entries of a directory. */
-static struct id_list list_ids(const char *path)
-{
-    struct id_list list = {0};
-    DIR *directory = opendir(path);
-    const struct dirent *entry;
-
-    if (directory == NULL)
-        return list;
-
-    while ((entry = readdir(directory)) != NULL) {
-        if (is_digit(entry->d_name[0]))
-            id_list_add(&list, (pid_t)strtol(entry->d_name, NULL, 10));
-    }
-    closedir(directory);
-    return list;
 }
 
 /* ---- Threads ---- */
@@ -138,11 +113,7 @@ static void add_thread(struct proc_scan *scan, pid_t tid)
 
 void proc_scan_add_process(struct proc_scan *scan, pid_t pid)
 {
-    char path[PATH_SIZE];
-
-    snprintf(path, sizeof(path), "/proc/%d/task", pid);
-
-    struct id_list threads = list_ids(path);
+    struct id_list threads = process_tree_list_threads(pid);
 
     for (size_t i = 0; i < threads.count; i++)
         add_thread(scan, threads.ids[i]);
@@ -151,7 +122,7 @@ void proc_scan_add_process(struct proc_scan *scan, pid_t pid)
 
 void proc_scan_add_other_threads(struct proc_scan *scan, pid_t ignored_tid)
 {
-    struct id_list threads = list_ids("/proc/self/task");
+    struct id_list threads = process_tree_list_ids("/proc/self/task");
     pid_t own_tid = gettid();
 
     if (threads.count == 0) /* /proc is not mounted */
@@ -166,29 +137,15 @@ void proc_scan_add_other_threads(struct proc_scan *scan, pid_t ignored_tid)
 
 /* ---- Processes ---- */
 
-/* Returns 0 if the process has ended. */
-static pid_t read_parent(pid_t pid)
-{
-    char text[TEXT_SIZE];
-
-    if (!read_text(text, "/proc/%d/stat", pid))
-        return 0;
-
-    /* The line is "PID (NAME) STATE PARENT ...", and the name may contain anything. */
-    const char *name_end = strrchr(text, ')');
-
-    return name_end != NULL ? (pid_t)strtol(name_end + strlen(") S "), NULL, 10) : 0;
-}
-
 /* Not every kernel has /proc/PID/task/TID/children. */
 void proc_scan_list_descendants(struct id_list *list, const struct id_list *ignored)
 {
-    struct id_list all = list_ids("/proc");
+    struct id_list all = process_tree_list_ids("/proc");
     pid_t *parents = xcalloc(all.count + 1, sizeof(*parents));
     pid_t parent = getpid();
 
     for (size_t i = 0; i < all.count; i++)
-        parents[i] = read_parent(all.ids[i]);
+        parents[i] = process_tree_read_stat(all.ids[i], WHOLE_PROCESS).parent;
 
     list->count = 0;
     for (size_t visited = 0;; visited++) {

@@ -7,21 +7,15 @@
  * A scan is not atomic: a thread that it has already read can be woken by one that it has not. A group is
  * therefore idle only if two scans in a row say so, and have the same fingerprint. */
 
-#include <stddef.h>
+#include "mockd/os/process_tree.h"
+
 #include <stdint.h>
-#include <sys/types.h>
 
 /* A group has the last of these states that any of its threads has. */
 enum proc_state {
     PROC_IDLE,    /* waits without a timeout for a request (see idle_call.h), a signal, a child or a lock */
     PROC_WORKING, /* uses the CPU or the disk */
     PROC_WAITING, /* waits for anything else, such as a timer or a server, or cannot be examined */
-};
-
-/* A list of process or thread IDs. A zero-initialized list is empty. The owner frees `ids`. */
-struct id_list {
-    pid_t *ids;
-    size_t count;
 };
 
 /* Set `children` and zero the rest to get the scan of an empty group. */
