@@ -6,29 +6,25 @@
 enum { WORD_SIZE_MIN = 6 }; /* shorter passwords also occur by chance */
 
 struct mark {
-    struct map_link by_address;
     struct bytes source;
     const char *placeholder;
 };
 
-static struct bytes get_address(const void *entry)
+static struct bytes get_address(const struct bytes *source)
 {
-    const struct mark *mark = entry;
-
-    return (struct bytes){(const char *)&mark->source.data, sizeof(mark->source.data)};
+    return (struct bytes){(const char *)&source->data, sizeof(source->data)};
 }
 
 void redaction_init(struct redaction *redaction, const struct vars *known)
 {
     *redaction = (struct redaction){0};
-    map_init(&redaction->marks, get_address, offsetof(struct mark, by_address));
     password_add_all(&redaction->passwords, known);
 }
 
 void redaction_fini(struct redaction *redaction)
 {
     vars_fini(&redaction->passwords);
-    map_fini(&redaction->marks);
+    table_fini(&redaction->marks);
     arena_fini(&redaction->arena);
 }
 
@@ -68,11 +64,11 @@ void redaction_mark(struct redaction *redaction, struct bytes source, struct byt
     if (password.size == 0 || password_is_placeholder(password))
         return;
 
-    struct mark *mark = arena_new(&redaction->arena, 1, sizeof(*mark));
+    const char *placeholder = password_add(&redaction->passwords, password);
+    struct mark *mark = table_find_or_add(&redaction->marks, get_address(&source), sizeof(*mark));
 
-    *mark = (struct mark){.source = source, .placeholder = password_add(&redaction->passwords, password)};
-    if (map_get(&redaction->marks, get_address(mark)) == NULL)
-        map_add(&redaction->marks, mark);
+    if (mark->placeholder == NULL)
+        *mark = (struct mark){source, placeholder};
 }
 
 void redaction_mark_word(struct redaction *redaction, struct bytes text)
@@ -246,7 +242,7 @@ struct bytes redaction_apply(const struct redaction *redaction, struct bytes tex
 
     for (size_t i = 0; i < text.size;) {
         struct mark found = {.source = {text.data + i, 0}};
-        const struct mark *marked = map_get(&redaction->marks, get_address(&found));
+        const struct mark *marked = table_find(&redaction->marks, get_address(&found.source));
 
         if (marked != NULL)
             found = *marked;

@@ -6,12 +6,13 @@
  * a placeholder replaces the password at that position, and elsewhere if it is a whole word of six or more
  * bytes. A position is an address, so marked text must outlive the redaction, and a copy has no marks. */
 
+#include "mockd/base/table.h"
 #include "mockd/lang/passwords.h"
 #include "mockd/lang/words.h"
 
 struct redaction {
     struct vars passwords; /* see password_add */
-    struct map marks;      /* indexed by address */
+    struct table marks;    /* indexed by address */
     struct arena arena;
 };
 

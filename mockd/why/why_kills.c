@@ -17,8 +17,7 @@ static void note_kill(const struct mockd *cluster, const struct job_history *his
     if (!is_one_of(request->word, "ACKJOB FASTACK") || request->argc < 2)
         return;
 
-    history->out->size = 0;
-    history->citations->size = 0;
+    history_clear(history);
     history_cite(history, request);
     history_report(history, hit, "service %s was killed just after it acknowledged %.*s%s, ", service->name,
                    BYTES_ARG(request->argv[1]), request->argc > 2 ? " and other jobs" : "");
@@ -31,14 +30,11 @@ void why_explain_kills(const struct mockd *cluster, struct diagnosis_list *out)
     if (list_is_empty(&cluster->services.list))
         return;
 
-    size_t count;
-    const struct log_event *events = log_events(&cluster->log, &count);
     struct buffer text = {0};
     struct buffer citations = {0};
-    const struct job_history history = {
-        .events = events, .end = events + count, .out = &text, .citations = &citations};
+    const struct job_history history = history_of_log(&cluster->log, &text, &citations);
 
-    for (const struct log_event *event = events; event < history.end; event++) {
+    for (const struct log_event *event = history.events; event < history.end; event++) {
         if (event->kind == EVENT_HIT && strcmp(event->word, "execute-then kill") == 0)
             note_kill(cluster, &history, event, out);
     }
