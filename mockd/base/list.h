@@ -19,6 +19,10 @@ struct list_node {
     for (type *item = container_of((head)->next, type, member); &item->member != (head);                     \
          item = container_of(item->member.next, type, member))
 
+#define LIST_FOR_EACH_REVERSE(type, item, head, member)                                                      \
+    for (type *item = container_of((head)->prev, type, member); &item->member != (head);                     \
+         item = container_of(item->member.prev, type, member))
+
 /* Like LIST_FOR_EACH, but the loop body may remove the current item. */
 #define LIST_FOR_EACH_SAFE(type, item, head, member)                                                         \
     for (type *item = container_of((head)->next, type, member),                                              \

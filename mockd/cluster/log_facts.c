@@ -58,11 +58,7 @@ static void print_client(const struct log_name *entry, struct buffer *out)
 
 void log_facts_print_changed_clients(struct log *log, struct buffer *out)
 {
-    struct list_node *names = log_names_get_list(log);
-
-    for (struct list_node *link = names->prev; link != names; link = link->prev) {
-        struct log_name *entry = container_of(link, struct log_name, in_list);
-
+    LIST_FOR_EACH_REVERSE (struct log_name, entry, log_names_get_list(log), in_list) {
         if (entry->is_published)
             break;
         entry->is_published = true;
@@ -169,10 +165,7 @@ static void print_ended_faults(const struct log *log, size_t excerpt_count, stru
 
 static void print_active_faults(const struct mockd *cluster, struct buffer *out)
 {
-    const struct list_node *entries = &cluster->activities.entries;
-
-    for (const struct list_node *link = entries->prev; link != entries; link = link->prev) {
-        const struct activity *entry = container_of(link, struct activity, in_list);
+    LIST_FOR_EACH_REVERSE (const struct activity, entry, &cluster->activities.entries, in_list) {
         char fault[32];
 
         if (entry->done)

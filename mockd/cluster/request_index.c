@@ -132,8 +132,7 @@ static void collect_requests(const struct request_index *index, struct word_key 
     if (entries == NULL)
         return;
 
-    for (const struct list_node *node = entries->prev; node != entries; node = node->prev) {
-        const struct word_entry *entry = container_of(node, const struct word_entry, link.in_group);
+    LIST_FOR_EACH_REVERSE (const struct word_entry, entry, entries, link.in_group) {
         struct recorded_event *request = entry->request;
 
         if (entry->listed_at < first_sequence)

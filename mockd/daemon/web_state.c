@@ -137,13 +137,13 @@ static void print_activity(const struct activity *entry, struct buffer *out)
 /* Lists the latest of them, newest first. */
 static void print_failed_producers(const struct mockd *cluster, struct buffer *out)
 {
-    const struct list_node *head = &cluster->unconfirmed_producers;
-    const struct list_node *link = head->prev;
+    int count = 0;
 
     buffer_add_text(out, "\"failedProducers\":[");
-    for (int i = 0; i < LISTED_MAX && link != head; i++, link = link->prev) {
-        const struct unconfirmed_producer *producer =
-            container_of(link, struct unconfirmed_producer, in_list);
+    LIST_FOR_EACH_REVERSE (struct unconfirmed_producer, producer, &cluster->unconfirmed_producers, in_list) {
+        if (count == LISTED_MAX)
+            break;
+        count++;
 
         print_activity(&(struct activity){.number = producer->activity,
                                           .hits = producer->confirmed,

@@ -65,8 +65,7 @@ static void keep_connection_order(struct recording *recording)
     LIST_FOR_EACH (struct recorded_conn, conn, &recording->conns, in_list)
         conn->first_request_at = 0;
 
-    for (struct list_node *link = recording->events.prev; link != &recording->events; link = link->prev) {
-        struct recorded_event *event = container_of(link, struct recorded_event, in_list);
+    LIST_FOR_EACH_REVERSE (struct recorded_event, event, &recording->events, in_list) {
         struct recorded_conn *conn = event->conn;
 
         position--;
