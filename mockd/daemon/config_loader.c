@@ -52,43 +52,28 @@ static bool include_file(struct config_loader *loader, const struct directive *d
     return is_valid;
 }
 
-/* Enters the directory and stores its absolute path. Returns 0 or an errno value. */
-static int enter_directory(struct config *config, const char *path)
+/* Enters the directory and stores its absolute path. */
+static bool enter_directory(struct config *config, const char *path, struct buffer *error)
 {
-    if (chdir(path) != 0)
-        return errno;
-
-    char *absolute = getcwd(NULL, 0);
+    char *absolute = chdir(path) == 0 ? getcwd(NULL, 0) : NULL;
 
     if (absolute == NULL)
-        return errno;
+        return fail_with_path(error, "enter", path, errno);
     config_store_text(config, CONFIG_DIR, bytes_of(absolute));
     free(absolute);
-    return 0;
+    return true;
 }
 
-/* Returns 0 or an errno value. */
-static int check_log_file(const char *path)
+static bool check_log_file(const char *path, struct buffer *error)
 {
     if (path[0] == '\0') /* standard output */
-        return 0;
+        return true;
 
     FILE *file = fopen(path, "ae");
 
     if (file == NULL)
-        return errno;
+        return fail_with_path(error, "write", path, errno);
     fclose(file);
-    return 0;
-}
-
-static bool use_path(struct config *config, const struct directive *directive, struct buffer *error)
-{
-    const char *path = directive->values[0];
-    bool is_directory = is_named(directive, "dir");
-    int rc = is_directory ? enter_directory(config, path) : check_log_file(path);
-
-    if (rc != 0)
-        return fail_with_path(error, is_directory ? "enter" : "write", path, rc);
     return true;
 }
 
@@ -100,9 +85,11 @@ static bool run_directive(struct config_loader *loader, const struct directive *
     if (!directive_apply(directive, loader->config, error))
         return false;
 
-    bool is_path = is_named(directive, "dir") || is_named(directive, "logfile");
-
-    return !is_path || !loader->is_server || use_path(loader->config, directive, error);
+    if (loader->is_server && is_named(directive, "dir"))
+        return enter_directory(loader->config, directive->values[0], error);
+    if (loader->is_server && is_named(directive, "logfile"))
+        return check_log_file(directive->values[0], error);
+    return true;
 }
 
 /* The lines that Disque refuses, but that an earlier mockd saved, always as NAME "VALUE". */
