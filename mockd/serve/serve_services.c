@@ -17,27 +17,6 @@
 
 /* ---- The control port ---- */
 
-#define ONLY_FOR_SERVICES "this control port only serves the supervisors of a C test"
-
-static bool refuse_new_cluster(void *ctx, const struct mockd_options *options, bool fresh_ports,
-                               char error[CONTROL_ERROR_SIZE])
-{
-    snprintf(error, CONTROL_ERROR_SIZE, ONLY_FOR_SERVICES);
-    return false;
-}
-
-static bool refuse_save(void *ctx, const char *path, struct buffer *result)
-{
-    buffer_add_text(result, ONLY_FOR_SERVICES);
-    return false;
-}
-
-static int refuse_helper_port(void *ctx, int node, char error[CONTROL_ERROR_SIZE])
-{
-    snprintf(error, CONTROL_ERROR_SIZE, ONLY_FOR_SERVICES);
-    return -1;
-}
-
 static void accept_supervisor(struct loop *loop, void *control, int fd)
 {
     socket_start_session(loop, NULL, fd, "")->handler = control_get_request_handler(control);
@@ -50,7 +29,6 @@ struct port_request {
 
 static void open_control_port(void *ctx, struct mockd *cluster)
 {
-    static const struct control_host host = {NULL, refuse_new_cluster, refuse_save, refuse_helper_port};
     struct port_request *request = ctx;
     struct mockd_server *server = request->server;
 
@@ -59,7 +37,7 @@ static void open_control_port(void *ctx, struct mockd *cluster)
     if (server->control_listener == NULL)
         return;
 
-    server->control = control_new(cluster, &cluster->options, &host);
+    server->control = control_new(cluster, &cluster->options, NULL /* host */);
     server->control_port = server->control_listener->port;
     listener_open(server->control_listener, server->control);
 }

@@ -32,7 +32,8 @@ struct control_host {
 };
 
 /* Creates the handler. `cluster` and `host` are borrowed. `defaults` is copied, and serves both as the
- * current cluster's options and as the defaults for `new`. */
+ * current cluster's options and as the defaults for `new`. If `host` is NULL, the commands that need one
+ * fail. */
 struct control *control_new(struct mockd *cluster, const struct mockd_options *defaults,
                             const struct control_host *host);
 
