@@ -4,10 +4,10 @@
 #include "mockd/base/bytes.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -155,6 +155,23 @@ int process_tree_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pi
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&attributes);
     return error;
+}
+
+FILE *process_tree_spawn_piped(char *const *argv, pid_t *pid)
+{
+    int fds[2];
+
+    if (pipe2(fds, O_CLOEXEC) != 0)
+        return NULL;
+
+    int error = process_tree_spawn(argv, fds[1], STDERR_FILENO, pid);
+
+    close(fds[1]);
+    if (error == 0)
+        return abort_if_null(fdopen(fds[0], "r"));
+    close(fds[0]);
+    errno = error;
+    return NULL;
 }
 
 bool process_tree_has_children(void)

@@ -5,6 +5,7 @@
 /* Starts, inspects and kills trees of processes. */
 
 #include <stdbool.h>
+#include <stdio.h>
 #include <sys/types.h>
 
 /* A list of process or thread IDs. A zero-initialized list is empty. The owner frees `ids`. */
@@ -40,6 +41,9 @@ bool process_tree_holds_socket(pid_t thread, ino_t inode);
 /* Spawns a program with the given stdout and stderr, which are inherited if `output_fd` is -1. The program
  * gets its own process group, because scripts often clean up with `kill 0`. Returns 0 or an errno value. */
 int process_tree_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid);
+
+/* Spawns a program that inherits stderr, and returns its stdout. Returns NULL and sets errno on failure. */
+FILE *process_tree_spawn_piped(char *const *argv, pid_t *pid);
 
 /* Reaps all exited children. Returns true if any children are still running. */
 bool process_tree_has_children(void);

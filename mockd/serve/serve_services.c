@@ -9,11 +9,9 @@
 #include "mockd/server/socket.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
 /* ---- The control port ---- */
 
@@ -121,25 +119,15 @@ static void finish_supervisor(const struct supervisor_process *supervisor, struc
 static void start_supervisor(struct mockd_server *server, char *const *command, struct buffer *error)
 {
     struct supervisor_process supervisor;
-    int fds[2];
 
-    if (pipe2(fds, O_CLOEXEC) != 0) {
-        buffer_printf(error, "cannot create a pipe: %s", strerror(errno));
-        return;
-    }
-
-    int rc = process_tree_spawn(command, fds[1], STDERR_FILENO, &supervisor.pid);
-
-    close(fds[1]);
-    if (rc != 0) {
-        close(fds[0]);
+    supervisor.reports = process_tree_spawn_piped(command, &supervisor.pid);
+    if (supervisor.reports == NULL) {
         buffer_printf(error,
                       "cannot run %s: %s; set MOCKD to the path of mockd, or add its directory to PATH",
-                      command[0], strerror(rc));
+                      command[0], strerror(errno));
         return;
     }
 
-    supervisor.reports = fdopen(fds[0], "r");
     read_report(&supervisor, error);
     if (!bytes_equal_text(buffer_bytes(error), "started\n")) {
         finish_supervisor(&supervisor, error);
