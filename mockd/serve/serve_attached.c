@@ -209,11 +209,6 @@ bool mockd_internal_is_in_sweep(void)
     return address != NULL && address[0] != '\0';
 }
 
-static void report_skip(FILE *out, const char *test_name, const char *options)
-{
-    fprintf(out, "%s requires a different cluster; run scn sweep --cluster '%s'\n", test_name, options);
-}
-
 bool mockd_internal_skips_sweep(const struct mockd_options *options, const char *test_name)
 {
     const char *skip_path = getenv("SCN_SKIP_FILE");
@@ -228,7 +223,8 @@ bool mockd_internal_skips_sweep(const struct mockd_options *options, const char 
     FILE *skips = conflicts && skip_path != NULL ? fopen(skip_path, "ae") : NULL;
 
     if (conflicts)
-        report_skip(skips != NULL ? skips : stderr, test_name, wanted.data);
+        fprintf(skips != NULL ? skips : stderr,
+                "%s requires a different cluster; run scn sweep --cluster '%s'\n", test_name, wanted.data);
     if (skips != NULL)
         fclose(skips);
 
