@@ -148,8 +148,11 @@ static bool load_line(struct config_loader *loader, struct bytes line, struct bu
     } else if (directive.name != NULL && !run_directive(loader, &directive, error)) {
         is_valid = is_old_spelling(&directive);
         if (is_valid) {
-            print_error("warning: %s (Disque refuses this line; accepted because mockd may have saved it)",
-                        error->data);
+            bool is_path = is_named(&directive, "dir") || is_named(&directive, "logfile");
+
+            print_error("warning: %s (Disque refuses this line; %s)", error->data,
+                        is_path ? "so will mockd, unless a later setting fixes the path"
+                                : "accepted because mockd may have saved it");
             store_value(loader->config, &directive);
         }
     }

@@ -347,6 +347,11 @@ def test_quoted_path_that_stays_unusable_is_refused(server, line):
     server.refuses(line)
 
 
+@pytest.mark.parametrize("line", ['logfile "missing/log"', 'dir "/missing"'])
+def test_unusable_path_is_not_called_accepted(server, line):
+    assert "accepted" not in server.refuses(line)
+
+
 def test_quoted_value_that_disque_accepts_has_no_warning(server):
     server.start('maxmemory "1000000"\nappendfilename "jobs.aof"\nbind "127.0.0.1"')
 
