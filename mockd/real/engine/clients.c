@@ -12,10 +12,12 @@
 struct real_client {
     struct client *client;
     struct socket_id socket;
-    struct buffer output; /* what Disque has written in this turn */
-    bool is_closed;       /* true once Disque has closed the socket */
-    bool is_unanswered;   /* true from a request until its reply */
-    bool has_offer;       /* true once the blocked GETJOB has been offered a job */
+    struct buffer output;  /* what Disque has written in this turn */
+    bool is_closed;        /* true once Disque has closed the socket */
+    bool is_unanswered;    /* true from a request until its reply */
+    bool has_offer;        /* true once the blocked GETJOB has been offered a job */
+    bool has_sent_auth;    /* true once Disque has received an AUTH, from the client or on its behalf */
+    bool hides_next_reply; /* true until the reply to an AUTH on its behalf has arrived */
     struct map_link by_socket;
     struct list_node in_unaccepted;
 };
@@ -230,6 +232,22 @@ static void offer_job_id(struct real_node *real)
     turn_add_input(real, (struct record){INPUT_JOB_ID, .data = field});
 }
 
+/* mockd authenticates its built-in clients without a request, but Disque needs one. */
+static void add_missing_auth(struct client *client, struct buffer *request)
+{
+    struct real_client *state = real_client_of(client);
+
+    if (state->has_sent_auth || !client->is_authenticated || !client->node->config.needs_password)
+        return;
+
+    const struct bytes argv[] = {bytes_of("AUTH"),
+                                 config_get_text(&client->node->config, CONFIG_REQUIREPASS)};
+
+    reply_bulk_array(request, argv, ARRAY_LEN(argv));
+    state->has_sent_auth = true;
+    state->hides_next_reply = true;
+}
+
 void clients_run_command(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct real_node *real = real_node_of(client->node);
@@ -251,6 +269,9 @@ void clients_run_command(struct client *client, const struct bytes *argv, size_t
         return;
     }
 
+    if (bytes_equal_text_nocase(argv[0], "auth"))
+        real_client_of(client)->has_sent_auth = true;
+    add_missing_auth(client, &request);
     reply_bulk_array(&request, argv, argc);
     turn_add_input(real, (struct record){INPUT_DATA, get_socket(client), .data = buffer_bytes(&request)});
     buffer_fini(&request);
@@ -291,10 +312,17 @@ void clients_collect_record(struct real_node *real, const struct record *record)
     if (state == NULL)
         return;
 
-    if (record->type == OUTPUT_DATA)
-        buffer_add_bytes(&state->output, record->data);
-    else
+    if (record->type == OUTPUT_CLOSE) {
         state->is_closed = true;
+        return;
+    }
+
+    struct bytes data = record->data;
+
+    if (state->hides_next_reply)
+        bytes_next_token(&data, '\n');
+    state->hides_next_reply = false;
+    buffer_add_bytes(&state->output, data);
 }
 
 /* Returns true for a line of MONITOR's output, which starts with a timestamp. */
