@@ -3,6 +3,7 @@
 
 #include "mockd/base/bytes.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -103,7 +104,6 @@ bool process_tree_holds_socket(pid_t thread, ino_t inode)
 {
     char path[PATH_SIZE];
     char wanted[32];
-    const struct dirent *entry;
     bool is_held = false;
 
     snprintf(path, sizeof(path), "/proc/%d/fd", thread);
@@ -114,9 +114,13 @@ bool process_tree_holds_socket(pid_t thread, ino_t inode)
     if (directory == NULL)
         return false;
 
+    int fd = dirfd(directory);
+    const struct dirent *entry;
+
+    assert(fd >= 0);
     while (!is_held && (entry = readdir(directory)) != NULL) {
         char link[sizeof(wanted)];
-        ssize_t size = readlinkat(dirfd(directory), entry->d_name, link, sizeof(link));
+        ssize_t size = readlinkat(fd, entry->d_name, link, sizeof(link));
 
         is_held = size > 0 && bytes_equal_text((struct bytes){link, (size_t)size}, wanted);
     }
