@@ -147,7 +147,7 @@ function describeOrigin(run) {
     return path === fileName ? runName(run) : `${fileName}: ${runName(run)}`;
 }
 
-/* A log, without the random IDs and the process ID, which tell nothing about a run. */
+/* A log, without the random IDs, the process ID and the server's name, which tell nothing about what happened. */
 class ComparedLog {
     constructor(log) {
         this.log = log;
@@ -162,6 +162,9 @@ class ComparedLog {
             .replace(NODE_ID, (id) => (this.nodeIds.has(id) ? ANY_NODE : id))
             .replace(PROCESS_ID, "");
 
+        if (text.startsWith("cluster ")) {
+            return text.replace(REAL_SERVER, "");
+        }
         if (!isReply(event)) {
             return text;
         }

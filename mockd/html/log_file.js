@@ -7,7 +7,7 @@
  */
 
 const RUN_HEADER = /^# (?<path>.*)$/; // `scn run --log` writes this before each scenario
-const CLUSTER_START = /^\S+ cluster \d+$/;
+const CLUSTER_START = /^\S+ cluster \d+(?: on real .*)?$/;
 const LINE_ENDING = /\r*\n\uFEFF?|\r/; // concatenated files leave a byte order mark after a line ending
 
 /**

@@ -357,6 +357,16 @@ class OpenLogTest(FileTest):
 
         self.assertAlmostEqual(self.browser.box(".details").bottom, self.browser.run("innerHeight"), delta=1)
 
+    def test_truncated_log_names_real_server(self):
+        self.open_report(REQUEUE)
+        self.open_bytes(
+            b"1700000000.000000 cluster 2 on real Disque server v=1.0-rc1\n"
+            b"# 5 events are missing here\n"
+            b"1700000001.000000 A down\n"
+        )
+
+        self.assertIn("real Disque server v=1.0-rc1", self.text(".facts"))
+
     def test_gap_does_not_start_a_run(self):
         self.open_report(REQUEUE)
         self.open_bytes(b"1.000000 cluster 1\n# 12 events are missing here\n2.000000 A down\n")
@@ -454,6 +464,14 @@ class CompareTest(FileTest):
 
         self.assertIn("is not an event log", self.text(".compare-message"))
         self.assertEqual(self.count(".pane"), 1)
+
+    def test_real_server_is_no_difference(self):
+        self.compare_logs(
+            self.write_log("mock.log", "cluster 1", "A down"),
+            self.write_log("real.log", "cluster 1 on real Disque server v=1.0-rc1", "A down"),
+        )
+
+        self.assertIn("identical", self.text(".note"))
 
     def test_start_time_is_no_difference(self):
         self.compare_logs(
