@@ -26,7 +26,7 @@
 
 #define ARRAY_LEN(array) (sizeof(array) / sizeof((array)[0]))
 
-enum { TICK_MS = 100, LOOP_WORD = 7, PEER_BUS_PORT = 17712, EXIT_STATUS = 3 };
+enum { TICK_MS = 100, LOOP_WORD = 7, PEER_BUS_PORT = 17712, EXIT_STATUS = 3, CRASH_REPORT_LINES = 100 };
 
 typedef int timer_fn(void *loop, long long id, void *ctx);
 
@@ -328,6 +328,9 @@ int main(int argc, char **argv)
     }
     if (FAILS_TO_START) {
         puts("the stand-in cannot start");
+        puts("--- STACK TRACE");
+        for (int line = 1; line <= CRASH_REPORT_LINES; line++)
+            printf("report line %d\n", line);
         exit(EXIT_FAILURE);
     }
 

@@ -128,33 +128,33 @@ void files_save_to_disk(struct real_node *real)
 
 /* ---- The log ---- */
 
-enum { LOG_LINES_SHOWN = 6 };
-
-/* Appends the first LOG_LINES_SHOWN lines that are not blank. */
-static void append_first_lines(struct bytes text, struct buffer *out)
+/* Disque's crash report gives the cause and a stack trace, and then dumps its state in hundreds of lines. */
+static struct bytes omit_crash_dump(struct bytes log)
 {
-    int count = 0;
+    enum { FRAMES_SHOWN = 6 }; /* the first three belong to the signal handler */
+    static const char title[] = "--- STACK TRACE\n";
+    const char *found = memmem(log.data, log.size, title, strlen(title));
 
-    while (text.size > 0 && count < LOG_LINES_SHOWN) {
-        struct bytes line = bytes_trim(bytes_next_token(&text, '\n'));
+    if (found == NULL)
+        return log;
 
-        if (line.size == 0)
-            continue;
-        buffer_printf(out, "\n  %.*s", BYTES_ARG(line));
-        count++;
-    }
+    struct bytes dump = bytes_skip_prefix(log, (size_t)(found - log.data) + strlen(title));
+
+    for (int i = 0; i < FRAMES_SHOWN; i++)
+        bytes_next_token(&dump, '\n');
+    return (struct bytes){log.data, log.size - dump.size};
 }
 
-/* Returns the end of `text` that has LOG_LINES_SHOWN lines. */
 static struct bytes get_last_lines(struct bytes text)
 {
+    enum { LINES_SHOWN = 13 };
     size_t start = text.size;
     int count = 0;
 
     for (; start > 0; start--) {
         if (text.data[start - 1] == '\n')
             count++;
-        if (count == LOG_LINES_SHOWN)
+        if (count == LINES_SHOWN)
             break;
     }
     return bytes_skip_prefix(text, start);
@@ -162,19 +162,17 @@ static struct bytes get_last_lines(struct bytes text)
 
 void files_append_log_end(const struct real_host *host, struct real_process *process, struct buffer *out)
 {
-    static const char bug_report_title[] = "=== DISQUE BUG REPORT START";
-    struct buffer contents = {0};
+    struct buffer log = {0};
 
-    host->read_file(process, REAL_LOG_FILE, &contents);
+    host->read_file(process, REAL_LOG_FILE, &log);
 
-    struct bytes log = bytes_trim(buffer_bytes(&contents));
-    const char *bug_report = memmem(log.data, log.size, bug_report_title, strlen(bug_report_title));
+    struct bytes lines = get_last_lines(bytes_trim(omit_crash_dump(buffer_bytes(&log))));
 
-    /* A bug report names the signal or assertion at its start, hundreds of lines before the log ends. */
-    if (bug_report != NULL) {
-        append_first_lines(bytes_skip_prefix(log, (size_t)(bug_report - log.data)), out);
-        buffer_add_text(out, "\n  ...");
+    while (lines.size > 0) {
+        struct bytes line = bytes_trim(bytes_next_token(&lines, '\n'));
+
+        if (line.size > 0)
+            buffer_printf(out, "\n  %.*s", BYTES_ARG(line));
     }
-    append_first_lines(get_last_lines(log), out);
-    buffer_fini(&contents);
+    buffer_fini(&log);
 }

@@ -13,7 +13,8 @@ struct real_process *files_spawn(struct real_node *real, struct buffer *error);
 /* Copies the process's files to the node's disk, and updates JOB_IN_FILE. */
 void files_save_to_disk(struct real_node *real);
 
-/* Appends the last lines of a process's log, each after a newline. */
+/* Appends the last lines of a process's log, each after a newline. After a crash, they end with the top of
+ * the stack trace. */
 void files_append_log_end(const struct real_host *host, struct real_process *process, struct buffer *out);
 
 #endif
