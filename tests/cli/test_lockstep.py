@@ -71,8 +71,11 @@ def test_other_server_layout_is_refused(refusal, stand_ins):
     assert "its event loop is not where" in refusal(stand_ins / "stand_in_misplaced_loop")
 
 
-def test_failure_to_start_shows_log(refusal, stand_ins):
-    assert "the stand-in cannot start" in refusal(stand_ins / "stand_in_failing")
+def test_failure_to_start_shows_cause_without_rest_of_crash_report(refusal, stand_ins):
+    reason = refusal(stand_ins / "stand_in_failing")
+    assert "the stand-in cannot start" in reason
+    assert "report line 1\n" in reason
+    assert "report line 100" not in reason
 
 
 def test_name_is_searched_in_path(refusal, stand_ins, monkeypatch):
@@ -92,6 +95,12 @@ def test_sweep_does_not_fall_back(scn, monkeypatch):
     monkeypatch.setenv("MOCKD_REAL", "./missing")
     assert "cannot use MOCKD_REAL=./missing" in scn.errors("sweep -- touch ran")
     assert not Path("ran").exists()
+
+
+@pytest.mark.parametrize("arguments", ["ping.scn", "-- true"])
+def test_bench_does_not_fall_back(scn, monkeypatch, arguments):
+    monkeypatch.setenv("MOCKD_REAL", "./missing")
+    assert "unset MOCKD_REAL" in scn.errors(f"bench {arguments}")
 
 
 @pytest.mark.parametrize(

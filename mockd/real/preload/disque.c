@@ -24,8 +24,8 @@ void *disque_find_symbol(const char *name)
 
     if (address == NULL)
         turn_refuse(
-            "it does not export Disque's symbol %s; name disque-server itself, not a script, a wrapper "
-            "or another server",
+            "it does not export Disque's symbol %s; name the real executable, not a script, a wrapper, "
+            "mockd's own disque-server or another server",
             name);
     return address;
 }
