@@ -7,6 +7,7 @@
  *
  * Defining MISPLACES_LOOP or FAILS_TO_START builds a variant that is refused for that reason. */
 #include <arpa/inet.h>
+#include <errno.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -231,7 +232,11 @@ static void greet_peer(int client_fd)
     struct sockaddr_in address = loopback_address(PEER_BUS_PORT);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
 
-    (void)connect(fd, (struct sockaddr *)&address, sizeof(address));
+    if (fd < 0)
+        exit(EXIT_FAILURE);
+    if (connect(fd, (struct sockaddr *)&address, sizeof(address)) != 0 && errno != EINPROGRESS)
+        exit(EXIT_FAILURE);
+
     watch_socket(fd);
     REPLY(fd, "hello");
 }
@@ -296,7 +301,7 @@ static int open_listener(void)
     struct sockaddr_in address = loopback_address(0);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
 
-    if (bind(fd, (struct sockaddr *)&address, sizeof(address)) != 0 || listen(fd, 1) != 0)
+    if (fd < 0 || bind(fd, (struct sockaddr *)&address, sizeof(address)) != 0 || listen(fd, 1) != 0)
         abort();
     watch_socket(fd);
     return fd;
