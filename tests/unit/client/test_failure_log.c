@@ -189,6 +189,19 @@ CLUSTER_TEST(job_that_waits_for_retry_is_not_reported, struct worker_fixture *f)
     assert_int_equal(capture_until(f, 3 * MINUTES).lines, 0);
 }
 
+/* The second job starts right after its heartbeat is sent, so the reply stays unread while it blocks. */
+CLUSTER_TEST(reply_behind_blocking_handler_is_not_reported, struct worker_fixture *f)
+{
+    produce_jobs(f, 2);
+    run_passing_steps(f->cluster, "fault A on WORKING always : delay 10ms");
+    create_client(f, .call_timeout_ms = DISQ_NO_TIMEOUT);
+    f->handler.blocking_us = 2 * MINUTES;
+    start_worker(f);
+
+    assert_string_equal(capture_until(f, 5 * MINUTES).text, "");
+    assert_int_equal(f->handler.calls, 2);
+}
+
 CLUSTER_TEST(hung_call_without_timeout_is_reported, struct worker_fixture *f)
 {
     produce_job(f, "x");
