@@ -136,15 +136,6 @@ int disq_writer_set_number(struct disq_writer *writer, size_t at, int64_t number
     return 0;
 }
 
-void disq_writer_rename(struct disq_writer *writer, const char *name)
-{
-    size_t size = strlen(name);
-    char *header_end = memchr(writer->buffer + HEADER_SIZE_MAX, '\n', writer->end - HEADER_SIZE_MAX);
-
-    assert(header_end != NULL && header_end[1 + size] == '\r');
-    memcpy(header_end + 1, name, size);
-}
-
 void disq_writer_shrink(struct disq_writer *writer)
 {
     size_t needed = writer->end + ARG_OVERHEAD_MAX; /* disq_writer_set_number must not have to grow it */

@@ -123,11 +123,31 @@ int disq_routes_add(struct disq_call *call, const char *id)
     return 0;
 }
 
-void disq_routes_pin(struct disq_request *request, struct disq_node *node)
+const char *disq_routes_get_id(const struct disq_request *request, size_t index)
 {
-    request->node = node;
-    request->fallback = NULL;
-    retain_node(node, request->call);
+    const struct disq_writer *writer = &request->writer;
+    size_t id_count = writer->arg_count - 1; /* exclude the command name */
+
+    assert(index < id_count);
+    return writer->buffer + writer->end - (id_count - index) * ID_ARG_SIZE + ID_ARG_OFFSET;
+}
+
+void disq_routes_add_cleanup(struct disq_call *call, struct disq_node *node, const char *name, const char *id)
+{
+    struct disq_request *request = disq_call_add_follow_up(call, node);
+
+    if (request == NULL)
+        return;
+    request->is_cleanup = true;
+    request->is_secondary = true;
+    retain_node(node, call);
+
+    disq_writer_add_word(&request->writer, name);
+    disq_writer_add(&request->writer, id, DISQ_ID_LEN);
+    if (disq_writer_end(&request->writer) == 0)
+        disq_request_schedule(request);
+    else
+        request->state = DISQ_REQUEST_DONE;
 }
 
 void disq_routes_speculate(struct disq_call *call, struct disq_node *node)
@@ -136,23 +156,23 @@ void disq_routes_speculate(struct disq_call *call, struct disq_node *node)
 
     assert(request->next == NULL && request->state == DISQ_REQUEST_WAITING && !request->is_unrouted);
 
-    disq_routes_pin(request, node);
+    request->node = node;
+    request->fallback = NULL;
     request->is_speculative = true;
+    retain_node(node, call);
 }
 
 void disq_routes_resolve(struct disq_request *undecided)
 {
-    const struct disq_writer *writer = &undecided->writer;
-    size_t id_count = writer->arg_count - 1; /* exclude the command name */
-    const char *id_args = writer->buffer + writer->end - id_count * ID_ARG_SIZE;
+    size_t id_count = undecided->writer.arg_count - 1; /* exclude the command name */
     struct disq_request *request;
     int rc = 0;
 
     assert(undecided->is_unrouted && undecided->call->client->has_node_list);
 
-    /* Read the IDs back from the end of the encoded command. Routing them appends requests to the call. */
+    /* Routing the IDs appends requests to the call. */
     for (size_t i = 0; i < id_count && rc == 0; i++)
-        rc = disq_routes_add(undecided->call, id_args + i * ID_ARG_SIZE + ID_ARG_OFFSET);
+        rc = disq_routes_add(undecided->call, disq_routes_get_id(undecided, i));
     for (request = undecided->next; request != NULL && rc == 0; request = request->next)
         rc = disq_writer_end(&request->writer);
 

@@ -12,8 +12,13 @@
  * DISQ_NO_MEMORY. */
 int disq_routes_add(struct disq_call *call, const char *id);
 
-/* Sends a request to `node` from now on, with no fallback of its own. */
-void disq_routes_pin(struct disq_request *request, struct disq_node *node);
+/* Returns one of the job IDs in a request's completed command. It is not NUL-terminated. */
+const char *disq_routes_get_id(const struct disq_request *request, size_t index);
+
+/* Makes a call in progress also send the command `name` for one job to `node`, and to no other. That
+ * request's failure does not fail the call, and it is left out if memory runs out. */
+void disq_routes_add_cleanup(struct disq_call *call, struct disq_node *node, const char *name,
+                             const char *id);
 
 /* Sends a call to `node`, which may not have the jobs, instead of its usual route. If `node` is unreachable,
  * the call goes to the home or reading node. The call must have just been started, and must have one request.
