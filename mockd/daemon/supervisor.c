@@ -291,6 +291,9 @@ static void report_failure(struct supervisor *supervisor)
 {
     struct bytes tail = bytes_trim(utf8_tail(buffer_bytes(&supervisor->tail), TAIL_SIZE));
 
+    /* If the test fails on an assertion of its own, the fixture never reports this, the likely cause. */
+    print_error("%s", supervisor->failure.data);
+
     if (tail.size > 0) {
         buffer_add_text(&supervisor->failure, "; its output ends with:\n");
         text_add_printable(&supervisor->failure, tail);

@@ -179,6 +179,13 @@ class TestEnd:
         with pytest.raises(AssertionError, match="status 3"):
             disque.stop_services()
 
+    def test_crash_is_printed_for_test_that_fails_otherwise(self, disque, capfd):
+        disque.command("A", "ADDJOB", "mail", "hello", 0)
+        disque.start_service("worker", ["sh", "-c", "kill -KILL $$"])
+        with pytest.raises(AssertionError):
+            disque.drain(within="1h")
+        assert "service worker died of signal 9" in capfd.readouterr().err
+
     @pytest.mark.parametrize("status", [0, 143])
     def test_clean_shutdown_passes(self, disque, status):
         start_script(disque, f"trap 'exit {status}' TERM; echo ready; while :; do sleep 0.1; done")
