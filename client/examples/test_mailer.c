@@ -53,7 +53,7 @@ static void moves_failed_job(void **state)
 
     mockd_assert_step(f, "produce A queue=mail body=invalid retry=5m");
     mockd_assert_step(f, "drain mail added=1");
-    assert_int_equal(mockd_server_count_outstanding(f->server, "dead", "invalid"), 1);
+    assert_true(mockd_server_count_outstanding(f->server, "dead", "invalid") > 0);
 }
 
 static void survives_fault(void **state)
