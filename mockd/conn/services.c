@@ -24,8 +24,8 @@ void services_fini(struct services *services)
         buffer_fini(&service->failure);
         free(service);
     }
-    buffer_fini(&services->stray_fault);
-    buffer_fini(&services->stray_reason);
+    buffer_fini(&services->misuse);
+    buffer_fini(&services->misuse_reason);
 }
 
 struct supervised_service *services_find(const struct services *services, const char *conn_name)
@@ -75,14 +75,24 @@ void services_record_stray_fault(struct services *services, const char *fault, c
 {
     const struct client *client = &session->client;
 
-    if (services->stray_fault.size > 0)
+    if (services->misuse.size > 0)
         return;
 
-    buffer_add_text(&services->stray_fault, fault);
-    buffer_printf(&services->stray_reason,
+    buffer_add_text(&services->misuse, fault);
+    buffer_printf(&services->misuse_reason,
                   "it hit %s, which is not a service; start the program through the fixture, and name that "
                   "service in the fault",
                   client->label != NULL ? client->label : client->address);
+}
+
+void services_record_hidden(struct services *services, const struct supervised_service *service)
+{
+    if (services->misuse.size > 0)
+        return;
+
+    buffer_printf(&services->misuse, "service %s", service->name);
+    buffer_add_text(&services->misuse_reason, "mockd is not permitted to see its connections; run it as the "
+                                              "test's own user, or give the test CAP_SYS_PTRACE");
 }
 
 bool service_has_left_session(const struct session *session)

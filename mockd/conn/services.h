@@ -44,9 +44,9 @@ struct supervised_service {
 struct services {
     struct list_node list;
 
-    /* The first `kill` or `term` fault that hit a client of no service, and why that fails. Empty if none. */
-    struct buffer stray_fault;
-    struct buffer stray_reason;
+    /* The first fault or service that cannot work as the test intends, and why. Empty if there is none. */
+    struct buffer misuse;
+    struct buffer misuse_reason;
 };
 
 void services_init(struct services *services);
@@ -69,6 +69,9 @@ const struct supervised_service *services_find_failed(const struct services *ser
 
 /* Records that `fault` has hit a session that belongs to no service. */
 void services_record_stray_fault(struct services *services, const char *fault, const struct session *session);
+
+/* Records that the host cannot tell which connections belong to the service. */
+void services_record_hidden(struct services *services, const struct supervised_service *service);
 
 /* Forgets the supervisor of a control session that is closing, if it has one. */
 void services_detach_supervisor(struct loop *loop, const struct client *client);

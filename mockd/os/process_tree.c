@@ -130,6 +130,16 @@ bool process_tree_holds_socket(pid_t thread, ino_t inode)
 
 /* ---- Starting and killing ---- */
 
+bool process_tree_is_hidden(pid_t thread)
+{
+    char path[PATH_SIZE];
+    char target;
+
+    /* The same permission guards this link and those of the descriptors; see proc(5). */
+    snprintf(path, sizeof(path), "/proc/%d/exe", thread);
+    return readlink(path, &target, sizeof(target)) < 0 && errno == EACCES;
+}
+
 int process_tree_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid)
 {
     posix_spawn_file_actions_t files;

@@ -38,6 +38,9 @@ struct proc_stat process_tree_read_stat(pid_t process, pid_t thread);
 /* A process ID stands for the process's main thread. */
 bool process_tree_holds_socket(pid_t thread, ino_t inode);
 
+/* Returns true if the caller is not permitted to see the thread's descriptors. */
+bool process_tree_is_hidden(pid_t thread);
+
 /* Spawns a program with the given stdout and stderr, which are inherited if `output_fd` is -1. The program
  * gets its own process group, because scripts often clean up with `kill 0`. Returns 0 or an errno value. */
 int process_tree_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pid);

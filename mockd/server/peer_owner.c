@@ -83,6 +83,9 @@ struct search {
 
     /* A thread was exiting. Its descriptors vanish from /proc before its sockets close. */
     bool is_uncertain;
+
+    const struct supervised_service *service; /* the one being searched */
+    const struct supervised_service *hidden;  /* one whose descriptors we may not read, or NULL */
 };
 
 /* Also appends the process's children to `tree`. */
@@ -99,14 +102,19 @@ static void search_process(struct search *search, pid_t process, struct id_list 
         /* The threads share their descriptors, so one that is still alive afterward has shown them all. */
         search->is_found = process_tree_holds_socket(threads.ids[i], search->inode);
 
+        bool is_hidden = process_tree_is_hidden(threads.ids[i]);
         struct proc_stat thread = process_tree_read_stat(process, threads.ids[i]);
 
         if (thread.state == 'Z')
             continue;
-        if (thread.state == '\0' || (thread.flags & EXITING_FLAG) != 0)
+        if (thread.state == '\0' || (thread.flags & EXITING_FLAG) != 0) {
             search->is_uncertain = true;
-        else
-            has_seen_descriptors = true;
+            continue;
+        }
+
+        has_seen_descriptors = true;
+        if (is_hidden)
+            search->hidden = search->service;
     }
     free(threads.ids);
 }
@@ -128,6 +136,7 @@ static const struct supervised_service *search_services(struct search *search,
         if (service->supervisor == NULL)
             continue;
 
+        search->service = service;
         search_tree(search, service->pid);
         if (search->is_found)
             return service;
@@ -138,8 +147,9 @@ static const struct supervised_service *search_services(struct search *search,
 /* Returns the service that has the client's socket open, or NULL. If a process is exiting, waits until the
  * socket is certain to be closed or someone else's. It could otherwise take a job that nobody would release.
  */
-static const struct supervised_service *find_owner(const struct services *services, uint32_t inode)
+static const struct supervised_service *find_owner(struct services *services, uint32_t inode)
 {
+    const struct supervised_service *hidden = NULL;
     int misses = 0;
 
     /* A search can overlook a process that changes its parent meanwhile, so it takes two to rule one out. */
@@ -149,15 +159,20 @@ static const struct supervised_service *find_owner(const struct services *servic
 
         if (owner != NULL)
             return owner;
+
+        hidden = search.hidden;
         if (search.is_uncertain)
             ppoll(NULL, 0, &(struct timespec){.tv_nsec = EXIT_POLL_NS}, NULL);
         else
             misses++;
     }
+
+    if (hidden != NULL)
+        services_record_hidden(services, hidden);
     return NULL;
 }
 
-const char *peer_owner_find_service(const struct services *services, int fd)
+const char *peer_owner_find_service(struct services *services, int fd)
 {
     if (list_is_empty(&services->list))
         return "";

@@ -7,7 +7,8 @@
 
 struct services;
 
-/* Returns the name of the service that has opened the accepted connection `fd`, or "" if none has. */
-const char *peer_owner_find_service(const struct services *services, int fd);
+/* Returns the name of the service that has opened the accepted connection `fd`, or "" if none has. If
+ * permission to find out is denied, it also calls services_record_hidden, which fails the test. */
+const char *peer_owner_find_service(struct services *services, int fd);
 
 #endif

@@ -157,10 +157,10 @@ int supervision_check(const struct mockd *cluster, struct step_outcome *outcome)
         return MOCKD_FAILED;
     }
 
-    if (services->stray_fault.size > 0) {
+    if (services->misuse.size > 0) {
         *outcome = (struct step_outcome){0};
-        return step_fail(outcome, MOCKD_FAILED, "%s: %s", services->stray_fault.data,
-                         services->stray_reason.data);
+        return step_fail(outcome, MOCKD_FAILED, "%s: %s", services->misuse.data,
+                         services->misuse_reason.data);
     }
     return 0;
 }

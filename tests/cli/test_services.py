@@ -1,6 +1,7 @@
 """Tests `mockd supervise`, the faults that end a service, and their recordings and sweeps."""
 
 import json
+import os
 import shlex
 import signal
 import socket
@@ -145,6 +146,20 @@ class TestNames:
         fault = disque.fault("A.worker on GETJOB : kill")
         disque.start_service("worker", ["sh", "-c", f"{worker}; exit"])
         fault.wait_for_hits(1, within="30s")
+
+    def test_service_that_cannot_be_inspected_fails(self, mockd, program):
+        # As in a default Docker container, even root may not look into the processes of other users.
+        limits = "--bounding-set -sys_ptrace" if os.geteuid() == 0 else ""
+        server = program("setpriv").start(
+            f"{limits} {mockd.path} --nodes 3 --port 0 --control 0 --clock auto", stdout=subprocess.PIPE
+        )
+        disque = Cluster(json.loads(server.stdout.readline())["control"])
+        disque.command("A", "ADDJOB", "mail", "hello", 0)
+        start_worker(disque, "private")
+        wait_until(lambda: read_words("worker"))
+        disque.stop_services()
+        with pytest.raises(AssertionError, match="service worker: .* CAP_SYS_PTRACE"):
+            disque.step("finish")
 
     def test_concurrent_connections_replay(self, disque, scn):
         worker = shlex.join([*WORKER, "correct", disque.addresses[0]])
