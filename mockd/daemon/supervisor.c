@@ -83,6 +83,12 @@ static bool read_control_port(struct supervisor *supervisor, int timeout_ms)
             buffer_printf(&supervisor->failure, "cannot supervise service %s: %.*s", supervisor->options.name,
                           BYTES_ARG(value.text));
 
+        /* mockd answers the report of a failure with the same text, but without passwords. */
+        if (value.kind == VALUE_BULK) {
+            supervisor->failure.size = 0;
+            buffer_add_bytes(&supervisor->failure, value.text);
+        }
+
         if (bytes_equal_text(value.text, "kill"))
             supervisor->has_kill_order = true;
         else if (bytes_equal_text(value.text, "term"))

@@ -4,6 +4,7 @@
 #include "mockd/base/reply.h"
 #include "mockd/cluster/auto_clock.h"
 #include "mockd/conn/session.h"
+#include "mockd/lang/redaction.h"
 
 #include <stdio.h>
 
@@ -93,11 +94,25 @@ static bool register_supervisor(struct mockd *cluster, struct client *client, co
     service = services_find(&cluster->services, name);
     service->supervisor = client;
     service->pid = (int)pid;
+    reply_status(&client->out, "OK");
     return true;
 }
 
-static bool handle_report(struct mockd *cluster, const struct client *client, const char *name,
-                          struct args *args)
+/* The reason quotes the service's output, so it may contain a password. The supervisor prints the reason too,
+ * but only we know the passwords, so return the redacted text. */
+static void record_failure(const struct mockd *cluster, struct supervised_service *service,
+                           const char *reason)
+{
+    struct redaction redaction;
+
+    redaction_init(&redaction, &cluster->log.passwords);
+    service->failure.size = 0;
+    buffer_add_bytes(&service->failure, redaction_apply(&redaction, bytes_of(reason), &redaction.arena));
+    redaction_fini(&redaction);
+    reply_bulk(&service->supervisor->out, buffer_bytes(&service->failure));
+}
+
+static bool handle_report(struct mockd *cluster, struct client *client, const char *name, struct args *args)
 {
     struct supervised_service *service = services_find(&cluster->services, name);
     const char *reason;
@@ -108,8 +123,7 @@ static bool handle_report(struct mockd *cluster, const struct client *client, co
     if (args_consume_keyword(args, "failed")) {
         if (!args_parse_text(args, &reason) || !args_expect_end(args))
             return false;
-        service->failure.size = 0;
-        buffer_add_text(&service->failure, reason);
+        record_failure(cluster, service, reason);
         return true;
     }
 
@@ -119,6 +133,7 @@ static bool handle_report(struct mockd *cluster, const struct client *client, co
         if (!args_expect_end(args))
             return false;
         run_event(cluster, name, event);
+        reply_status(&client->out, "OK");
         return true;
     }
     return args_fail_expected(args, "register, signaled, ended or failed");
@@ -140,8 +155,6 @@ bool supervision_run_command(struct mockd *cluster, struct client *client, struc
 
     args->arena = NULL;
     arena_fini(&arena);
-    if (is_valid)
-        reply_status(&client->out, "OK");
     return is_valid;
 }
 

@@ -194,6 +194,18 @@ class TestEnd:
         with pytest.raises(AssertionError, match="status 3"):
             disque.stop_services()
 
+    def test_failure_hides_password_in_output(self, disque):
+        disque.command("A", "ADDJOB", "mail", "hello", 0)
+        script = (
+            f"exec 3<>/dev/tcp/127.0.0.1/{disque.ports['A']}; echo AUTH opensesame >&3; read <&3;"
+            "echo cannot use redis://:opensesame@queue; exit 3"
+        )
+        disque.start_service("worker", ["bash", "-c", script])
+        with pytest.raises(AssertionError, match="redis://:password1@queue"):
+            disque.drain(within="1h")
+        with pytest.raises(AssertionError, match="redis://:password1@queue"):
+            disque.stop_services()
+
     def test_crash_is_printed_for_test_that_fails_otherwise(self, disque, capfd):
         disque.command("A", "ADDJOB", "mail", "hello", 0)
         disque.start_service("worker", ["sh", "-c", "kill -KILL $$"])
