@@ -801,8 +801,8 @@ def test_build_directory_can_be_rebuilt_without_script(program):
         ("save_counters.c", "gcc", "-fsyntax-only -Wall -Wextra -Werror"),
         ("save_counters.c", "gcc", "-fsyntax-only -Wall -Wextra -Werror -DSHARED_LIBRARY"),
         ("receipt.c", "gcc", "-fsyntax-only -Wall -Wextra -Werror"),
-        ("save_counters.c", "clang-tidy", "--"),
-        ("save_counters.c", "clang-tidy", "-- -DSHARED_LIBRARY"),
+        ("save_counters.c", "clang-tidy-22", "--"),
+        ("save_counters.c", "clang-tidy-22", "-- -DSHARED_LIBRARY"),
     ],
 )
 def test_embedded_file_passes_linter(program, name, tool, arguments):

@@ -96,7 +96,7 @@ def lint(program):
     write_file(
         "CMakeLists.txt",
         """
-        cmake_minimum_required(VERSION 3.25)
+        cmake_minimum_required(VERSION 4.4)
         project(miniature C)
         set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
         add_compile_definitions(FROM_CMAKE=1)
@@ -112,7 +112,7 @@ def lint(program):
 def require(tool):
     if shutil.which(tool) is None:
         pytest.skip(f"{tool} is not installed")
-    if tool == "npm" and subprocess.run(["npm", "view", "--prefer-offline", "typescript@5"]).returncode != 0:
+    if tool == "npm" and subprocess.run(["npm", "view", "--prefer-offline", "typescript@7"]).returncode != 0:
         pytest.skip("npm cannot download TypeScript")
 
 
@@ -123,9 +123,9 @@ def require_git():
 
 @pytest.fixture
 def require_clang_tidy():
-    command = shutil.which("clang-tidy-14") or shutil.which("clang-tidy")
-    if command is None or " 14." not in subprocess.check_output([command, "--version"], text=True):
-        pytest.skip("clang-tidy 14 is not installed")
+    command = shutil.which("clang-tidy-22") or shutil.which("clang-tidy")
+    if command is None or " 22." not in subprocess.check_output([command, "--version"], text=True):
+        pytest.skip("clang-tidy 22 is not installed")
 
 
 @pytest.fixture(params=[C, PYTHON, JAVASCRIPT, GO], ids=["c", "python", "javascript", "go"])
