@@ -23,6 +23,7 @@ main() {
     ${CC:-cc} -fPIC -c "$tools/save_counters.c" -o "$tools/program.o"
     ${CC:-cc} -fPIC -c "$tools/save_counters.c" -o "$tools/library.o" -DSHARED_LIBRARY
     echo '{ __gcov_master; coverage_libraries; };' >"$tools/exports"
+    printf '%s\n' fork execl execle execlp execv execve execvp | sed 's/.*/& __gcov_&/' >"$tools/fork_and_exec"
     use_wrapper
 
     cmake -S . -B "$out" "$@" -DCMAKE_BUILD_TYPE=Debug
@@ -86,8 +87,6 @@ reset_counters() {
 
 write_tools() {
     cp "$(dirname "$0")/coverage-wrap" "$tools"
-
-    cp "$(dirname "$0")/fork_and_exec.h" "$tools"
 
     cp "$(dirname "$0")/save_counters.c" "$tools"
 

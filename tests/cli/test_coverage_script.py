@@ -15,7 +15,7 @@ SCRIPT = ROOT / "docs/ci/coverage.sh"
 GUIDE = ROOT / "docs/coverage.md"
 
 PROJECT = """
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 {before_project}
 project(shop {languages})
 {before_target}
@@ -196,8 +196,9 @@ def read_hits(path):
         {"before_target": "add_compile_options(-fprofile-dir=elsewhere -fprofile-exclude-files=shop)"},
         {"before_target": "add_compile_options(-fsanitize=undefined -Wall -Wpedantic -Werror)"},
         {"before_target": "add_link_options(-Wl,--wrap=open,--wrap,malloc -Xlinker --wrap=getpid)"},
+        {"before_target": "add_compile_options(-O2 -fhardened -Werror)"},
     ],
-    ids="appended replaced lto prefix_map launcher unity disabled compiler profile sanitizer mocks".split(),
+    ids="append replace lto prefix_map launcher unity disabled cc profile sanitizer mocks hardened".split(),
 )
 def test_project_settings_do_not_hide_untested_line(program, settings):
     write_project(PRICE, **settings)
@@ -220,6 +221,16 @@ def test_multi_config_generator_runs_tests(program):
     assert_total(program(SCRIPT).passes("-G 'Ninja Multi-Config'"), "lines", 1, 1)
 
 
+def test_cxx_module_counts(program):
+    module = "target_sources(shop PRIVATE FILE_SET CXX_MODULES FILES price.cppm)"
+    source = "import price;\nint run() { return price(); }\n"
+    write_project(source, "cpp", before_target="set(CMAKE_CXX_STANDARD 20)", after_target=module)
+    write("price.cppm", f"export module price;\nexport int price() {{ return 0; }}\n{UNTESTED}")
+
+    program(SCRIPT).passes("-G Ninja")
+    assert read_hits("price.cppm") == {2: 1, 3: 0}
+
+
 def test_subdirectory_with_own_flags_counts(program):
     write_project(RUN, after_target="add_subdirectory(lib)")
     write("lib/CMakeLists.txt", "set(CMAKE_C_FLAGS -Wall)\nadd_library(refund refund.c)\n")
@@ -233,7 +244,7 @@ def test_external_project_in_source_tree_counts(program):
     write_project(RUN, after_target=f"include(ExternalProject)\n{external}")
     write(
         "lib/CMakeLists.txt",
-        "cmake_minimum_required(VERSION 3.25)\nproject(lib C)\nadd_library(lib refund.c)",
+        "cmake_minimum_required(VERSION 4.4)\nproject(lib C)\nadd_library(lib refund.c)",
     )
     write("lib/refund.c", UNTESTED)
 
@@ -415,6 +426,18 @@ def test_killed_child_is_an_error(program):
     output = program(SCRIPT).fails("")
     output.assert_lines("coverage.sh: build/coverage/shop could not save its counters in 1 of 2 processes")
     assert "lines:" not in output
+
+
+def test_killed_child_that_ran_only_shared_library_is_an_error(program):
+    library = "add_library(refund SHARED refund.c)\ntarget_link_libraries(shop refund)"
+    source = WORKER.format(
+        fork="fork", set_up="refund()", end="pause()", stop="kill(pid, 9)", is_expected="1"
+    )
+    write_project(f"int refund(void);\n{source}", after_target=library)
+    write("refund.c", UNTESTED)
+    write("gcovr.cfg", "exclude = shop.c\n")
+
+    assert "could not save its counters" in program(SCRIPT).fails("")
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root can change its user")
