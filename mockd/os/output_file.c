@@ -5,7 +5,7 @@
 #include "mockd/os/host_files.h"
 
 #include <errno.h>
-#include <stdlib.h>
+#include <limits.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -71,24 +71,32 @@ const char *output_check(const char *path, const struct output_kind *kind)
     return file_matches_kind(path, kind) ? NULL : kind->mismatch_error;
 }
 
+/* Returns the size of the path's directory part, including its last slash. */
+static size_t get_dir_size(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+
+    return slash != NULL ? (size_t)(slash + 1 - path) : 0;
+}
+
 /* Finds the name to which a temporary file must be renamed to become `path`. Returns false if there is none,
- * as for a pipe, a device or a dangling link. */
+ * as for a pipe, a device or the /dev/fd entry of a deleted file. */
 static bool find_final_path(const char *path, struct buffer *final_path)
 {
     struct stat status;
+    char target[PATH_MAX];
+    ssize_t size;
 
-    if (lstat(path, &status) != 0) {
-        buffer_add_text(final_path, path);
-        return true;
+    if (stat(path, &status) == 0 && (!S_ISREG(status.st_mode) || status.st_nlink == 0))
+        return false;
+
+    /* realpath cannot follow a link to a file that does not exist yet. output_check has rejected a loop. */
+    buffer_add_text(final_path, path);
+    while ((size = readlink(final_path->data, target, sizeof(target))) > 0) {
+        final_path->size = target[0] == '/' ? 0 : get_dir_size(final_path->data);
+        buffer_printf(final_path, "%.*s", (int)size, target);
     }
-
-    char *real_path = realpath(path, NULL);
-    bool is_regular = real_path != NULL && stat(real_path, &status) == 0 && S_ISREG(status.st_mode);
-
-    if (is_regular)
-        buffer_add_text(final_path, real_path);
-    free(real_path);
-    return is_regular;
+    return true;
 }
 
 /* Creates a temporary file next to output->final_path. Unlike mkstemp, this lets the umask decide the
@@ -96,8 +104,7 @@ static bool find_final_path(const char *path, struct buffer *final_path)
 static FILE *create_temp_file(struct output *output)
 {
     const char *path = output->final_path.data;
-    const char *slash = strrchr(path, '/');
-    int dir_size = slash != NULL ? (int)(slash + 1 - path) : 0;
+    int dir_size = (int)get_dir_size(path);
 
     for (unsigned number = 0;; number++) {
         output->temp_path.size = 0;

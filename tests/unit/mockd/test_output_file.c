@@ -155,6 +155,21 @@ TEST(replaced_report_keeps_link_and_permissions, struct fixture *f)
     assert_int_equal(status.st_mode & 0777, 0640);
 }
 
+TEST(new_report_behind_link_is_absent_until_closed, struct fixture *f)
+{
+    const char *link = formatted("%s/link", f->dir);
+    struct output output;
+
+    assert_int_equal(symlink("out", link), 0);
+    assert_null(output_open(&output, link, &report));
+    unlink(link);
+
+    fputs(NEW_REPORT, output.file);
+    assert_int_equal(access(f->path, F_OK), -1);
+    assert_null(output_close(&output));
+    assert_content(f->path, bytes_of(NEW_REPORT));
+}
+
 TEST(read_only_file_is_preserved, struct fixture *f)
 {
     write_file(f->path, OLD_REPORT);
