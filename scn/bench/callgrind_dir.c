@@ -58,7 +58,8 @@ static struct bytes find_after(struct bytes text, const char *marker)
     return bytes_skip_prefix(text, (size_t)(found - text.data) + strlen(marker));
 }
 
-/* The trace has "sys_clock_gettime( ID, ADDRESS )". The lines of several processes can run together. */
+/* valgrind writes "sys_clock_gettime( ID, ADDRESS )" in one piece, but another process's trace can come
+ * between it and the rest of its line. */
 static int64_t count_kernel_clock_reads(struct bytes line)
 {
     int64_t count = 0;
@@ -66,7 +67,7 @@ static int64_t count_kernel_clock_reads(struct bytes line)
     for (;;) {
         int64_t number;
 
-        line = find_after(line, " sys_clock_gettime");
+        line = find_after(line, "sys_clock_gettime");
         if (line.data == NULL)
             return count;
 
@@ -84,11 +85,10 @@ static int64_t count_kernel_clock_reads(struct bytes line)
 
 static void parse_log_line(struct callgrind_dir *dir, struct bytes line)
 {
-    bool is_trace = find_after(line, "SYSCALL[").data != NULL || bytes_has_prefix(line, " ");
+    bool is_trace = find_after(line, "SYSCALL[").data != NULL || find_after(line, "--> ").data != NULL;
 
-    if (is_trace)
-        dir->kernel_clock_reads += count_kernel_clock_reads(line);
-    else if (line.size > 0)
+    dir->kernel_clock_reads += count_kernel_clock_reads(line);
+    if (!is_trace && line.size > 0)
         buffer_printf(&dir->messages, "%.*s\n", BYTES_ARG(line));
 }
 
@@ -110,8 +110,9 @@ static void read_log(struct callgrind_dir *dir)
     unparsed->size = rest.size;
 }
 
-/* After exec, callgrind starts again at PID.1. It takes far longer than a poll interval to get that far. A
- * profile that is still being written is unaffected by the move. */
+/* After exec, callgrind starts again at PID.1. It takes far longer than a poll interval to get that far. If
+ * scn is suspended for that long, the run counts too little, which widens the range that the other runs set.
+ * A profile that is still being written is unaffected by the move. */
 static void move_numbered_profiles(struct callgrind_dir *dir)
 {
     glob_t paths;
