@@ -1,7 +1,7 @@
 # The part of mockd_discover_tests that runs in CTest. select_test.c describes the protocol. The caller lists the user's
 # test properties in property_names, and stores the value of each in property_NAME.
 cmake_policy(PUSH)
-cmake_policy(VERSION 3.10...3.25)
+cmake_policy(VERSION 4.4)
 
 function(mockd_decode_hex hex result)
     string(REGEX MATCHALL ".." bytes "${hex}")

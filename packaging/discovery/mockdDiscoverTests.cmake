@@ -4,12 +4,10 @@
 # set_tests_properties would run the program. DIR is relative to the current build directory, which is the default.
 #
 # This links select_test.c into the program, and makes CTest run add_tests.cmake whenever it starts. Because the tests are
-# listed only then, the list is never out of date, and a broken program cannot fail the build.
-
-# The project's other policies stay in effect, because they decide how add_test runs a program.
-cmake_policy(PUSH)
-cmake_policy(SET CMP0054 NEW) # if() does not expand quoted arguments
-cmake_policy(SET CMP0057 NEW) # if() has IN_LIST
+# listed only then, the list is never out of date, and a broken program cannot fail the build. CMake's own
+# discover_tests would not do: it passes if a program lists no test, and runs no test at all if one listing fails.
+#
+# The project's policies stay in effect, because they decide how add_test runs a program.
 
 # CTest ignores an unknown property, so a misspelled one, or an option of gtest_discover_tests, would go unnoticed.
 function(mockd_internal_check_property name)
@@ -43,12 +41,8 @@ endfunction()
 
 # Stores the command that add_test would use for the target, as a list of generator expressions.
 function(mockd_internal_get_command target result)
-    set(prefixes "")
-    set(emulator_policy OLD)
-    if(CMAKE_VERSION VERSION_GREATER_EQUAL 3.29)
-        list(APPEND prefixes TEST_LAUNCHER)
-        cmake_policy(GET CMP0158 emulator_policy)
-    endif()
+    set(prefixes TEST_LAUNCHER)
+    cmake_policy(GET CMP0158 emulator_policy)
     if(CMAKE_CROSSCOMPILING OR NOT emulator_policy STREQUAL "NEW")
         list(APPEND prefixes CROSSCOMPILING_EMULATOR)
     endif()
@@ -118,5 +112,3 @@ endfunction()
 mockd_add_target()
 ")
 endfunction()
-
-cmake_policy(POP)

@@ -1,6 +1,5 @@
 """Tests that mockd_discover_tests agrees with add_test, by building discovery/small.c in various projects."""
 
-import json
 import shutil
 from pathlib import Path
 
@@ -68,10 +67,6 @@ def test_tests_are_listed_as_they_are_run(program, build_small, project):
 
 
 def test_launcher_runs_each_test(program, build_small):
-    version = json.loads(program("cmake").passes("-E capabilities"))["version"]
-    if (version["major"], version["minor"]) < (3, 29):
-        pytest.skip("TEST_LAUNCHER requires CMake 3.29")
-
     build_small(settings="set_property(TARGET small PROPERTY TEST_LAUNCHER env $<1:EXTRA=1>)")
     program("ctest").run("--test-dir build", status=CTEST_FAILED).assert_lines("*small.fails (Failed)*")
 
