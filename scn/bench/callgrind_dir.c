@@ -83,12 +83,18 @@ static int64_t count_kernel_clock_reads(struct bytes line)
     }
 }
 
+/* A call is traced as "SYSCALL[PID,THREAD](NUMBER) sys_NAME ( ARGUMENTS ) --> RESULT". Any of the three parts
+ * can be alone on its line. */
+static bool is_trace(struct bytes line)
+{
+    return find_after(line, "SYSCALL[").data != NULL || bytes_has_prefix(line, "sys_") ||
+           find_after(line, "--> ").data != NULL;
+}
+
 static void parse_log_line(struct callgrind_dir *dir, struct bytes line)
 {
-    bool is_trace = find_after(line, "SYSCALL[").data != NULL || find_after(line, "--> ").data != NULL;
-
     dir->kernel_clock_reads += count_kernel_clock_reads(line);
-    if (!is_trace && line.size > 0)
+    if (!is_trace(line) && bytes_trim(line).size > 0)
         buffer_printf(&dir->messages, "%.*s\n", BYTES_ARG(line));
 }
 
