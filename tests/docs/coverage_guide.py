@@ -31,7 +31,8 @@ def find_blocks(start):
 
 
 SOURCE = (EXAMPLES / "mailer.c").read_text()
-TESTS = (EXAMPLES / "test_mailer.c").read_text()
+[DELETED_TEST] = re.findall(r"Delete the line with `(.*?)`", PAGE)
+TESTS = re.sub(rf".*{re.escape(DELETED_TEST)}.*\n", "", (EXAMPLES / "test_mailer.c").read_text())
 [CMAKE_LISTS] = find_blocks("# CMakeLists.txt")
 [MINIMUM] = find_blocks("fail-under-line")
 [FAULT_TEST] = find_blocks("static void keeps_job")
