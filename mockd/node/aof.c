@@ -386,6 +386,7 @@ const char *aof_start(struct node *node)
         }
     }
 
+    node->time_stale_until_us = 0; /* the first run of Disque's job timer already finds these jobs */
     node->aof.state = AOF_ON;
     node->aof.base_size = disk_get_contents(node->disk, DISK_JOBS).size;
     if (!create_file(node))
