@@ -263,7 +263,9 @@ void links_deliver(void *receiver, struct bus_message *base)
     struct real_node *real = real_node_of(receiver);
     const struct message *message = container_of(base, struct message, base);
 
-    turn_catch_up(real);
+    /* The turn that is due would serve clients in the middle of the run. */
+    if (!real->is_reading_link)
+        turn_catch_up(real);
 
     if (message->type == MSG_IGNORED)
         bus_log_message(base, "lost", "unreadable");

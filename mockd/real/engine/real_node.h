@@ -28,6 +28,7 @@ struct real_node {
     struct buffer output; /* records of the current turn */
     bool is_in_turn;
     struct turn_cause cause;
+    bool is_reading_link; /* true from the first of a run of messages until a turn for something else */
 
     struct map clients;          /* struct real_client, by socket */
     struct list_node unaccepted; /* those that Disque has not been told about */

@@ -33,9 +33,12 @@ void turn_schedule(struct real_node *real)
         clock_arm(real->node->clock, &real->wake_timer, clock_now_us(real->node->clock));
 }
 
-/* Returns true if the turn reads input that arrived while the node was frozen. */
+/* Returns true if the turn reads part of the input that Disque reads in one pass: messages that arrived
+ * together, or whatever arrived while the node was frozen. */
 static bool is_in_backlog(const struct real_node *real)
 {
+    if (real->is_reading_link)
+        return true;
     return real->node->inbox.is_behind && (real->cause.message != NULL || real->cause.client != NULL);
 }
 
@@ -192,6 +195,8 @@ void turn_run(struct real_node *real, struct turn_cause cause)
 
     real->is_in_turn = true;
     real->cause = cause;
+    real->is_reading_link =
+        cause.message != NULL && (real->is_reading_link || bus_is_followed(&cause.message->base));
     real->output.size = 0;
     clients_announce(real);
 
