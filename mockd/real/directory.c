@@ -1,20 +1,37 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/real/directory.h"
 
+#include <assert.h>
 #include <dirent.h>
+#include <stdbool.h>
 #include <unistd.h>
 
-void directory_remove(const char *path)
+/* Returns true if there was a file to remove. */
+static bool remove_files(const char *path)
 {
     DIR *directory = opendir(path);
     const struct dirent *entry;
+    bool has_removed = false;
 
     if (directory == NULL)
-        return;
+        return false;
+
+    int fd = dirfd(directory);
+
+    assert(fd >= 0);
 
     /* Unlinking fails for "." and "..", and Disque creates no other directories. */
-    while ((entry = readdir(directory)) != NULL)
-        unlinkat(dirfd(directory), entry->d_name, 0);
+    while ((entry = readdir(directory)) != NULL) {
+        if (unlinkat(fd, entry->d_name, 0) == 0)
+            has_removed = true;
+    }
     closedir(directory);
-    rmdir(path);
+    return has_removed;
+}
+
+void directory_remove(const char *path)
+{
+    /* Disque is still running, and may create a file meanwhile. */
+    while (rmdir(path) != 0 && remove_files(path))
+        continue;
 }

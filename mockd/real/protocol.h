@@ -6,7 +6,8 @@
  *
  * Only one of the two runs at a time. The engine starts a turn by sending a frame of INPUT_* records, and
  * waits. The library lets Disque run until it has nothing left to do, and answers with a frame of OUTPUT_*
- * records, the last of which is a YIELD_* record. No time passes within a turn.
+ * records, the last of which is a YIELD_* record. No time passes within a turn. Before the first turn,
+ * the library sends a frame with only YIELD_DIRECTORY or YIELD_REFUSAL.
  *
  * A frame is a uint64_t size followed by that many bytes of records. A record is a struct record_header
  * followed by its data. Both sides come from the same build, so the protocol has no versions. */
@@ -14,13 +15,16 @@
 #include "mockd/base/bytes.h"
 #include "mockd/sim/rng.h"
 
-/* The descriptors with which disque-server starts, in addition to its log on 1 and 2. Each direction has its
- * own socket. With only one, Linux would also wake the waiting side when its frame has been read. */
+/* The descriptors with which disque-server starts. Each direction has its own socket. With only one,
+ * Linux would also wake the waiting side when its frame has been read. */
 enum { REAL_INPUT_FD = 3, REAL_OUTPUT_FD, REAL_LIBRARY_FD };
 
 /* The environment variables that the library reads. */
-#define REAL_DIRECTORY_VARIABLE "MOCKD_NODE_DIRECTORY"
+#define REAL_DIRECTORY_VARIABLE "MOCKD_NODE_DIRECTORY" /* a template for mkdtemp */
 #define REAL_DETACH_VARIABLE    "MOCKD_NODE_DETACH"
+
+/* The file in a process's directory that receives its standard output and standard error. */
+#define REAL_LOG_FILE "disque.log"
 
 /* The address of every node, as far as Disque knows. */
 #define REAL_NODE_HOST "127.0.0.1"
@@ -56,11 +60,12 @@ enum record_type {
     OUTPUT_MEMORY_LEVEL, /* value: Disque's memory warning level, from 0 to 3. Sent when it changes */
     OUTPUT_AOF_STATE,    /* data: the aof_state of INFO. Sent when it changes */
 
-    YIELD_IDLE,    /* value: the wall-clock time in milliseconds at which Disque next needs a turn */
-    YIELD_OFFER,   /* Disque may be about to serve blocked clients; the next frame continues the turn */
-    YIELD_SLEEP,   /* value: the duration of a DEBUG SLEEP in microseconds */
-    YIELD_EXIT,    /* value: the exit status */
-    YIELD_REFUSAL, /* data: why the executable cannot run in lockstep */
+    YIELD_DIRECTORY, /* data: the path of the directory that the process has created */
+    YIELD_IDLE,      /* value: the wall-clock time in milliseconds at which Disque next needs a turn */
+    YIELD_OFFER,     /* Disque may be about to serve blocked clients; the next frame continues the turn */
+    YIELD_SLEEP,     /* value: the duration of a DEBUG SLEEP in microseconds */
+    YIELD_EXIT,      /* value: the exit status */
+    YIELD_REFUSAL,   /* data: why the executable cannot run in lockstep */
 };
 
 /* The parts of Disque's event loop that can change jobs and queues. */

@@ -91,6 +91,11 @@ def test_refusal_leaves_no_files(refusal, stand_ins, monkeypatch, tmp_path):
     assert list(directory.iterdir()) == []
 
 
+def test_missing_temporary_directory_is_named(refusal, stand_ins, monkeypatch, tmp_path):
+    monkeypatch.setenv("TMPDIR", str(tmp_path / "missing"))
+    assert f"cannot write to {tmp_path}/missing/" in refusal(stand_ins / "stand_in")
+
+
 def test_sweep_does_not_fall_back(scn, monkeypatch):
     monkeypatch.setenv("MOCKD_REAL", "./missing")
     assert "cannot use MOCKD_REAL=./missing" in scn.errors("sweep -- touch ran")

@@ -10,6 +10,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -360,6 +361,34 @@ TEST(nothing_outlives_killed_test, struct fixture *f)
         assert_orphan_ends(remains.pid);
         assert_int_equal(access(remains.directory, F_OK), -1);
     }
+}
+
+TEST(kill_before_server_starts_leaves_no_directory, struct fixture *f)
+{
+    char parent[] = "/tmp/test_preload-XXXXXX";
+    int status;
+
+    end_server(f);
+    assert_non_null(mkdtemp(parent));
+
+    pid_t test = fork();
+
+    /* With this limit, writing the library is fatal, which is the last step before the server starts. */
+    if (test == 0) {
+        const struct rlimit limit = {.rlim_cur = 1024, .rlim_max = 1024};
+
+        setenv("CMOCKA_TEST_ABORT", "1", true);
+        setenv("TMPDIR", parent, true);
+        signal(SIGXFSZ, SIG_DFL);
+        setrlimit(RLIMIT_CORE, &(struct rlimit){0});
+        setrlimit(RLIMIT_FSIZE, &limit);
+        start_server(f, REAL_CHILDREN, 1);
+        _exit(EXIT_FAILURE);
+    }
+
+    assert_int_equal(waitpid(test, &status, 0), test);
+    assert_int_equal(WTERMSIG(status), SIGXFSZ);
+    assert_int_equal(rmdir(parent), 0);
 }
 
 RUN_TESTS

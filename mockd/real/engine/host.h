@@ -9,9 +9,6 @@
 
 struct real_process;
 
-/* The file in a process's directory that receives its standard output and standard error. */
-#define REAL_LOG_FILE "disque.log"
-
 enum { REAL_ARGUMENTS_MAX = 3, REAL_FILES_MAX = 3 };
 
 /* Unused entries are zero. */
@@ -38,7 +35,7 @@ struct real_host {
     /* Appends the contents of a file in the process's directory. Returns false if there is no such file. */
     bool (*read_file)(struct real_process *process, const char *name, struct buffer *contents);
 
-    /* Kills the process, removes its directory and frees `process`. */
+    /* Removes the process's directory, kills it and frees `process`. */
     void (*end)(struct real_process *process);
 };
 

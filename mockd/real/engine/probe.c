@@ -84,8 +84,7 @@ static bool check_version(struct probe *probe, struct buffer *version)
     if (!start_probe(probe, &(struct real_launch){.arguments = {"--version"}}))
         return false;
     if (!run_turn(probe, NOW_MS)) {
-        buffer_add_text(probe->error, "it does not load a preloaded library; use a dynamically linked "
-                                      "disque-server for this architecture that is not setuid");
+        buffer_add_text(probe->error, "it crashed or stopped responding when run with --version");
         return false;
     }
     if (is_refused(probe))

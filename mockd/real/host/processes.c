@@ -24,11 +24,11 @@
 enum { TURN_TIMEOUT_S = 60 };
 
 struct real_process {
-    pid_t child; /* 0 if there is no child to reap */
-    pid_t owner; /* the process that started it, as opposed to a fork of that */
-    int input;   /* this end of its input socket, or -1 */
-    int output;  /* likewise */
-    struct buffer directory;
+    pid_t child;             /* 0 if there is no child to reap */
+    pid_t owner;             /* the process that started it, as opposed to a fork of that */
+    int input;               /* this end of its input socket, or -1 */
+    int output;              /* likewise */
+    struct buffer directory; /* empty until the process has created it */
 };
 
 /* libmockd-clock overrides close, and would take these descriptors for the program's. */
@@ -77,16 +77,8 @@ static int open_file(const struct real_process *process, const char *name, int f
     return fd;
 }
 
-static bool create_directory(struct real_process *process, const struct real_launch *launch)
+static bool write_files(const struct real_process *process, const struct real_launch *launch)
 {
-    const char *parent = getenv("TMPDIR");
-
-    /* The path must stay valid when the process has entered the directory. */
-    buffer_printf(&process->directory, "%s/mockd-real-XXXXXX",
-                  parent != NULL && parent[0] == '/' ? parent : "/tmp");
-    if (mkdtemp(process->directory.data) == NULL)
-        return false;
-
     for (size_t i = 0; i < REAL_FILES_MAX; i++) {
         if (launch->files[i].name == NULL)
             continue;
@@ -120,7 +112,6 @@ static bool read_file(struct real_process *process, const char *name, struct buf
 
 /* The descriptors that the new process inherits. */
 struct inherited {
-    int log;
     int input;
     int output;
     int library;
@@ -149,9 +140,8 @@ static bool open_descriptors(struct real_process *process, struct inherited *inh
     if (!open_socket_pair(&process->output, &inherited->output))
         return false;
 
-    inherited->log = move_out_of_the_way(open_file(process, REAL_LOG_FILE, O_WRONLY | O_CREAT | O_APPEND));
     inherited->library = move_out_of_the_way(memfd_create("mockd-lockstep", MFD_CLOEXEC));
-    if (inherited->log < 0 || inherited->library < 0)
+    if (inherited->library < 0)
         return false;
     return write_all(inherited->library, (struct bytes){(const char *)real_library, real_library_size});
 }
@@ -161,6 +151,7 @@ static int start_child(const struct process_host *host, const struct real_launch
                        const struct inherited *inherited, struct real_process *process)
 {
     const char *argv[REAL_ARGUMENTS_MAX + 2] = {"disque-server"};
+    const char *parent = getenv("TMPDIR");
     struct buffer directory = {0};
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
@@ -168,7 +159,10 @@ static int start_child(const struct process_host *host, const struct real_launch
     sigset_t all_signals;
 
     memcpy(argv + 1, launch->arguments, sizeof(launch->arguments));
-    buffer_printf(&directory, REAL_DIRECTORY_VARIABLE "=%s", process->directory.data);
+
+    /* The path must stay valid when the process has entered the directory. */
+    buffer_printf(&directory, REAL_DIRECTORY_VARIABLE "=%s/mockd-real-XXXXXX",
+                  parent != NULL && parent[0] == '/' ? parent : "/tmp");
 
     static_assert(REAL_LIBRARY_FD == 5, "update LD_PRELOAD");
     const char *environment[] = {"LD_PRELOAD=/proc/self/fd/5",
@@ -179,12 +173,11 @@ static int start_child(const struct process_host *host, const struct real_launch
                                  NULL};
 
     posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, inherited->log, STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&actions, inherited->log, STDERR_FILENO);
     posix_spawn_file_actions_adddup2(&actions, inherited->input, REAL_INPUT_FD);
     posix_spawn_file_actions_adddup2(&actions, inherited->output, REAL_OUTPUT_FD);
     posix_spawn_file_actions_adddup2(&actions, inherited->library, REAL_LIBRARY_FD);
-    posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+        posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", O_RDWR, 0);
 
     /* In a group of its own, the process survives a signal to the test's group, and can remove its files. */
     sigemptyset(&no_signals);
@@ -215,13 +208,17 @@ static void reap_child(struct real_process *process)
 
 static void end_process(struct real_process *process)
 {
-    /* A detached process kills itself when its input is shut down. */
     if (process->owner == getpid()) {
+        /* This comes first, so that the process can finish the removal if the host is killed meanwhile. */
+        if (process->directory.size > 0)
+            directory_remove(process->directory.data);
+
         if (process->child != 0) {
             kill(-process->child, SIGKILL);
             reap_child(process);
         }
-        directory_remove(process->directory.data);
+
+        /* A detached process kills itself when its input is shut down. */
         syscall(SYS_shutdown, process->input, SHUT_RDWR);
     }
 
@@ -231,20 +228,34 @@ static void end_process(struct real_process *process)
     free(process);
 }
 
+/* The process creates its own directory, because nothing would remove one that the host had created just
+ * before it was killed. Returns false and appends the reason to `error` on failure. */
+static bool receive_directory(struct real_process *process, struct buffer *error)
+{
+    struct buffer frame = {0};
+    struct record record;
+    bool has_answered = frame_receive(process->output, &frame);
+    struct bytes records = buffer_bytes(&frame);
+
+    if (!has_answered || !record_read(&records, &record))
+        buffer_add_text(error, "it does not load a preloaded library; use a dynamically linked "
+                               "disque-server for this architecture that is not setuid");
+    else if (record.type == YIELD_DIRECTORY)
+        buffer_add_bytes(&process->directory, record.data);
+    else
+        buffer_add_bytes(error, record.data);
+
+    buffer_fini(&frame);
+    return process->directory.size > 0;
+}
+
 /* Returns false and appends the reason to `error` on failure. */
 static bool start_process(const struct process_host *host, const struct real_launch *launch,
                           struct real_process *process, struct buffer *error)
 {
-    struct inherited inherited = {-1, -1, -1, -1};
-
-    if (!create_directory(process, launch)) {
-        buffer_printf(error, "cannot write to %s: %s", process->directory.data, strerror(errno));
-        return false;
-    }
-
+    struct inherited inherited = {-1, -1, -1};
     int rc = open_descriptors(process, &inherited) ? start_child(host, launch, &inherited, process) : errno;
 
-    close_descriptor(inherited.log);
     close_descriptor(inherited.input);
     close_descriptor(inherited.output);
     close_descriptor(inherited.library);
@@ -255,6 +266,13 @@ static bool start_process(const struct process_host *host, const struct real_lau
 
     if (host->parentage == REAL_DETACHED)
         reap_child(process);
+    if (!receive_directory(process, error))
+        return false;
+
+    if (!write_files(process, launch)) {
+        buffer_printf(error, "cannot write to %s: %s", process->directory.data, strerror(errno));
+        return false;
+    }
     return true;
 }
 

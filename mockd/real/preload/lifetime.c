@@ -7,6 +7,8 @@
 #include "mockd/real/preload/turn.h"
 
 #include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -22,7 +24,8 @@ static void *watch_input(void *directory)
     while (ppoll(&input, 1, NULL, NULL) <= 0)
         continue;
 
-    directory_remove(directory);
+    if (directory != NULL)
+        directory_remove(directory);
     kill(0, SIGKILL); /* the host has given the process a group of its own */
     return NULL;
 }
@@ -56,20 +59,47 @@ static void detach_from_host(void)
         _exit(pid > 0 ? EXIT_SUCCESS : EXIT_FAILURE);
 }
 
-void lifetime_begin(void)
+/* Enters the directory, and sends all output to the log in it. Returns false and sets errno on failure. */
+static bool enter_directory(const char *directory)
 {
-    const char *directory = getenv(REAL_DIRECTORY_VARIABLE);
+    if (syscall(SYS_chdir, directory) != 0)
+        return false;
+
+    int log = (int)syscall(SYS_openat, AT_FDCWD, REAL_LOG_FILE, O_WRONLY | O_CREAT | O_APPEND, 0600);
+
+    if (log < 0)
+        return false;
+    dup2(log, STDOUT_FILENO);
+    dup2(log, STDERR_FILENO);
+    syscall(SYS_close, log);
+    return true;
+}
+
+const char *lifetime_begin(void)
+{
+    const char *template = getenv(REAL_DIRECTORY_VARIABLE);
     pthread_t watcher;
 
-    if (directory == NULL || syscall(SYS_chdir, directory) != 0)
+    if (template == NULL)
         _exit(EXIT_FAILURE);
     close_inherited_descriptors();
     if (getenv(REAL_DETACH_VARIABLE) != NULL)
         detach_from_host();
 
     /* Disque overwrites the environment with its process title, so the thread needs a copy. */
-    if (pthread_create(&watcher, NULL, watch_input, xmemdup(directory, strlen(directory) + 1)) != 0)
-        turn_refuse("cannot start a thread in it");
+    char *directory = mkdtemp(xmemdup(template, strlen(template) + 1));
+    int error = directory != NULL && enter_directory(directory) ? 0 : errno;
+    int thread_error = pthread_create(&watcher, NULL, watch_input, directory);
+
+    if (error == 0 && thread_error == 0)
+        return directory;
+
+    /* The host does not learn the path from a process that refuses to run. */
+    if (directory != NULL)
+        directory_remove(directory);
+    if (error != 0)
+        turn_refuse("cannot write to %s: %s", template, strerror(error));
+    turn_refuse("cannot start a thread in it");
 }
 
 void lifetime_await_end(void)

@@ -6,8 +6,9 @@
  * was killed, a thread removes the node's directory and kills the process and its children, whatever Disque
  * is doing. */
 
-/* Enters the node's directory, closes the descriptors that it inherited, and starts that thread. */
-void lifetime_begin(void);
+/* Closes the descriptors that the process inherited, creates and enters the node's directory, and starts that
+ * thread. Returns the directory's path. */
+const char *lifetime_begin(void);
 
 _Noreturn void lifetime_await_end(void);
 

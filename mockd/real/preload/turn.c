@@ -97,8 +97,11 @@ void turn_refuse(const char *format, ...)
 /* Runs before the executable's own code, so a program that is refused never starts. */
 __attribute__((constructor)) static void begin_first_turn(void)
 {
-    lifetime_begin();
+    const char *directory = lifetime_begin();
+
     sockets_init();
+    turn_add((struct record){YIELD_DIRECTORY, .data = bytes_of(directory)});
+    send_output();
     receive_input();
     disque_find_symbols();
 }
