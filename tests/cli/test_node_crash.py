@@ -38,6 +38,19 @@ def test_expiry_fails_scenario(scn):
     assert REMEDY in scn.fails("run crash.scn")
 
 
+def test_timeline_gives_reason_for_crash(scn):
+    write_steps(
+        "A> ADDJOB other hello 0 REPLICATE 1",
+        "A> DELJOB $job",
+        "wait 1s",
+        "restart A",
+        options="config.appendonly=yes config.appendfsync=always",
+    )
+    output = " ".join(scn.fails("run crash.scn").split())
+    _before, _label, timeline = output.partition("timeline since")
+    assert "A cannot continue: a job was deleted" in timeline.partition("A down")[0]
+
+
 def test_immediate_acknowledgment_names_its_remedy(scn):
     Path("crash.scn").write_text(
         """\
