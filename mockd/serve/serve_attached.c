@@ -7,6 +7,7 @@
 #include "mockd/serve/serve_state.h"
 #include "mockd/steps/step.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -236,7 +237,12 @@ bool mockd_internal_skips_sweep(const struct mockd_options *options, const char 
 struct mockd_server *mockd_internal_attach(char *error, size_t error_size)
 {
     const char *address = getenv("MOCKD_CONTROL");
+    const char *real = getenv("MOCKD_REAL");
+
+    assert(address != NULL);
+
     const char *colon = strrchr(address, ':');
+    bool needs_real = real != NULL && real[0] != '\0';
     struct mockd_server *server = serve_allocate();
     struct arena arena = {0};
 
@@ -244,7 +250,7 @@ struct mockd_server *mockd_internal_attach(char *error, size_t error_size)
     server->control_port = (int)strtol(colon != NULL ? colon + 1 : address, NULL, 10);
 
     struct value nodes = query(server, "nodes", &arena);
-    struct value helper_ports = query(server, "attach", &arena);
+    struct value helper_ports = query(server, needs_real ? "attach real" : "attach", &arena);
 
     if (helper_ports.kind == VALUE_ARRAY && helper_ports.count == nodes.count) {
         server->options.cluster.nodes = (int)nodes.count;
