@@ -28,6 +28,7 @@ target_link_options(mockd_preload PRIVATE -nostdlib -s LINKER:--gc-sections LINK
 set(real_library_source ${CMAKE_CURRENT_BINARY_DIR}/real_library.c)
 add_custom_command(OUTPUT ${real_library_source}
     COMMAND ${CMAKE_COMMAND} -DIN=$<TARGET_FILE:mockd_preload> -DOUT=${real_library_source}
-            -P ${CMAKE_CURRENT_LIST_DIR}/host/embed.cmake
-    DEPENDS mockd_preload ${CMAKE_CURRENT_LIST_DIR}/host/embed.cmake
+            -DHEADER=mockd/real/host/processes.h -DARRAY=real_library -DSIZE=real_library_size
+            -P ${PROJECT_SOURCE_DIR}/mockd/embed.cmake
+    DEPENDS mockd_preload ${PROJECT_SOURCE_DIR}/mockd/embed.cmake
     VERBATIM)
