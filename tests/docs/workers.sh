@@ -22,7 +22,7 @@ python)
 node)
     # --before ignores later releases of ioredis and its dependencies, which could break this test and block our release.
     require "ioredis (npm install failed)" \
-        npm install --before=2026-12-31 --prefix "$dir" --prefer-offline --no-audit --no-fund ioredis@6
+        npm install --before=2027-01-08 --prefix "$dir" --prefer-offline --no-audit --no-fund ioredis@6
     export NODE_PATH=$dir/node_modules
     worker=(node docs/workers/worker.js)
     ;;
