@@ -1,8 +1,14 @@
 # Builds mockd using only Docker. See docs/install.md for how to use the results.
 #     docker build -t mockd .                             build the container image
 #     docker build --target files --output files .        export the release artifacts to ./files
+FROM condaforge/miniforge3 AS toolchain
+COPY scripts/toolchain /
+RUN /toolchain /opt/toolchain
+
 FROM debian:bookworm AS source
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates git make python3
+COPY --from=toolchain /opt/toolchain /opt/toolchain
+ENV PATH=/opt/toolchain/bin:$PATH
 COPY . /source
 WORKDIR /source
 

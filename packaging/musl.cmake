@@ -1,21 +1,42 @@
-# Toolchain file for static Linux binaries. It uses Debian's gcc for MOCKD_ARCH with musl, whose license permits redistributing
+# Toolchain file for static Linux binaries. It builds for MOCKD_ARCH with musl, whose license permits redistributing
 # statically linked programs. MOCKD_STATIC_FILES is the directory of packages downloaded by scripts/debian-files.
 list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES MOCKD_ARCH MOCKD_STATIC_FILES)
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR ${MOCKD_ARCH})
-set(CMAKE_C_COMPILER ${MOCKD_ARCH}-linux-gnu-gcc)
 
 set(debian_aarch64 arm64)
 set(debian_x86_64 amd64)
 set(musl ${MOCKD_STATIC_FILES}/musl-dev:${debian_${MOCKD_ARCH}})
-set(specs ${musl}/gcc.specs) # a copy of musl-gcc.specs that points to the unpacked package
-if(specs MATCHES " ")
-    message(FATAL_ERROR "${specs}: the musl toolchain does not support spaces in paths; build in a different directory")
+set(musl_include ${musl}/usr/include/${MOCKD_ARCH}-linux-musl)
+set(musl_lib ${musl}/usr/lib/${MOCKD_ARCH}-linux-musl)
+if(musl MATCHES " ")
+    message(FATAL_ERROR "${musl}: the musl toolchain does not support spaces in paths; build in a different directory")
 endif()
+set(CMAKE_EXE_LINKER_FLAGS_INIT "-static -s")
+
+# Before 1.2.5, musl's string.h declares basename without parameters, which in C23 conflicts with libgen.h.
+file(READ ${musl_include}/string.h original)
+string(REPLACE "char *basename();" "" corrected "${original}")
+if(NOT corrected STREQUAL original)
+    file(WRITE ${musl_include}/string.h "${corrected}")
+endif()
+
+# Debian's stable releases have no cross compiler for GCC 16, but their clang supports every architecture.
+if(NOT MOCKD_ARCH STREQUAL CMAKE_HOST_SYSTEM_PROCESSOR)
+    set(CMAKE_C_COMPILER clang-22)
+    set(CMAKE_C_COMPILER_TARGET ${MOCKD_ARCH}-linux-gnu) # the name under which clang finds libgcc
+    set(CMAKE_C_FLAGS_INIT "-nostdlibinc -isystem ${musl_include}")
+    foreach(kind EXE MODULE)
+        string(APPEND CMAKE_${kind}_LINKER_FLAGS_INIT " -fuse-ld=lld -B${musl_lib} -L${musl_lib}")
+    endforeach()
+    return()
+endif()
+
+set(specs ${musl}/gcc.specs) # a copy of musl-gcc.specs that points to the unpacked package
 if(NOT EXISTS ${specs})
-    file(READ ${musl}/usr/lib/${MOCKD_ARCH}-linux-musl/musl-gcc.specs text)
+    file(READ ${musl_lib}/musl-gcc.specs text)
     string(REPLACE "/usr/" "${musl}/usr/" text "${text}")
     file(WRITE ${specs} "${text}")
 endif()
+set(CMAKE_C_COMPILER gcc)
 set(CMAKE_C_FLAGS_INIT "-specs=${specs}")
-set(CMAKE_EXE_LINKER_FLAGS_INIT "-static -s")

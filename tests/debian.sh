@@ -2,7 +2,8 @@
 # Runs make targets with both gcc and clang in a chroot of another Debian release.
 # Usage: debian.sh [RELEASE [TARGET ...]]
 # The static target builds the musl binaries.
-# The chroot is stored in build/debian/RELEASE/root. The first run downloads it from the host's apt mirror; later runs work offline.
+# The chroot is stored in build/debian/RELEASE/root. The first run downloads it from the host's apt mirror, and its
+# toolchain from conda-forge; later runs work offline.
 set -eu
 cd "$(dirname "$0")/.."
 . tests/support/debian_root.sh
@@ -17,7 +18,7 @@ fail() {
     exit 1
 }
 
-# Runs make target $2 with compiler $1 in the chroot. Each combination of release and compiler has its own build
+# Runs the shell command $2 with compiler $1 in the chroot. Each combination of release and compiler has its own build
 # directory. The mounts are removed when the command exits.
 run() {
     mkdir -p "$release_dir/$1"
@@ -27,8 +28,8 @@ run() {
         mount --bind "$2" "$1/tree/build"
         mount -t proc proc "$1/proc"
         mount --rbind /dev "$1/dev"
-        exec chroot "$1" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 CI=true CC="$3" \
-            sh -c "cd /tree && scripts/deps clang libclang-rt-dev && make $4"
+        exec chroot "$1" env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 CI=true CC="$3" \
+            sh -c "cd /tree && $4"
     ' sh "$root" "$release_dir/$1" "$1" "$2"
 }
 
@@ -36,12 +37,17 @@ run() {
 [ -d "$root" ] || install_debian "$release" "$root"
 mkdir -p "$root/tree"
 cp /etc/hosts /etc/resolv.conf "$root/etc"
+if [ ! -L "$root/usr/local/bin/cmake" ]; then
+    install_micromamba "$root"
+    run gcc "scripts/toolchain /usr/local" || fail "$release: cannot install the toolchain"
+fi
+run gcc "scripts/deps clang-22 libclang-rt-22-dev"
 for target in $targets; do
-    for compiler in gcc clang; do
+    for compiler in gcc clang-22; do
         case "$compiler $target" in
-        "clang coverage" | "clang static") continue ;; # these targets choose their own compiler
+        "clang-22 coverage" | "clang-22 static") continue ;; # these targets choose their own compiler
         esac
         echo "debian.sh: $release, $compiler: make $target"
-        run "$compiler" "$target" || fail "$release, $compiler: make $target failed"
+        run "$compiler" "make $target" || fail "$release, $compiler: make $target failed"
     done
 done

@@ -799,10 +799,10 @@ def test_missing_compiler_is_not_replaced_by_wrapper(program, monkeypatch, tmp_p
     program(SCRIPT).fails("").assert_lines("*c++: not found*")
 
 
-@pytest.mark.skipif(not shutil.which("clang"), reason="clang is not installed")
+@pytest.mark.skipif(not shutil.which("clang-22"), reason="clang-22 is not installed")
 def test_clang_fails_before_build(program, monkeypatch):
     write_project(RUN)
-    monkeypatch.setenv("CC", "clang")
+    monkeypatch.setenv("CC", "clang-22")
 
     program(SCRIPT).fails("").assert_lines("coverage.sh: *CC=gcc*")
     assert not Path("build/coverage/shop").exists()

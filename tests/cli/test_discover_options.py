@@ -8,6 +8,7 @@ import pytest
 PROJECT = Path(__file__).with_name("discovery")
 CTEST_FAILED = 8
 
+# The function must also work with the policies of a project that was written for an older CMake.
 SMALL_PROJECT = """
 cmake_minimum_required(VERSION 3.25)
 project(small {language})

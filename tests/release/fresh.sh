@@ -5,6 +5,7 @@ set -eu
 . tests/support/debian_root.sh
 base=$PWD/build/debian/$1
 [ -d "$base/fresh" ] || install_debian "$1" "$base/fresh"
+install_micromamba "$base/fresh" # stands in for the mamba in conda-forge's image
 mkdir -p "$base/archives/partial" # cache downloaded packages between runs
 
 # Private namespaces ensure that all mounts and processes are cleaned up when the shell exits.

@@ -16,3 +16,13 @@ install_debian() {
     apt-config dump Acquire >"$2.new/etc/apt/apt.conf.d/acquire" # inherit the host's proxy and download settings
     mv "$2.new" "$2"
 }
+
+# Gives the system in DIR the host's micromamba and CA certificates, so that scripts/toolchain can run there.
+install_micromamba() {
+    micromamba=$(command -v micromamba) || {
+        echo "micromamba is not installed; get it from conda-forge" >&2
+        return 1
+    }
+    install -D "$micromamba" "$1/usr/local/bin/micromamba"
+    install -D --mode=644 /etc/ssl/certs/ca-certificates.crt "$1/etc/ssl/certs/ca-certificates.crt"
+}

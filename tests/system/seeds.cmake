@@ -1,7 +1,7 @@
 # Checks that the same seed produces a byte-identical event log regardless of compiler and optimization level. Runs a
 # chaos scenario with SEEDS seeds on SCN, if set, and on each build in BUILDS. BUILDS is a list of "COMPILER FLAG ..."
 # strings, which are built under BINARY/seeds.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 set(scenario scenarios/chaos/replicated-jobs-survive-chaos.scn)
 set(dir ${BINARY}/seeds)

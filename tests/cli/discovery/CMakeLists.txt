@@ -1,5 +1,5 @@
 # The project that test_discover_tests.py builds against an installed package.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(discovery C)
 
 find_package(mockd REQUIRED)

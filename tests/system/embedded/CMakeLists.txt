@@ -1,5 +1,5 @@
 # A project that embeds the source tree instead of using an installed copy.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(embedded LANGUAGES C)
 
 # Sets `result` to the names of all commands and cache variables, and of the targets in `dir` and below.
@@ -26,6 +26,7 @@ pkg_check_modules(LIBEVENT REQUIRED IMPORTED_TARGET libevent_core)
 list_names(${PROJECT_SOURCE_DIR} own_names)
 
 string(APPEND CMAKE_C_FLAGS " -flto=auto") # the static libraries must still contain machine code
+set(CMAKE_C_STANDARD 11)
 set(pages missing.c) # disque-mockd has a list of the same name
 add_subdirectory(../../.. disque-mockd)
 
@@ -37,13 +38,14 @@ if(names)
     message(FATAL_ERROR "these names must start with mockd, disq or scn: ${names}")
 endif()
 
+add_compile_definitions(EXPECTED_STDC_VERSION=201112L)
 enable_testing()
 foreach(suffix "" _static)
-    add_executable(job${suffix} ../outside/job.c)
+    add_executable(job${suffix} ../outside/job.c ../outside/c11.c)
     target_link_libraries(job${suffix} PRIVATE mockd::lab${suffix})
     add_test(NAME job${suffix} COMMAND job${suffix})
 
-    add_executable(shop${suffix} ../../../client/examples/test_shop.c)
+    add_executable(shop${suffix} ../../../client/examples/test_shop.c ../outside/c11.c)
     target_link_libraries(shop${suffix} PRIVATE mockd::clock${suffix} disq::disq${suffix} PkgConfig::LIBEVENT)
     add_test(NAME shop${suffix} COMMAND shop${suffix})
 endforeach()

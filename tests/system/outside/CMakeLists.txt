@@ -1,6 +1,11 @@
 # An external project that uses the installed libraries from C and C++, through both CMake targets and pkg-config.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(outside LANGUAGES C CXX)
+
+set(CMAKE_C_STANDARD 11)
+add_compile_definitions(EXPECTED_STDC_VERSION=201112L)
+set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # there are none, and clang would need another tool
 
 find_package(mockd 0.1 REQUIRED) # also finds disq
 find_package(disq 0.1 REQUIRED)
@@ -8,10 +13,10 @@ find_package(PkgConfig REQUIRED)
 pkg_check_modules(LAB REQUIRED IMPORTED_TARGET mockd-lab)
 pkg_check_modules(EVENT REQUIRED IMPORTED_TARGET libevent_core)
 
-add_executable(shared job.c)
+add_executable(shared job.c c11.c)
 target_link_libraries(shared PRIVATE mockd::lab disq::disq)
 
-add_executable(static job.c)
+add_executable(static job.c c11.c)
 target_link_libraries(static PRIVATE mockd::lab_static)
 
 add_executable(pkgconfig job.c)
@@ -21,7 +26,7 @@ target_link_libraries(pkgconfig PRIVATE PkgConfig::LAB)
 find_file(SHOP share/doc/disque-mockd/client/examples/test_shop.c REQUIRED)
 pkg_check_modules(CLOCK REQUIRED IMPORTED_TARGET mockd-clock disq)
 foreach(variant shared static pkgconfig)
-    add_executable(shop_${variant} ${SHOP})
+    add_executable(shop_${variant} ${SHOP} c11.c)
     target_link_libraries(shop_${variant} PRIVATE PkgConfig::EVENT)
 endforeach()
 target_link_libraries(shop_shared PRIVATE mockd::clock disq::disq)
