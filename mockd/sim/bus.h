@@ -46,6 +46,7 @@ struct bus_message {
     int from;             /* index of the sending node */
     int to;               /* index of the receiving node, or -1 if no node has the address */
     int kind;             /* message type, used by faults to select messages; BUS_SIGNAL if sent by the bus */
+    bool is_announcement; /* true if it spreads a client's PAUSE or FASTACK, which no node repeats */
     uint64_t number;      /* message number in the event log, or 0 if not logged */
     size_t payload_bytes; /* size of the variable part, such as a job */
     void (*free)(struct bus_message *message);
