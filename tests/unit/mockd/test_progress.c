@@ -237,6 +237,18 @@ TEST(settle_names_fault_that_outlasts_it, struct fixture *f)
                    "-FAILED Shorten the fault*`partition A * B for 1h` to end, got 50m of it left");
 }
 
+TEST_WITH(settle_names_fault_that_keeps_recurring, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    assert_ok(f->control, "fault B on GETJOB always : crash here for 10s");
+    assert_ok(f->control, "consume B queue=mail");
+    assert_ok(f->control, "wait 1s");
+
+    const char *failure = run_failing_step(f, "settle", 5 * SECONDS);
+
+    assert_contains(failure, "`fault B on GETJOB always : crash here for 10s` has not ended");
+    assert_not_contains(failure, "Shorten");
+}
+
 TEST(settle_clears_other_faults_after_timed_one, struct fixture *f)
 {
     send_line(f->control, "crash A then freeze B for 10s then settle");
