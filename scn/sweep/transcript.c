@@ -9,7 +9,7 @@
 #define BARE_CONNECT  "\"\"" /* placeholder for a connection with no request, as in `A.1>> ""` */
 
 enum {
-    HEAD_LINES = 3,        /* length of the transcript header: title, cluster and fault step */
+    HEAD_STEPS = 2,        /* steps in the transcript header: cluster and fault */
     CONTEXT_REQUESTS = 2,  /* requests or steps shown before the fault */
     TRANSCRIPT_LINES = 12, /* lines shown from the fault onward */
     LINE_MAX_BYTES = 160,
@@ -149,14 +149,25 @@ static void add_omitted_count(struct buffer *out, size_t count)
         buffer_printf(out, "... %zu more line%s\n", count, count == 1 ? "" : "s");
 }
 
+/* The header starts with a title and any number of notices, such as that real Disque ran. */
+static size_t count_header_lines(const struct value *transcript)
+{
+    size_t comments = 0;
+
+    while (comments < transcript->count && bytes_has_prefix(transcript->items[comments].text, "#"))
+        comments++;
+    return comments + HEAD_STEPS;
+}
+
 /* Returns the index of the line that is CONTEXT_REQUESTS requests or steps before the fault marker. The
  * search stops at the transcript's header. */
 static size_t find_context_start(const struct value *transcript, size_t fault)
 {
+    size_t header_lines = count_header_lines(transcript);
     size_t start = fault;
     int found = 0;
 
-    while (start > HEAD_LINES && found < CONTEXT_REQUESTS) {
+    while (start > header_lines && found < CONTEXT_REQUESTS) {
         const struct value *line = &transcript->items[--start];
 
         if (is_bare_connect(line) || is_close(line))
@@ -177,7 +188,7 @@ static void add_lines_around_fault(struct buffer *out, const struct value *trans
     size_t omitted = 0;
     bool is_showing = true;
 
-    if (start > HEAD_LINES)
+    if (start > count_header_lines(transcript))
         buffer_add_text(out, "...\n");
 
     for (size_t i = start; i < transcript->count; i++) {

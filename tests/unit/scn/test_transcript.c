@@ -89,6 +89,14 @@ TEST(full_transcript_keeps_header_and_short_waits, struct fixture *f)
     assert_contains(shown, "wait 20ms");
 }
 
+TEST(header_is_omitted_whatever_its_length, struct fixture *f)
+{
+    const char *input =
+        LINES("# Title", "# It ran on real Disque in lockstep", "cluster 3", STEP, HIT_ADDJOB);
+
+    assert_string_equal(format_transcript(f, input, STEP), LINES(HIT_ADDJOB));
+}
+
 TEST(closes_do_not_displace_context, struct fixture *f)
 {
     const char *two_requests = "A.1> HELLO\n"
