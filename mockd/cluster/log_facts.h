@@ -8,10 +8,10 @@
  *     #job ID 7 5 "mail"                    the cluster's seventh job has RETRY 5 and is in queue "mail"
  *     #ongoing fault 1 begins hold A->B     the excerpt may lack the event that started this fault
  *     #ongoing B down                       B is down as the excerpt starts; see struct outages
- *     #client A.2 alice 5 1700 9 1900       A.2 is alice from after the fifth event, at 1700 us, until after
- * the ninth; the last two numbers are absent while it still has the name #handled ID A.2 6 the event after
- * the sixth is one in which A.2 changed the job #digest ID 9f2c...                    a hash of the job's
- * queue and body, which the log may truncate
+ *     #client A.2 alice 5 1700              A.2 is alice once 5 events have been logged, at 1700 us
+ *     #client A.2 alice 5 1700 9 1900       the same name, which ended after 9 events, at 1900 us
+ *     #handled ID A.2 6                     A.2 changed the job in the seventh event
+ *     #digest ID 9f2c...                    a hash of the job's whole queue name and body
  *
  * The cluster must have a ledger. */
 

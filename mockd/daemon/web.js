@@ -31,6 +31,9 @@ function throttle(refresh, delayMs) {
     };
 }
 
+/* Returns the time of the latest event that a diagnosis cites, or 0 if mockd has discarded them all. */
+const findLatestCitedUs = ({ eventRefs }) => Math.max(0, ...eventRefs.map(parseRefTime));
+
 /* Keeps the page up to date with the running cluster. */
 class LiveCluster {
     constructor() {
@@ -178,6 +181,9 @@ class LiveCluster {
                 parseWhyLine(log, diagnoses, line);
             }
         }
+
+        /* The list has room for two or three, which should explain what has just happened. */
+        diagnoses.sort((a, b) => findLatestCitedUs(b) - findLatestCitedUs(a));
 
         /* Skip needless redraws, which could replace a link mid-click. */
         const key = JSON.stringify([lines, diagnoses.map((diagnosis) => lacksEvents(log, diagnosis))]);

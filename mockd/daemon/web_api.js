@@ -17,7 +17,7 @@
  * @prop {number} port
  * @prop {string[]} outages any of "down", "frozen", "refusing" and "ignoring"
  * @prop {{name: string, length: number}[]} queues all of them, with their names in quotes
- * @prop {ClusterJob[]} jobs the oldest few
+ * @prop {ClusterJob[]} jobs a few of them: first those that workers have fetched, then the oldest
  * @prop {number} jobCount
  */
 

@@ -51,16 +51,29 @@ static void print_queues(const struct node *node, struct buffer *out)
     buffer_add_char(out, ']');
 }
 
-static void print_worker(const struct job *job, struct buffer *out)
+/* Returns the connected client that has fetched the job, or NULL. */
+static const struct client *find_worker(const struct job *job)
 {
-    const struct client *worker = client_find_worker(job);
+    return job->state == JOB_ACTIVE && job->client != 0 ? client_find_worker(job) : NULL;
+}
 
-    if (job->state != JOB_ACTIVE || worker == NULL || worker->label == NULL)
-        return;
+static void print_job(const struct job_index *index, const struct job *job, struct buffer *out)
+{
+    const struct indexed_job *entry = job_index_find(index, &job->id);
+    const struct client *worker = find_worker(job);
 
-    print_text_member(out, "worker", bytes_of(worker->label));
-    if (worker->naming.current != NULL)
+    begin_element(out);
+    buffer_printf(out, "{\"state\":\"%s\"", job_state_name(job->state));
+    print_text_member(out, "id", job_id_bytes(&job->id));
+    if (entry != NULL) {
+        buffer_printf(out, ",\"number\":%" PRIu64, entry->number);
+        print_queue_member(out, "queue", entry->queue);
+    }
+    if (worker != NULL && worker->label != NULL)
+        print_text_member(out, "worker", bytes_of(worker->label));
+    if (worker != NULL && worker->naming.current != NULL)
         print_text_member(out, "workerName", bytes_of(worker->naming.current->name));
+    buffer_add_char(out, '}');
 }
 
 static void print_jobs(const struct job_index *index, const struct node *node, struct buffer *out)
@@ -68,22 +81,23 @@ static void print_jobs(const struct job_index *index, const struct node *node, s
     int count = 0;
 
     buffer_printf(out, "\"jobCount\":%zu,\"jobs\":[", node->jobs.count);
+
+    /* Fetched jobs come first, because any backlog would otherwise hide who is working on what. */
     AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age) {
         if (count == LISTED_MAX)
             break;
-        count++;
-
-        const struct indexed_job *entry = job_index_find(index, &job->id);
-
-        begin_element(out);
-        buffer_printf(out, "{\"state\":\"%s\"", job_state_name(job->state));
-        print_text_member(out, "id", job_id_bytes(&job->id));
-        if (entry != NULL) {
-            buffer_printf(out, ",\"number\":%" PRIu64, entry->number);
-            print_queue_member(out, "queue", entry->queue);
+        if (find_worker(job) != NULL) {
+            print_job(index, job, out);
+            count++;
         }
-        print_worker(job, out);
-        buffer_add_char(out, '}');
+    }
+    AGE_LIST_FOR_EACH (const struct job, job, &node->jobs_by_age, by_age) {
+        if (count == LISTED_MAX)
+            break;
+        if (find_worker(job) == NULL) {
+            print_job(index, job, out);
+            count++;
+        }
     }
     buffer_add_char(out, ']');
 }

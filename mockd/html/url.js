@@ -9,14 +9,28 @@
  * @prop {string} compare the number of the run in the right pane
  * @prop {string} file the name of the log file in the right pane
  * @prop {string} pane "right" if the selected event is in that pane
+ * @prop {string} follow the ID of the followed job
+ * @prop {string} why the open diagnosis; see identifyDiagnosis
  * @prop {string} job this and the following are the values of the filters
  * @prop {string} queue
  * @prop {string} node
  * @prop {string} search
+ * @prop {string} toggled the event kinds whose checkboxes differ from the default, separated by commas
  */
 
 const FRAGMENT = /^#?(?<run>[^/?]*)\/?(?<address>[^?]*)\??(?<query>.*)$/;
-const PLACE_PARAMETERS = ["compare", "file", "pane", "job", "queue", "node", "search"];
+const PLACE_PARAMETERS = [
+    "compare",
+    "file",
+    "pane",
+    "follow",
+    "why",
+    "job",
+    "queue",
+    "node",
+    "search",
+    "toggled",
+];
 const RIGHT_PANE = "right";
 
 /**

@@ -164,6 +164,40 @@ class LinkTest(FactsTest):
 
         self.assertEqual(self.rows(), rows)
 
+    def test_link_restores_event_types(self):
+        self.open_report(REQUEUE)
+        self.activate(".kinds label", "Commands")
+        self.activate(".kinds label", "Connections")
+        rows = self.rows()
+        self.reload()
+
+        self.assertEqual(self.rows(), rows)
+
+    def test_link_restores_followed_job(self):
+        self.open_scenario("cluster 1", "A> ADDJOB mail x 0", "A> ADDJOB sms x 0")
+        self.select('"ADDJOB" "sms"')
+        self.activate(".details button", "Follow job 2")
+        self.reload()
+
+        self.assertIn("sms", self.text(".rows"))
+        self.assertNotIn("mail", self.text(".rows"))
+
+    def test_link_restores_open_diagnosis(self):
+        self.open_scenario("cluster 1", "A> ADDJOB mail x 0", "A> ADDJOB sms x 0", "crash A")
+        self.activate(".why li > a", "sms")
+        rows = self.rows()
+        self.reload()
+
+        self.assertIn("sms", self.text(".why .shown"))
+        self.assertEqual(self.rows(), rows)
+
+    def test_link_does_not_reopen_closed_diagnosis(self):
+        self.open_scenario("cluster 1", "A> ADDJOB mail x 0", "crash A")
+        self.activate(".note a", "Show everything")
+        self.reload()
+
+        self.assertEqual(self.count(".why .shown"), 0)
+
     def test_svg_has_end_of_long_run(self):
         self.open_scenario("cluster 1", "A> PING\n" * 1500, "A> QLEN last")
 

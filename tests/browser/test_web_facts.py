@@ -49,6 +49,17 @@ class NameTest(FactsTest):
         self.wait_for_text(NODE_A, "job 1 active, fetched by alice (A.1)")
         self.assertEqual(self.texts(".client-name"), ["alice"])
 
+    def test_backlog_does_not_hide_worker(self):
+        self.start_mockd("--clock", "manual")
+        alice = self.connect("alice")
+        self.send_step("produce A queue=backlog count=20 replicate=1 then advance 1s")
+        alice("ADDJOB mail x 0 REPLICATE 1")
+        alice("GETJOB FROM mail")
+        self.browser.open_url(self.url)
+        self.wait_for_text(NODE_A, "backlog")
+
+        self.assertIn("job 21 active, fetched by alice (A.1)", self.text(NODE_A))
+
     def test_service_has_both_of_its_names(self):
         self.start("--control", "0")
         supervise = [MOCKD, "supervise", "--control", str(self.control_port), "--name", "worker", "--"]
@@ -110,6 +121,18 @@ class NameTest(FactsTest):
         self.assertIn("alice (A.1) sent: QLEN before", self.texts(".row .what"))
         self.assertIn("A.1 sent: QLEN after", self.texts(".row .what"))
         self.assertEqual(self.texts(".client-name"), ["A.1", "alice"])
+
+    def test_name_stays_text(self):
+        name = "<b>$&</b>"
+        self.start("--clock", "manual")
+        send = self.connect(name)
+        send("ADDJOB mail x 0 REPLICATE 1")
+        send("GETJOB FROM mail")
+        self.wait_for_text(NODE_A, f"fetched by {name} (A.1)")
+        self.send_step("crash A")
+
+        self.wait_for_text(".rows", f"A dequeued job 1 for {name} (A.1).")
+        self.assertEqual(self.texts(".client-name"), [name])
 
     def test_renaming_leaves_earlier_rows_alone(self):
         self.start("--clock", "manual")
@@ -182,6 +205,17 @@ class QueueTest(FactsTest):
         self.wait_for_text(NODE_A, "mail")
 
         self.assertEqual(self.get("select.queue", "value"), '"mail"')
+
+    def test_followed_job_survives_reload(self):
+        self.start("--clock", "manual")
+        self.add_jobs("mail", 1)
+        self.add_jobs("sms", 1)
+        self.wait_for_text(NODE_A, "job 2 queued")
+        self.click(NODE_A, "job 2 queued")
+        self.browser.open_url(self.browser.run("location.href").replace("#", "?#"))
+
+        self.wait_for_text(".note", "Show everything")
+        self.assertNotIn("job 1", self.text(".rows"))
 
 
 class FaultTest(FactsTest):
@@ -273,6 +307,14 @@ class OutputTest(FactsTest):
         self.wait_for_text(".why", "sms")
 
         self.assertEqual(self.count(".why details[open]"), 1)
+
+    def test_latest_diagnosis_is_first(self):
+        self.start("--clock", "manual")
+        for node, queue in (("A", "mail"), ("B", "sms")):
+            self.send_step(f"produce {node} queue={queue} replicate=1 then advance 1s then crash {node}")
+            self.wait_for_text(".why", queue)
+
+        self.assertIn("sms", self.text(".why li"))
 
     def test_jobs_are_listed_despite_no_break_space(self):
         self.start()
