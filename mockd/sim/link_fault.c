@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Rules are stored in a list, newest first. For each effect, the first rule that has the effect and matches
- * the message is applied. */
+/* For each effect, the newest rule that has the effect and matches the message is applied, but among
+ * partitions the oldest. Rules with the same scope form a stack, of which a message meets only the top. */
 #include "mockd/sim/link_fault.h"
 
 #include "mockd/base/bytes.h"
@@ -15,6 +15,8 @@ struct rule {
     struct link_faults *faults;
     struct link_rule spec;
     struct list_node in_list;
+    struct list_node in_stack; /* ring of the rules with the same scope, newest first */
+    struct list_node in_tops;  /* unlinked while a newer rule hides this one */
     struct activity *entry;
 };
 
@@ -24,6 +26,7 @@ struct link_faults {
     uint64_t seed;
     struct rng *link_rngs;  /* one random stream per link, allocated on first use */
     struct list_node rules; /* active rules, newest first, followed by the partitions */
+    struct list_node tops;  /* the rules that no other one hides, in any order */
     int64_t ended_at_us;    /* time at which a rule last ended */
 };
 
@@ -33,7 +36,40 @@ struct link_faults *link_faults_new(struct bus *bus, uint64_t seed, struct activ
 
     *faults = (struct link_faults){.bus = bus, .activity = activity, .seed = seed};
     list_init(&faults->rules);
+    list_init(&faults->tops);
     return faults;
+}
+
+/* Returns true if two rules have the same effects on the same messages. Partitions never count as such. */
+static bool has_same_scope(const struct link_rule *a, const struct link_rule *b)
+{
+    bool has_same_links = a->from == b->from && a->to == b->to && a->is_both_ways == b->is_both_ways;
+    bool has_same_effects = a->effects == b->effects && a->kinds == b->kinds;
+
+    return has_same_links && has_same_effects && a->groups == NULL;
+}
+
+static void push_rule(struct rule *rule)
+{
+    list_init(&rule->in_stack);
+    LIST_FOR_EACH (struct rule, top, &rule->faults->tops, in_tops) {
+        if (has_same_scope(&top->spec, &rule->spec)) {
+            list_append(&top->in_stack, &rule->in_stack);
+            list_remove(&top->in_tops);
+            break;
+        }
+    }
+    list_append(&rule->faults->tops, &rule->in_tops);
+}
+
+static void remove_rule_from_stack(struct rule *rule)
+{
+    struct rule *older = container_of(rule->in_stack.next, struct rule, in_stack);
+
+    if (older != rule && !list_is_empty(&rule->in_tops))
+        list_append(&rule->faults->tops, &older->in_tops);
+    list_remove(&rule->in_tops);
+    list_remove(&rule->in_stack);
 }
 
 /* Ends and frees a rule. If the rule can hold messages, the caller must then call bus_update_held_messages.
@@ -43,6 +79,7 @@ static void free_rule(struct rule *rule)
     rule->faults->ended_at_us = clock_now_us(rule->faults->bus->clock);
     activity_end(rule->entry);
     list_remove(&rule->in_list);
+    remove_rule_from_stack(rule);
     free(rule->spec.groups);
     free(rule);
 }
@@ -104,13 +141,25 @@ static bool matches_message(const struct rule *rule, const struct bus_message *m
     return spec->is_both_ways && matches_link(spec, message->to, message->from);
 }
 
+static bool takes_precedence(const struct rule *rule, const struct rule *other)
+{
+    bool is_newer = rule->entry->number > other->entry->number;
+
+    return rule->spec.groups != NULL ? !is_newer : is_newer;
+}
+
 static struct rule *find_rule(const struct link_faults *faults, enum link_effect effect,
                               const struct bus_message *message)
 {
-    LIST_FOR_EACH (struct rule, rule, &faults->rules, in_list)
-        if ((rule->spec.effects & (1u << effect)) && matches_message(rule, message))
-            return rule;
-    return NULL;
+    struct rule *found = NULL;
+
+    LIST_FOR_EACH (struct rule, rule, &faults->tops, in_tops) {
+        if ((rule->spec.effects & (1u << effect)) == 0 || !matches_message(rule, message))
+            continue;
+        if (found == NULL || takes_precedence(rule, found))
+            found = rule;
+    }
+    return found;
 }
 
 /* Returns a random number below `bound`. Each link has its own stream, so that traffic on one link does not
@@ -248,7 +297,7 @@ void link_faults_add_rule(struct link_faults *faults, const struct link_rule *sp
         activity_require_hits(rule->entry, must_reach_count ? spec->left : 1);
     }
 
-    /* The first match in the list applies: the oldest of the partitions, but the newest of other rules. */
+    push_rule(rule);
     if (spec->effects & LINK_EFFECT(PARTITION))
         list_append(&faults->rules, &rule->in_list);
     else
