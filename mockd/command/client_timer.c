@@ -114,8 +114,8 @@ static void update_rotation(struct node *node)
 {
     int64_t until_us = clock_now_us(node->clock);
 
-    if (timer_is_armed(&node->client_tick))
-        until_us = MIN(until_us, node->client_tick.at_us - 1);
+    if (timer_is_armed(&node->client_tick.timer))
+        until_us = MIN(until_us, node->client_tick.timer.at_us - 1);
     catch_up_rotation(node, until_us);
 }
 
@@ -132,12 +132,17 @@ static void schedule_check(struct client *client)
         node->clients_quiet_until_ms = until_ms;
 }
 
-/* Returns true if a visit would change nothing, so that a tick need not touch thousands of idle workers. */
-static bool are_clients_quiet(const struct node *node)
+/* Returns the time before which a visit would change nothing, so that a tick need not touch thousands of idle
+ * workers. */
+static int64_t get_quiet_until_us(const struct tick *tick)
 {
+    const struct node *node = container_of(tick, const struct node, client_tick);
+
     if (node->self->is_leaving || config_get_number(&node->config, CONFIG_TIMEOUT) != 0)
-        return false;
-    return node_now_ms(node) <= node->clients_quiet_until_ms;
+        return 0;
+    if (node->clients_quiet_until_ms == INT64_MAX)
+        return CLOCK_NEVER;
+    return node_clock_us(node, node->clients_quiet_until_ms + 1);
 }
 
 static void visit_next_clients(struct node *node)
@@ -164,9 +169,9 @@ static void visit_next_clients(struct node *node)
 /* Handles the client timer (§9.1), which enforces timeouts and retries blocked requests. */
 static void on_tick(struct timer *timer)
 {
-    struct node *node = container_of(timer, struct node, client_tick);
+    struct node *node = container_of(timer, struct node, client_tick.timer);
 
-    if (!are_clients_quiet(node))
+    if (clock_now_us(node->clock) >= get_quiet_until_us(&node->client_tick))
         visit_next_clients(node);
 
     /* Keep ticking only while a client needs it, so that virtual time can skip ahead. */
@@ -182,10 +187,11 @@ static void on_tick(struct timer *timer)
 
 void clients_arm_timer(struct node *node)
 {
-    if (timer_is_armed(&node->client_tick))
+    if (timer_is_armed(&node->client_tick.timer))
         return;
-    node->client_tick = (struct timer){.fire = on_tick, .group = &node->group};
-    clock_arm(node->clock, &node->client_tick,
+    node->client_tick = (struct tick){.timer = {.fire = on_tick, .group = &node->group, .is_tick = true},
+                                      .get_quiet_until_us = get_quiet_until_us};
+    clock_arm(node->clock, &node->client_tick.timer,
               node_next_tick_time_us(node, node_cron_period_us(node), clock_now_us(node->clock)));
 }
 

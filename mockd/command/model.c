@@ -20,7 +20,7 @@ static void model_stop(struct node *node, enum stop_reason reason)
 
 static void model_free(struct node *node)
 {
-    clock_disarm(node->clock, &node->client_tick);
+    clock_disarm(node->clock, &node->client_tick.timer);
     clock_disarm(node->clock, &node->serve_timer);
     aof_fini(node);
 }

@@ -245,9 +245,9 @@ static int64_t next_deadline_ms(const struct peer *peer)
     return suspect_ms < reconnect_ms ? suspect_ms : reconnect_ms;
 }
 
-void heartbeat_handle_timer(struct timer *timer)
+static void on_tick(struct timer *timer)
 {
-    struct node *node = container_of(timer, struct node, heartbeat);
+    struct node *node = container_of(timer, struct node, heartbeat.timer);
     int64_t tick = (clock_now_us(node->clock) - node->start_at_us) / TICK_US;
     int64_t next_us;
 
@@ -271,7 +271,21 @@ void heartbeat_handle_timer(struct timer *timer)
         if (due_us < next_us)
             next_us = due_us;
     }
-    clock_arm(node->clock, &node->heartbeat, node_next_tick_time_us(node, TICK_US, next_us));
+    clock_arm(node->clock, &node->heartbeat.timer, node_next_tick_time_us(node, TICK_US, next_us));
+}
+
+/* A tick can affect a job only by closing a link, which loses the messages on it. */
+static int64_t get_quiet_until_us(const struct tick *tick)
+{
+    const struct node *node = container_of(tick, const struct node, heartbeat);
+
+    return bus_is_idle(node->bus) ? CLOCK_NEVER : 0;
+}
+
+void heartbeat_init(struct node *node)
+{
+    node->heartbeat = (struct tick){.timer = {.fire = on_tick, .group = &node->group, .is_tick = true},
+                                    .get_quiet_until_us = get_quiet_until_us};
 }
 
 void heartbeat_start(struct node *node)
@@ -279,20 +293,20 @@ void heartbeat_start(struct node *node)
     if (node->known_count == 1)
         return;
     membership_refresh(node);
-    clock_arm(node->clock, &node->heartbeat, clock_now_us(node->clock));
+    clock_arm(node->clock, &node->heartbeat.timer, clock_now_us(node->clock));
 }
 
 void heartbeat_resume(struct node *node)
 {
     int64_t now_us = clock_now_us(node->clock);
-    bool is_overdue = timer_is_armed(&node->heartbeat) && node->heartbeat.at_us <= now_us;
+    bool is_overdue = timer_is_armed(&node->heartbeat.timer) && node->heartbeat.timer.at_us <= now_us;
 
     if (!is_overdue || node->group.paused > 0)
         return;
 
     for (size_t i = 0; i < node->known_count; i++)
         close_link_if_silent(node->known[i]);
-    clock_arm(node->clock, &node->heartbeat, now_us);
+    clock_arm(node->clock, &node->heartbeat.timer, now_us);
 }
 
 /* Learns this node's own address from the connection that carried the first PING or any MEET. */

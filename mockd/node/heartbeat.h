@@ -10,8 +10,8 @@
  * Disque ticks every 100 ms. mockd skips idle ticks and arms the timer only to connect, send a scheduled
  * PING, suspect a peer, or ping a random node (every tenth tick). A node without peers never ticks. */
 
-/* Runs one cluster tick. This is the callback for the node->heartbeat timer. */
-void heartbeat_handle_timer(struct timer *timer);
+/* Initializes node->heartbeat without arming it. */
+void heartbeat_init(struct node *node);
 
 /* Starts the heartbeat timer at node startup. As in Disque, the peers listed in nodes.conf are assumed to be
  * reachable, and the node connects to them on the first tick, which is due at once. */
@@ -27,8 +27,8 @@ static inline void heartbeat_wake(struct node *node)
 {
     int64_t next_us = node_next_tick_time_us(node, TICK_US, 0);
 
-    if (!timer_is_armed(&node->heartbeat) || next_us < node->heartbeat.at_us)
-        clock_arm(node->clock, &node->heartbeat, next_us);
+    if (!timer_is_armed(&node->heartbeat.timer) || next_us < node->heartbeat.timer.at_us)
+        clock_arm(node->clock, &node->heartbeat.timer, next_us);
 }
 
 message_fn heartbeat_receive;

@@ -264,6 +264,12 @@ void bus_close(struct channel *channel);
  * that opened the channel, or its peer if `is_reverse` is true. */
 void bus_send(struct connection *connection, struct bus_message *message, bool is_reverse);
 
+/* Returns true if no message is on its way, and no remote node can send one. */
+static inline bool bus_is_idle(const struct bus *bus)
+{
+    return list_is_empty(&bus->messages) && bus->remote_count == 0;
+}
+
 /* Returns true if earlier messages on the channel are still waiting for a remote node to read them. */
 bool bus_has_backlog(const struct channel *channel);
 

@@ -5,10 +5,14 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* Timers due within this interval go in a separate heap. Most timers expire within milliseconds, and
  * inserting them into a heap that may contain a million job timers would be slow. */
 #define SOON_US INT64_C(1000000)
+
+/* A host fires the quiet ticks without a break, and must still get to read its sockets. */
+#define QUIET_MAX_US INT64_C(10000000)
 
 /* ---- Heap ---- */
 
@@ -46,6 +50,11 @@ static size_t heap_parent_index(size_t index)
     return (index + CHILDREN - 2) / CHILDREN;
 }
 
+static size_t heap_first_child_index(size_t index)
+{
+    return CHILDREN * (index - 1) + 2;
+}
+
 static void heap_set_slot(struct heap *heap, size_t index, struct heap_slot slot)
 {
     heap->slots[index] = slot;
@@ -55,7 +64,7 @@ static void heap_set_slot(struct heap *heap, size_t index, struct heap_slot slot
 /* Returns the index of the child that expires first, or 0 if the slot at `index` has no children. */
 static size_t find_earliest_child(const struct heap *heap, size_t index)
 {
-    size_t first = CHILDREN * (index - 1) + 2;
+    size_t first = heap_first_child_index(index);
     size_t earliest = first;
 
     if (first > heap->count)
@@ -229,6 +238,35 @@ int64_t clock_next_deadline_us(const struct clock *clock)
     const struct timer *first = clock_peek_timer(clock);
 
     return first != NULL ? first->at_us : CLOCK_NEVER;
+}
+
+/* Returns the time of the first event in the subtree at `index`, but no later than `limit_us`. */
+static int64_t find_next_event_us(const struct heap *heap, size_t index, int64_t limit_us)
+{
+    if (index > heap->count || heap->slots[index].at_us >= limit_us)
+        return limit_us;
+
+    const struct timer *timer = heap->slots[index].timer;
+
+    if (!timer->is_tick)
+        return timer->at_us;
+
+    const struct tick *tick = container_of(timer, const struct tick, timer);
+    int64_t quiet_until_us = tick->get_quiet_until_us(tick);
+    int64_t next_us = MIN(MAX(quiet_until_us, timer->at_us), limit_us);
+
+    for (size_t i = 0; i < CHILDREN; i++)
+        next_us = find_next_event_us(heap, heap_first_child_index(index) + i, next_us);
+    return next_us;
+}
+
+int64_t clock_next_event_us(const struct clock *clock)
+{
+    int64_t deadline_us = clock_next_deadline_us(clock);
+    int64_t next_us = MAX(deadline_us, clock->now_us + QUIET_MAX_US);
+
+    next_us = find_next_event_us(&clock->timers[TIMER_SOON], 1, next_us);
+    return find_next_event_us(&clock->timers[TIMER_LATER], 1, next_us);
 }
 
 size_t clock_fire_due_timers(struct clock *clock)

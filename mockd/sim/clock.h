@@ -43,6 +43,17 @@ struct timer {
     uint64_t order;      /* sequence number that breaks ties between timers with equal at_us */
     uint32_t heap_index; /* position in the heap, or 0 if disarmed */
     uint8_t heap;        /* an enum timer_heap value */
+    bool is_tick;        /* true if the timer is part of a struct tick */
+};
+
+/* A timer that keeps rearming itself, and usually has nothing to do that concerns a client or a job. It
+ * always fires like any other timer, but whoever waits for jobs need not look at the cluster each time. */
+struct tick {
+    struct timer timer;
+
+    /* Returns the time before which the tick affects no client and no job, unless something other than a tick
+     * happens first. */
+    int64_t (*get_quiet_until_us)(const struct tick *tick);
 };
 
 struct clock {
@@ -109,6 +120,9 @@ struct timer *clock_peek_timer(const struct clock *clock);
 
 /* Returns the expiration time of the earliest timer, or CLOCK_NEVER if none is armed. */
 int64_t clock_next_deadline_us(const struct clock *clock);
+
+/* Like clock_next_deadline_us, but passes over up to ten seconds of quiet ticks. */
+int64_t clock_next_event_us(const struct clock *clock);
 
 /* Fires all due timers and returns the number fired. Timers armed by the callbacks do not fire until the next
  * call, even if they are already due. */
