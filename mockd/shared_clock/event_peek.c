@@ -4,6 +4,16 @@
 #include <event2/event.h>
 #include <event2/event_struct.h>
 
+enum { STOP_WALK = -1 };
+
+/* event_base_foreach_event visits the events for descriptors and signals first, and then the other timers in
+ * the order of its heap, whose first entry is the earliest. Stopping there keeps the cost of a walk
+ * independent of the number of timers. */
+static bool is_past_descriptors(const struct event *event)
+{
+    return (event->ev_evcallback.evcb_flags & EVLIST_INSERTED) == 0;
+}
+
 /* event_pending would deadlock after evthread_use_pthreads, because our caller holds the lock of the event
  * base. Once that is released, another thread may free the event. */
 static int track_earliest_timer(const struct event_base *base, const struct event *event, void *ctx)
@@ -27,7 +37,7 @@ static int track_earliest_timer(const struct event_base *base, const struct even
     at_us = is_due ? 0 : (int64_t)event->ev_timeout.tv_sec * 1000000 + event->ev_timeout.tv_usec;
     if (at_us < *next_us)
         *next_us = at_us;
-    return 0;
+    return is_past_descriptors(event) ? STOP_WALK : 0;
 }
 
 int64_t event_peek_next_timer_us(struct event_base *base)
@@ -36,6 +46,30 @@ int64_t event_peek_next_timer_us(struct event_base *base)
 
     event_base_foreach_event(base, track_earliest_timer, &next_us);
     return next_us;
+}
+
+struct descriptor_search {
+    event_predicate_fn *matches;
+    void *ctx;
+    bool is_found;
+};
+
+static int test_descriptor_event(const struct event_base *base, const struct event *event, void *ctx)
+{
+    struct descriptor_search *search = ctx;
+
+    if (is_past_descriptors(event))
+        return STOP_WALK;
+    search->is_found = search->matches(event, search->ctx);
+    return search->is_found ? STOP_WALK : 0;
+}
+
+bool event_peek_has_descriptor(struct event_base *base, event_predicate_fn *matches, void *ctx)
+{
+    struct descriptor_search search = {.matches = matches, .ctx = ctx};
+
+    event_base_foreach_event(base, test_descriptor_event, &search);
+    return search.is_found;
 }
 
 bool event_peek_is_internal(const struct event *event)

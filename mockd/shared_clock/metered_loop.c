@@ -17,7 +17,7 @@
 /* True while metered_loop_run_once runs the event loop, whose caller then needs every iteration to return. */
 static _Thread_local bool is_in_run_once;
 
-static int is_edge_triggered(const struct event_base *base, const struct event *event, void *ctx)
+static bool is_edge_triggered(const struct event *event, void *ctx)
 {
     return (event_get_events(event) & EV_ET) != 0;
 }
@@ -42,7 +42,7 @@ static int add_descriptor(const struct event_base *base, const struct event *eve
 /* poll cannot tell whether an edge-triggered event will fire. */
 static bool is_predictable(struct event_base *base)
 {
-    return event_base_foreach_event(base, is_edge_triggered, NULL) == 0;
+    return !event_peek_has_descriptor(base, is_edge_triggered, NULL);
 }
 
 static bool is_any_descriptor_ready(struct event_base *base)

@@ -294,12 +294,12 @@ static void add_known_descriptor(void *known, int fd)
         FD_SET((uint16_t)fd, (fd_set *)known);
 }
 
-static int has_unknown_descriptor(const struct event_base *base, const struct event *event, void *known)
+static bool has_unknown_descriptor(const struct event *event, void *known)
 {
     int fd = event_get_fd(event);
 
     if (event_peek_is_internal(event) || (event_get_events(event) & (EV_READ | EV_WRITE | EV_CLOSED)) == 0)
-        return 0;
+        return false;
     return fd >= FD_SETSIZE || !FD_ISSET((uint16_t)fd, (fd_set *)known);
 }
 
@@ -317,7 +317,7 @@ static bool watches_other_descriptors(const struct virtual_net *net)
         if (pair->session != NULL && !pair->session->has_input_ended)
             add_known_descriptor(&known, pair->client_fd);
     }
-    return event_base_foreach_event(net->time->base, has_unknown_descriptor, &known) != 0;
+    return event_peek_has_descriptor(net->time->base, has_unknown_descriptor, &known);
 }
 
 void virtual_net_prepare_to_skip(struct virtual_net *net)
