@@ -128,7 +128,7 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
     node_ports_open(server->ports, server->cluster);
     if (server->options.set_clock != NULL) {
         server->virtual_net = virtual_net_new(server->ports, &server->watchdog);
-        service_loop_start(&server->service_loop, &server->time, server->virtual_net);
+        service_loop_start(&server->service_loop, &server->time, server->virtual_net, &server->cluster->log);
         if (!server->options.cluster.no_watchdog)
             virtual_time_watch(&server->time, server->cluster);
     }

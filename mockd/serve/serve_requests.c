@@ -173,11 +173,12 @@ void serve_report_ended_service(struct mockd_server *server)
           stderr);
 }
 
-/* Runs options.base once; see service_loop_run_once for `limit_us`. Returns 0, MOCKD_LIVELOCK, or
+/* Runs options.base once. The shared clock does that with run(..., limit_us). Returns 0, MOCKD_LIVELOCK, or
  * MOCKD_INVALID if it is already running. */
-static int run_iteration(struct mockd_server *server, int64_t limit_us)
+static int run_iteration(struct mockd_server *server, bool (*run)(struct service_loop *, int64_t),
+                         int64_t limit_us)
 {
-    bool has_run = server->virtual_net != NULL ? service_loop_run_once(&server->service_loop, limit_us)
+    bool has_run = server->virtual_net != NULL ? run(&server->service_loop, limit_us)
                                                : metered_loop_iterate(server->options.base);
 
     if (!has_run)
@@ -275,7 +276,7 @@ static int run_request_inline(struct mockd_server *server, struct request *reque
     loop_start_task(server->loop, &request->task);
     if (request->program.run == NULL) {
         while (!request->done && rc == 0 && !fail_abandoned_drain(server, request))
-            rc = run_iteration(server, INT64_MAX);
+            rc = run_iteration(server, service_loop_run_until_work, INT64_MAX);
     } else if (!request->done) {
         run_program(server, request);
     }
@@ -510,7 +511,10 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
             rc = done != NULL ? MOCKD_TIMEOUT : 0;
             break;
         }
-        rc = run_iteration(server, deadline_us);
+
+        /* `done` may be watching the cluster or the time, so it must see every timer. */
+        rc = run_iteration(server, done != NULL ? service_loop_run_once : service_loop_run_until_work,
+                           deadline_us);
         if (rc != 0)
             break;
     }

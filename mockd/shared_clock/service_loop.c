@@ -9,38 +9,83 @@
 #include "mockd/shared_clock/metered_loop.h"
 #include "mockd/shared_clock/virtual_net.h"
 #include "mockd/shared_clock/virtual_time.h"
+#include "mockd/sim/log.h"
 
 #include <event2/event.h>
 
 /* ---- The cluster's event ---- */
 
-/* Advances the virtual clock to the next timer if the program is idle, meaning that the cluster's event was
- * the only active one since its last run. */
-static void advance_clock(struct service_loop *service)
+/* Limits the time for which a signal or another thread's event has to wait. */
+enum { IDLE_TIMERS_MAX = 1000 };
+
+/* Advances the virtual clock to the cluster's next wakeup, but not past the program's next timer. */
+static void skip_to_next_timer(struct virtual_time *time, int64_t program_at_us)
+{
+    int64_t wakeup_at_us = loop_next_wakeup_us(time->loop);
+
+    virtual_time_skip(time, wakeup_at_us < program_at_us ? wakeup_at_us : program_at_us);
+    event_base_update_cache_time(time->base);
+}
+
+/* Do not cache this, because a step or mockd_send can give the cluster work between iterations. */
+static bool is_cluster_busy(const struct virtual_time *time)
+{
+    return loop_next_wakeup_us(time->loop) <= host_monotonic_us();
+}
+
+/* Runs the cluster once. Returns true if that has left it idle, and cannot have given the program work. */
+static bool run_cluster_unnoticed(const struct service_loop *service)
+{
+    const struct loop *loop = service->time->loop;
+    uint64_t outputs = loop->outputs;
+    uint64_t events = service->log->count; /* each may be passed to the program's on_event */
+
+    virtual_time_run_cluster(service->time);
+    return loop->outputs == outputs && service->log->count == events && !is_cluster_busy(service->time);
+}
+
+/* Does what the following iterations would do for as long as the program stays idle, but without libevent and
+ * its system calls. They alternate between a skip and a second run at the same time, in which a waiting step
+ * finds that it need not poll. */
+static void run_idle_timers(const struct service_loop *service)
+{
+    struct virtual_time *time = service->time;
+    int64_t program_at_us = event_peek_next_timer_us(time->base);
+
+    for (int i = 0; i < IDLE_TIMERS_MAX; i++) {
+        time->is_flushed = true;
+        if (!run_cluster_unnoticed(service))
+            return;
+
+        skip_to_next_timer(time, program_at_us);
+        if (!run_cluster_unnoticed(service) || host_monotonic_us() >= program_at_us)
+            return;
+    }
+}
+
+/* Runs the cluster. First advances the virtual clock if the program is idle, meaning that the cluster's event
+ * was the only active one since its last run. */
+static void advance_and_run_cluster(const struct service_loop *service)
 {
     struct virtual_time *time = service->time;
     int max_active = event_base_get_max_events(time->base, EVENT_BASE_COUNT_ACTIVE, true /* clear */);
     int active = event_base_get_num_events(time->base, EVENT_BASE_COUNT_ACTIVE);
     bool is_program_busy = max_active > 1 || active > 0;
 
-    /* Do not cache this, because a step or mockd_send can give the cluster work between iterations. */
-    int64_t wakeup_at_us = loop_next_wakeup_us(time->loop);
-
-    if (is_program_busy || wakeup_at_us <= host_monotonic_us()) {
+    if (is_program_busy || is_cluster_busy(time)) {
         virtual_time_count_busy(time);
-        return;
+    } else if (time->is_flushed) {
+        skip_to_next_timer(time, event_peek_next_timer_us(time->base));
+    } else {
+        /* Children and packets in transit may yet wake the program, which takes one more iteration. */
+        bool may_wake = virtual_net_prepare_to_skip(service->net);
+
+        if (!may_wake && service->waits_for_work) {
+            run_idle_timers(service);
+            return;
+        }
     }
-
-    /* Packets in transit may yet wake the program, so deliver them and wait for one more iteration. */
-    if (!time->is_flushed) {
-        virtual_net_prepare_to_skip(service->net);
-        return;
-    }
-
-    int64_t next_us = event_peek_next_timer_us(time->base);
-
-    virtual_time_skip(time, wakeup_at_us < next_us ? wakeup_at_us : next_us);
-    event_base_update_cache_time(time->base);
+    virtual_time_run_cluster(time);
 }
 
 static void on_iteration(evutil_socket_t fd, short what, void *ctx)
@@ -50,13 +95,11 @@ static void on_iteration(evutil_socket_t fd, short what, void *ctx)
     struct virtual_time *time = service->time;
 
     service->iterations++;
-    if (!metered_loop_await_program(time, service->net)) {
-        advance_clock(service);
-        virtual_time_run_cluster(time);
-    }
+    if (!metered_loop_await_program(time, service->net))
+        advance_and_run_cluster(service);
 
     /* A step may have activated an event of the program from on_event. That event runs later in this
-     * iteration, and advance_clock does not notice it if it is the only one. */
+     * iteration, and advance_and_run_cluster does not notice it if it is the only one. */
     if (event_base_get_num_events(time->base, EVENT_BASE_COUNT_ACTIVE) > 0)
         time->loop->activity++;
     virtual_time_schedule_iteration(time);
@@ -70,10 +113,11 @@ static bool is_loop_stopped(struct event_base *base)
     return event_base_got_break(base) || event_base_got_exit(base);
 }
 
-void service_loop_start(struct service_loop *service, struct virtual_time *time, struct virtual_net *net)
+void service_loop_start(struct service_loop *service, struct virtual_time *time, struct virtual_net *net,
+                        const struct log *log)
 {
-    *service =
-        (struct service_loop){.time = time, .net = net, .is_stop_obsolete = is_loop_stopped(time->base)};
+    *service = (struct service_loop){
+        .time = time, .net = net, .log = log, .is_stop_obsolete = is_loop_stopped(time->base)};
     time->iteration = host_delegate(time->loop, on_iteration, service);
     virtual_time_schedule_iteration(time);
 }
@@ -114,6 +158,16 @@ bool service_loop_run_once(struct service_loop *service, int64_t limit_us)
 
     note_service_has_run(service);
     return true;
+}
+
+bool service_loop_run_until_work(struct service_loop *service, int64_t limit_us)
+{
+    service->waits_for_work = true;
+
+    bool has_run = service_loop_run_once(service, limit_us);
+
+    service->waits_for_work = false;
+    return has_run;
 }
 
 void service_loop_run_program(struct service_loop *service, void (*run)(void *ctx), void *ctx)

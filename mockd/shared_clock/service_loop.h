@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct log;
 struct virtual_net;
 struct virtual_time;
 
@@ -21,15 +22,18 @@ struct virtual_time;
 struct service_loop {
     struct virtual_time *time;
     struct virtual_net *net;
+    const struct log *log;
 
     uint64_t iterations;         /* of the event loop, whoever ran it */
     uint64_t service_iterations; /* that number when the loop last ran on behalf of the service */
     bool is_stop_obsolete; /* the loop was stopped before the server existed, and we have not run it since */
     bool is_running;
+    bool waits_for_work; /* true during service_loop_run_until_work */
 };
 
-/* Adds the cluster to the event loop. Borrows `time` and `net`. */
-void service_loop_start(struct service_loop *service, struct virtual_time *time, struct virtual_net *net);
+/* Adds the cluster to the event loop. Borrows `time`, `net` and the cluster's `log`. */
+void service_loop_start(struct service_loop *service, struct virtual_time *time, struct virtual_net *net,
+                        const struct log *log);
 
 /* Returns true if the service has left its event loop. */
 bool service_loop_has_ended(const struct service_loop *service);
@@ -37,6 +41,10 @@ bool service_loop_has_ended(const struct service_loop *service);
 /* Runs one iteration, which does not skip past `limit_us` if it runs only the cluster. Returns false if the
  * event loop is already running. */
 bool service_loop_run_once(struct service_loop *service, int64_t limit_us);
+
+/* Like service_loop_run_once, for a caller that has nothing to check until the program has run or a task has
+ * finished. The iteration may therefore skip past many of the cluster's timers. */
+bool service_loop_run_until_work(struct service_loop *service, int64_t limit_us);
 
 /* Calls run(ctx), which may run the event loop on behalf of the service. */
 void service_loop_run_program(struct service_loop *service, void (*run)(void *ctx), void *ctx);

@@ -275,16 +275,22 @@ static bool await_threads_beside_node(struct virtual_net *net, const struct bloc
     return skip_us > 0 && real_waits_await_threads(&net->real_waits, call->is_over, call->ctx, skip_us);
 }
 
-/* Any of the event loop's events could be for a child. */
-static void await_children(struct virtual_net *net)
+/* Any of the event loop's events could be for a child. Returns false if there is no child. */
+static bool await_children(struct virtual_net *net)
 {
     uint64_t activity = net->time->loop->activity;
 
     /* Children that were idle stay so until the program has run. */
-    if (activity == net->checked_activity || !real_waits_has_running_child() || !is_cluster_on_this_thread())
-        return;
-    net->checked_activity = activity;
-    real_waits_await_children(&net->real_waits);
+    if (activity == net->checked_activity)
+        return true;
+    if (!real_waits_has_running_child())
+        return false;
+
+    if (is_cluster_on_this_thread()) {
+        net->checked_activity = activity;
+        real_waits_await_children(&net->real_waits);
+    }
+    return true;
 }
 
 /* The casts suit the macros of both glibc and musl. A descriptor that does not fit counts as unknown. */
@@ -320,12 +326,15 @@ static bool watches_other_descriptors(const struct virtual_net *net)
     return event_peek_has_descriptor(net->time->base, has_unknown_descriptor, &known);
 }
 
-void virtual_net_prepare_to_skip(struct virtual_net *net)
+bool virtual_net_prepare_to_skip(struct virtual_net *net)
 {
-    await_children(net);
-    if (watches_other_descriptors(net))
+    bool has_child = await_children(net);
+    bool has_other_descriptor = watches_other_descriptors(net);
+
+    if (has_other_descriptor)
         virtual_time_flush_loopback(net->time);
     net->time->is_flushed = true;
+    return has_child || has_other_descriptor;
 }
 
 /* Runs the cluster until the call is over or has timed out. `is_ready` is true if it is over already. */

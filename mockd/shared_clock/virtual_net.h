@@ -41,8 +41,9 @@ bool virtual_net_notice_closes(struct virtual_net *net);
 bool virtual_net_run_once(struct virtual_net *net, int64_t limit_us);
 
 /* Gives the program's children and packets in transit the chance to wake the event loop before the clock
- * skips. */
-void virtual_net_prepare_to_skip(struct virtual_net *net);
+ * skips. Returns false if there can be neither, so that only the cluster and the loop's timers can wake it.
+ */
+bool virtual_net_prepare_to_skip(struct virtual_net *net);
 
 enum virtual_net_result {
     VIRTUAL_NET_CONNECTED,

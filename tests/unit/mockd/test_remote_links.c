@@ -78,7 +78,7 @@ static void set_up_nodes(void **state, int nodes)
 
     f->watchdog = (struct watchdog){.cluster = f->cluster, .time = &f->time};
     f->net = virtual_net_new(f->listeners, &f->watchdog);
-    service_loop_start(&f->service, &f->time, f->net);
+    service_loop_start(&f->service, &f->time, f->net, &f->cluster->log);
 }
 
 static void set_up_one_node(void **state)
