@@ -14,6 +14,7 @@
 #include "mockd/shared_clock/virtual_net.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -128,6 +129,11 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
     node_ports_open(server->ports, server->cluster);
     if (server->options.set_clock != NULL) {
         server->virtual_net = virtual_net_new(server->ports, &server->watchdog);
+        if (server->virtual_net == NULL) {
+            snprintf(error, NODE_PORTS_ERROR_SIZE, "cannot create an epoll instance: %s", strerror(errno));
+            return false;
+        }
+
         service_loop_start(&server->service_loop, &server->time, server->virtual_net, &server->cluster->log);
         if (!server->options.cluster.no_watchdog)
             virtual_time_watch(&server->time, server->cluster);

@@ -15,6 +15,7 @@
 #include "mockd/server/node_ports.h"
 #include "mockd/server/socket.h"
 #include "mockd/shared_clock/event_peek.h"
+#include "mockd/shared_clock/ready_set.h"
 #include "mockd/shared_clock/real_waits.h"
 #include "mockd/shared_clock/socket_swap.h"
 #include "mockd/shared_clock/virtual_time.h"
@@ -35,8 +36,9 @@ struct virtual_net {
     struct virtual_time *time;
     struct watchdog *watchdog;
     struct list_node pairs;
-    pid_t pid;               /* the process that runs the cluster */
-    bool has_dropped_client; /* see mockd_internal_has_dropped_client */
+    struct ready_set node_ends; /* those of `pairs` */
+    pid_t pid;                  /* the process that runs the cluster */
+    bool has_dropped_client;    /* see mockd_internal_has_dropped_client */
 
     struct real_waits real_waits;
     uint64_t checked_activity; /* the loop's `activity` when we last examined the children */
@@ -48,6 +50,7 @@ struct pair {
     struct virtual_net *net;
     struct session *session; /* NULL once the session has ended */
     int node_fd;
+    struct ready_member in_node_ends;
     int client_fd;            /* owned by the program, which may close it at any time */
     ino_t client_inode;       /* identifies the program's end, in case client_fd has been reused */
     struct event *late_input; /* pending from the end of the session until the client writes or closes */
@@ -94,6 +97,7 @@ static bool pair_find_client_end(struct pair *pair)
 static void pair_free(struct pair *pair)
 {
     event_free(pair->late_input);
+    ready_set_remove(&pair->net->node_ends, &pair->in_node_ends);
     shutdown(pair->node_fd, SHUT_RDWR); /* a forked child may hold the socket open */
     close(pair->node_fd);
     list_remove(&pair->in_net);
@@ -146,15 +150,16 @@ static void on_session_closed(void *ctx, bool is_reset)
     event_add(pair->late_input, NULL);
 }
 
+static bool poll_session(struct ready_member *member)
+{
+    const struct pair *pair = container_of(member, struct pair, in_node_ends);
+
+    return pair->session != NULL && socket_poll(pair->session);
+}
+
 bool virtual_net_notice_closes(struct virtual_net *net)
 {
-    bool has_io = false;
-
-    LIST_FOR_EACH_SAFE (struct pair, pair, &net->pairs, in_net) {
-        if (pair->session != NULL && pair_has_hung_up(pair))
-            has_io |= socket_poll(pair->session);
-    }
-    return has_io;
+    return ready_set_visit_closed(&net->node_ends, poll_session);
 }
 
 bool mockd_internal_has_dropped_client(void)
@@ -164,9 +169,17 @@ bool mockd_internal_has_dropped_client(void)
 
 /* ---- Connecting ---- */
 
+static void on_socket_full(void *ctx)
+{
+    struct pair *pair = ctx;
+
+    ready_set_await_room(&pair->net->node_ends, &pair->in_node_ends);
+}
+
 /* Starts a session on a socket pair that replaces `client_fd`. Returns NULL with errno set on failure. */
 static struct session *start_session(struct virtual_net *net, const struct listener *listener, int client_fd)
 {
+    static const struct socket_hooks hooks = {.on_full = on_socket_full, .on_close = on_session_closed};
     struct event_base *base = net->time->base;
     int node_fd = socket_swap_for_pair(base, client_fd);
 
@@ -181,13 +194,14 @@ static struct session *start_session(struct virtual_net *net, const struct liste
     pair->client_inode = descriptor_get_socket_inode(client_fd);
     pair->late_input = abort_if_null(event_new(base, node_fd, EV_READ, on_late_input, pair));
     list_append(&net->pairs, &pair->in_net);
+    ready_set_add(&net->node_ends, &pair->in_node_ends, node_fd);
 
     host_begin_direct_call(listener->loop);
 
     struct node *node = listener->ctx;
 
     pair->session = socket_start_session(listener->loop, node, node_fd, "");
-    socket_set_close_callback(pair->session, on_session_closed, pair);
+    socket_set_hooks(pair->session, &hooks, pair);
     return pair->session;
 }
 
@@ -222,20 +236,24 @@ enum virtual_net_result mockd_internal_connect(int fd, int family, int port, int
 
 /* ---- Blocking ---- */
 
+static bool poll_pair(struct ready_member *member)
+{
+    struct pair *pair = container_of(member, struct pair, in_node_ends);
+
+    if (pair->session != NULL)
+        return socket_poll(pair->session);
+    if (pair_discard_input(pair))
+        return true; /* stays open, because the client may be in a large write */
+
+    if (kernel_poll(pair->node_fd, POLLIN) != 0)
+        pair_free(pair);
+    return false;
+}
+
 /* Handles the nodes' ends that are ready, as the event base would. Returns true if there were any. */
 static bool poll_pairs(struct virtual_net *net)
 {
-    bool has_io = false;
-
-    LIST_FOR_EACH_SAFE (struct pair, pair, &net->pairs, in_net) {
-        if (pair->session != NULL)
-            has_io |= socket_poll(pair->session);
-        else if (pair_discard_input(pair)) /* stays open, because the client may be in a large write */
-            has_io = true;
-        else if (kernel_poll(pair->node_fd, POLLIN) != 0)
-            pair_free(pair);
-    }
-    return has_io;
+    return ready_set_visit(&net->node_ends, poll_pair);
 }
 
 bool virtual_net_run_once(struct virtual_net *net, int64_t limit_us)
@@ -402,6 +420,11 @@ struct virtual_net *virtual_net_new(const struct node_ports *ports, struct watch
     struct virtual_net *net = xcalloc(1, sizeof(*net));
 
     assert(thread_net == NULL);
+    if (!ready_set_init(&net->node_ends)) {
+        free(net);
+        return NULL;
+    }
+
     net->ports = ports;
     net->time = watchdog->time;
     net->watchdog = watchdog;
@@ -421,6 +444,7 @@ void virtual_net_free(struct virtual_net *net)
     assert(net == thread_net);
     LIST_FOR_EACH_SAFE (struct pair, pair, &net->pairs, in_net)
         pair_drain_and_free(pair);
+    ready_set_fini(&net->node_ends);
     real_waits_fini(&net->real_waits);
     thread_net = NULL;
     free(net);

@@ -23,7 +23,8 @@ struct virtual_net;
 struct watchdog;
 
 /* Starts handling the calling thread's connections to `ports`, and its blocking calls. Borrows both
- * arguments. A thread can have only one virtual network at a time. */
+ * arguments. A thread can have only one virtual network at a time. Returns NULL with errno set if no
+ * descriptor is available. */
 struct virtual_net *virtual_net_new(const struct node_ports *ports, struct watchdog *watchdog);
 
 /* Closes the sockets that have outlived their sessions and frees `net`, which may be NULL. Call this on the
