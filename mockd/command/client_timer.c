@@ -166,6 +166,34 @@ static void visit_next_clients(struct node *node)
     }
 }
 
+static bool needs_ticks(const struct node *node)
+{
+    AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age) {
+        if (client_is_blocked(client) || config_get_number(&node->config, CONFIG_TIMEOUT) != 0)
+            return true;
+    }
+    return false;
+}
+
+static int64_t get_idle_until_us(const struct tick *tick)
+{
+    const struct node *node = container_of(tick, const struct node, client_tick);
+
+    /* CONFIG SET hz leaves the next tick where it was. */
+    bool is_regular =
+        node_cron_period_us(node) == TICK_US && tick->timer.at_us == node_next_tick_time_us(node, TICK_US, 0);
+
+    if (!is_regular || node_has_postponed_work(node))
+        return 0;
+    return needs_ticks(node) ? get_quiet_until_us(tick) : 0;
+}
+
+/* catch_up_rotation makes up for these ticks, as it does for the quiet ones that fire. */
+static enum tick_rank repeat_tick(struct tick *tick, int64_t count)
+{
+    return TICK_EARLY;
+}
+
 /* Handles the client timer (§9.1), which enforces timeouts and retries blocked requests. */
 static void on_tick(struct timer *timer)
 {
@@ -175,22 +203,22 @@ static void on_tick(struct timer *timer)
         visit_next_clients(node);
 
     /* Keep ticking only while a client needs it, so that virtual time can skip ahead. */
-    AGE_LIST_FOR_EACH (const struct client, client, &node->clients, by_age) {
-        if (client_is_blocked(client) || config_get_number(&node->config, CONFIG_TIMEOUT) != 0) {
-            clients_arm_timer(node);
-            break;
-        }
-    }
+    if (needs_ticks(node))
+        clients_arm_timer(node);
 
     node_serve_and_flush(node);
 }
 
 void clients_arm_timer(struct node *node)
 {
+    static const struct tick_kind kind = {.get_quiet_until_us = get_quiet_until_us,
+                                          .get_idle_until_us = get_idle_until_us,
+                                          .repeat = repeat_tick};
+
     if (timer_is_armed(&node->client_tick.timer))
         return;
-    node->client_tick = (struct tick){.timer = {.fire = on_tick, .group = &node->group, .is_tick = true},
-                                      .get_quiet_until_us = get_quiet_until_us};
+    node->client_tick =
+        (struct tick){.timer = {.fire = on_tick, .group = &node->group, .is_tick = true}, .kind = &kind};
     clock_arm(node->clock, &node->client_tick.timer,
               node_next_tick_time_us(node, node_cron_period_us(node), clock_now_us(node->clock)));
 }

@@ -6,6 +6,7 @@
 #include "mockd/node/membership.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 /* Disque pings a random node on every tenth tick. The first tick is at startup, so these PINGs do not fall on
  * the whole seconds at which tests tend to act. */
@@ -19,8 +20,8 @@ enum { PING_TICKS = 10, PING_TICK = PING_TICKS - 1, PING_SAMPLE = 5 };
  * draws per entry, so it can end up with fewer entries, or none. */
 enum { GOSSIP_DIVISOR = 10, GOSSIP_MIN = 3, GOSSIP_DRAWS = 3 };
 
-/* Appends this node's view of `peer` to a heartbeat, which must have room for the entry. */
-static void add_gossip_entry(struct message *message, struct peer *peer)
+/* Returns this node's view of `peer`. */
+static struct gossip describe_peer(const struct peer *peer)
 {
     uint16_t flags = 0;
 
@@ -31,37 +32,39 @@ static void add_gossip_entry(struct message *message, struct peer *peer)
     if (peer->is_leaving)
         flags |= GOSSIP_LEAVING;
 
-    message->gossip[message->gossip_count++] = (struct gossip){
+    return (struct gossip){
         .id = peer->id,
         .address = peer->address,
         .flags = flags,
         .ping_sent_ms = (uint32_t)peer->ping_sent_at_ms,
         .pong_received_ms = (uint32_t)peer->pong_received_at_ms,
     };
-
-    /* Mark the peer, so that it appears only once in this heartbeat. */
-    peer->gossip_number = peer->node->gossip_number;
 }
 
-/* Creates a heartbeat with gossip about randomly chosen nodes (§7.5). */
-static struct message *heartbeat_new(struct node *node, enum message_type type)
+/* Returns the number of nodes that a heartbeat can describe, which is all but the sender and the receiver. */
+static size_t count_candidates(const struct node *node)
 {
-    struct message *message = message_new(type);
-    /* Number of nodes that can still be added, initially all but the sender and the receiver. */
-    size_t candidates = node->known_count > 2 ? node->known_count - 2 : 0;
-    size_t wanted = node->known_count / GOSSIP_DIVISOR;
+    return node->known_count > 2 ? node->known_count - 2 : 0;
+}
 
-    if (wanted < GOSSIP_MIN)
-        wanted = GOSSIP_MIN;
-    if (wanted > candidates)
-        wanted = candidates;
-    if (wanted == 0)
-        return message;
+static size_t count_wanted_entries(const struct node *node)
+{
+    return MIN(MAX(node->known_count / GOSSIP_DIVISOR, GOSSIP_MIN), count_candidates(node));
+}
 
-    message->gossip = xmalloc(wanted * sizeof(*message->gossip));
+/* Draws the nodes for a heartbeat's gossip (§7.5), and returns their number. Describes them in `entries`,
+ * unless that is NULL. The first `dialed_count` known nodes count as connected even if they are not. */
+static size_t draw_gossip(struct node *node, size_t dialed_count, struct gossip *entries)
+{
+    size_t candidates = count_candidates(node);
+    size_t wanted = count_wanted_entries(node);
+    size_t count = 0;
+
     node->gossip_number++;
     for (size_t draw = 1; draw <= wanted * GOSSIP_DRAWS; draw++) {
-        struct peer *peer = node->known[rng_next_below(&node->gossip_rng, node->known_count)];
+        size_t index = (size_t)rng_next_below(&node->gossip_rng, node->known_count);
+        struct peer *peer = node->known[index];
+        bool is_connected = index < dialed_count || bus_is_open(&peer->channel);
 
         if (peer == node->self)
             continue;
@@ -70,15 +73,31 @@ static struct message *heartbeat_new(struct node *node, enum message_type type)
         if (draw < wanted && !peer_is_failing(peer))
             continue;
 
-        if (peer->is_in_handshake || peer->has_no_address || !bus_is_open(&peer->channel)) {
+        if (peer->is_in_handshake || peer->has_no_address || !is_connected) {
             candidates--; /* as in Disque, every time that an ineligible node is drawn */
         } else if (peer->gossip_number != node->gossip_number) {
+            peer->gossip_number = node->gossip_number; /* so that it appears only once */
+            if (entries != NULL)
+                entries[count] = describe_peer(peer);
+            count++;
             candidates--;
-            add_gossip_entry(message, peer);
         }
-        if (candidates == 0 || message->gossip_count == wanted)
+        if (candidates == 0 || count == wanted)
             break;
     }
+    return count;
+}
+
+/* Creates a heartbeat with gossip about randomly chosen nodes. */
+static struct message *heartbeat_new(struct node *node, enum message_type type)
+{
+    struct message *message = message_new(type);
+    size_t wanted = count_wanted_entries(node);
+
+    if (wanted == 0)
+        return message;
+    message->gossip = xmalloc(wanted * sizeof(*message->gossip));
+    message->gossip_count = draw_gossip(node, 0, message->gossip);
     return message;
 }
 
@@ -245,6 +264,12 @@ static int64_t next_deadline_ms(const struct peer *peer)
     return suspect_ms < reconnect_ms ? suspect_ms : reconnect_ms;
 }
 
+/* Returns the time of the first random PING on or after the given tick. */
+static int64_t next_random_ping_us(const struct node *node, int64_t tick)
+{
+    return node->start_at_us + (tick + PING_TICK - tick % PING_TICKS) * TICK_US;
+}
+
 static void on_tick(struct timer *timer)
 {
     struct node *node = container_of(timer, struct node, heartbeat.timer);
@@ -264,7 +289,7 @@ static void on_tick(struct timer *timer)
         return;
 
     /* Skip ahead to the next random PING or the earliest peer deadline, whichever comes first. */
-    next_us = node->start_at_us + (tick + PING_TICKS - (tick + 1) % PING_TICKS) * TICK_US;
+    next_us = next_random_ping_us(node, tick + 1);
     for (size_t i = 0; i < node->known_count; i++) {
         int64_t due_us = node_clock_us(node, next_deadline_ms(node->known[i]));
 
@@ -282,10 +307,75 @@ static int64_t get_quiet_until_us(const struct tick *tick)
     return bus_is_idle(node->bus) ? CLOCK_NEVER : 0;
 }
 
+/* Returns true if dialing the peer leaves no trace, except for those that repeat_tick accounts for. */
+static bool is_dialed_in_vain(const struct peer *peer)
+{
+    int64_t now_ms = node_now_ms(peer->node);
+    bool is_given_up = peer_is_failing(peer) && peer->ping_sent_at_ms != 0 && !peer->needs_meet;
+    bool has_only_past_times = peer->pong_received_at_ms < now_ms && peer->abandoned_at_ms < now_ms;
+
+    return is_given_up && has_only_past_times &&
+           bus_refuses_at_once(peer->node->bus, peer->address.bus_index);
+}
+
+/* A tick is idle if it only dials nodes that are down, which Disque does on every tick. */
+static int64_t get_idle_until_us(const struct tick *tick)
+{
+    const struct node *node = container_of(tick, const struct node, heartbeat);
+    int64_t until_us = next_random_ping_us(node, (tick->timer.at_us - node->start_at_us) / TICK_US);
+    bool is_dialing = false;
+
+    if (until_us == tick->timer.at_us || tick->timer.at_us != node_next_tick_time_us(node, TICK_US, 0))
+        return 0;
+    if (node->is_reachable_stale || node_timeout_ms(node) * 1000 < TICK_US)
+        return 0;
+
+    for (size_t i = 0; i < node->known_count; i++) {
+        const struct peer *peer = node->known[i];
+
+        if (!peer_needs_connection(peer)) {
+            int64_t due_us = node_clock_us(node, next_deadline_ms(peer));
+
+            until_us = MIN(until_us, due_us);
+        } else if (is_dialed_in_vain(peer)) {
+            is_dialing = true;
+        } else {
+            return 0;
+        }
+    }
+    return is_dialing ? until_us : 0;
+}
+
+/* Leaves the traces of connect_to_peers, whose PINGs use up random numbers although they never arrive. */
+static enum tick_rank repeat_tick(struct tick *tick, int64_t count)
+{
+    struct node *node = container_of(tick, struct node, heartbeat);
+    int64_t last_at_us = tick->timer.at_us + (count - 1) * TICK_US;
+    int64_t last_at_ms = (last_at_us + node->skew_us) / 1000;
+    bool is_next_tick_needed = get_idle_until_us(tick) <= last_at_us + TICK_US;
+
+    for (int64_t repetition = 0; repetition < count; repetition++) {
+        for (size_t i = 0; i < node->known_count; i++) {
+            if (!peer_needs_connection(node->known[i]))
+                continue;
+            node->known[i]->connected_at_ms = last_at_ms;
+            node->messages_sent++;
+            draw_gossip(node, i + 1, NULL);
+        }
+    }
+
+    /* Unless on_tick asks for the next tick, only the refusal does. */
+    return is_next_tick_needed ? TICK_EARLY_LAST : TICK_LATE;
+}
+
 void heartbeat_init(struct node *node)
 {
-    node->heartbeat = (struct tick){.timer = {.fire = on_tick, .group = &node->group, .is_tick = true},
-                                    .get_quiet_until_us = get_quiet_until_us};
+    static const struct tick_kind kind = {.get_quiet_until_us = get_quiet_until_us,
+                                          .get_idle_until_us = get_idle_until_us,
+                                          .repeat = repeat_tick};
+
+    node->heartbeat =
+        (struct tick){.timer = {.fire = on_tick, .group = &node->group, .is_tick = true}, .kind = &kind};
 }
 
 void heartbeat_start(struct node *node)

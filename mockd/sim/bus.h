@@ -270,6 +270,9 @@ static inline bool bus_is_idle(const struct bus *bus)
     return list_is_empty(&bus->messages) && bus->remote_count == 0;
 }
 
+/* Returns true if a channel to `index` would be lost at the same instant, without any fault seeing it. */
+bool bus_refuses_at_once(const struct bus *bus, int index);
+
 /* Returns true if earlier messages on the channel are still waiting for a remote node to read them. */
 bool bus_has_backlog(const struct channel *channel);
 

@@ -240,35 +240,6 @@ int64_t clock_next_deadline_us(const struct clock *clock)
     return first != NULL ? first->at_us : CLOCK_NEVER;
 }
 
-/* Returns the time of the first event in the subtree at `index`, but no later than `limit_us`. */
-static int64_t find_next_event_us(const struct heap *heap, size_t index, int64_t limit_us)
-{
-    if (index > heap->count || heap->slots[index].at_us >= limit_us)
-        return limit_us;
-
-    const struct timer *timer = heap->slots[index].timer;
-
-    if (!timer->is_tick)
-        return timer->at_us;
-
-    const struct tick *tick = container_of(timer, const struct tick, timer);
-    int64_t quiet_until_us = tick->get_quiet_until_us(tick);
-    int64_t next_us = MIN(MAX(quiet_until_us, timer->at_us), limit_us);
-
-    for (size_t i = 0; i < CHILDREN; i++)
-        next_us = find_next_event_us(heap, heap_first_child_index(index) + i, next_us);
-    return next_us;
-}
-
-int64_t clock_next_event_us(const struct clock *clock)
-{
-    int64_t deadline_us = clock_next_deadline_us(clock);
-    int64_t next_us = MAX(deadline_us, clock->now_us + QUIET_MAX_US);
-
-    next_us = find_next_event_us(&clock->timers[TIMER_SOON], 1, next_us);
-    return find_next_event_us(&clock->timers[TIMER_LATER], 1, next_us);
-}
-
 size_t clock_fire_due_timers(struct clock *clock)
 {
     uint64_t last_order = clock->armed;
@@ -294,6 +265,90 @@ size_t clock_fire_due_timers(struct clock *clock)
     }
     return fired;
 }
+
+/* ---- Ticks ---- */
+
+static int64_t get_quiet_until_us(const struct tick *tick)
+{
+    return tick->kind->get_quiet_until_us(tick);
+}
+
+static int64_t get_idle_until_us(const struct tick *tick)
+{
+    bool is_paused = tick->timer.group != NULL && tick->timer.group->paused > 0;
+
+    return is_paused ? 0 : tick->kind->get_idle_until_us(tick);
+}
+
+/* Returns the earliest of `limit_us` and the times of the timers in the subtree at `index`, where a tick
+ * counts only from the time that `get_limit_us` returns. */
+static int64_t search_heap(const struct heap *heap, size_t index, tick_limit_fn *get_limit_us,
+                           int64_t limit_us)
+{
+    const struct timer *timer = heap->slots[index].timer;
+
+    if (timer->at_us >= limit_us)
+        return limit_us;
+    if (!timer->is_tick)
+        return timer->at_us;
+
+    int64_t tick_limit_us = get_limit_us(container_of(timer, const struct tick, timer));
+    int64_t next_us = MIN(MAX(tick_limit_us, timer->at_us), limit_us);
+    size_t first = heap_first_child_index(index);
+
+    for (size_t child = first; child < first + CHILDREN && child <= heap->count; child++)
+        next_us = search_heap(heap, child, get_limit_us, next_us);
+    return next_us;
+}
+
+static int64_t search_timers(const struct clock *clock, tick_limit_fn *get_limit_us, int64_t limit_us)
+{
+    int64_t next_us = limit_us;
+
+    for (size_t i = 0; i < ARRAY_LEN(clock->timers); i++) {
+        if (clock->timers[i].count > 0)
+            next_us = search_heap(&clock->timers[i], 1, get_limit_us, next_us);
+    }
+    return next_us;
+}
+
+int64_t clock_next_event_us(const struct clock *clock)
+{
+    int64_t deadline_us = clock_next_deadline_us(clock);
+
+    return search_timers(clock, get_quiet_until_us, MAX(deadline_us, clock->now_us + QUIET_MAX_US));
+}
+
+void clock_skip_idle_ticks(struct clock *clock, int64_t until_us)
+{
+    int64_t first_us = clock_next_deadline_us(clock);
+
+    if (first_us <= clock->now_us || first_us >= until_us - TICK_US)
+        return;
+
+    int64_t idle_until_us = search_timers(clock, get_idle_until_us, until_us);
+    struct list_node ranks[TICK_RANK_COUNT];
+
+    for (size_t i = 0; i < ARRAY_LEN(ranks); i++)
+        list_init(&ranks[i]);
+
+    /* Only ticks expire that early. It takes two repetitions for their ranks to decide their order. */
+    while (clock_next_deadline_us(clock) < idle_until_us - TICK_US) {
+        struct tick *tick = container_of(clock_peek_timer(clock), struct tick, timer);
+        int64_t count = (idle_until_us - tick->timer.at_us + TICK_US - 1) / TICK_US;
+
+        list_append(&ranks[tick->kind->repeat(tick, count)], &tick->in_rank);
+        clock_disarm(clock, &tick->timer);
+        tick->timer.at_us += count * TICK_US;
+    }
+
+    for (size_t i = 0; i < ARRAY_LEN(ranks); i++) {
+        LIST_FOR_EACH (struct tick, tick, &ranks[i], in_rank)
+            clock_arm(clock, &tick->timer, tick->timer.at_us);
+    }
+}
+
+/* ---- Groups ---- */
 
 void timer_group_pause(struct timer_group *group)
 {

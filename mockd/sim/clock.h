@@ -46,14 +46,38 @@ struct timer {
     bool is_tick;        /* true if the timer is part of a struct tick */
 };
 
-/* A timer that keeps rearming itself, and usually has nothing to do that concerns a client or a job. It
- * always fires like any other timer, but whoever waits for jobs need not look at the cluster each time. */
+/* A timer that keeps rearming itself, and usually has little to do. It fires like any other timer, but while
+ * the clock skips ahead, there are two shortcuts, neither of which changes the outcome:
+ *
+ * - A tick is quiet while it affects no client and no job, so a step need not look at the cluster after it.
+ * - A tick is idle while it repeats every TICK_US, and affects nothing that another timer can see. Such
+ *   repetitions can be done all at once. */
 struct tick {
     struct timer timer;
+    const struct tick_kind *kind;
+    struct list_node in_rank; /* private to clock_skip_idle_ticks */
+};
 
-    /* Returns the time before which the tick affects no client and no job, unless something other than a tick
-     * happens first. */
-    int64_t (*get_quiet_until_us)(const struct tick *tick);
+/* Interval of the cluster timer, and the default for the client timer. */
+enum { TICK_US = 100000 };
+
+/* The order in which idle ticks that expire together would have rearmed themselves. */
+enum tick_rank {
+    TICK_EARLY,      /* it always rearms itself as it fires */
+    TICK_EARLY_LAST, /* it does so only the last time */
+    TICK_LATE,       /* a timer that it has armed for the same instant rearms it */
+    TICK_RANK_COUNT,
+};
+
+/* Returns the time before which a tick is quiet or idle, unless a timer that is not fires first. */
+typedef int64_t tick_limit_fn(const struct tick *tick);
+
+struct tick_kind {
+    tick_limit_fn *get_quiet_until_us;
+    tick_limit_fn *get_idle_until_us;
+
+    /* Has the effects of `count` idle repetitions, the first at timer.at_us, but does not rearm the timer. */
+    enum tick_rank (*repeat)(struct tick *tick, int64_t count);
 };
 
 struct clock {
@@ -123,6 +147,10 @@ int64_t clock_next_deadline_us(const struct clock *clock);
 
 /* Like clock_next_deadline_us, but passes over up to ten seconds of quiet ticks. */
 int64_t clock_next_event_us(const struct clock *clock);
+
+/* Does the idle repetitions of ticks that precede both `until_us` and all other work, without moving the
+ * clock. The caller must then fire the timers up to `until_us` before it lets anything else happen. */
+void clock_skip_idle_ticks(struct clock *clock, int64_t until_us);
 
 /* Fires all due timers and returns the number fired. Timers armed by the callbacks do not fire until the next
  * call, even if they are already due. */

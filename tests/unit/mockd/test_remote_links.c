@@ -28,7 +28,6 @@ enum {
     SOCKETS_MAX = 8,
     BUS_PORT_OFFSET = 10000, /* distance from a node's client port to its bus port */
     STRANGER_PORT = 1,       /* client port announced by a peer that never joins */
-    TICK_US = 100 * MILLISECONDS,
 };
 
 #define TIMEOUT_US (1 * HOURS)
