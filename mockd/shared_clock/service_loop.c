@@ -18,12 +18,9 @@
 /* Limits the time for which a signal or another thread's event has to wait. */
 enum { IDLE_TIMERS_MAX = 1000 };
 
-/* Advances the virtual clock to the cluster's next wakeup, but not past the program's next timer. */
-static void skip_to_next_timer(struct virtual_time *time, int64_t program_at_us)
+static void skip_to_earlier(struct virtual_time *time, int64_t cluster_at_us, int64_t program_at_us)
 {
-    int64_t wakeup_at_us = loop_next_wakeup_us(time->loop);
-
-    virtual_time_skip(time, wakeup_at_us < program_at_us ? wakeup_at_us : program_at_us);
+    virtual_time_skip(time, cluster_at_us < program_at_us ? cluster_at_us : program_at_us);
     event_base_update_cache_time(time->base);
 }
 
@@ -57,7 +54,7 @@ static void run_idle_timers(const struct service_loop *service)
         if (!run_cluster_unnoticed(service))
             return;
 
-        skip_to_next_timer(time, program_at_us);
+        skip_to_earlier(time, loop_next_work_us(time->loop), program_at_us);
         if (!run_cluster_unnoticed(service) || host_monotonic_us() >= program_at_us)
             return;
     }
@@ -75,7 +72,7 @@ static void advance_and_run_cluster(const struct service_loop *service)
     if (is_program_busy || is_cluster_busy(time)) {
         virtual_time_count_busy(time);
     } else if (time->is_flushed) {
-        skip_to_next_timer(time, event_peek_next_timer_us(time->base));
+        skip_to_earlier(time, loop_next_wakeup_us(time->loop), event_peek_next_timer_us(time->base));
     } else {
         /* Children and packets in transit may yet wake the program, which takes one more iteration. */
         bool may_wake = virtual_net_prepare_to_skip(service->net);

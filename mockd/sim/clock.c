@@ -14,6 +14,9 @@
 /* A host fires the quiet ticks without a break, and must still get to read its sockets. */
 #define QUIET_MAX_US INT64_C(10000000)
 
+/* A host that jumps further than a second would seem to have been suspended (see loop.c). */
+#define IDLE_MAX_US INT64_C(900000)
+
 /* ---- Heap ---- */
 
 /* A heap entry. `at_us` duplicates the timer's field so that most comparisons avoid the cache miss of
@@ -259,6 +262,7 @@ size_t clock_fire_due_timers(struct clock *clock)
             move_timer(clock, timer, TIMER_DUE); /* timer_group_resume will rearm it */
         } else {
             clock_disarm(clock, timer);
+            clock->fired_at_us = MAX(clock->fired_at_us, clock->now_us);
             timer->fire(timer);
             fired++;
         }
@@ -273,11 +277,25 @@ static int64_t get_quiet_until_us(const struct tick *tick)
     return tick->kind->get_quiet_until_us(tick);
 }
 
+/* Returns the number of the tick's repetitions before `until_us`, which must be later than the first. */
+static int64_t count_repetitions(const struct tick *tick, int64_t until_us)
+{
+    return (until_us - tick->timer.at_us + TICK_US - 1) / TICK_US;
+}
+
+/* Returns the time of the first repetition that is not idle, or of an earlier one. */
 static int64_t get_idle_until_us(const struct tick *tick)
 {
-    bool is_paused = tick->timer.group != NULL && tick->timer.group->paused > 0;
+    const struct timer *timer = &tick->timer;
 
-    return is_paused ? 0 : tick->kind->get_idle_until_us(tick);
+    if (timer->group != NULL && timer->group->paused > 0)
+        return timer->at_us;
+
+    int64_t until_us = tick->kind->get_idle_until_us(tick);
+
+    if (until_us <= timer->at_us)
+        return timer->at_us;
+    return timer->at_us + count_repetitions(tick, MIN(until_us, timer->at_us + IDLE_MAX_US)) * TICK_US;
 }
 
 /* Returns the earliest of `limit_us` and the times of the timers in the subtree at `index`, where a tick
@@ -319,6 +337,11 @@ int64_t clock_next_event_us(const struct clock *clock)
     return search_timers(clock, get_quiet_until_us, MAX(deadline_us, clock->now_us + QUIET_MAX_US));
 }
 
+int64_t clock_next_work_us(const struct clock *clock)
+{
+    return search_timers(clock, get_idle_until_us, CLOCK_NEVER);
+}
+
 void clock_skip_idle_ticks(struct clock *clock, int64_t until_us)
 {
     int64_t first_us = clock_next_deadline_us(clock);
@@ -335,11 +358,12 @@ void clock_skip_idle_ticks(struct clock *clock, int64_t until_us)
     /* Only ticks expire that early. It takes two repetitions for their ranks to decide their order. */
     while (clock_next_deadline_us(clock) < idle_until_us - TICK_US) {
         struct tick *tick = container_of(clock_peek_timer(clock), struct tick, timer);
-        int64_t count = (idle_until_us - tick->timer.at_us + TICK_US - 1) / TICK_US;
+        int64_t count = count_repetitions(tick, idle_until_us);
 
         list_append(&ranks[tick->kind->repeat(tick, count)], &tick->in_rank);
         clock_disarm(clock, &tick->timer);
         tick->timer.at_us += count * TICK_US;
+        clock->fired_at_us = MAX(clock->fired_at_us, tick->timer.at_us - TICK_US);
     }
 
     for (size_t i = 0; i < ARRAY_LEN(ranks); i++) {

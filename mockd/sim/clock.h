@@ -82,7 +82,8 @@ struct tick_kind {
 
 struct clock {
     int64_t now_us;
-    uint64_t armed; /* total number of clock_arm calls */
+    int64_t fired_at_us; /* when a timer last fired */
+    uint64_t armed;      /* total number of clock_arm calls */
 
     /* State for following real time (see clock_follow_real_time). */
     double speed; /* multiple of real-time speed, or 0 for virtual time */
@@ -147,6 +148,9 @@ int64_t clock_next_deadline_us(const struct clock *clock);
 
 /* Like clock_next_deadline_us, but passes over up to ten seconds of quiet ticks. */
 int64_t clock_next_event_us(const struct clock *clock);
+
+/* Like clock_next_deadline_us, but passes over up to a second of idle ticks. */
+int64_t clock_next_work_us(const struct clock *clock);
 
 /* Does the idle repetitions of ticks that precede both `until_us` and all other work, without moving the
  * clock. The caller must then fire the timers up to `until_us` before it lets anything else happen. */

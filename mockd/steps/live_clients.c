@@ -95,25 +95,62 @@ static void poll_for_clients(const struct mockd *cluster, struct step_outcome *o
         outcome->again_at_us = poll_at_us;
 }
 
-/* Returns true if polling is pointless, because no timer has fired and the program has not run since the
- * step's last attempt. Only the shared clock can tell, because its host sees all of the program's events. */
+/* Returns true if the step asks to be retried at the next timer, but would not notice a tick. */
+static bool may_sleep_through_ticks(const struct mockd *cluster, const struct mockd_step *step,
+                                    int64_t again_at_us)
+{
+    return step_has_flag(step, IGNORES_TICKS) && again_at_us == clock_next_deadline_us(cluster->clock);
+}
+
+static void sleep_through_ticks(const struct mockd *cluster, struct mockd_step *step,
+                                struct step_outcome *outcome)
+{
+    /* The shared clock passes over idle ticks only, because the program may react to what the others log. */
+    if (cluster->clock->is_exact) {
+        int64_t work_at_us = clock_next_work_us(cluster->clock);
+
+        step->timer_at_us = MIN(work_at_us, step->deadline_us);
+        return;
+    }
+
+    /* Except on the automatic clock, nothing retries a step before this time, even if a client has finished
+     * its jobs. */
+    if (cluster->auto_clock != NULL || !step_has_flag(step, NEEDS_CLIENTS)) {
+        int64_t event_at_us = clock_next_event_us(cluster->clock);
+
+        outcome->again_at_us = MIN(event_at_us, step->deadline_us);
+    }
+}
+
+/* Returns true if polling is pointless, because no timer that matters has fired and the program has not run
+ * since the step's last attempt. Only the shared clock can tell, because its host sees all of the program's
+ * events. */
 static bool is_unchanged(const struct mockd *cluster, const struct mockd_step *step)
 {
     return cluster->clock->is_exact && step->seen_activity == cluster->loop->activity &&
            mockd_now_us(cluster) < step->timer_at_us;
 }
 
-/* Lets the clock jump to the cluster's next timer instead of the next poll. Returns MOCKD_AGAIN. */
+/* Lets the clock jump to that timer instead of the next poll. Returns MOCKD_AGAIN. */
 static int skip_polls(const struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
+    int64_t next_timer_us = MIN(clock_next_deadline_us(cluster->clock), step->timer_at_us);
+
+    /* The step has slept through a tick, at which an attempt would have restarted the interval. */
+    if (cluster->clock->fired_at_us > step->polled_from_us) {
+        step->polled_from_us = cluster->clock->fired_at_us;
+        step->again_at_us =
+            step_has_flag(step, NEEDS_CLIENTS) ? step->polled_from_us + CLIENT_POLL_US : next_timer_us;
+    }
+
     int64_t overdue_us = mockd_now_us(cluster) - step->again_at_us;
 
     /* The program may wake before that timer, and polling then resumes. Move the next poll by whole
      * intervals, so that the step returns at the same time as if it had never stopped polling. */
     if (overdue_us >= 0)
         step->again_at_us += (overdue_us / CLIENT_POLL_US + 1) * CLIENT_POLL_US;
-    if (step->again_at_us > step->timer_at_us)
-        step->again_at_us = step->timer_at_us;
+    if (step->again_at_us > next_timer_us)
+        step->again_at_us = next_timer_us;
 
     outcome->again_at_us = step->timer_at_us;
     return MOCKD_AGAIN;
@@ -179,8 +216,12 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
 
     if (is_waiting && supervision_check(cluster, outcome) != 0)
         return MOCKD_FAILED;
-    if (awaits_earlier_requests(cluster, step))
-        return retry_in_real_time(cluster, STEP_POLL_US, outcome);
+    if (awaits_earlier_requests(cluster, step)) {
+        /* Any timer restarts this interval, so the shared clock must not pass over an idle tick. */
+        retry_in_real_time(cluster, STEP_POLL_US, outcome);
+        outcome->again_at_us = MIN(outcome->again_at_us, clock_next_deadline_us(cluster->clock));
+        return MOCKD_AGAIN;
+    }
 
     if (is_unchanged(cluster, step))
         return skip_polls(cluster, step, outcome);
@@ -191,6 +232,7 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
 
     rc = mockd_step_run(cluster, step, outcome);
     step->timer_at_us = outcome->again_at_us;
+    step->polled_from_us = mockd_now_us(cluster);
     step->seen_activity = cluster->loop->activity;
 
     /* A step that only lets the cluster react resumes after one pass, before any time passes or any input
@@ -199,6 +241,9 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
         cluster->loop->has_yielded = true;
         return rc;
     }
+
+    if (rc == MOCKD_AGAIN && may_sleep_through_ticks(cluster, step, outcome->again_at_us))
+        sleep_through_ticks(cluster, step, outcome);
 
     if (rc == MOCKD_AGAIN && step_has_flag(step, NEEDS_CLIENTS)) {
         if (clock_is_real(cluster->clock))
