@@ -21,6 +21,7 @@ START_TIMEOUT_S = 30
 class Cluster:
     port: int  # of the first node
     pids: list[int]
+    control_port: int | None = None
 
 
 @dataclass
@@ -52,7 +53,8 @@ def start_mockd(command):
         ready_line = process.stdout.readline()
         if not ready_line:
             sys.exit(f"bench: {command[0]} did not start")
-        yield Cluster(json.loads(ready_line)["nodes"][0]["port"], [process.pid])
+        ready = json.loads(ready_line)
+        yield Cluster(ready["nodes"][0]["port"], [process.pid], ready.get("control"))
 
 
 def wait_until(condition, problem):

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: MIT
 """Prints the instructions and system calls that a job costs in the daemon and in the C fixtures.
 
-Each figure is the difference between a large and a small run, which leaves out the cost of starting.
+Each figure is the difference between a large and a small run, which leaves out the cost of starting. For the
+idle workloads, it is the cost of a virtual second, and for the others without jobs, that of one repetition.
 
 usage: count_mockd.py BUILD_DIR
 """
@@ -14,6 +15,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+import redis
 from clusters import FIXTURE_OPTIONS, Load, start_mockd
 
 SMALL_JOBS = 320
@@ -44,6 +46,33 @@ def run_daemon(options, pipeline, build, valgrind, jobs):
         load.run(build, "work", cluster.port)
 
 
+def run_skip(steps, build, valgrind, seconds):
+    """Runs `steps`, and then drains a job with a delay of `seconds` while a worker is blocked in GETJOB."""
+    with start_mockd([*valgrind, build / "bin/mockd", *FIXTURE_OPTIONS, "--seed", "1"]) as cluster:
+        worker = redis.Connection(port=cluster.port, host="127.0.0.1")
+        control = redis.Connection(port=cluster.control_port, host="127.0.0.1")
+
+        worker.send_command("ADDJOB", "q", "body", 0, "DELAY", seconds)
+        job_id = worker.read_response()
+        for step in steps:
+            control.send_command(step)
+            control.read_response()
+
+        worker.send_command("GETJOB", "FROM", "q")
+        worker.send_command("ACKJOB", job_id)
+        control.send_command("drain", "q")
+        control.read_response()
+
+
+def run_link_ramp(build, valgrind, repetitions):
+    lines = ["cluster 3", f"repeat {repetitions} as i", "link A->B delay=${i}us", "wait 1s", "end"]
+    with tempfile.NamedTemporaryFile("w", suffix=".scn") as scenario:
+        print(*lines, sep="\n", file=scenario, flush=True)
+        subprocess.run(
+            [*valgrind, build / "bin/scn", "run", scenario.name], stdout=subprocess.DEVNULL, check=True
+        )
+
+
 def run_fixture(test, build, valgrind, jobs):
     command = [*valgrind, build / "tests/bench-fixture", test, str(jobs)]
     result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
@@ -57,7 +86,13 @@ WORKLOADS = {
     "fixture_64": partial(run_daemon, FIXTURE_OPTIONS, 64),
     "cmocka_libevent": partial(run_fixture, "libevent"),
     "cmocka_hiredis": partial(run_fixture, "hiredis"),
+    "cmocka_pool": partial(run_fixture, "pool"),
     "lab": partial(run_fixture, "lab"),
+    "idle_daemon": partial(run_skip, []),
+    "idle_node_down": partial(run_skip, ["crash C"]),
+    "idle_cmocka": partial(run_fixture, "idle"),
+    "cmocka_timers": partial(run_fixture, "timers"),
+    "link_ramp": run_link_ramp,
 }
 
 

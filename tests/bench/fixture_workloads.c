@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests on three nodes that add, fetch and acknowledge JOBS jobs, for counting what the C fixtures cost.
  *
- * usage: bench-fixture libevent|hiredis|lab JOBS */
+ * The workload `idle` instead waits for JOBS seconds, and `timers` fires JOBS timers.
+ *
+ * usage: bench-fixture libevent|hiredis|pool|lab|idle|timers JOBS */
 #include "disq/outbox.h"
 #include "mockd/cmocka.h"
 #include "mockd/lab.h"
@@ -9,7 +11,7 @@
 
 #include <hiredis/hiredis.h>
 
-enum { BODY_SIZE = 100 };
+enum { BODY_SIZE = 100, POOL_SIZE = 200 };
 
 /* These must be global because the fixture takes the place of a test's state. */
 static long job_count;
@@ -74,6 +76,55 @@ static void hiredis(void **state)
     redisFree(connection);
 }
 
+/* Like `hiredis`, beside many idle connections. */
+static void pool(void **state)
+{
+    const struct mockd_fixture *f = *state;
+    redisContext *connections[POOL_SIZE];
+
+    for (int i = 0; i < POOL_SIZE; i++)
+        connections[i] = redisConnect("127.0.0.1", mockd_server_port(f->server, 0));
+    hiredis(state);
+    for (int i = 0; i < POOL_SIZE; i++)
+        redisFree(connections[i]);
+}
+
+static void idle(void **state)
+{
+    struct mockd_fixture *f = *state;
+    struct disq *client = disq_new(&(struct disq_options){.nodes = f->nodes});
+    struct disq_worker *worker =
+        disq_worker_new(client, &(struct disq_worker_options){.queue = "q", .handler = handle_job});
+    struct disq_libevent *adapter = disq_libevent_new_worker(f->base, client, worker, NULL, NULL);
+    char script[64];
+
+    snprintf(script, sizeof(script), "produce A queue=q delay=%lds\ndrain within 1d", job_count);
+    mockd_assert_step(f, script);
+
+    disq_libevent_free(adapter);
+    disq_worker_free(worker);
+    disq_free(client);
+}
+
+static void on_timer(evutil_socket_t fd, short what, void *ctx)
+{
+}
+
+/* The timers are a millisecond apart, and all pending from the start. */
+static void timers(void **state)
+{
+    struct mockd_fixture *f = *state;
+    char script[64];
+
+    for (long ms = 0; ms < job_count; ms++) {
+        const struct timeval delay = {.tv_sec = ms / 1000, .tv_usec = ms % 1000 * 1000};
+
+        event_base_once(f->base, -1, EV_TIMEOUT, on_timer, NULL, &delay);
+    }
+    snprintf(script, sizeof(script), "wait %ldms", job_count);
+    mockd_assert_step(f, script);
+}
+
 static void lab(void **state)
 {
     struct mockd_lab *simulation = mockd_lab_new(&(struct mockd_options){.nodes = 3});
@@ -96,12 +147,12 @@ static void lab(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        mockd_unit_test(libevent, .cluster.nodes = 3),
-        mockd_unit_test(hiredis, .cluster.nodes = 3),
-        cmocka_unit_test(lab),
+        mockd_unit_test(libevent, .cluster.nodes = 3), mockd_unit_test(hiredis, .cluster.nodes = 3),
+        mockd_unit_test(pool, .cluster.nodes = 3),     mockd_unit_test(idle, .cluster.nodes = 3),
+        mockd_unit_test(timers, .cluster.nodes = 3),   cmocka_unit_test(lab),
     };
 
-    require(argc == 3, "usage: bench-fixture libevent|hiredis|lab JOBS");
+    require(argc == 3, "usage: bench-fixture libevent|hiredis|pool|lab|idle|timers JOBS");
     job_count = strtol(argv[2], NULL, 10);
     memset(body, 'x', BODY_SIZE);
     cmocka_set_test_filter(argv[1]);
