@@ -8,7 +8,7 @@
 enum { A, B, C, NODES };
 enum { DELAY_US = 1000 };
 
-/* A bus with three nodes and an open channel from A to B. A message's kind is a letter that identifies it. */
+/* A bus with three nodes and an open channel from A to B. A message's kind is the index of its letter. */
 struct net {
     struct clock *clock;
     struct bus *bus;
@@ -39,7 +39,7 @@ static void send_letter(struct net *net, struct channel *channel, char letter)
     struct item *item = xcalloc(1, sizeof(*item));
 
     item->net = net;
-    item->base = (struct bus_message){.kind = letter, .free = free_item};
+    item->base = (struct bus_message){.kind = letter - 'a', .free = free_item};
     bus_send(channel->connection, &item->base, false);
 }
 
@@ -47,7 +47,7 @@ static void on_message(void *receiver, struct bus_message *message)
 {
     char *letters = receiver;
 
-    letters[strlen(letters)] = (char)message->kind;
+    letters[strlen(letters)] = (char)('a' + message->kind);
     message->free(message);
 }
 
