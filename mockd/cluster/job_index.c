@@ -31,16 +31,18 @@ static void add_entry(struct job_index *index, const struct ledger_job *record)
     if (job_index_find(index, &record->id) != NULL)
         return;
 
-    struct indexed_job *job = xmalloc(sizeof(*job));
+    struct bytes queue = buffer_bytes(&record->queue->name);
+    struct indexed_job *job = xmalloc(sizeof(*job) + queue.size);
 
     index->added_count++;
     *job = (struct indexed_job){
         .id = record->id,
         .number = index->added_count,
         .retry_s = record->retry_s,
-        .queue = buffer_bytes(&record->queue->name),
+        .queue = {job->queue_name, queue.size},
         .seen_at_event = index->ledger->cluster->log.count,
     };
+    memcpy(job->queue_name, queue.data, queue.size);
     map_add(&index->jobs_by_id, job);
     list_append(&index->jobs, &job->in_list);
 }

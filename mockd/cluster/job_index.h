@@ -19,11 +19,12 @@ struct indexed_job {
     struct job_id id;
     uint64_t number; /* 1-based position among all the jobs that the index has ever had */
     uint32_t retry_s;
-    struct bytes queue; /* borrowed from the ledger */
+    struct bytes queue; /* points to queue_name */
 
     uint64_t seen_at_event; /* the log's event count when the job was last known to be in use */
     struct map_link by_id;
     struct list_node in_list;
+    char queue_name[];
 };
 
 /* Creates an index of the records that the ledger has now. `ledger` is borrowed. */

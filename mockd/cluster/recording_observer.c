@@ -255,10 +255,17 @@ static void record_request(struct recording *recording, struct recorded_conn *co
     buffer_fini(&words);
 }
 
-static void set_job_queue(struct recorded_event *request, const struct ledger_queue *queue)
+static void set_job_queue(struct recording *recording, struct recorded_event *request,
+                          const struct ledger_queue *queue)
 {
-    if (queue != NULL)
-        request->job_queue = queue->number;
+    if (queue == NULL)
+        return;
+
+    uint32_t *number = table_find_or_add(&recording->job_queues, buffer_bytes(&queue->name), sizeof(*number));
+
+    if (*number == 0)
+        *number = (uint32_t)recording->job_queues.count;
+    request->job_queue = *number;
 }
 
 /* Adds what only the ledger knows to the request that has just been recorded. */
@@ -269,7 +276,7 @@ static void annotate_request(struct recording *recording, struct recorded_event 
     const struct command *command = command_find(argv[0]);
 
     if (command != NULL && command_takes_job_ids(command) && argc > 1)
-        set_job_queue(request, ledger_find_queue_of_job(ledger, argv[1]));
+        set_job_queue(recording, request, ledger_find_queue_of_job(ledger, argv[1]));
 
     request->follows_redelivery = ledger->redeliveries > recording->redeliveries_seen;
     recording->redeliveries_seen = ledger->redeliveries;
@@ -277,14 +284,14 @@ static void annotate_request(struct recording *recording, struct recorded_event 
 
 static void on_job_found(void *ctx, struct session *session, struct bytes queue)
 {
-    const struct recording *recording = ctx;
+    struct recording *recording = ctx;
     const struct recorded_conn *conn = session->observed;
 
     if (conn == NULL || conn->last_request == NULL)
         return;
     conn->last_request->has_found_job = true;
     if (recording->keeps_summaries)
-        set_job_queue(conn->last_request, ledger_find_queue(recording->ledger, queue));
+        set_job_queue(recording, conn->last_request, ledger_find_queue(recording->ledger, queue));
 }
 
 static void on_request(void *ctx, struct session *session, const struct bytes *argv, size_t argc)

@@ -11,7 +11,7 @@
 
 /* Has no padding, because its bytes are a map key. */
 struct sequence_key {
-    uint64_t queue; /* address of the struct ledger_queue */
+    uint64_t queue_hash; /* a sequence can outlive its struct ledger_queue */
     uint64_t body_hash;
 };
 
@@ -43,7 +43,7 @@ static struct bytes get_match_key(const void *entry)
 /* Returns the sequence that the job belongs to. The caller must pass it to release_sequence. */
 static struct sequence *acquire_sequence(struct resends *resends, const struct ledger_job *job)
 {
-    struct sequence wanted = {.key = {(uintptr_t)job->queue, job->body_hash}};
+    struct sequence wanted = {.key = {job->queue->name_hash, job->body_hash}};
     struct sequence *sequence = map_get(&resends->sequences_by_key, get_sequence_key(&wanted));
 
     if (sequence != NULL) {
