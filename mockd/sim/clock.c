@@ -7,9 +7,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-/* Timers due within this interval go in a separate heap. Most timers expire within milliseconds, and
- * inserting them into a heap that may contain a million job timers would be slow. */
-#define SOON_US INT64_C(1000000)
+/* A later timer does not join clock->in_order, because it would keep out all those that are due before it. */
+enum { IN_ORDER_AHEAD_MAX_US = 2000 };
 
 /* A host fires the quiet ticks without a break, and must still get to read its sockets. */
 #define QUIET_MAX_US INT64_C(10000000)
@@ -19,115 +18,82 @@
 
 /* ---- Heap ---- */
 
-/* A heap entry. `at_us` duplicates the timer's field so that most comparisons avoid the cache miss of
- * dereferencing the timer. */
-struct heap_slot {
-    int64_t at_us;
-    struct timer *timer;
-};
+/* The timers form a pairing heap: a tree in which each timer precedes its children. Most job timers are
+ * disarmed long before their time. That usually takes a few steps here, even beside a million others, whereas
+ * an array-based heap would sift them through all of its levels. */
 
-/* A 4-ary heap is half as deep as a binary heap, and sibling slots share a cache line. */
-enum { CHILDREN = 4 };
-
-static void heap_fini(struct heap *heap)
-{
-    free(heap->slots);
-    *heap = (struct heap){0};
-}
-
-static struct timer *heap_top(const struct heap *heap)
-{
-    return heap->count > 0 ? heap->slots[1].timer : NULL;
-}
-
-static bool heap_slot_precedes(const struct heap_slot *a, const struct heap_slot *b)
+static bool timer_precedes(const struct timer *a, const struct timer *b)
 {
     if (a->at_us != b->at_us)
         return a->at_us < b->at_us;
-    return a->timer->order < b->timer->order;
+    return a->order < b->order;
 }
 
-/* Indexes are 1-based, so the children of slot 1 are 2 to 5, those of slot 2 are 6 to 9, and so on. */
-static size_t heap_parent_index(size_t index)
+/* Makes `link` point to `timer`, which may be NULL. */
+static void set_link(struct timer **link, struct timer *timer)
 {
-    return (index + CHILDREN - 2) / CHILDREN;
+    *link = timer;
+    if (timer != NULL)
+        timer->link = link;
 }
 
-static size_t heap_first_child_index(size_t index)
+static inline struct timer *add_child(struct timer *parent, struct timer *child)
 {
-    return CHILDREN * (index - 1) + 2;
+    set_link(&child->sibling, parent->child);
+    set_link(&parent->child, child);
+    return parent;
 }
 
-static void heap_set_slot(struct heap *heap, size_t index, struct heap_slot slot)
+/* Joins two trees, and returns the root. The caller must set its `sibling` and `link`. */
+static inline struct timer *meld(struct timer *a, struct timer *b)
 {
-    heap->slots[index] = slot;
-    slot.timer->heap_index = (uint32_t)index;
+    return timer_precedes(a, b) ? add_child(a, b) : add_child(b, a);
 }
 
-/* Returns the index of the child that expires first, or 0 if the slot at `index` has no children. */
-static size_t find_earliest_child(const struct heap *heap, size_t index)
+/* Like meld, for `first` and all its siblings. Melding them in pairs first keeps the amortized cost of a
+ * removal logarithmic. */
+static struct timer *meld_siblings(struct timer *first)
 {
-    size_t first = heap_first_child_index(index);
-    size_t earliest = first;
+    struct timer *pairs = NULL; /* in reverse order */
 
-    if (first > heap->count)
-        return 0;
-    for (size_t child = first + 1; child < first + CHILDREN && child <= heap->count; child++)
-        if (heap_slot_precedes(&heap->slots[child], &heap->slots[earliest]))
-            earliest = child;
-    return earliest;
-}
+    while (first != NULL && first->sibling != NULL) {
+        struct timer *rest = first->sibling->sibling;
+        struct timer *pair = meld(first, first->sibling);
 
-/* Inserts `slot` at the vacant position `index`, sifting it up or down to restore the heap order. */
-static void heap_sift(struct heap *heap, size_t index, struct heap_slot slot)
-{
-    assert(index > 0 && index <= heap->count);
-
-    /* Move the vacancy up past later parents. */
-    while (index > 1) {
-        size_t parent = heap_parent_index(index);
-
-        if (!heap_slot_precedes(&slot, &heap->slots[parent]))
-            break;
-        heap_set_slot(heap, index, heap->slots[parent]);
-        index = parent;
+        pair->sibling = pairs;
+        pairs = pair;
+        first = rest;
     }
 
-    /* Move it down past earlier children. */
-    for (;;) {
-        size_t child = find_earliest_child(heap, index);
+    struct timer *root = first; /* the odd one out, if any */
 
-        if (child == 0 || !heap_slot_precedes(&heap->slots[child], &slot))
-            break;
-        heap_set_slot(heap, index, heap->slots[child]);
-        index = child;
+    while (pairs != NULL) {
+        struct timer *pair = pairs;
+
+        pairs = pair->sibling;
+        root = root != NULL ? meld(root, pair) : pair;
     }
-
-    heap_set_slot(heap, index, slot);
+    return root;
 }
 
-static void heap_insert_or_update(struct heap *heap, struct timer *timer)
+static void heap_insert(struct heap *heap, struct timer *timer)
 {
-    /* A timer that is not in the heap starts in a new last slot. Slot 0 is never used. */
-    if (timer->heap_index == 0) {
-        while (heap->count + 1 >= heap->capacity)
-            heap->slots = array_grow(heap->slots, heap->capacity++, sizeof(*heap->slots));
-        assert(heap->count < UINT32_MAX);
-        heap->count++;
-        timer->heap_index = (uint32_t)heap->count;
-    }
-
-    heap_sift(heap, timer->heap_index, (struct heap_slot){timer->at_us, timer});
+    timer->child = NULL;
+    set_link(&heap->root, heap->root != NULL ? meld(heap->root, timer) : timer);
+    heap->root->sibling = NULL;
 }
 
-static void heap_remove(struct heap *heap, struct timer *timer)
+static inline void heap_remove(struct timer *timer)
 {
-    struct heap_slot last = heap->slots[heap->count--];
+    struct timer *replacement = timer->sibling;
 
-    assert(timer->heap_index <= heap->count + 1 && heap->slots[timer->heap_index].timer == timer);
-    if (last.timer != timer)
-        heap_sift(heap, timer->heap_index, last);
-    timer->heap_index = 0;
+    assert(*timer->link == timer);
+    if (timer->child != NULL) {
+        replacement = timer->child->sibling != NULL ? meld_siblings(timer->child) : timer->child;
+        set_link(&replacement->sibling, timer->sibling);
+    }
+    set_link(timer->link, replacement);
+    timer->link = NULL;
 }
 
 /* ---- Clock ---- */
@@ -142,8 +108,6 @@ struct clock *clock_new(int64_t start_us)
 
 void clock_free(struct clock *clock)
 {
-    heap_fini(&clock->timers[TIMER_SOON]);
-    heap_fini(&clock->timers[TIMER_LATER]);
     free(clock);
 }
 
@@ -197,43 +161,56 @@ int64_t clock_to_real_time_us(const struct clock *clock, int64_t at_us)
     return clock->is_exact ? real_us : real_us + 1;
 }
 
-static struct heap *get_timer_heap(struct clock *clock, const struct timer *timer)
+static bool is_in_order(const struct clock *clock, const struct timer *timer)
 {
-    return timer->heap == TIMER_DUE ? &timer->group->due : &clock->timers[timer->heap];
+    if (timer->at_us - clock->now_us > IN_ORDER_AHEAD_MAX_US)
+        return false;
+    return clock->last_in_order == NULL || clock->last_in_order->at_us <= timer->at_us;
 }
 
-static void move_timer(struct clock *clock, struct timer *timer, enum timer_heap heap)
+static void append_in_order(struct clock *clock, struct timer *timer)
 {
-    if (timer_is_armed(timer) && timer->heap != heap)
-        heap_remove(get_timer_heap(clock, timer), timer);
-    timer->heap = (uint8_t)heap;
-    heap_insert_or_update(get_timer_heap(clock, timer), timer);
+    struct timer *last = clock->last_in_order;
+
+    timer->child = NULL;
+    timer->sibling = NULL;
+    set_link(last != NULL ? &last->child : &clock->in_order.root, timer);
+    clock->last_in_order = timer;
 }
 
 void clock_arm(struct clock *clock, struct timer *timer, int64_t at_us)
 {
     assert(timer->fire != NULL);
+    clock_disarm(clock, timer);
     timer->at_us = at_us > clock->now_us ? at_us : clock->now_us;
     timer->order = ++clock->armed;
-    move_timer(clock, timer, timer->at_us - clock->now_us < SOON_US ? TIMER_SOON : TIMER_LATER);
+    if (is_in_order(clock, timer))
+        append_in_order(clock, timer);
+    else
+        heap_insert(&clock->timers, timer);
 }
 
 void clock_disarm(struct clock *clock, struct timer *timer)
 {
-    if (timer_is_armed(timer))
-        heap_remove(get_timer_heap(clock, timer), timer);
+    if (!timer_is_armed(timer))
+        return;
+
+    if (timer == clock->last_in_order) {
+        bool is_first = timer == clock->in_order.root;
+
+        clock->last_in_order = is_first ? NULL : container_of(timer->link, struct timer, child);
+    }
+    heap_remove(timer);
 }
 
 struct timer *clock_peek_timer(const struct clock *clock)
 {
-    const struct heap *soon = &clock->timers[TIMER_SOON];
-    const struct heap *later = &clock->timers[TIMER_LATER];
+    struct timer *in_order = clock->in_order.root;
+    struct timer *other = clock->timers.root;
 
-    if (soon->count == 0)
-        return heap_top(later);
-    if (later->count > 0 && heap_slot_precedes(&later->slots[1], &soon->slots[1]))
-        return heap_top(later);
-    return heap_top(soon);
+    if (in_order == NULL)
+        return other;
+    return other != NULL && timer_precedes(other, in_order) ? other : in_order;
 }
 
 int64_t clock_next_deadline_us(const struct clock *clock)
@@ -243,7 +220,7 @@ int64_t clock_next_deadline_us(const struct clock *clock)
     return first != NULL ? first->at_us : CLOCK_NEVER;
 }
 
-size_t clock_fire_due_timers(struct clock *clock)
+__attribute__((noinline)) static size_t fire_due_timers(struct clock *clock)
 {
     uint64_t last_order = clock->armed;
     size_t fired = 0;
@@ -258,16 +235,22 @@ size_t clock_fire_due_timers(struct clock *clock)
         if (timer->order > last_order)
             break;
 
+        clock_disarm(clock, timer);
         if (timer->group != NULL && timer->group->paused > 0) {
-            move_timer(clock, timer, TIMER_DUE); /* timer_group_resume will rearm it */
+            heap_insert(&timer->group->due, timer); /* timer_group_resume will rearm it */
         } else {
-            clock_disarm(clock, timer);
             clock->fired_at_us = MAX(clock->fired_at_us, clock->now_us);
             timer->fire(timer);
             fired++;
         }
     }
     return fired;
+}
+
+size_t clock_fire_due_timers(struct clock *clock)
+{
+    /* The loop asks several times for each request, so keep this check small enough to be inlined. */
+    return clock_next_deadline_us(clock) <= clock->now_us ? fire_due_timers(clock) : 0;
 }
 
 /* ---- Ticks ---- */
@@ -298,36 +281,28 @@ static int64_t get_idle_until_us(const struct tick *tick)
     return timer->at_us + count_repetitions(tick, MIN(until_us, timer->at_us + IDLE_MAX_US)) * TICK_US;
 }
 
-/* Returns the earliest of `limit_us` and the times of the timers in the subtree at `index`, where a tick
- * counts only from the time that `get_limit_us` returns. */
-static int64_t search_heap(const struct heap *heap, size_t index, tick_limit_fn *get_limit_us,
-                           int64_t limit_us)
+/* Returns the earliest of `limit_us` and the times of the timers in the tree of `timer`, which may be NULL. A
+ * tick counts only from the time that `get_limit_us` returns. */
+static int64_t search_heap(const struct timer *timer, tick_limit_fn *get_limit_us, int64_t limit_us)
 {
-    const struct timer *timer = heap->slots[index].timer;
-
-    if (timer->at_us >= limit_us)
+    if (timer == NULL || timer->at_us >= limit_us)
         return limit_us;
     if (!timer->is_tick)
         return timer->at_us;
 
     int64_t tick_limit_us = get_limit_us(container_of(timer, const struct tick, timer));
     int64_t next_us = MIN(MAX(tick_limit_us, timer->at_us), limit_us);
-    size_t first = heap_first_child_index(index);
 
-    for (size_t child = first; child < first + CHILDREN && child <= heap->count; child++)
-        next_us = search_heap(heap, child, get_limit_us, next_us);
+    for (const struct timer *child = timer->child; child != NULL; child = child->sibling)
+        next_us = search_heap(child, get_limit_us, next_us);
     return next_us;
 }
 
 static int64_t search_timers(const struct clock *clock, tick_limit_fn *get_limit_us, int64_t limit_us)
 {
-    int64_t next_us = limit_us;
+    int64_t next_us = search_heap(clock->in_order.root, get_limit_us, limit_us);
 
-    for (size_t i = 0; i < ARRAY_LEN(clock->timers); i++) {
-        if (clock->timers[i].count > 0)
-            next_us = search_heap(&clock->timers[i], 1, get_limit_us, next_us);
-    }
-    return next_us;
+    return search_heap(clock->timers.root, get_limit_us, next_us);
 }
 
 int64_t clock_next_event_us(const struct clock *clock)
@@ -384,12 +359,11 @@ void timer_group_resume(struct timer_group *group, struct clock *clock)
     assert(group->paused > 0);
     if (--group->paused > 0)
         return;
-    while (heap_top(&group->due) != NULL)
-        clock_arm(clock, heap_top(&group->due), clock->now_us);
+    while (group->due.root != NULL)
+        clock_arm(clock, group->due.root, clock->now_us);
 }
 
 void timer_group_fini(struct timer_group *group)
 {
-    assert(group->due.count == 0);
-    heap_fini(&group->due);
+    assert(group->due.root == NULL);
 }

@@ -16,9 +16,7 @@ typedef void timer_fn(struct timer *timer);
 
 /* A min-heap of timers ordered by expiration time. A zero-initialized heap is empty. */
 struct heap {
-    struct heap_slot *slots; /* 1-based array; slots[0] is unused */
-    size_t count;
-    size_t capacity;
+    struct timer *root; /* the earliest timer */
 };
 
 /* A set of timers that are paused together, such as those of a frozen node. A zero-initialized group is ready
@@ -28,22 +26,17 @@ struct timer_group {
     struct heap due; /* timers that expired while the group was paused */
 };
 
-enum timer_heap {
-    TIMER_SOON,  /* the clock's heap for timers armed less than one second ahead */
-    TIMER_LATER, /* the clock's heap for all other timers */
-    TIMER_DUE,   /* the `due` heap of the timer's group */
-};
-
 /* A one-shot timer. Embed it in the owning struct and use container_of in `fire`. To initialize a timer, zero
  * every field except `fire` and `group`. Keep this struct small, because every job has one. */
 struct timer {
     timer_fn *fire;
     struct timer_group *group; /* NULL if the timer is not in a group */
     int64_t at_us;
-    uint64_t order;      /* sequence number that breaks ties between timers with equal at_us */
-    uint32_t heap_index; /* position in the heap, or 0 if disarmed */
-    uint8_t heap;        /* an enum timer_heap value */
-    bool is_tick;        /* true if the timer is part of a struct tick */
+    uint64_t order;        /* sequence number that breaks ties between timers with equal at_us */
+    struct timer *child;   /* first of its children in the heap */
+    struct timer *sibling; /* next child of the same parent */
+    struct timer **link;   /* the pointer by which the heap reaches this timer, or NULL if disarmed */
+    bool is_tick;          /* true if the timer is part of a struct tick */
 };
 
 /* A timer that keeps rearming itself, and usually has little to do. It fires like any other timer, but while
@@ -92,7 +85,11 @@ struct clock {
     int64_t behind_us; /* rounding offset applied by clock_read */
     bool is_exact;     /* true if real time pauses during processing; disables rounding */
 
-    struct heap timers[TIMER_DUE];
+    /* Messages are due soon, and mostly in the order in which they were sent. Such timers have a heap of
+     * their own, in which each is the only child of the previous one, so that it works as a queue. */
+    struct heap in_order;
+    struct timer *last_in_order; /* NULL if that heap is empty */
+    struct heap timers;          /* all the others */
 };
 
 /* Parameters for a clock that follows real time. A zero-initialized struct selects virtual time. */
@@ -137,7 +134,7 @@ void clock_disarm(struct clock *clock, struct timer *timer);
 
 static inline bool timer_is_armed(const struct timer *timer)
 {
-    return timer->heap_index != 0;
+    return timer->link != NULL;
 }
 
 /* Returns the earliest timer, or NULL if none is armed. */
@@ -165,7 +162,7 @@ size_t clock_fire_due_timers(struct clock *clock);
 void timer_group_pause(struct timer_group *group);
 void timer_group_resume(struct timer_group *group, struct clock *clock);
 
-/* Frees the group's memory. The group must have no expired timers waiting to fire. */
+/* Ends the group, which must have no expired timers waiting to fire. */
 void timer_group_fini(struct timer_group *group);
 
 #endif
