@@ -1,19 +1,16 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/cluster/holds.h"
 
+#include "mockd/cluster/ledger.h"
 #include "mockd/conn/loop.h"
 #include "mockd/conn/session.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
-static struct bytes hold_key(const void *entry)
+void holds_init(struct holds *holds, struct ledger *ledger)
 {
-    return job_id_bytes(&((const struct hold *)entry)->id);
-}
-
-void holds_init(struct holds *holds)
-{
-    map_init(&holds->by_id, hold_key, offsetof(struct hold, by_id));
+    holds->ledger = ledger;
     list_init(&holds->by_receipt);
     list_init(&holds->by_start);
 }
@@ -21,13 +18,14 @@ void holds_init(struct holds *holds)
 void holds_fini(struct holds *holds)
 {
     LIST_FOR_EACH_SAFE (struct hold, hold, &holds->by_receipt, by_receipt)
-        holds_remove(holds, hold);
-    map_fini(&holds->by_id);
+        free(hold);
 }
 
 struct hold *holds_find(const struct holds *holds, const struct job_id *id)
 {
-    return map_get(&holds->by_id, job_id_bytes(id));
+    const struct ledger_job *job = ledger_find_open_job(holds->ledger, id);
+
+    return job != NULL ? job->hold : NULL;
 }
 
 const struct hold *holds_find_latest(const struct holds *holds)
@@ -62,7 +60,7 @@ struct hold *holds_add(struct holds *holds, const struct job_id *id, const struc
     const struct client *client = &session->client;
     const char *holder = client->label != NULL ? client->label : client->address;
     size_t holder_size = strlen(holder) + 1;
-    struct hold *earlier = holds_find(holds, id);
+    struct ledger_job *job = ledger_find_open_job(holds->ledger, id);
     struct hold *hold = xmalloc(sizeof(*hold) + holder_size);
 
     *hold = (struct hold){
@@ -75,9 +73,9 @@ struct hold *holds_add(struct holds *holds, const struct job_id *id, const struc
     };
     memcpy(hold->holder, holder, holder_size);
 
-    if (earlier != NULL)
-        holds_remove(holds, earlier);
-    map_add(&holds->by_id, hold);
+    if (job->hold != NULL)
+        holds_remove(holds, job->hold);
+    job->hold = hold;
     list_append(&holds->by_receipt, &hold->by_receipt);
     list_append(&holds->by_start, &hold->by_start);
     return hold;
@@ -100,6 +98,8 @@ static struct hold *find_next_in_line(const struct holds *holds, const struct ho
 
 void holds_finish(struct holds *holds, struct hold *hold, int64_t real_us)
 {
+    assert(hold->by_receipt.next != NULL);
+
     struct hold *next = find_next_in_line(holds, hold);
 
     if (next != NULL) {
@@ -112,7 +112,11 @@ void holds_finish(struct holds *holds, struct hold *hold, int64_t real_us)
 
 void holds_remove(struct holds *holds, struct hold *hold)
 {
-    map_remove(&holds->by_id, hold);
+    struct ledger_job *job = ledger_find_open_job(holds->ledger, &hold->id);
+
+    /* The event that ends the hold may have closed the record. */
+    if (job != NULL)
+        job->hold = NULL;
     list_remove(&hold->by_receipt);
     list_remove(&hold->by_start);
     free(hold);

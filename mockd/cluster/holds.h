@@ -10,9 +10,9 @@
  * node, use any connection for any command, and fetch more jobs before it has finished this one. */
 
 #include "mockd/base/list.h"
-#include "mockd/base/map.h"
 #include "mockd/node/job_id.h"
 
+struct ledger;
 struct loop;
 struct session;
 struct supervised_service;
@@ -32,7 +32,6 @@ struct hold {
     int working_node;
     uint32_t working_client;
 
-    struct map_link by_id;
     struct list_node by_receipt;
     struct list_node by_start;
     char holder[]; /* name of the connection that received the job, which may since have closed */
@@ -40,12 +39,15 @@ struct hold {
 
 /* At most one hold per job. Both lists begin with the earliest. */
 struct holds {
-    struct map by_id;
+    struct ledger *ledger; /* its records point to the holds */
     struct list_node by_receipt;
     struct list_node by_start;
 };
 
-void holds_init(struct holds *holds);
+/* `ledger` is borrowed. A hold must end no later than the event that closes its job's record. */
+void holds_init(struct holds *holds, struct ledger *ledger);
+
+/* Frees the holds without updating their records, so call it only when the ledger is freed too. */
 void holds_fini(struct holds *holds);
 
 /* Returns the hold on a job, or NULL. */
