@@ -74,14 +74,23 @@ static void *link_to_entry(const struct map *map, struct map_link *link)
     return (char *)link - map->link_offset;
 }
 
-void *map_get(const struct map *map, struct bytes key)
+static inline void *find_entry(const struct map *map, struct bytes key)
 {
-    if (map->count == 0)
-        return NULL;
     for (struct map_link *link = *find_bucket(map, key); link != NULL; link = link->next)
         if (bytes_equal(map->key_of(link_to_entry(map, link)), key))
             return link_to_entry(map, link);
     return NULL;
+}
+
+__attribute__((flatten)) void *map_get(const struct map *map, struct bytes key)
+{
+    if (map->count == 0)
+        return NULL;
+
+    /* With a constant size, the keys are compared without a call to memcmp. */
+    if (key.size == ID_KEY_SIZE)
+        return find_entry(map, (struct bytes){key.data, ID_KEY_SIZE});
+    return find_entry(map, key);
 }
 
 static void insert_link(struct map *map, struct map_link *link)

@@ -10,7 +10,8 @@ enum { WORD_BITS = 64 };
 
 void node_set_clear(struct node_set *set)
 {
-    free(set->overflow);
+    if (set->overflow != NULL)
+        free(set->overflow);
     *set = (struct node_set){0};
 }
 
