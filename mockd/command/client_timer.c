@@ -60,7 +60,7 @@ static void check_blocked_client(struct client *client)
     }
 
     warn_if_overdue(client);
-    log_begin_cause(node->log, client->label, bytes_of(timed_out ? "timeout" : "leaving"), 0);
+    log_begin_cause(node->log, client->label, timed_out ? "timeout" : "leaving", 0);
     if (timed_out)
         buffer_add_text(&client->out, client->wait->timeout_reply);
     else

@@ -30,15 +30,15 @@ static void on_job_timer(struct timer *timer)
     }
 
     if (has_expired) {
-        log_begin_cause(node->log, "", bytes_of("TTL"), 0);
+        log_begin_cause(node->log, "", "TTL", 0);
         node_drop_job(job, GONE_TTL);
     } else if (job->state == JOB_ACKED) {
-        log_begin_cause(node->log, "", bytes_of("GC"), 0);
+        log_begin_cause(node->log, "", "GC", 0);
         ack_handle_gc_timer(job);
     } else {
         const char *cause = (job->flags & JOB_WAS_QUEUED) != 0 ? "RETRY" : "DELAY";
 
-        log_begin_cause(node->log, "", bytes_of(cause), 0);
+        log_begin_cause(node->log, "", cause, 0);
         replication_handle_timer(job);
     }
     log_end_cause(node->log);
@@ -93,21 +93,26 @@ struct bytes job_body(const struct job *job)
     return (struct bytes){job->data + job->queue_size, job->body_size};
 }
 
+static const struct log_word state_names[] = {
+    [JOB_WAIT_REPL] = LOG_WORD("wait-repl"),
+    [JOB_ACTIVE] = LOG_WORD("active"),
+    [JOB_QUEUED] = LOG_WORD("queued"),
+    [JOB_ACKED] = LOG_WORD("acked"),
+};
+
 const char *job_state_name(enum job_state state)
 {
-    static const char *const names[] = {[JOB_WAIT_REPL] = "wait-repl",
-                                        [JOB_ACTIVE] = "active",
-                                        [JOB_QUEUED] = "queued",
-                                        [JOB_ACKED] = "acked"};
-
     assert(state < JOB_STATE_COUNT);
-    return names[state];
+    return state_names[state].text;
 }
 
 /* Logs a state change for the job. `state` is a state name, or "gone" if the job was deleted. */
-static void job_log(const struct job *job, const char *state)
+static void job_log(const struct job *job, const struct log_word *state)
 {
-    log_event(job_node(job)->log, EVENT_JOB, .node = job_node(job)->name, .word = state, .job = job->id.text);
+    const struct node *node = job_node(job);
+
+    if (log_is_enabled(node->log))
+        log_add_job_state(node->log, &node->log_name, state, job->id.text);
 }
 
 /* Valid transitions are wait-repl to active, active to queued and back, and active to acked. YOURJOBS can
@@ -122,7 +127,7 @@ void job_set_state(struct job *job, enum job_state to)
     if (to == JOB_ACKED || job->state == JOB_ACKED)
         node_set_clear(&job->nodes_confirmed);
     job->state = (uint8_t)to;
-    job_log(job, job_state_name(to));
+    job_log(job, &state_names[to]);
 }
 
 int64_t job_wakeup_ms(const struct job *job)
@@ -186,9 +191,10 @@ void node_register_job(struct job *job, enum node_event reason)
 
 void node_unregister_job(struct job *job)
 {
+    static const struct log_word gone = LOG_WORD("gone");
     struct node *node = job_node(job);
 
-    job_log(job, "gone");
+    job_log(job, &gone);
     map_remove(&node->jobs, job);
     age_list_remove(&node->jobs_by_age, &job->by_age);
 }

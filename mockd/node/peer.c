@@ -41,6 +41,7 @@ static void insert_known_peer(struct peer *peer)
     memmove(node->known + at + 1, node->known + at, (node->known_count - at) * sizeof(peer));
     node->known[at] = peer;
     node->known_count++;
+    memset(node->senders, 0, sizeof(node->senders));
 }
 
 static void remove_known_peer(const struct peer *peer)
@@ -52,6 +53,7 @@ static void remove_known_peer(const struct peer *peer)
     while (node->known[at] != peer) /* nodes.conf may contain duplicate IDs */
         at++;
     node->known_count--;
+    memset(node->senders, 0, sizeof(node->senders));
     memmove(node->known + at, node->known + at + 1, (node->known_count - at) * sizeof(peer));
 }
 
@@ -160,6 +162,15 @@ struct peer *peer_find_established(const struct node *node, const char *id)
     struct peer *peer = peer_find(node, id);
 
     return peer != NULL && !peer->is_in_handshake ? peer : NULL;
+}
+
+struct peer *peer_find_sender(struct node *node, const char *id, int bus_index)
+{
+    struct peer **cached = &node->senders[(unsigned)bus_index % SENDER_CACHE_SIZE];
+
+    if (*cached == NULL || memcmp((*cached)->id.text, id, NODE_ID_SIZE) != 0)
+        *cached = peer_find_established(node, id);
+    return *cached;
 }
 
 void peer_connect(struct peer *peer)

@@ -77,6 +77,9 @@ struct peer *peer_find(const struct node *node, const char *id);
 /* Like peer_find, but ignores peers that are still in a handshake, because their IDs are placeholders. */
 struct peer *peer_find_established(const struct node *node, const char *id);
 
+/* Like peer_find_established, but faster if the last message from `bus_index` had the same sender. */
+struct peer *peer_find_sender(struct node *node, const char *id, int bus_index);
+
 /* Opens the channel to the peer. The channel must not already be open. */
 void peer_connect(struct peer *peer);
 

@@ -5,6 +5,7 @@
 #include "mockd/base/multimap.h"
 #include "mockd/sim/clock.h"
 #include "mockd/sim/inbox.h"
+#include "mockd/sim/log_store.h"
 
 /* The cluster bus, which simulates the network between nodes. Nodes are numbered from 0. A node opens a
  * channel to a peer, and the channel carries messages in order in both directions, like a TCP connection.
@@ -69,7 +70,7 @@ struct bus_message {
     struct bus *bus;
 };
 
-enum { BUS_BACKLOG_MAX_BYTES = 32 << 20 };
+enum { BUS_BACKLOG_MAX_BYTES = 32 << 20, BUS_SPARES_MAX = 256 };
 
 /* Message kind that the bus uses to notify a node of a lost channel. */
 enum { BUS_SIGNAL = -1 };
@@ -168,7 +169,8 @@ struct bus_transport {
 
 struct bus_node {
     char *name;
-    const char *host; /* listening address; owned by the bus if the node is remote */
+    struct log_word log_name; /* the same, but only for a local node */
+    const char *host;         /* listening address; owned by the bus if the node is remote */
     int port;
     bus_deliver_fn *deliver; /* NULL while the node is down */
     void *receiver;
@@ -198,6 +200,8 @@ struct bus {
     struct list_node waiting;              /* connections held by a fault since they were opened */
     struct bus_node *nodes;                /* node_count local nodes, followed by the remote nodes */
     int remote_count;
+    struct bus_message *spares[BUS_SPARES_MAX]; /* see bus_recycle */
+    size_t spare_count;
 
     /* Set this before detaching every node for good. Otherwise, each node would notify all the remaining
      * ones, and bus_detach would scan those notifications once for every node. */
@@ -219,6 +223,11 @@ void bus_free(struct bus *bus);
 /* Re-evaluates which messages are held after the faults change. In-flight messages that a fault now blocks
  * are held, and messages that are no longer blocked are released in order. */
 void bus_update_held_messages(struct bus *bus);
+
+static inline bool bus_is_local(const struct bus *bus, int index)
+{
+    return index >= 0 && index < bus->node_count;
+}
 
 /* Returns the node's name, HOST:PORT for a remote node, or "?" if `index` is negative. */
 const char *bus_node_name(const struct bus *bus, int index);
@@ -291,6 +300,13 @@ bool bus_is_node_frozen(const struct bus *bus, int index);
 /* Sends `message` back on the channel that `received` arrived on, and takes ownership of `message`. The
  * message is lost if that channel is closed. */
 void bus_reply(const struct bus_message *received, struct bus_message *message);
+
+/* Keeps the memory of a delivered message for bus_take_spare, or frees it. It must have come from malloc,
+ * start with its struct bus_message, and own nothing else. */
+void bus_recycle(struct bus *bus, struct bus_message *message);
+
+/* Returns the memory of a recycled message, which the caller then owns, or NULL if there is none. */
+void *bus_take_spare(struct bus *bus);
 
 /* Cancels the message delays caused by the fault `cause`, or by all faults if `cause` is NULL. */
 void bus_cancel_delay(struct bus *bus, const void *cause);

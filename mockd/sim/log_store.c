@@ -72,7 +72,7 @@ void log_store_fini(struct log_store *store)
 
 /* ---- Writing ---- */
 
-static void add_chunk(struct log_store *store, size_t capacity)
+__attribute__((noinline)) static void add_chunk(struct log_store *store, size_t capacity)
 {
     struct log_chunk *chunk = xmalloc(sizeof(*chunk) + capacity);
 
@@ -114,6 +114,13 @@ static inline char *put_name(char *at, const char *name)
             return at + i + 1;
     }
     return put_string(at, name, strnlen(name, EVENT_NAME_SIZE - 1));
+}
+
+/* Also writes the padding, which the next field overwrites. */
+static inline char *put_word(char *at, const struct log_word *word)
+{
+    put(at, word, sizeof(*word));
+    return at + word->size;
 }
 
 static inline char *put_bytes(char *at, struct bytes bytes)
@@ -197,69 +204,89 @@ static char *put_details(char *start, const struct log_event *event)
 }
 
 /* Writes the fields from HAS_TIME to HAS_SAME_JOB that the event needs, and adds their flags. */
-static char *put_common_fields(char *at, struct log_store *store, const struct log_event *event,
-                               unsigned *flags)
+static inline char *put_common_fields(char *at, struct log_store *store, int64_t at_us, uint64_t message,
+                                      const char *job, unsigned *flags)
 {
     struct log_context *context = &store->end;
 
-    if (event->at_us != context->at_us) {
+    if (at_us != context->at_us) {
         *flags |= HAS_TIME;
-        context->at_us = event->at_us;
+        context->at_us = at_us;
         context->nth = 0;
-        at = put(at, &event->at_us, sizeof(event->at_us));
+        at = put(at, &at_us, sizeof(at_us));
     }
     context->nth++;
 
-    if (event->message != 0) {
+    if (message != 0) {
         *flags |= HAS_MESSAGE;
-        at = put(at, &event->message, sizeof(event->message));
+        at = put(at, &message, sizeof(message));
     }
 
-    if (is_empty(event->job))
+    if (is_empty(job))
         return at;
     store->string_size += EVENT_JOB_SIZE;
-    if (context->job != NULL && memcmp(event->job, context->job, EVENT_JOB_SIZE) == 0) {
+    if (context->job != NULL && memcmp(job, context->job, EVENT_JOB_SIZE) == 0) {
         *flags |= HAS_SAME_JOB;
         return at;
     }
     *flags |= HAS_NEW_JOB;
     context->job = at;
-    return put_string(at, event->job, EVENT_JOB_SIZE);
+    return put_string(at, job, EVENT_JOB_SIZE);
+}
+
+/* Makes room for a record, and returns the position of its names. */
+static inline char *begin_record(struct log_store *store, size_t size_max)
+{
+    if (store->room < size_max)
+        add_chunk(store, MAX(size_max, CHUNK_CAPACITY_MIN));
+    return store->last->end + sizeof(struct record_header);
+}
+
+/* Completes the record whose fields extend from `names` to `end`. */
+static inline void end_record(struct log_store *store, char *names, char *end, int kind, unsigned flags)
+{
+    char *record = names - sizeof(struct record_header);
+
+    store->last->end = end;
+    store->room -= (size_t)(end - record);
+    store->count++;
+    put(record, &(struct record_header){(uint8_t)kind, (uint8_t)flags}, sizeof(struct record_header));
 }
 
 void log_store_append(struct log_store *store, const struct log_event *event)
 {
-    unsigned flags = 0;
-    size_t size_max = RECORD_BASE_SIZE_MAX;
-
-    if (may_have_details(event)) {
-        size_t size = measure_details(event);
-
-        flags = HAS_DETAILS;
-        size_max += size;
-        store->string_size += size;
-    }
-    if (store->room < size_max)
-        add_chunk(store, MAX(size_max, CHUNK_CAPACITY_MIN));
-
-    char *record = store->last->end;
-    char *names = record + sizeof(struct record_header);
+    bool has_details = may_have_details(event);
+    size_t details_size = has_details ? measure_details(event) : 0;
+    unsigned flags = has_details ? HAS_DETAILS : 0;
+    char *names = begin_record(store, RECORD_BASE_SIZE_MAX + details_size);
     char *at = names;
 
     at = put_name(at, event->node);
     at = put_name(at, event->from);
     at = put_name(at, event->word);
     at = put_name(at, event->by);
+    store->string_size += (size_t)(at - names) + details_size;
+
+    at = put_common_fields(at, store, event->at_us, event->message, event->job, &flags);
+    if (has_details)
+        at = put_details(at, event);
+    end_record(store, names, at, (int)event->kind, flags);
+}
+
+void log_store_append_job_event(struct log_store *store, const struct log_job_event *event)
+{
+    unsigned flags = 0;
+    char *names = begin_record(store, RECORD_BASE_SIZE_MAX);
+    char *at = names;
+
+    at = put_word(at, event->node);
+    at = event->sender != NULL ? put_word(at, event->sender) : put_name(at, event->client);
+    at = put_word(at, event->word);
+    at = put_name(at, event->by);
     store->string_size += (size_t)(at - names);
 
-    at = put_common_fields(at, store, event, &flags);
-    put(record, &(struct record_header){(uint8_t)event->kind, (uint8_t)flags}, sizeof(struct record_header));
-    if ((flags & HAS_DETAILS) != 0)
-        at = put_details(at, event);
-
-    store->last->end = at;
-    store->room -= (size_t)(at - record);
-    store->count++;
+    at = put_common_fields(at, store, event->at_us, event->message, event->job, &flags);
+    end_record(store, names, at, event->kind, flags);
 }
 
 /* ---- Reading ---- */

@@ -10,6 +10,31 @@
 
 struct log_event;
 
+/* A short name, padded so that it can be stored without looking at its characters. */
+struct log_word {
+    char text[15];
+    uint8_t size; /* including the NUL */
+};
+
+#define LOG_WORD(literal)                                                                                    \
+    {                                                                                                        \
+        literal, sizeof(literal)                                                                             \
+    }
+
+/* The few fields of the events that make up most of a log: a message about a job, or a job's change of state.
+ * They mean the same as in struct log_event, and give the same record. */
+struct log_job_event {
+    int kind;
+    int64_t at_us;
+    const struct log_word *node;
+    const struct log_word *sender; /* `from` of a message, or NULL */
+    const char *client;            /* `from` of any other event */
+    const struct log_word *word;
+    const char *by;
+    const char *job;
+    uint64_t message;
+};
+
 /* What the records up to some point imply about the next one. */
 struct log_context {
     int64_t at_us;
@@ -43,6 +68,9 @@ void log_store_fini(struct log_store *store);
 /* Appends a copy of the event, without `nth`, which is implied, or the facts that become known later. NULL
  * strings are stored as "", and long names and arguments are truncated. */
 void log_store_append(struct log_store *store, const struct log_event *event);
+
+/* Like log_store_append, but more than twice as fast. */
+void log_store_append_job_event(struct log_store *store, const struct log_job_event *event);
 
 /* Reads the event at the cursor, which must not be at the end, and advances the cursor. event->argv points
  * into `arguments`, whose contents are replaced. */

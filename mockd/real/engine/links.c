@@ -253,7 +253,7 @@ static void handle_message(struct real_node *real, const struct message *message
     if (sender != NULL && !note_confirmation(node, sender, message))
         return;
 
-    log_begin_cause(node->log, "", bytes_of(message_name(message->type)), message->base.number);
+    log_begin_cause(node->log, "", message_name(message->type), message->base.number);
     pass_to_disque(real, message);
     log_end_cause(node->log);
 }

@@ -103,7 +103,7 @@ static void queue_for_step(const struct real_node *real, enum real_step step, st
 
     bool is_retry = (job->flags & JOB_WAS_QUEUED) != 0;
 
-    log_begin_cause(log, "", bytes_of(is_retry ? "RETRY" : "DELAY"), 0);
+    log_begin_cause(log, "", is_retry ? "RETRY" : "DELAY", 0);
     make_queued(job, is_retry ? QUEUED_BY_RETRY : QUEUED_BY_DELAY);
     log_end_cause(log);
 }
@@ -248,7 +248,7 @@ static void remove_job(struct real_node *real, enum real_step step, struct bytes
         schedule_removal(real, (struct removal){job->id, GONE_REPL_TIMEOUT, NULL});
     } else {
         /* This cannot wait, because the command that follows may create a dummy ACK with the same ID. */
-        log_begin_cause(node->log, "", bytes_of("maxmemory"), 0);
+        log_begin_cause(node->log, "", "maxmemory", 0);
         mirror_drop_job(job, GONE_EVICTED);
         log_end_cause(node->log);
     }
@@ -262,7 +262,7 @@ static void apply_removal(struct node *node, const struct removal *removal)
         return;
 
     if (removal->cause != NULL)
-        log_begin_cause(node->log, "", bytes_of(removal->cause), 0);
+        log_begin_cause(node->log, "", removal->cause, 0);
     mirror_drop_job(job, removal->reason);
     if (removal->cause != NULL)
         log_end_cause(node->log);
@@ -299,7 +299,8 @@ static void export_jobs(const struct real_node *real, struct queue *queue, size_
 
     /* Without a connection, Disque drops the message. Sending it on the closed channel logs it as lost. */
     if (last != NULL && importer != NULL && !bus_is_open(&importer->channel))
-        message_send(real->node, importer, message_new_for_job(MSG_YOURJOBS, &last->id, 0, 0));
+        message_send(real->node, importer,
+                     message_new_for_job(real->node->bus, MSG_YOURJOBS, &last->id, 0, 0));
 }
 
 static void update_length(struct real_node *real, enum real_step step, struct queue *queue, size_t length)

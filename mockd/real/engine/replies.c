@@ -44,7 +44,7 @@ static void note_failed_addjob(const struct answer *answer)
     if (client->job == NULL || (!has_timed_out && !bytes_has_prefix(answer->reply, "-LEAVING")))
         return;
 
-    log_begin_cause(client->node->log, client->label, bytes_of(has_timed_out ? "timeout" : "leaving"), 0);
+    log_begin_cause(client->node->log, client->label, has_timed_out ? "timeout" : "leaving", 0);
     mirror_drop_job(client->job, GONE_REPL_TIMEOUT);
     log_end_cause(client->node->log);
 }
@@ -80,7 +80,7 @@ static void deliver_job(struct client *client, struct bytes id)
 {
     struct job *job = map_get(&client->node->jobs, id);
 
-    log_begin_cause(client->node->log, client->label, bytes_of("GETJOB"), 0);
+    log_begin_cause(client->node->log, client->label, "GETJOB", 0);
     mirror_fetch_job(job);
     log_end_cause(client->node->log);
 

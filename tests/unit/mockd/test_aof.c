@@ -445,7 +445,7 @@ TEST_WITH(randomly_generated_jobs_survive_restart, set_up_disks, tear_down, stru
 
         /* Delete half of the jobs, so that the AOF also has DELJOB entries with arbitrary IDs. */
         if (i % 2 == 0)
-            send_to_b(f, message_new_for_job(MSG_DELJOB, &job->id, 0, 0));
+            send_to_b(f, message_new_for_job(get_node(f, NODE_A)->bus, MSG_DELJOB, &job->id, 0, 0));
         job_free(job);
     }
     assert_int_equal(get_node(f, NODE_B)->jobs.count, JOBS / 2);

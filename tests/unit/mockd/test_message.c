@@ -119,7 +119,7 @@ static struct job *add_job(struct fixture *f, enum job_state state)
 
 static struct message *new_message(struct fixture *f, enum message_type type, uint32_t number)
 {
-    struct message *message = message_new_for_job(type, &f->id, 0, number);
+    struct message *message = message_new_for_job(f->nodes->bus, type, &f->id, 0, number);
 
     if (type == MSG_REPLJOB || type == MSG_YOURJOBS) {
         struct job *job = new_job(f, f->nodes->at[B], JOB_ACTIVE);
@@ -292,7 +292,7 @@ TEST(repljob_merges_holders_of_known_job, struct fixture *f)
 {
     struct job *job = add_job(f, JOB_ACTIVE);
     struct job *senders_copy = new_job(f, f->nodes->at[B], JOB_ACTIVE);
-    struct message *message = message_new_for_job(MSG_REPLJOB, &f->id, 0, 0);
+    struct message *message = message_new_for_job(f->nodes->bus, MSG_REPLJOB, &f->id, 0, 0);
 
     /* Each node lists only itself. */
     node_set_clear(&job->holders);
