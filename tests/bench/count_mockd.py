@@ -36,14 +36,15 @@ class Counts:
     system_calls: int
 
 
-def run_daemon(options, pipeline, build, valgrind, jobs):
+def run_daemon(options, pipeline, build, valgrind, jobs, added_jobs=None):
     # With several connections, the number of iterations would depend on the scheduler.
-    load = Load(connections=1, pipeline=pipeline, jobs=jobs)
+    producer = Load(connections=1, pipeline=pipeline, jobs=added_jobs or jobs)
+    worker = Load(connections=1, pipeline=pipeline, jobs=jobs)
 
     # The seed fixes the job IDs, and with them the collisions in hash tables.
     with start_mockd([*valgrind, build / "bin/mockd", *options, "--seed", "1"]) as cluster:
-        load.run(build, "add", cluster.port)
-        load.run(build, "work", cluster.port)
+        producer.run(build, "add", cluster.port)
+        worker.run(build, "work", cluster.port)
 
 
 def run_skip(steps, build, valgrind, seconds):
@@ -83,6 +84,8 @@ def run_fixture(test, build, valgrind, jobs):
 WORKLOADS = {
     "one_node_64": partial(run_daemon, "--nodes 1 --port 0 --control 0".split(), 64),
     "fixture_1": partial(run_daemon, FIXTURE_OPTIONS, 1),
+    # Both runs add the same number of jobs, so this counts only GETJOB and ACKJOB.
+    "fetch_1": partial(run_daemon, FIXTURE_OPTIONS, 1, added_jobs=LARGE_JOBS),
     "fixture_64": partial(run_daemon, FIXTURE_OPTIONS, 64),
     "cmocka_libevent": partial(run_fixture, "libevent"),
     "cmocka_hiredis": partial(run_fixture, "hiredis"),
