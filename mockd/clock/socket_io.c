@@ -253,10 +253,32 @@ static size_t get_message_size(const struct msghdr *message)
     return size;
 }
 
+/* Returns the socket's pending error, or 0, and clears it. */
+static int take_error(int fd)
+{
+    int error = 0;
+
+    socket_options_get(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof(error)});
+    return error;
+}
+
 /* The kernel checks the arguments, and usually accepts the whole message, even if the socket is blocking. */
 static ssize_t send_message(int fd, const struct msghdr *message, int flags)
 {
-    ssize_t sent = LIBC(sendmsg)(fd, message, flags | MSG_DONTWAIT);
+    ssize_t sent = LIBC(sendmsg)(fd, message, flags | MSG_DONTWAIT | MSG_NOSIGNAL);
+
+    /* TCP reports a reset to the next read or write. A Unix socket reports it only to a read, and answers a
+     * write with SIGPIPE. */
+    if (sent < 0 && errno == EPIPE) {
+        int error = take_error(fd);
+
+        if (error != 0) {
+            errno = error;
+            return -1;
+        }
+        sent =
+            LIBC(sendmsg)(fd, message, flags | MSG_DONTWAIT); /* raises the signal, if the caller wants it */
+    }
 
     if (sent >= 0 && (size_t)sent == get_message_size(message))
         return sent;
@@ -269,33 +291,18 @@ static ssize_t send_message(int fd, const struct msghdr *message, int flags)
     return -1;
 }
 
-bool socket_io_handles_send(int fd, int flags)
+bool socket_io_can_send_directly(int flags)
 {
-    if (!connection_any_exists())
-        return false;
-    if ((flags & MSG_DONTWAIT) != 0 && !mockd_internal_has_dropped_client())
-        return false;
-    return connection_find(fd) != NULL;
+    return connection_any_exists() && (flags & MSG_DONTWAIT) != 0 && !mockd_internal_has_half_closed_pair();
 }
 
 ssize_t socket_io_send(int fd, const struct msghdr *message, int flags)
 {
     /* A connected TCP socket ignores the address, whereas a Unix socket would reject it. */
     const struct msghdr data = {.msg_iov = message->msg_iov, .msg_iovlen = message->msg_iovlen};
-    int error = 0;
-    ssize_t sent;
+    ssize_t sent = send_message(fd, &data, flags);
 
-    /* TCP reports a reset to the next read or write. A Unix socket reports it only to a read, and answers a
-     * write with SIGPIPE. Reading SO_ERROR clears the error. */
-    if (mockd_internal_has_dropped_client())
-        socket_options_get(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof(error)});
-    if (error != 0) {
-        errno = error;
-        return -1;
-    }
-
-    sent = send_message(fd, &data, flags);
-    if (sent <= 0 || !mockd_internal_has_dropped_client())
+    if (sent <= 0 || !mockd_internal_has_half_closed_pair())
         return sent;
 
     /* A closed TCP peer answers the first write with a reset, so the next one fails with EPIPE. */

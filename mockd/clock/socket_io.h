@@ -23,8 +23,9 @@ bool socket_io_is_below_low_water_mark(int fd);
 /* Returns true if `fd` is a connection, and the kernel alone cannot serve a read with these flags. */
 bool socket_io_handles_receive(int fd, int flags);
 
-/* Likewise for a write without an address. */
-bool socket_io_handles_send(int fd, int flags);
+/* Returns true if the kernel alone can serve a write to any connection with these flags and no address,
+ * unless it fails with EPIPE. Returns false if there are no connections. */
+bool socket_io_can_send_directly(int flags);
 
 /* Implement recv and sendmsg for a connection. Call the first only if socket_io_handles_receive says so. */
 ssize_t socket_io_receive(int fd, void *bytes, size_t size, int flags);

@@ -38,7 +38,7 @@ struct virtual_net {
     struct list_node pairs;
     struct ready_set node_ends; /* those of `pairs` */
     pid_t pid;                  /* the process that runs the cluster */
-    bool has_dropped_client;    /* see mockd_internal_has_dropped_client */
+    size_t half_closed_count;   /* number of `pairs` whose session has ended */
 
     struct real_waits real_waits;
     uint64_t checked_activity; /* the loop's `activity` when we last examined the children */
@@ -96,6 +96,9 @@ static bool pair_find_client_end(struct pair *pair)
 /* Closes the node's end. If it has unread input, the kernel reports a reset to the client. */
 static void pair_free(struct pair *pair)
 {
+    if (pair->session == NULL)
+        pair->net->half_closed_count--;
+
     event_free(pair->late_input);
     ready_set_remove(&pair->net->node_ends, &pair->in_node_ends);
     shutdown(pair->node_fd, SHUT_RDWR); /* a forked child may hold the socket open */
@@ -133,8 +136,7 @@ static void on_session_closed(void *ctx, bool is_reset)
     struct pair *pair = ctx;
 
     pair->session = NULL;
-    if (!pair_has_hung_up(pair))
-        pair->net->has_dropped_client = true;
+    pair->net->half_closed_count++;
 
     if (is_reset) {
         /* Unix sockets ignore SO_LINGER, so cause the reset by leaving a byte of input unread. */
@@ -162,9 +164,9 @@ bool virtual_net_notice_closes(struct virtual_net *net)
     return ready_set_visit_closed(&net->node_ends, poll_session);
 }
 
-bool mockd_internal_has_dropped_client(void)
+bool mockd_internal_has_half_closed_pair(void)
 {
-    return thread_net == NULL || thread_net->has_dropped_client;
+    return thread_net == NULL || thread_net->half_closed_count > 0;
 }
 
 /* ---- Connecting ---- */

@@ -62,9 +62,9 @@ enum virtual_net_result {
 __attribute__((visibility("default"))) enum virtual_net_result
 mockd_internal_connect(int fd, int family, int port, int *local_port);
 
-/* Returns false if no node of this thread's cluster has closed a connection that the program still had open.
- * Until then, a write to a socket pair behaves as it would over TCP. Exported only for libmockd-clock. */
-__attribute__((visibility("default"))) bool mockd_internal_has_dropped_client(void);
+/* Returns false unless a node of this thread's cluster has closed a connection whose socket pair still
+ * accepts a write, as TCP would. Exported only for libmockd-clock. */
+__attribute__((visibility("default"))) bool mockd_internal_has_half_closed_pair(void);
 
 /* What could end a blocking call, apart from the cluster and the call's timeout; see real_waits.h. */
 enum blocking_awaits {
