@@ -94,9 +94,11 @@ void virtual_time_count_busy(struct virtual_time *time)
 
 void virtual_time_skip(struct virtual_time *time, int64_t next_us)
 {
-    if (next_us - host_monotonic_us() >= REST_US)
+    int64_t now_us = host_monotonic_us();
+
+    if (next_us - now_us >= REST_US)
         time->stall_iterations = 0;
-    if (next_us != INT64_MAX && next_us > host_monotonic_us()) {
+    if (next_us != INT64_MAX && next_us > now_us) {
         time->set_clock(next_us, 0);
         hang_monitor_reset(&time->monitor);
     }
