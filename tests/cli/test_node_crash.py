@@ -41,6 +41,7 @@ def test_expiry_fails_scenario(scn):
 def test_timeline_gives_reason_for_crash(scn):
     write_steps(
         "A> ADDJOB other hello 0 REPLICATE 1",
+        "link B->C delay=5ms",  # with a second fault, the job gets a timeline instead of a cause
         "A> DELJOB $job",
         "wait 1s",
         "restart A",
