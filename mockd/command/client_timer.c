@@ -142,7 +142,9 @@ static int64_t get_quiet_until_us(const struct tick *tick)
         return 0;
     if (node->clients_quiet_until_ms == INT64_MAX)
         return CLOCK_NEVER;
-    return node_clock_us(node, node->clients_quiet_until_ms + 1);
+
+    /* A timeout that has overflowed gives a negative time, which would overflow again in microseconds. */
+    return node_clock_us(node, MAX(node->clients_quiet_until_ms + 1, 0));
 }
 
 static void visit_next_clients(struct node *node)
