@@ -114,7 +114,6 @@ void meter_begin_serving(const struct mockd *cluster)
 
     fputs(FIRST_LINE "\n", report);
     fclose(report);
-    cluster->ledger->idle_queues_max = SIZE_MAX; /* the report lists every queue */
     latest_cluster = cluster;
     serving_pid = getpid();
 }

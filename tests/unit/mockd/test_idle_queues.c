@@ -8,8 +8,6 @@
 #define COMPLETE_IN(queue) LINES(ADD_TO(queue), "A> GETJOB FROM " queue, "A> ACKJOB $id")
 #define LOSE_IN(queue)     LINES(ADD_TO(queue), "A> DEBUG FLUSHALL")
 
-#define LACK_OF_HISTORY "keeps only the last 1 idle queues"
-
 static void start_with_one_idle_queue(struct fixture *f, const char *script)
 {
     start_new_cluster(f, "");
@@ -17,18 +15,13 @@ static void start_with_one_idle_queue(struct fixture *f, const char *script)
     run_script(f, script);
 }
 
-static void assert_lacks_history(struct fixture *f, const char *step)
-{
-    assert_contains(run_failing_steps(f->cluster, step)->actual, LACK_OF_HISTORY);
-}
-
 /* ---- Verdicts ---- */
 
-TEST(limit_is_documented_10000_queues, struct fixture *f)
+TEST(library_discards_no_queue, struct fixture *f)
 {
     start_new_cluster(f, "");
 
-    assert_int_equal(f->cluster->ledger->idle_queues_max, 10000);
+    assert_true(f->cluster->ledger->idle_queues_max == SIZE_MAX);
 }
 
 TEST(drain_of_all_queues_counts_discarded_ones, struct fixture *f)
@@ -47,33 +40,46 @@ TEST(queue_with_outstanding_job_is_kept, struct fixture *f)
     run_passing_steps(f->cluster, "drain a added=2");
 }
 
-TEST(drain_refuses_discarded_queue, struct fixture *f)
+TEST(discarded_queue_drains_and_settles, struct fixture *f)
 {
     start_with_one_idle_queue(f, LINES(COMPLETE_IN("a"), COMPLETE_IN("b")));
 
-    assert_lacks_history(f, "drain a");
+    run_passing_steps(f->cluster, LINES("drain a added=1", "settle a"));
 }
 
-TEST(drain_refuses_to_count_jobs_of_reused_queue, struct fixture *f)
+TEST(drain_counts_every_use_of_a_queue, struct fixture *f)
 {
-    start_with_one_idle_queue(f, LINES(COMPLETE_IN("a"), COMPLETE_IN("b"), COMPLETE_IN("a")));
+    start_with_one_idle_queue(
+        f, LINES(COMPLETE_IN("a"), COMPLETE_IN("b"), COMPLETE_IN("a"), COMPLETE_IN("b"), COMPLETE_IN("a")));
 
-    assert_lacks_history(f, "drain a added=1");
+    run_passing_steps(f->cluster, "drain a added=3");
+    run_failing_steps(f->cluster, "drain a added=1");
 }
 
-TEST(reused_queue_drains_if_no_loss_was_discarded, struct fixture *f)
+TEST(discarded_loss_counts_only_for_its_queue, struct fixture *f)
 {
-    start_with_one_idle_queue(f, LINES(COMPLETE_IN("a"), COMPLETE_IN("b"), COMPLETE_IN("a")));
+    start_with_one_idle_queue(f, LINES(LOSE_IN("a"), COMPLETE_IN("b"), COMPLETE_IN("c")));
 
-    run_passing_steps(f->cluster, LINES("drain a", "settle a"));
+    assert_contains(run_failing_steps(f->cluster, "drain a")->actual, "1 lost");
+    assert_contains(run_failing_steps(f->cluster, "settle a")->actual, "1 lost");
+    run_passing_steps(f->cluster, LINES("drain a lost=1", "drain b c", "settle b c"));
 }
 
-TEST(discarded_loss_fails_checks_of_reused_queue, struct fixture *f)
+TEST(unused_queue_is_not_taken_for_a_discarded_one, struct fixture *f)
 {
-    start_with_one_idle_queue(f, LINES(LOSE_IN("a"), COMPLETE_IN("b"), COMPLETE_IN("a")));
+    start_with_one_idle_queue(f, LINES(COMPLETE_IN("a"), COMPLETE_IN("b")));
 
-    assert_lacks_history(f, "drain a");
-    assert_lacks_history(f, "settle a");
+    assert_contains(run_failing_steps(f->cluster, "drain typo")->message, "ADDJOB to queue typo");
+}
+
+TEST(steps_refuse_queue_that_left_no_tally, struct fixture *f)
+{
+    start_with_one_idle_queue(f, LOSE_IN("a"));
+    f->cluster->ledger->tallies_max = 0;
+    run_script(f, LINES(COMPLETE_IN("b"), COMPLETE_IN("a")));
+
+    assert_contains(run_failing_steps(f->cluster, "drain a")->actual, "more than 0 queues");
+    assert_contains(run_failing_steps(f->cluster, "settle a")->actual, "more than 0 queues");
 }
 
 /* ---- Memory ---- */
@@ -111,6 +117,7 @@ TEST(new_queue_and_connection_for_each_job_take_bounded_memory, struct fixture *
     f->cluster->recording->size_max = HISTORY_BYTES;
     f->cluster->ledger->closed_jobs_max = HISTORY_COUNT;
     f->cluster->ledger->idle_queues_max = HISTORY_COUNT;
+    f->cluster->ledger->tallies_max = HISTORY_COUNT;
     run_round(f->cluster, 1);
 
     int64_t heap_bytes = get_heap_bytes();

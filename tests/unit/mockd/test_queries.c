@@ -104,15 +104,6 @@ TEST(totals_fail_instead_of_omitting_a_queue, struct fixture *f)
     assert_contains(query(f->control, "totals"), "-ERR the ledger has discarded 1 of the idle queues");
 }
 
-TEST(keep_requests_keeps_every_queue, struct fixture *f)
-{
-    f->cluster->ledger->idle_queues_max = 0;
-    assert_query(f->control, "keep-requests", "0");
-    complete_job(f);
-
-    assert_contains(query(f->control, "totals"), FIELDS("completed", 1));
-}
-
 TEST(totals_list_hashes_of_discarded_and_retained_jobs, struct fixture *f)
 {
     const char *hash = "2dd0ecb57e37ff8c"; /* FNV-1a of "done", followed by the finalizer of SplitMix64 */
