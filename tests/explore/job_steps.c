@@ -12,6 +12,7 @@ enum {
     COMMAND_HOPS = 3,        /* a round trip between nodes and a margin, in link delays */
     PROPAGATION_HOPS = 5,    /* time for a change to reach all nodes, in link delays */
     WILLQUEUE_LEAD_MS = 500, /* interval between WILLQUEUE and the requeue that it announces */
+    TIMER_EARLY_MS = 100,    /* maximum age of the cached time from which a new job's timer counts */
     EXPIRY_EARLY_MS = 1000,  /* maximum time by which a job may expire before its TTL */
     EXPIRY_LATE_MS = 3000,
     DEFAULT_REPLICAS = 3,
@@ -190,6 +191,7 @@ static void model_addjob(struct generator *gen, struct generator_job *job)
         job->queued_node = job->home;
         restart_retry(gen, job, job->created_ms, gen->now_ms);
     }
+    job->due_from_ms -= TIMER_EARLY_MS;
 }
 
 static void emit_addjob(struct generator *gen, int node)
