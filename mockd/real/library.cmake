@@ -25,7 +25,7 @@ target_compile_options(mockd_preload PRIVATE -O2 -fno-lto -fno-sanitize=all -fno
                                              -fdata-sections)
 target_link_options(mockd_preload PRIVATE -nostdlib -s LINKER:--gc-sections LINKER:--unresolved-symbols=ignore-all)
 
-set(real_library_source ${CMAKE_CURRENT_BINARY_DIR}/real_library.c)
+set(real_library_source ${CMAKE_CURRENT_BINARY_DIR}/real/host/library.c)
 add_custom_command(OUTPUT ${real_library_source}
     COMMAND ${CMAKE_COMMAND} -DIN=$<TARGET_FILE:mockd_preload> -DOUT=${real_library_source}
             -DHEADER=mockd/real/host/processes.h -DARRAY=real_library -DSIZE=real_library_size
