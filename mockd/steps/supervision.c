@@ -121,6 +121,8 @@ static bool handle_report(struct mockd *cluster, struct client *client, const ch
         return args_fail(args, "this connection has not registered a service named %s", name);
 
     if (args_consume_keyword(args, "failed")) {
+        if (args_peek(args) == NULL)
+            return args_fail_expected(args, "the reason for the failure");
         if (!args_parse_text(args, &reason) || !args_expect_end(args))
             return false;
         record_failure(cluster, service, reason);

@@ -44,13 +44,28 @@ static void leaves_service_running(void **state)
         mockd_assert_step(f, "wait 10ms");
 }
 
+static void prints_report(void **state)
+{
+    struct mockd_fixture *f = *state;
+    char *report = mockd_server_report(f->server);
+
+    assert_non_null(report);
+    puts(report);
+    free(report);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         mockd_unit_test(sends_mail, .server_thread = true),
         mockd_unit_test(sends_mail, .server_thread = true, .name = "five_nodes", .cluster.nodes = 5),
+        mockd_unit_test(sends_mail, .server_thread = true, .name = "custom_cluster", .cluster.seed = 7,
+                        .cluster.job_id_seed = 8, .cluster.no_jitter = true, .cluster.no_join = true,
+                        .cluster.clock = MOCKD_CLOCK_WALL, .cluster.link_delay_us = 2000,
+                        .cluster.config = "maxclients 50\n\nrequirepass opensesame"),
         mockd_unit_test(sends_mail, .name = "virtual_clock"),
         mockd_unit_test(leaves_service_running, .server_thread = true),
+        mockd_unit_test(prints_report, .server_thread = true),
     };
 
     for (int i = 2; i < argc && command_size < WORDS_MAX - 2; i++)

@@ -31,7 +31,31 @@ def mockd(program, pytestconfig, monkeypatch):
 @pytest.fixture
 def disque(mockd):
     server = mockd.start("--nodes 3 --port 0 --control 0 --clock auto", stdout=subprocess.PIPE)
-    return Cluster(json.loads(server.stdout.readline())["control"])
+    yield Cluster(json.loads(server.stdout.readline())["control"])
+
+    # Whatever state its services are in, mockd must shut down cleanly.
+    server.terminate()
+    server.finish(status=0)
+
+
+@pytest.fixture
+def control(disque):
+    """A function that sends a line to the control port, and returns the first line of the reply."""
+    with socket.create_connection(("127.0.0.1", disque.control)) as conn, conn.makefile("rb") as replies:
+
+        def send(line):
+            conn.sendall(f"{line}\r\n".encode())
+            return replies.readline().decode().strip()
+
+        yield send
+
+
+@pytest.fixture
+def refusing_port():
+    """A port that is reserved for the test, and on which nothing listens."""
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        yield reserved.getsockname()[1]
 
 
 @pytest.fixture
@@ -241,6 +265,86 @@ class TestEnd:
         start_script(disque, "echo $$; exec sleep 600")
         Cluster(disque.control).step("new")
         wait_until(lambda: not is_running(read_words("script")[0]))
+
+
+class TestControlPort:
+    @pytest.mark.parametrize(
+        "line, error",
+        [
+            ("supervised", "name"),
+            ("supervised any started", "reserved"),
+            ("supervised worker paused", "started, signaled or ended"),
+            ("supervise worker register", "number"),
+            ("supervise worker register 0", "a process ID"),
+            ("supervise worker ended", "has not registered"),
+        ],
+    )
+    def test_invalid_line_is_refused(self, control, line, error):
+        reply = control(line)
+        assert reply.startswith("-") and error in reply
+
+    @pytest.mark.parametrize("report", ["paused", "failed", "ended twice"])
+    def test_invalid_report_is_refused_and_keeps_registration(self, control, report):
+        assert control(f"supervise worker register {os.getpid()}") == "+OK"
+        assert control(f"supervise worker {report}").startswith("-")
+        assert control("supervise worker ended") == "+OK"
+
+    def test_only_supervisor_may_report(self, disque, control):
+        start_script(disque, "echo ready; exec sleep 600")
+        assert "has not registered" in control("supervise script ended")
+        disque.stop_services()
+
+
+class TestCommandLine:
+    @pytest.mark.parametrize("arguments", ["--control {} true", "--control {} --name worker"])
+    def test_name_and_command_are_required(self, mockd, refusing_port, arguments):
+        assert "a name and a command" in mockd.errors(f"supervise {arguments.format(refusing_port)}")
+
+    def test_unknown_option_is_refused(self, mockd):
+        assert "--respawn" in mockd.errors("supervise --respawn")
+
+    def test_unreachable_control_port_starts_nothing(self, mockd, refusing_port):
+        output = mockd.fails(f"supervise --control {refusing_port} --name worker touch started")
+        assert "control port: Connection refused" in output
+        assert not Path("started").exists()
+
+    def test_unwritable_output_is_named(self, mockd, disque):
+        output = mockd.fails(f"supervise --control {disque.control} --name worker --output missing/out true")
+        assert "missing/out: No such file" in output
+
+    def test_missing_program_is_named(self, mockd, disque):
+        output = mockd.fails(f"supervise --control {disque.control} --name worker ./missing")
+        assert "cannot run ./missing" in output
+
+
+class TestAttachedCmocka:
+    @pytest.fixture(autouse=True)
+    def attach(self, disque, monkeypatch):
+        monkeypatch.setenv("MOCKD_CONTROL", f"127.0.0.1:{disque.control}")
+
+    def test_failed_step_has_expected_and_actual_values(self, cmocka, monkeypatch):
+        monkeypatch.setenv("FAULT", "expect A GETJOB x7")
+        cmocka.fails("sends_mail true").assert_lines("*: expected getjob x7 on A, got x0")
+
+    def test_report_describes_attached_cluster(self, cmocka, disque):
+        disque.command("A", "ADDJOB", "invoices", "hello", 0)
+        assert "invoices" in cmocka.passes("prints_report")
+
+    def test_invalid_step_is_explained(self, cmocka, monkeypatch):
+        monkeypatch.setenv("FAULT", "wait 10x")
+        assert "expected a duration" in cmocka.fails("sends_mail true")
+
+    def test_unreachable_cluster_fails(self, cmocka, monkeypatch, refusing_port):
+        monkeypatch.setenv("MOCKD_CONTROL", f"127.0.0.1:{refusing_port}")
+        assert "cannot reach" in cmocka.fails("sends_mail true")
+
+    def test_skip_lists_required_options_without_password(self, cmocka):
+        output = cmocka.passes("custom_cluster true")
+        assert (
+            "--cluster '3 seed=7 job_id_seed=8 jitter=no joined=no clock=wall link_delay=2ms "
+            "config.maxclients=50 config.requirepass=PASSWORD'"
+        ) in output
+        assert "opensesame" not in output
 
 
 class TestCmocka:
