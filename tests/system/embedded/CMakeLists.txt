@@ -39,6 +39,7 @@ if(names)
 endif()
 
 add_compile_definitions(EXPECTED_STDC_VERSION=201112L)
+add_compile_options(-fno-lto) # so that the test can link these programs without LTO
 enable_testing()
 foreach(suffix "" _static)
     add_executable(job${suffix} ../outside/job.c ../outside/c11.c)
