@@ -140,11 +140,18 @@ static void process_gossip(struct peer *sender, const struct gossip *gossip)
 
 /* ---- Heartbeats ---- */
 
-static void send_ping(struct peer *peer, enum message_type type)
+static void send_ping(struct peer *peer)
 {
-    if (type == MSG_PING)
-        peer->ping_sent_at_ms = node_now_ms(peer->node);
-    message_send(peer->node, peer, heartbeat_new(peer->node, type));
+    peer->ping_sent_at_ms = node_now_ms(peer->node);
+    message_send(peer->node, peer, heartbeat_new(peer->node, MSG_PING));
+}
+
+/* Leaves the traces of a heartbeat on a connection that is refused. It never arrives, but is counted and uses
+ * up random numbers. See draw_gossip for `dialed_count`. */
+static void count_refused_heartbeat(struct node *node, size_t dialed_count)
+{
+    node->messages_sent++;
+    draw_gossip(node, dialed_count, NULL);
 }
 
 static bool peer_needs_connection(const struct peer *peer)
@@ -157,18 +164,21 @@ static void connect_to_peers(struct node *node)
 {
     for (size_t i = 0; i < node->known_count; i++) {
         struct peer *peer = node->known[i];
-        int64_t ping_sent_at_ms = peer->ping_sent_at_ms;
+        enum message_type type = peer->needs_meet ? MSG_MEET : MSG_PING;
 
         if (!peer_needs_connection(peer) || peer->abandoned_at_ms == node_now_ms(node))
             continue;
 
-        peer_connect(peer);
-        send_ping(peer, peer->needs_meet ? MSG_MEET : MSG_PING);
+        /* Keep the time of an outstanding PING. Otherwise a node that is down would never be suspected. */
+        if (type == MSG_PING && peer->ping_sent_at_ms == 0)
+            peer->ping_sent_at_ms = node_now_ms(node);
         peer->needs_meet = false;
 
-        /* Keep the time of an outstanding PING. Otherwise a node that is down would never be suspected. */
-        if (ping_sent_at_ms != 0)
-            peer->ping_sent_at_ms = ping_sent_at_ms;
+        peer_connect(peer);
+        if (bus_refuses_at_once(node->bus, peer->address.bus_index))
+            count_refused_heartbeat(node, 0);
+        else
+            message_send(node, peer, heartbeat_new(node, type));
     }
 }
 
@@ -187,7 +197,7 @@ static void ping_random_node(struct node *node)
     }
 
     if (oldest != NULL)
-        send_ping(oldest, MSG_PING);
+        send_ping(oldest);
 }
 
 /* Returns the time at which to close and reopen the peer's channel if its PING is still unanswered. */
@@ -234,7 +244,7 @@ static void check_peer(struct peer *peer)
         return;
 
     if (bus_is_open(&peer->channel) && peer->ping_sent_at_ms == 0 && next_ping_time_ms(peer) <= now_ms)
-        send_ping(peer, MSG_PING);
+        send_ping(peer);
     if (peer->ping_sent_at_ms == 0)
         return;
 
@@ -346,7 +356,7 @@ static int64_t get_idle_until_us(const struct tick *tick)
     return is_dialing ? until_us : 0;
 }
 
-/* Leaves the traces of connect_to_peers, whose PINGs use up random numbers although they never arrive. */
+/* Leaves the traces of connect_to_peers. */
 static enum tick_rank repeat_tick(struct tick *tick, int64_t count)
 {
     struct node *node = container_of(tick, struct node, heartbeat);
@@ -359,8 +369,7 @@ static enum tick_rank repeat_tick(struct tick *tick, int64_t count)
             if (!peer_needs_connection(node->known[i]))
                 continue;
             node->known[i]->connected_at_ms = last_at_ms;
-            node->messages_sent++;
-            draw_gossip(node, i + 1, NULL);
+            count_refused_heartbeat(node, i + 1);
         }
     }
 
