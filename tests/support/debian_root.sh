@@ -25,4 +25,7 @@ install_micromamba() {
     }
     install -D "$micromamba" "$1/usr/local/bin/micromamba"
     install -D --mode=644 /etc/ssl/certs/ca-certificates.crt "$1/etc/ssl/certs/ca-certificates.crt"
+
+    # Installing ca-certificates rebuilds that file, and keeps only the additions that are in this directory.
+    install -D --mode=644 /etc/ssl/certs/ca-certificates.crt "$1/usr/local/share/ca-certificates/host.crt"
 }
