@@ -230,7 +230,11 @@ static bool is_word_start(const char *text, size_t i)
 {
     if (i == 0 || !isalnum((unsigned char)text[i - 1]))
         return true;
-    return (i >= 2 && text[i - 2] == '\\') || (i >= 3 && text[i - 3] == '%');
+
+    bool follows_backslash_escape = i >= 2 && text[i - 2] == '\\';
+    bool follows_percent_escape = i >= 3 && text[i - 3] == '%';
+
+    return follows_backslash_escape || follows_percent_escape;
 }
 
 struct bytes redaction_apply(const struct redaction *redaction, struct bytes text, struct arena *arena)

@@ -36,7 +36,6 @@ static bool run_cluster_unnoticed(const struct service_loop *service)
     const struct loop *loop = service->time->loop;
     uint64_t outputs = loop->outputs;
     uint64_t events = service->log->count; /* each may be passed to the program's on_event */
-
     bool is_idle = virtual_time_run_cluster(service->time) > loop->real_us;
 
     return is_idle && loop->outputs == outputs && service->log->count == events;

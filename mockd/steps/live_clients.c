@@ -260,7 +260,7 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
     else
         step->again_at_us = outcome->again_at_us;
 
-    /* If the program runs before that timer, so does the step, which then asks for its poll again. */
+    /* The next poll matters only if the program runs first, and the step is then retried anyway. */
     if (rc == MOCKD_AGAIN && is_unchanged(cluster, step))
         outcome->again_at_us = step->timer_at_us;
     return rc;

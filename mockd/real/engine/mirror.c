@@ -134,13 +134,13 @@ static void update_job(const struct real_node *real, enum real_step step, const 
     wire_read_job_fields(record->data, &fields);
 
     struct job *job = node_find_job(real->node, &fields.id);
-    bool is_imported = step == REAL_STEP_MESSAGE && turn_is_for_message(real, MSG_YOURJOBS) &&
-                       fields.state == JOB_QUEUED && job->state != JOB_QUEUED;
+    bool is_newly_queued = fields.state == JOB_QUEUED && job->state != JOB_QUEUED;
+    bool is_import = step == REAL_STEP_MESSAGE && turn_is_for_message(real, MSG_YOURJOBS);
 
     job->qtime_ms = record->value;
     job->nacks = fields.nacks;
     job->redeliveries = fields.redeliveries;
-    if (is_imported)
+    if (is_import && is_newly_queued)
         job_emit_event(job, ADDED_IMPORT);
     change_state(real, step, job, fields.state);
     job->flags = (uint8_t)((job->flags & ~DISQUE_FLAGS) | (fields.flags & DISQUE_FLAGS));
