@@ -36,21 +36,26 @@ static bool run_cluster_unnoticed(const struct service_loop *service)
     const struct loop *loop = service->time->loop;
     uint64_t outputs = loop->outputs;
     uint64_t events = service->log->count; /* each may be passed to the program's on_event */
-    bool is_idle = virtual_time_run_cluster(service->time) > loop->real_us;
 
-    return is_idle && loop->outputs == outputs && service->log->count == events;
+    virtual_time_run_cluster(service->time);
+    return loop->outputs == outputs && service->log->count == events && !is_cluster_busy(service->time);
 }
 
 /* Does what the following iterations would do for as long as the program stays idle, but without libevent and
- * its system calls. */
+ * its system calls. They alternate between a skip and a second run at the same time, in which a waiting step
+ * finds that it need not poll. */
 static void run_idle_timers(const struct service_loop *service)
 {
     struct virtual_time *time = service->time;
     int64_t program_at_us = event_peek_next_timer_us(time->base);
 
     for (int i = 0; i < IDLE_TIMERS_MAX; i++) {
+        time->is_flushed = true;
+        if (!run_cluster_unnoticed(service))
+            return;
+
         skip_to_earlier(time, loop_next_work_us(time->loop), program_at_us);
-        if (!run_cluster_unnoticed(service) || time->loop->real_us >= program_at_us)
+        if (!run_cluster_unnoticed(service) || host_monotonic_us() >= program_at_us)
             return;
     }
 }

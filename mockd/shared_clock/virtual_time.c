@@ -107,13 +107,12 @@ void virtual_time_skip(struct virtual_time *time, int64_t next_us)
     time->busy_iterations = 0;
 }
 
-int64_t virtual_time_run_cluster(struct virtual_time *time)
+void virtual_time_run_cluster(struct virtual_time *time)
 {
     bool was_paused = hang_monitor_set_paused(&time->monitor, true);
-    int64_t wakeup_at_us = loop_run_once(time->loop, host_monotonic_us());
 
+    loop_run_once(time->loop, host_monotonic_us());
     hang_monitor_set_paused(&time->monitor, was_paused);
-    return wakeup_at_us;
 }
 
 void virtual_time_run_blocked(struct virtual_time *time, bool has_io, int64_t limit_us)

@@ -60,8 +60,7 @@ void virtual_time_count_busy(struct virtual_time *time);
 /* Skips idle time up to `next_us`, which is INT64_MAX if nothing is scheduled. */
 void virtual_time_skip(struct virtual_time *time, int64_t next_us);
 
-/* Runs the cluster once, and returns the result of loop_run_once. */
-int64_t virtual_time_run_cluster(struct virtual_time *time);
+void virtual_time_run_cluster(struct virtual_time *time);
 
 /* Runs the cluster once without the event base, whose thread is in a blocking call. If `has_io` is false and
  * the cluster is idle, first skips to its next timer, but not past `limit_us`. */

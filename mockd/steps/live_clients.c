@@ -259,10 +259,6 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
         limit_skip(cluster, step, outcome);
     else
         step->again_at_us = outcome->again_at_us;
-
-    /* The next poll matters only if the program runs first, and the step is then retried anyway. */
-    if (rc == MOCKD_AGAIN && is_unchanged(cluster, step))
-        outcome->again_at_us = step->timer_at_us;
     return rc;
 }
 
