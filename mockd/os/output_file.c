@@ -13,7 +13,7 @@
 /* An event log starts with a `cluster` event. In logs written by `scn run --log`, that event is preceded by a
  * comment line naming the scenario. */
 const struct output_kind output_event_log = {
-    .header_pattern = "^(# [^\n]*\n)*[0-9]+\\.[0-9]{6} cluster [0-9]+\n",
+    .header_pattern = "^(# [^\n]*\n)*[0-9]+\\.[0-9]{6} cluster [0-9]+( on real [^\n]*)?\n",
     .mismatch_error = "file exists and is not an event log",
     .is_written_in_place = true,
 };

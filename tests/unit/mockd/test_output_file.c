@@ -96,6 +96,13 @@ TEST(event_log_overwrites_older_log, struct fixture *f)
     assert_content(f->path, bytes_of(LOG));
 }
 
+TEST(event_log_overwrites_log_of_real_disque, struct fixture *f)
+{
+    write_file(f->path, "1700000000.000000 cluster 2 on real Disque server v=1.0-rc1 bits=64\n");
+    assert_null(write_output(f->path, &output_event_log, LOG));
+    assert_content(f->path, bytes_of(LOG));
+}
+
 /* The event log is written in place so that users can follow it as it grows. */
 TEST(event_log_is_truncated_on_open, struct fixture *f)
 {
