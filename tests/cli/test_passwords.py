@@ -162,6 +162,12 @@ class TestRun:
         Path("a.scn").write_text('cluster 1\nA> ADDJOB orders "bypass=orders" 0\nA> QLEN orders\n  2')
         scn.fails("run a.scn").assert_lines("*A> QLEN orders", '*"ADDJOB" "orders" "bypass=orders"*')
 
+    def test_password_in_job_body(self, scn):
+        steps = [f"A> AUTH {PASSWORD}", f"A> ADDJOB q u={PASSWORD} 0", "A> GETJOB FROM q"]
+        Path("a.scn").write_text("\n".join([f"cluster 1 config.requirepass={PASSWORD}", *steps]))
+
+        assert_reports_redacted(scn.passes("run --steps --html a.html a.scn"), "a.html")
+
     def test_step_has_placeholder_of_its_event(self, scn):
         Path("a.scn").write_text("cluster 1 config.requirepass=a\nclient idle password=c\nA> AUTH b\n")
         scn.fails("run a.scn").assert_lines("*a.scn:3: A> AUTH password2", '* > "AUTH" "password2"')
