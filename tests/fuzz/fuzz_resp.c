@@ -10,6 +10,7 @@ struct totals {
     size_t bytes;    /* total size of the arguments */
     size_t checksum; /* sum of their bytes */
     enum resp_result end;
+    bool has_skipped_byte;
 };
 
 static void count_request(struct totals *totals, const struct bytes *argv, size_t argc)
@@ -41,6 +42,7 @@ static struct totals parse_in_chunks(const uint8_t *data, size_t size, size_t ch
     if (totals.end == RESP_ERROR)
         require(bytes_has_prefix(bytes_of(resp.error), "ERR Protocol error: "));
     require(resp_unread_size(&resp) <= size);
+    totals.has_skipped_byte = resp.has_skipped_byte;
     resp_fini(&resp);
     return totals;
 }
@@ -55,6 +57,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct totals chunked = parse_in_chunks(data + 1, size - 1, 1 + data[0] % 16);
 
     require(whole.bytes < size);
+
+    /* As in Disque, the byte after a bare LF is lost only if it has already arrived. */
+    if (whole.has_skipped_byte)
+        return 0;
+
     require(whole.requests == chunked.requests);
     require(whole.arguments == chunked.arguments);
     require(whole.bytes == chunked.bytes);
