@@ -55,6 +55,7 @@ static void insert_word(struct scenario *scenario, struct step *step, size_t ind
 
     words_add(words, &(struct cursor){.arena = &scenario->arena});
     memmove(&words->list[index + 1], &words->list[index], (words->count - 1 - index) * sizeof(*words->list));
+    words->list[index].at = step->source.data + step->source.size; /* the word is not in the source */
     replace_word(scenario, &words->list[index], text);
 }
 
