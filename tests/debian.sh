@@ -41,7 +41,9 @@ if [ ! -L "$root/usr/local/bin/cmake" ]; then
     install_micromamba "$root"
     run gcc "scripts/toolchain /usr/local" || fail "$release: cannot install the toolchain"
 fi
-run gcc "scripts/deps clang-22 libclang-rt-22-dev"
+
+# clang warns if Debian's newest GCC lacks its C++ headers, which build-essential installs.
+run gcc "scripts/deps build-essential clang-22 libclang-rt-22-dev"
 for target in $targets; do
     for compiler in gcc clang-22; do
         case "$compiler $target" in
