@@ -39,7 +39,9 @@ static void leaves_service_running(void **state)
 {
     struct mockd_fixture *f = *state;
 
-    mockd_start_service(f, "worker", "sh", "-c", "trap 'exit 3' TERM; touch ready; sleep 60 & wait");
+    /* A `sleep` that starts just after SIGTERM has been sent does not get it, so it must be short. */
+    mockd_start_service(f, "worker", "sh", "-c",
+                        "trap 'exit 3' TERM; touch ready; while :; do sleep 0.1; done");
     while (access("ready", F_OK) != 0)
         mockd_assert_step(f, "wait 10ms");
 }
