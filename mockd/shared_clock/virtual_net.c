@@ -207,7 +207,7 @@ static struct session *start_session(struct virtual_net *net, const struct liste
     return pair->session;
 }
 
-enum virtual_net_result mockd_internal_connect(int fd, int family, int port, int *local_port)
+enum virtual_net_answer mockd_internal_get_answer(int family, int port)
 {
     if (!is_cluster_on_this_thread())
         return VIRTUAL_NET_UNKNOWN_PORT;
@@ -218,22 +218,24 @@ enum virtual_net_result mockd_internal_connect(int fd, int family, int port, int
         return VIRTUAL_NET_UNKNOWN_PORT;
     if (listener->mode == LISTENER_IGNORING)
         return VIRTUAL_NET_IGNORED;
-    if (listener->mode != LISTENER_ACCEPTING)
-        return VIRTUAL_NET_REFUSED;
+    return listener->mode == LISTENER_ACCEPTING ? VIRTUAL_NET_ACCEPTED : VIRTUAL_NET_REFUSED;
+}
 
-    struct session *session = start_session(thread_net, listener, fd);
+int mockd_internal_connect(int fd, int family, int port)
+{
+    struct session *session = start_session(thread_net, node_ports_find(thread_net->ports, port), fd);
 
     if (session == NULL) {
         listener_report_accept_error(errno);
-        return VIRTUAL_NET_ERROR;
+        return -1;
     }
 
     struct client *client = &session->client;
+    int local_port = client_get_synthetic_port(client);
 
-    *local_port = client_get_synthetic_port(client);
     if (family == AF_INET6) /* the synthetic address is IPv4 */
-        snprintf(client->address, sizeof(client->address), "[::1]:%d", *local_port);
-    return VIRTUAL_NET_CONNECTED;
+        snprintf(client->address, sizeof(client->address), "[::1]:%d", local_port);
+    return local_port;
 }
 
 /* ---- Blocking ---- */

@@ -46,21 +46,23 @@ bool virtual_net_run_once(struct virtual_net *net, int64_t limit_us);
  */
 bool virtual_net_prepare_to_skip(struct virtual_net *net);
 
-enum virtual_net_result {
-    VIRTUAL_NET_CONNECTED,
+enum virtual_net_answer {
+    VIRTUAL_NET_ACCEPTED,
     VIRTUAL_NET_REFUSED,      /* the node is down or refuses connections */
     VIRTUAL_NET_IGNORED,      /* the node drops connection attempts */
     VIRTUAL_NET_UNKNOWN_PORT, /* no node of this thread's cluster has the port */
-    VIRTUAL_NET_ERROR,        /* the socket pair could not be created; errno is set */
 };
 
-/* Connects `fd` to the node that listens on `port` of the loopback address of `family`. On success, `fd`
- * refers to a Unix socket with the same file flags, and `*local_port` is the port that CLIENT LIST shows for
- * the connection. Otherwise, `fd` is unchanged.
+/* Returns how the cluster would answer a connection to `port` of the loopback address of `family`.
  *
  * This function is exported only so that libmockd-clock can call it, and is not part of the API. */
-__attribute__((visibility("default"))) enum virtual_net_result
-mockd_internal_connect(int fd, int family, int port, int *local_port);
+__attribute__((visibility("default"))) enum virtual_net_answer mockd_internal_get_answer(int family,
+                                                                                         int port);
+
+/* Connects `fd` to a node whose answer is VIRTUAL_NET_ACCEPTED. `fd` then refers to a Unix socket with the
+ * same file flags. Returns the port that CLIENT LIST shows for the connection, or -1 with errno set if the
+ * socket pair could not be created. Exported only for libmockd-clock. */
+__attribute__((visibility("default"))) int mockd_internal_connect(int fd, int family, int port);
 
 /* Returns false unless a node of this thread's cluster has closed a connection whose socket pair still
  * accepts a write, as TCP would. Exported only for libmockd-clock. */
