@@ -91,7 +91,7 @@ static size_t draw_gossip(struct node *node, size_t dialed_count, struct gossip 
 /* Creates a heartbeat with gossip about randomly chosen nodes. */
 static struct message *heartbeat_new(struct node *node, enum message_type type)
 {
-    struct message *message = message_new(type);
+    struct message *message = message_new_heartbeat(node->bus, type);
     size_t wanted = count_wanted_entries(node);
 
     if (wanted == 0)

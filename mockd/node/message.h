@@ -90,6 +90,7 @@ int message_find(struct bytes name);
 const char *message_name(enum message_type type);
 
 struct message *message_new(enum message_type type);
+struct message *message_new_heartbeat(struct bus *bus, enum message_type type);
 struct message *message_new_for_job(struct bus *bus, enum message_type type, const struct job_id *id,
                                     unsigned flags, uint32_t number);
 struct message *message_new_for_queue(enum message_type type, struct bytes queue, uint32_t number);
