@@ -2,7 +2,6 @@
 #include "mockd/shared_clock/service_loop.h"
 
 #include "mockd/conn/loop.h"
-#include "mockd/os/host_time.h"
 #include "mockd/server/host.h"
 #include "mockd/server/meter.h"
 #include "mockd/shared_clock/event_peek.h"
@@ -27,7 +26,7 @@ static void skip_to_earlier(struct virtual_time *time, int64_t cluster_at_us, in
 /* Do not cache this, because a step or mockd_send can give the cluster work between iterations. */
 static bool is_cluster_busy(const struct virtual_time *time)
 {
-    return loop_next_wakeup_us(time->loop) <= host_monotonic_us();
+    return loop_next_wakeup_us(time->loop) <= time->now_us;
 }
 
 /* Runs the cluster once. Returns true if that has left it idle, and cannot have given the program work. */
@@ -55,7 +54,7 @@ static void run_idle_timers(const struct service_loop *service)
             return;
 
         skip_to_earlier(time, loop_next_work_us(time->loop), program_at_us);
-        if (!run_cluster_unnoticed(service) || host_monotonic_us() >= program_at_us)
+        if (!run_cluster_unnoticed(service) || time->now_us >= program_at_us)
             return;
     }
 }
