@@ -118,12 +118,16 @@ void work(int fd)
 }}
 """
 
+# The loop itself reports readiness, so that it has run however late the thread is scheduled.
 SPINNER = """int sum;
 static void on_signal(int number) {{ _exit(7); }}
-static void *spin(void *arg)
+static void *spin(void *fd)
 {{
-    for (;;)
+    for (long i = 0;; i++) {{
+        if (i == 1000)
+            write(*(int *)fd, "x", 1);
         sum = sum * 31 + 7;
+    }}
 }}
 void work(int fd) {{ pthread_t thread; {start}; }}
 """
@@ -476,9 +480,9 @@ def test_child_terminated_around_exec_ends_as_usual(program):
 @pytest.mark.parametrize(
     "start, is_expected",
     [
-        ('write(fd, "x", 1); spin(0)', TERMINATED),
-        ('signal(SIGTERM, on_signal); write(fd, "x", 1); spin(0)', EXITED),
-        ('pthread_create(&thread, 0, spin, 0); write(fd, "x", 1); pause()', TERMINATED),
+        ("spin(&fd)", TERMINATED),
+        ("signal(SIGTERM, on_signal); spin(&fd)", EXITED),
+        ("pthread_create(&thread, 0, spin, &fd); pause()", TERMINATED),
     ],
     ids=["default", "own_handler", "other_thread"],
 )
@@ -491,8 +495,8 @@ def test_terminated_busy_child_counts(program, start, is_expected):
 
 
 def test_terminated_child_with_idle_thread_counts(program):
-    source = """static void *idle(void *arg) { pause(); return arg; }
-    void work(int fd) { pthread_t thread; pthread_create(&thread, 0, idle, 0); write(fd, "x", 1); pause(); }
+    source = """static void *idle(void *fd) { write(*(int *)fd, "x", 1); pause(); return fd; }
+    void work(int fd) { pthread_t thread; pthread_create(&thread, 0, idle, &fd); pause(); }
     """
     write_supervised_project(source, 1, 200000)
 
