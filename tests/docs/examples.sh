@@ -28,6 +28,7 @@ expect_line hello "$programs/hello" "$addresses"
 # Use a single node, because the time needed to import jobs from other nodes is unpredictable.
 seq 250 | expect_line '250 jobs added to numbers' "$programs/producer" "$first" numbers
 
+: >"$dir/processed" # the loop below may run before the background job has opened this file
 "$programs/worker" "$first" numbers >"$dir/processed" 2>"$dir/log" &
 worker=$!
 { echo later; echo fail; echo last; } | "$programs/producer" "$first" numbers >/dev/null
