@@ -50,12 +50,13 @@ esac
 
 export MOCKD=${scn%/*}/mockd
 . fixtures/shell/mockd.sh
+. tests/docs/signal_program.sh
 
 # assert_prints BODY [ARG...]: runs the worker on the queue `orders`, and checks that its first job has this body.
 assert_prints() {
     local printed
     read -r printed < <(exec timeout --foreground --signal KILL 20 "${worker[@]}" "$DISQUE_NODES" orders "${@:2}")
-    kill "$!"
+    signal_program TERM
     wait "$!"
     [[ $printed == "$1" ]]
 }
@@ -77,7 +78,7 @@ disque crash C
 disque fault polled = A on GETJOB after 3 : delay 1ms # only to detect a poll after A has noticed the crash
 timeout --foreground --signal KILL 20 "${worker[@]}" "$DISQUE_NODES" orders &
 disque hits polled 1 within 20s
-kill "$!"
+signal_program TERM
 wait "$!"
 disque expect B GETJOB x0
 
@@ -95,7 +96,7 @@ disque new 3 clock=wall
 disque fault fetched = A on GETJOB with-job : delay 1ms # only to detect the delivery
 timeout --foreground --signal KILL 20 "${worker[@]}" "$DISQUE_NODES" orders tea >/dev/full &
 disque hits fetched 1 within 20s
-kill "$!" || true
+signal_program TERM || true
 wait "$!" || true
 disque jobs | grep state=outstanding
 
@@ -105,7 +106,7 @@ disque command A PAUSE orders out # keeps the job in its queue, so that SHOW can
 disque fault polled = A on GETJOB : delay 1ms # only to detect that the worker has finished adding jobs
 timeout --foreground --signal KILL 20 "${worker[@]}" "$DISQUE_NODES" orders tea &
 disque hits polled 1 within 20s
-kill "$!"
+signal_program TERM
 wait "$!"
 id=$(disque command A QPEEK orders 1 | grep '^D-')
 remaining_s=$(disque command A SHOW "$id" | grep -x -A 1 ttl | tail -n 1)
@@ -119,7 +120,7 @@ disque new 3 clock=wall
 exec 3< <(exec timeout --foreground --signal KILL 20 "${worker[@]}" "$DISQUE_NODES" orders "$body")
 read -r -N 1 first_byte <&3 # waits for the job to start
 for _ in 1 2; do
-    kill "$!"
+    signal_program TERM
     sleep 0.2 # lets the worker receive this signal, because two pending signals would merge into one
 done
 [[ $first_byte$(cat <&3) == "$body" ]]
@@ -130,6 +131,6 @@ disque drain orders within 1s
 if [[ $language == node ]]; then
     disque command A ADDJOB binary $'\xff\xfe' 0
     LC_ALL=C read -r body < <(exec timeout 20 "${worker[@]}" "$DISQUE_NODES" binary)
-    kill "$!"
+    signal_program TERM
     [[ $body == $'\xff\xfe' ]]
 fi
