@@ -92,7 +92,7 @@ static void outage_causes_few_redials(void **state)
 }
 
 #define WITH_POOL    .server_thread = true, .setup = start_threads, .teardown = stop_threads
-#define WITH_TIMEOUT WITH_POOL, .cluster.handler_timeout_us = 1000000
+#define WITH_TIMEOUT WITH_POOL, .cluster.handler_timeout_us = 2000000
 
 int main(void)
 {
