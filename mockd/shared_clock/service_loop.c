@@ -2,6 +2,7 @@
 #include "mockd/shared_clock/service_loop.h"
 
 #include "mockd/conn/loop.h"
+#include "mockd/os/host_time.h"
 #include "mockd/server/host.h"
 #include "mockd/server/meter.h"
 #include "mockd/shared_clock/event_peek.h"
@@ -26,7 +27,7 @@ static void skip_to_earlier(struct virtual_time *time, int64_t cluster_at_us, in
 /* Do not cache this, because a step or mockd_send can give the cluster work between iterations. */
 static bool is_cluster_busy(const struct virtual_time *time)
 {
-    return loop_next_wakeup_us(time->loop) <= time->now_us;
+    return loop_next_wakeup_us(time->loop) <= host_monotonic_us();
 }
 
 /* Runs the cluster once. Returns true if that has left it idle, and cannot have given the program work. */
@@ -37,7 +38,9 @@ static bool run_cluster_unnoticed(const struct service_loop *service)
     uint64_t events = service->log->count; /* each may be passed to the program's on_event */
 
     virtual_time_run_cluster(service->time);
-    return loop->outputs == outputs && service->log->count == events && !is_cluster_busy(service->time);
+    if (loop->outputs != outputs || service->log->count != events)
+        return false;
+    return loop_next_wakeup_us(loop) > loop->real_us;
 }
 
 /* Does what the following iterations would do for as long as the program stays idle, but without libevent and
@@ -54,7 +57,7 @@ static void run_idle_timers(const struct service_loop *service)
             return;
 
         skip_to_earlier(time, loop_next_work_us(time->loop), program_at_us);
-        if (!run_cluster_unnoticed(service) || time->now_us >= program_at_us)
+        if (!run_cluster_unnoticed(service) || time->loop->real_us >= program_at_us)
             return;
     }
 }

@@ -60,12 +60,6 @@ void virtual_time_flush_loopback(const struct virtual_time *time)
 
 /* ---- Iterations ---- */
 
-static void move_clock(struct virtual_time *time, int64_t now_us)
-{
-    time->now_us = now_us;
-    time->set_clock(now_us, 0);
-}
-
 /* A test whose event loop is always busy looks hung, and is usually killed before it can print its failure
  * summary. This notice is for the loops that the watchdog does not stop, so the program may be correct. */
 static void report_stall(const struct mockd *cluster)
@@ -90,7 +84,7 @@ void virtual_time_count_busy(struct virtual_time *time)
     /* A client that polls in a tight loop would stop the clock, so it eventually advances in small steps. */
     hang_monitor_reset(&time->monitor);
     if (time->busy_iterations > BUSY_ITERATIONS)
-        move_clock(time, time->now_us + ITERATION_US);
+        time->set_clock(host_monotonic_us() + ITERATION_US, 0);
 
     if (time->stall_iterations == STALLED_ITERATIONS && time->watched != NULL) {
         report_stall(time->watched);
@@ -100,10 +94,12 @@ void virtual_time_count_busy(struct virtual_time *time)
 
 void virtual_time_skip(struct virtual_time *time, int64_t next_us)
 {
-    if (next_us - time->now_us >= REST_US)
+    int64_t now_us = host_monotonic_us();
+
+    if (next_us - now_us >= REST_US)
         time->stall_iterations = 0;
-    if (next_us != INT64_MAX && next_us > time->now_us) {
-        move_clock(time, next_us);
+    if (next_us != INT64_MAX && next_us > now_us) {
+        time->set_clock(next_us, 0);
         hang_monitor_reset(&time->monitor);
     }
 
@@ -115,7 +111,7 @@ void virtual_time_run_cluster(struct virtual_time *time)
 {
     bool was_paused = hang_monitor_set_paused(&time->monitor, true);
 
-    loop_run_once(time->loop, time->now_us);
+    loop_run_once(time->loop, host_monotonic_us());
     hang_monitor_set_paused(&time->monitor, was_paused);
 }
 
@@ -124,7 +120,7 @@ void virtual_time_run_blocked(struct virtual_time *time, bool has_io, int64_t li
     int64_t wakeup_at_us = loop_next_wakeup_us(time->loop);
     int64_t next_us = wakeup_at_us < limit_us ? wakeup_at_us : limit_us;
 
-    if (has_io || next_us <= time->now_us)
+    if (has_io || next_us <= host_monotonic_us())
         virtual_time_count_busy(time);
     else
         virtual_time_skip(time, next_us);
@@ -174,7 +170,6 @@ const char *virtual_time_start(struct virtual_time *time, struct loop *loop, set
 
     *time = (struct virtual_time){.loop = loop, .base = base, .set_clock = set_clock, .may_be_polling = true};
     time->echo_fd = open_echo_socket();
-    time->now_us = MOCKD_EPOCH_US;
     set_clock(MOCKD_EPOCH_US, seed);
 
     if (host_monotonic_us() != MOCKD_EPOCH_US)

@@ -28,7 +28,6 @@ struct virtual_time {
     struct event *iteration; /* runs the cluster from the event loop; the loop's host owns it */
     struct hang_monitor monitor;
 
-    int64_t now_us;          /* what the thread's clocks return; cheaper to read than they are */
     int64_t busy_iterations; /* since the clock last skipped */
     bool is_flushed;         /* true if no loopback traffic can be in transit */
     bool may_be_polling;     /* true before the event loop's first iteration, and after a blocking call */
