@@ -207,7 +207,7 @@ static struct session *start_session(struct virtual_net *net, const struct liste
     return pair->session;
 }
 
-enum virtual_net_answer mockd_internal_get_answer(int family, int port)
+enum virtual_net_answer mockd_internal_get_connect_answer(int family, int port)
 {
     if (!is_cluster_on_this_thread())
         return VIRTUAL_NET_UNKNOWN_PORT;
@@ -223,7 +223,11 @@ enum virtual_net_answer mockd_internal_get_answer(int family, int port)
 
 int mockd_internal_connect(int fd, int family, int port)
 {
-    struct session *session = start_session(thread_net, node_ports_find(thread_net->ports, port), fd);
+    const struct listener *listener = node_ports_find(thread_net->ports, port);
+
+    assert(listener != NULL && listener->mode == LISTENER_ACCEPTING);
+
+    struct session *session = start_session(thread_net, listener, fd);
 
     if (session == NULL) {
         listener_report_accept_error(errno);

@@ -56,8 +56,8 @@ enum virtual_net_answer {
 /* Returns how the cluster would answer a connection to `port` of the loopback address of `family`.
  *
  * This function is exported only so that libmockd-clock can call it, and is not part of the API. */
-__attribute__((visibility("default"))) enum virtual_net_answer mockd_internal_get_answer(int family,
-                                                                                         int port);
+__attribute__((visibility("default"))) enum virtual_net_answer mockd_internal_get_connect_answer(int family,
+                                                                                                 int port);
 
 /* Connects `fd` to a node whose answer is VIRTUAL_NET_ACCEPTED. `fd` then refers to a Unix socket with the
  * same file flags. Returns the port that CLIENT LIST shows for the connection, or -1 with errno set if the
