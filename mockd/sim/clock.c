@@ -321,21 +321,26 @@ void clock_skip_idle_ticks(struct clock *clock, int64_t until_us)
 {
     int64_t first_us = clock_next_deadline_us(clock);
 
-    if (first_us <= clock->now_us || first_us >= until_us - TICK_US)
+    if (first_us <= clock->now_us || first_us > until_us)
         return;
 
-    int64_t idle_until_us = search_timers(clock, get_idle_until_us, until_us);
+    int64_t idle_until_us = search_timers(clock, get_idle_until_us, until_us + 1);
     struct list_node ranks[TICK_RANK_COUNT];
 
     for (size_t i = 0; i < ARRAY_LEN(ranks); i++)
         list_init(&ranks[i]);
 
-    /* Only ticks expire that early. It takes two repetitions for their ranks to decide their order. */
-    while (clock_next_deadline_us(clock) < idle_until_us - TICK_US) {
+    /* Only ticks expire that early. */
+    while (clock_next_deadline_us(clock) < idle_until_us) {
         struct tick *tick = container_of(clock_peek_timer(clock), struct tick, timer);
         int64_t count = count_repetitions(tick, idle_until_us);
+        enum tick_rank rank = tick->kind->repeat(tick, count);
 
-        list_append(&ranks[tick->kind->repeat(tick, count)], &tick->in_rank);
+        /* If the last time is also the first, the tick has not fallen behind the early ones. */
+        if (rank == TICK_EARLY_LAST && count == 1)
+            rank = TICK_EARLY;
+
+        list_append(&ranks[rank], &tick->in_rank);
         clock_disarm(clock, &tick->timer);
         tick->timer.at_us += count * TICK_US;
         clock->fired_at_us = MAX(clock->fired_at_us, tick->timer.at_us - TICK_US);

@@ -149,7 +149,7 @@ int64_t clock_next_event_us(const struct clock *clock);
 /* Like clock_next_deadline_us, but passes over up to a second of idle ticks. */
 int64_t clock_next_work_us(const struct clock *clock);
 
-/* Does the idle repetitions of ticks that precede both `until_us` and all other work, without moving the
+/* Does the idle repetitions of ticks that are due by `until_us` and before all other work, without moving the
  * clock. The caller must then fire the timers up to `until_us` before it lets anything else happen. */
 void clock_skip_idle_ticks(struct clock *clock, int64_t until_us);
 
