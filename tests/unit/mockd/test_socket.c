@@ -27,27 +27,29 @@ struct fixture {
     int error; /* with which the connection ended, or 0 */
 };
 
-/* The server's writes. This must be global because sendmmsg takes no context argument. */
+/* The server's writes. This must be global because send takes no context argument. */
 static struct {
     struct buffer text; /* each write, followed by "|" */
     size_t next_size;   /* shortens the next write unless it is 0 */
 } writes;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker's --wrap option dictates these names. */
-int __real_sendmmsg(int fd, struct mmsghdr *messages, unsigned count, int flags);
-int __wrap_sendmmsg(int fd, struct mmsghdr *messages, unsigned count, int flags);
+ssize_t __real_send(int fd, const void *bytes, size_t size, int flags);
+ssize_t __wrap_send(int fd, const void *bytes, size_t size, int flags);
 
-int __wrap_sendmmsg(int fd, struct mmsghdr *messages, unsigned count, int flags)
+ssize_t __wrap_send(int fd, const void *bytes, size_t size, int flags)
 {
-    struct iovec *part = messages->msg_hdr.msg_iov;
+    bool is_from_client = (flags & MSG_DONTWAIT) == 0;
 
-    if (writes.next_size > 0)
-        part->iov_len = writes.next_size;
+    if (is_from_client)
+        return __real_send(fd, bytes, size, flags);
+
+    size_t sent_size = writes.next_size > 0 ? writes.next_size : size;
+
     writes.next_size = 0;
-
-    buffer_add(&writes.text, part->iov_base, part->iov_len);
+    buffer_add(&writes.text, bytes, sent_size);
     buffer_add_char(&writes.text, '|');
-    return __real_sendmmsg(fd, messages, count, flags);
+    return __real_send(fd, bytes, sent_size, flags);
 }
 /* NOLINTEND(bugprone-reserved-identifier) */
 
