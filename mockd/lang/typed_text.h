@@ -26,7 +26,7 @@ struct line_reader line_reader_start(struct bytes file);
 /* Advances to the next line. Returns false at the end of the file. */
 bool line_reader_next(struct line_reader *reader);
 
-/* Returns true if the current line seems to be several, which end with CR alone. */
+/* Returns true if the current line appears to be several lines separated by a lone CR. */
 bool line_reader_has_lone_cr(const struct line_reader *reader);
 
 /* A character that looks like a quote or a space, but does not act as one. */

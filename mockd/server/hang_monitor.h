@@ -11,7 +11,7 @@
  * The thread counts ticks of one second. A tick does not count while mockd itself is working, and the count
  * restarts whenever the process has been stopped, as by a debugger, Ctrl-Z or a suspended machine.
  *
- * Of the program's descriptors, the thread has only its own copy of stderr, as it was at the start.
+ * Where close_range is available, the thread's only descriptor is a copy of stderr, taken when it starts.
  *
  * Call these functions on the thread that runs the cluster. The monitor need not have been started. */
 
