@@ -92,6 +92,15 @@ static bool has_foreign_peer(const struct blocked_call *call, ino_t inode)
 
 /* ---- Descriptors ---- */
 
+static bool is_regular_file(const struct blocked_call *call, int fd)
+{
+    char path[PATH_SIZE];
+    struct stat status;
+
+    snprintf(path, sizeof(path), "/proc/%d/fd/%d", call->tid, fd);
+    return stat(path, &status) == 0 && S_ISREG(status.st_mode);
+}
+
 static bool is_idle_descriptor(const struct blocked_call *call, int fd)
 {
     char path[PATH_SIZE];
@@ -195,53 +204,68 @@ static bool is_epoll_set_idle(const struct blocked_call *call)
 
 /* ---- System calls ---- */
 
-bool idle_call_matches(const struct blocked_call *call)
+static enum proc_state classify_wait(bool is_idle)
+{
+    return is_idle ? PROC_IDLE : PROC_WAITING;
+}
+
+enum proc_state idle_call_classify(const struct blocked_call *call)
 {
     switch (call->number) {
     case SYS_read:
     case SYS_readv:
-    case SYS_recvfrom:
-    case SYS_recvmsg:
     case SYS_write:
     case SYS_writev:
+        if (is_regular_file(call, (int)call->args[0]))
+            return PROC_WORKING;
+        [[fallthrough]];
+    case SYS_recvfrom:
+    case SYS_recvmsg:
     case SYS_sendto:
     case SYS_sendmsg:
 #ifdef SYS_accept
     case SYS_accept:
 #endif
     case SYS_accept4:
-        return is_idle_descriptor(call, (int)call->args[0]);
+        return classify_wait(is_idle_descriptor(call, (int)call->args[0]));
 #ifdef SYS_poll /* newer architectures have none of these */
     case SYS_poll:
-        return (int)call->args[2] < 0 && is_poll_set_idle(call);
+        return classify_wait((int)call->args[2] < 0 && is_poll_set_idle(call));
     case SYS_pause:
-        return true;
+        return PROC_IDLE;
     case SYS_epoll_wait:
 #endif
     case SYS_epoll_pwait:
-        return (int)call->args[3] < 0 && is_epoll_set_idle(call);
+        return classify_wait((int)call->args[3] < 0 && is_epoll_set_idle(call));
 #ifdef SYS_epoll_pwait2
     case SYS_epoll_pwait2:
-        return call->args[3] == 0 && is_epoll_set_idle(call);
+        return classify_wait(call->args[3] == 0 && is_epoll_set_idle(call));
 #endif
     case SYS_ppoll:
-        return call->args[2] == 0 && is_poll_set_idle(call);
+        return classify_wait(call->args[2] == 0 && is_poll_set_idle(call));
 #ifdef SYS_select
     case SYS_select:
 #endif
     case SYS_pselect6:
-        return call->args[4] == 0 && are_select_sets_idle(call);
+        return classify_wait(call->args[4] == 0 && are_select_sets_idle(call));
 #ifdef SYS_futex /* 32-bit musl has other names for these */
     case SYS_futex:
-        return call->args[3] == 0;
+        return classify_wait(call->args[3] == 0);
     case SYS_rt_sigtimedwait:
-        return call->args[2] == 0;
+        return classify_wait(call->args[2] == 0);
+    case SYS_clock_nanosleep:
 #endif
+    case SYS_nanosleep:
+    case SYS_restart_syscall: /* resumes a sleep or a timed wait */
+    case SYS_connect:
+        return PROC_WAITING;
     case SYS_rt_sigsuspend:
     case SYS_wait4:
     case SYS_waitid:
-        return true;
+        return PROC_IDLE;
     default:
-        return false;
+        /* Almost any call can block briefly, for example on a file lock or a FUSE mount. The caller's limit
+         * on work covers those that never return. */
+        return PROC_WORKING;
     }
 }

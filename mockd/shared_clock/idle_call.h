@@ -2,12 +2,18 @@
 #ifndef MOCKD_SHARED_CLOCK_IDLE_CALL_H
 #define MOCKD_SHARED_CLOCK_IDLE_CALL_H
 
-/* Decides whether a blocked thread is idle, or is waiting for something that happens in real time. */
+/* Decides whether a blocked thread is idle, at work, or waiting for something that happens in real time. */
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct id_list;
+
+/* A group has the last of these states that any of its threads has. */
+enum proc_state {
+    PROC_IDLE,    /* waits without a timeout for a request, a signal, a child or another thread */
+    PROC_WORKING, /* uses the CPU or files */
+    PROC_WAITING, /* waits for a timer or a server, or cannot be examined */
+};
 
 /* The system call in which a thread is blocked, from /proc/TID/syscall. */
 struct blocked_call {
@@ -17,9 +23,9 @@ struct blocked_call {
     const struct id_list *children; /* the processes that belong to the test, apart from this one */
 };
 
-/* Returns true if the call has no timeout, and waits only for signals, children, locks, pipes, eventfds and
+/* A call is idle if it has no timeout, and waits only for signals, children, futexes, pipes, eventfds and
  * Unix sockets. The other end of a connected socket must belong to the test, because any other process could
- * reply at any time. */
-bool idle_call_matches(const struct blocked_call *call);
+ * reply at any time. A call that is neither a sleep nor a wait for such events counts as work. */
+enum proc_state idle_call_classify(const struct blocked_call *call);
 
 #endif

@@ -2,13 +2,11 @@
 #include "mockd/shared_clock/proc_scan.h"
 
 #include "mockd/base/bytes.h"
-#include "mockd/shared_clock/idle_call.h"
 
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 enum { PATH_SIZE = 64, TEXT_SIZE = 8192 };
@@ -73,10 +71,10 @@ static enum proc_state examine_sleeping_thread(const struct proc_scan *scan, pid
     for (size_t i = 0; i < ARRAY_LEN(call.args); i++)
         call.args[i] = strtoul(next, &next, 16);
 
-    if (call.number == SYS_exit_group || call.number == SYS_execve)
-        return PROC_WORKING;
-    if (idle_call_matches(&call))
-        return PROC_IDLE;
+    enum proc_state state = idle_call_classify(&call);
+
+    if (state != PROC_WAITING)
+        return state;
 
     /* A thread that has woken meanwhile may have closed or replaced what we were examining. */
     char later_text[TEXT_SIZE];

@@ -8,15 +8,9 @@
  * therefore idle only if two scans in a row say so, and have the same fingerprint. */
 
 #include "mockd/os/process_tree.h"
+#include "mockd/shared_clock/idle_call.h"
 
 #include <stdint.h>
-
-/* A group has the last of these states that any of its threads has. */
-enum proc_state {
-    PROC_IDLE,    /* waits without a timeout for a request (see idle_call.h), a signal, a child or a lock */
-    PROC_WORKING, /* uses the CPU or the disk */
-    PROC_WAITING, /* waits for anything else, such as a timer or a server, or cannot be examined */
-};
 
 /* Set `children` and zero the rest to get the scan of an empty group. */
 struct proc_scan {

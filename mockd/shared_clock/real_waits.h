@@ -6,8 +6,8 @@
  *
  * The clock may skip while they are idle (see proc_scan.h), because only the program can wake them.
  * Otherwise:
- * - A child that the test started fails the test if it waits for anything else. As long as it only computes,
- *   we wait for it to exit or become idle, so that its speed does not matter.
+ * - A child that the test started fails the test if it waits for a timer or a server. As long as it only
+ *   works, we wait for it to exit or become idle, so that its speed does not matter.
  * - A timed poll for the output of a child that exits fails the test, even if the child is already done.
  * - A timed wait or poll that another thread could end first waits for that in real time. Unlike a sleep, it
  *   usually ends early, and then takes no virtual time. The test fails if too many such waits run to their

@@ -6,6 +6,7 @@
 #include "mockd/shared_clock/idle_call.h"
 #include "tests/support/test.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <sys/eventfd.h>
 #include <sys/select.h>
@@ -31,7 +32,7 @@ static bool is_select_idle(int fd, enum select_set position, const struct timesp
     FD_ZERO(&set);
     FD_SET((uint16_t)fd, &set);
     call.args[position] = (unsigned long)&set;
-    return idle_call_matches(&call);
+    return idle_call_classify(&call) == PROC_IDLE;
 }
 
 TEST(select_on_eventfd_is_idle_only_without_timeout)
@@ -73,14 +74,29 @@ TEST(select_on_closed_descriptor_is_not_idle)
     assert_false(is_select_idle(fd, READ_SET, NULL));
 }
 
+static enum proc_state classify_read(int fd)
+{
+    const struct blocked_call call = {.tid = getpid(), .number = SYS_read, .args = {(unsigned long)fd}};
+    enum proc_state state = idle_call_classify(&call);
+
+    close(fd);
+    return state;
+}
+
+TEST(read_of_file_is_work_but_read_of_timer_is_not)
+{
+    assert_int_equal(classify_read(open("/proc/self/exe", O_RDONLY)), PROC_WORKING);
+    assert_int_equal(classify_read(timerfd_create(CLOCK_MONOTONIC, 0)), PROC_WAITING);
+}
+
 #ifdef SYS_futex /* as in idle_call.c */
 TEST(wait_for_signal_is_idle_only_without_timeout)
 {
     struct blocked_call call = {.tid = getpid(), .number = SYS_rt_sigtimedwait};
 
-    assert_true(idle_call_matches(&call));
+    assert_int_equal(idle_call_classify(&call), PROC_IDLE);
     call.args[2] = (unsigned long)&one_second;
-    assert_false(idle_call_matches(&call));
+    assert_int_equal(idle_call_classify(&call), PROC_WAITING);
 }
 #endif
 

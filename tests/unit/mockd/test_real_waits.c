@@ -386,6 +386,27 @@ TEST(helper_may_compute_before_it_replies, struct fixture *f)
     assert_int_equal(elapsed_us(), 0);
 }
 
+/* In a coverage build, a child that exits or calls exec locks files that parallel tests lock as well. */
+TEST(helper_may_wait_for_file_lock_before_it_replies, struct fixture *f)
+{
+    char locked;
+
+    stop_server(f);
+    start_shell(f, "flock . sh -c 'echo; sleep 0.3'");
+    assert_int_equal(read(f->child_fd, &locked, 1), 1);
+    start_server(f);
+
+    struct fixture holder = *f;
+
+    start_shell(f, "flock . echo ready; read job");
+
+    const char *refusal = get_refusal(f, wait_in_poll);
+
+    stop_child(&holder);
+    assert_string_equal(refusal, "");
+    assert_int_equal(elapsed_us(), 0);
+}
+
 TEST(prompt_reply_of_child_precedes_timeout, struct fixture *f)
 {
     char reply;
