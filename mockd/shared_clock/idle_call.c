@@ -92,16 +92,12 @@ static bool has_foreign_peer(const struct blocked_call *call, ino_t inode)
 
 /* ---- Descriptors ---- */
 
-static bool is_regular_file(const struct blocked_call *call, int fd)
+static enum proc_state classify_wait(bool is_idle)
 {
-    char path[PATH_SIZE];
-    struct stat status;
-
-    snprintf(path, sizeof(path), "/proc/%d/fd/%d", call->tid, fd);
-    return stat(path, &status) == 0 && S_ISREG(status.st_mode);
+    return is_idle ? PROC_IDLE : PROC_WAITING;
 }
 
-static bool is_idle_descriptor(const struct blocked_call *call, int fd)
+static enum proc_state classify_descriptor(const struct blocked_call *call, int fd)
 {
     char path[PATH_SIZE];
     char name[32] = "";
@@ -109,19 +105,28 @@ static bool is_idle_descriptor(const struct blocked_call *call, int fd)
 
     snprintf(path, sizeof(path), "/proc/%d/fd/%d", call->tid, fd);
     if (stat(path, &status) != 0)
-        return false;
+        return PROC_WAITING;
+    if (S_ISREG(status.st_mode))
+        return PROC_WORKING;
     if (S_ISFIFO(status.st_mode))
-        return true;
+        return PROC_IDLE;
 
     if (S_ISSOCK(status.st_mode)) {
         getxattr(path, "system.sockprotoname", name, sizeof(name) - 1);
-        return bytes_has_prefix(bytes_of(name), "UNIX") && !has_foreign_peer(call, status.st_ino);
+        return classify_wait(bytes_has_prefix(bytes_of(name), "UNIX") &&
+                             !has_foreign_peer(call, status.st_ino));
     }
 
     /* Event loops use these to wake themselves. */
     if (readlink(path, name, sizeof(name) - 1) < 0)
-        return false;
-    return strcmp(name, "anon_inode:[eventfd]") == 0 || strcmp(name, "anon_inode:[signalfd]") == 0;
+        return PROC_WAITING;
+    return classify_wait(strcmp(name, "anon_inode:[eventfd]") == 0 ||
+                         strcmp(name, "anon_inode:[signalfd]") == 0);
+}
+
+static bool is_idle_descriptor(const struct blocked_call *call, int fd)
+{
+    return classify_descriptor(call, fd) == PROC_IDLE;
 }
 
 static bool read_memory(const struct blocked_call *call, unsigned long address, void *buffer, size_t size)
@@ -204,11 +209,6 @@ static bool is_epoll_set_idle(const struct blocked_call *call)
 
 /* ---- System calls ---- */
 
-static enum proc_state classify_wait(bool is_idle)
-{
-    return is_idle ? PROC_IDLE : PROC_WAITING;
-}
-
 enum proc_state idle_call_classify(const struct blocked_call *call)
 {
     switch (call->number) {
@@ -216,9 +216,6 @@ enum proc_state idle_call_classify(const struct blocked_call *call)
     case SYS_readv:
     case SYS_write:
     case SYS_writev:
-        if (is_regular_file(call, (int)call->args[0]))
-            return PROC_WORKING;
-        [[fallthrough]];
     case SYS_recvfrom:
     case SYS_recvmsg:
     case SYS_sendto:
@@ -227,7 +224,7 @@ enum proc_state idle_call_classify(const struct blocked_call *call)
     case SYS_accept:
 #endif
     case SYS_accept4:
-        return classify_wait(is_idle_descriptor(call, (int)call->args[0]));
+        return classify_descriptor(call, (int)call->args[0]);
 #ifdef SYS_poll /* newer architectures have none of these */
     case SYS_poll:
         return classify_wait((int)call->args[2] < 0 && is_poll_set_idle(call));

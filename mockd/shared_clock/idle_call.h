@@ -8,7 +8,7 @@
 
 struct id_list;
 
-/* A group has the last of these states that any of its threads has. */
+/* The state of a thread. A group of threads has the last of these that any of its members has. */
 enum proc_state {
     PROC_IDLE,    /* waits without a timeout for a request, a signal, a child or another thread */
     PROC_WORKING, /* uses the CPU or files */

@@ -89,7 +89,26 @@ TEST(read_of_file_is_work_but_read_of_timer_is_not)
     assert_int_equal(classify_read(timerfd_create(CLOCK_MONOTONIC, 0)), PROC_WAITING);
 }
 
+static enum proc_state classify_number(long number)
+{
+    return idle_call_classify(&(struct blocked_call){.tid = getpid(), .number = number});
+}
+
+TEST(wait_for_file_lock_is_work)
+{
+    assert_int_equal(classify_number(SYS_flock), PROC_WORKING);
+    assert_int_equal(classify_number(SYS_fcntl), PROC_WORKING);
+}
+
 #ifdef SYS_futex /* as in idle_call.c */
+TEST(sleep_and_connect_are_waits)
+{
+    static const long numbers[] = {SYS_nanosleep, SYS_clock_nanosleep, SYS_restart_syscall, SYS_connect};
+
+    FOR_EACH_ROW (i, numbers)
+        assert_int_equal(classify_number(numbers[i]), PROC_WAITING);
+}
+
 TEST(wait_for_signal_is_idle_only_without_timeout)
 {
     struct blocked_call call = {.tid = getpid(), .number = SYS_rt_sigtimedwait};
