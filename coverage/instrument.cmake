@@ -2,20 +2,14 @@
 add_library(mockd_coverage_flags INTERFACE)
 target_link_libraries(mockd_flags INTERFACE mockd_coverage_flags)
 
-# These follow CFLAGS and the build type's flags. gcc would omit lines that it optimizes away, and uncalled inline functions.
-target_compile_options(mockd_coverage_flags INTERFACE -O0 -UNDEBUG -fkeep-inline-functions --coverage -fprofile-abs-path
-                                                      -fprofile-update=atomic)
-target_link_options(mockd_coverage_flags INTERFACE --coverage)
+set(coverage_tools ${PROJECT_BINARY_DIR}/coverage-tools)
+file(MAKE_DIRECTORY ${coverage_tools}/objects)
+foreach(file coverage-wrap counters.ld map_counters.c)
+    configure_file(${CMAKE_CURRENT_LIST_DIR}/${file} ${coverage_tools}/${file} COPYONLY)
+endforeach()
+target_compile_options(mockd_coverage_flags INTERFACE -wrapper ${coverage_tools}/coverage-wrap)
 
-# An uncalled inline function may refer to a library that the program does not link, so let the linker drop its code.
-target_compile_options(mockd_coverage_flags INTERFACE -ffunction-sections)
+# Keeping uncalled inline functions spares the wrapper its extra pass. One may refer to a library that the program does not
+# link, so let the linker drop its code.
+target_compile_options(mockd_coverage_flags INTERFACE -fkeep-inline-functions -ffunction-sections)
 target_link_options(mockd_coverage_flags INTERFACE LINKER:--gc-sections)
-
-# Programs also save their counters in _exit and on a fatal signal.
-add_library(mockd_save_counters OBJECT ${CMAKE_CURRENT_LIST_DIR}/save_counters.c)
-set_target_properties(mockd_save_counters PROPERTIES POSITION_INDEPENDENT_CODE ON C_VISIBILITY_PRESET default)
-target_sources(mockd_coverage_flags INTERFACE
-               "$<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:$<TARGET_OBJECTS:mockd_save_counters>>")
-target_link_libraries(mockd_coverage_flags INTERFACE ${CMAKE_DL_LIBS})
-target_link_options(mockd_coverage_flags INTERFACE
-                    "$<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:LINKER:--wrap=__gcov_dump,--wrap=__gcov_reset>")

@@ -1,5 +1,9 @@
-"""Sums gcov's counts once, and derives every report and the minimum from that sum."""
+"""Sums gcov's counts once, and derives every report and the minimum from that sum.
 
+usage: report.py BUILD_DIR [--settings FILE] [--check-settings], in the project's root directory
+"""
+
+import argparse
 import json
 import os
 import re
@@ -12,11 +16,18 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cache
 from pathlib import Path
-from typing import Any, Collection, NamedTuple, Optional
+from typing import Any, Collection, Iterator, NamedTuple, Optional
 from xml.etree.ElementTree import Element, ElementTree, SubElement
 
-OUT = Path(sys.argv[1])
-LINKS = OUT / "coverage-tools/links"  # has a directory for each program and shared library
+from counters import write_gcda
+
+PARSER = argparse.ArgumentParser()
+PARSER.add_argument("build", type=Path)
+PARSER.add_argument("--settings", type=Path, default="gcovr.cfg")
+PARSER.add_argument("--check-settings", action="store_true")
+ARGS = PARSER.parse_args()
+
+OUT: Path = ARGS.build
 EXCLUDED_DIRECTORIES = [Path(name).absolute() for name in ("build", "test", "tests", str(OUT))]
 EXCLUDED_DIRECTORIES += [path.resolve() for path in EXCLUDED_DIRECTORIES]
 SETTING_NAMES = ["exclude", "filter", "exclude-throw-branches", "fail-under-line", "fail-under-branch"]
@@ -40,6 +51,12 @@ class Position(NamedTuple):
 class Function(NamedTuple):
     line: int
     name: str  # empty for a template, so that its instantiations count as one function
+
+
+class Compilation(NamedTuple):
+    report: Any  # gcov's JSON
+    compiled_file: str
+    is_extra_pass: bool
 
 
 @dataclass
@@ -105,12 +122,9 @@ def read_lines(path: Path) -> list[str]:
     return path.read_text("latin-1").split("\n")
 
 
-def find_source(name: str, working_directory: Path, notes: Path) -> Path:
+def find_source(name: str, working_directory: Path, compiled_file: str) -> Path:
     """A #line directive is relative to wherever its generator ran, so also try above the compiled file."""
-    directories = [working_directory]
-    record = notes.with_name(notes.name.removesuffix(".gcno").removesuffix(".inline") + ".source")
-    if record.exists():
-        directories += (working_directory / os.fsdecode(record.read_bytes())).parents
+    directories = [working_directory, *(working_directory / compiled_file).parents]
     candidates = (directory / name for directory in directories)
     return next(filter(Path.is_file, candidates), working_directory / name)
 
@@ -168,7 +182,7 @@ def add_counts(source: Source, file: dict[str, Any], skips_throws: bool) -> None
         if function["start_line"] == function["end_line"]:
             one_line_functions[function["name"]] = key.name
 
-    # If a thread is still running when another calls exit(), gcov may derive a negative count.
+    # If a process ended in mid-computation, gcov may derive a negative count.
     for line in file["lines"]:
         source.lines[line["line_number"]] += max(line["count"], 0)
         owner = one_line_functions.get(line.get("function_name"), "")
@@ -182,46 +196,33 @@ def run_gcov(notes: Path) -> Any:
     command = [program, "--branch-probabilities", "--json-format", "--stdout", str(notes)]
     gcov = subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace")
     if gcov.returncode != 0:
-        sys.exit(f"{gcov.stderr}coverage.sh: gcov failed on {notes}; set GCOV to the gcov of your gcc")
+        sys.exit(f"{gcov.stderr}mockd-coverage: gcov failed on {notes}; set GCOV to the gcov of your gcc")
     return json.loads(gcov.stdout)
 
 
-def count_receipts(link: Path) -> int:
-    [file] = run_gcov(link / "receipt.gcno")["files"]
-    [function] = [function for function in file["functions"] if function["name"] == "sign_receipt"]
-    return int(function["execution_count"])
-
-
-def check_counters_were_saved() -> None:
-    """Exits if a process left no receipt, because the lines that it ran would seem untested."""
-    losses = []
-    for link in LINKS.iterdir():
-        started = int.from_bytes((link / "starts").read_bytes(), sys.byteorder)
-        lost = started - count_receipts(link) if started else 0
-        if lost > 0:
-            name = os.path.relpath(os.fsdecode((link / "name").read_bytes()).strip())
-            losses.append(f"coverage.sh: {name} could not save its counters in {lost} of {started} processes")
-    if losses:
-        advice = (
-            "A process must end before its test does, not by SIGKILL, and be able to write the .gcda\n"
-            f"files in {OUT}."
-        )
-        sys.exit("\n".join([*sorted(losses), advice]))
+def run_gcov_on_build() -> Iterator[Compilation]:
+    for link in sorted(OUT.rglob("*.gcno.files")):
+        notes = link.with_suffix("")
+        if not (notes.exists() and link.exists()):
+            continue
+        compiled_file = os.fsdecode((link / "source").read_bytes())
+        write_gcda(notes, link)
+        yield Compilation(run_gcov(notes), compiled_file, is_extra_pass=False)
+        if (link / "inline.gcno").exists():
+            yield Compilation(run_gcov(link / "inline.gcno"), compiled_file, is_extra_pass=True)
 
 
 def read_counts(settings: dict[str, list[str]]) -> dict[Path, Source]:
     sources: dict[Path, Source] = defaultdict(Source)
     names: dict[Path, Path] = {}  # by real path, because several links can lead to one file
-    for notes in sorted(OUT.rglob("*.gcno")):
-        if notes.is_relative_to(LINKS):
-            continue
-        report = run_gcov(notes)
-        for file in report["files"]:
-            path = choose_name(find_source(file["file"], Path(report["current_working_directory"]), notes))
+    for compilation in run_gcov_on_build():
+        working_directory = Path(compilation.report["current_working_directory"])
+        for file in compilation.report["files"]:
+            path = choose_name(find_source(file["file"], working_directory, compilation.compiled_file))
             # A #line directive can name a file that does not exist.
             if not (file["lines"] and is_measured(path, settings) and path.is_file()):
                 continue
-            if notes.name.endswith(".inline.gcno"):
+            if compilation.is_extra_pass:
                 remove_constant_functions(path, file)
             source = sources[names.setdefault(path.resolve(), path)]
             add_counts(source, file, "yes" in settings["exclude-throw-branches"])
@@ -299,7 +300,9 @@ def describe_rates(totals: dict[str, Total]) -> dict[str, str]:
 
 
 def write_cobertura(sources: dict[Path, Source], totals: dict[str, Total]) -> None:
-    root = Element("coverage", describe_rates(totals), version="coverage.sh", timestamp=str(int(time.time())))
+    root = Element(
+        "coverage", describe_rates(totals), version="mockd-coverage", timestamp=str(int(time.time()))
+    )
     for kind in "lines", "branches":
         root.set(f"{kind}-covered", str(totals[kind].covered))
         root.set(f"{kind}-valid", str(totals[kind].valid))
@@ -324,24 +327,23 @@ def write_cobertura(sources: dict[Path, Source], totals: dict[str, Total]) -> No
 
 def meets_minimum(kind: str, total: Total, values: list[str]) -> bool:
     if values and 100 * total.rate < Fraction(values[-1].rstrip("%")):
-        print(f"coverage.sh: {total} of the {kind} is below the minimum of {values[-1]}", file=sys.stderr)
+        print(f"mockd-coverage: {total} of the {kind} is below the minimum of {values[-1]}", file=sys.stderr)
         return False
     return True
 
 
 def main() -> int:
-    settings = read_settings(Path("gcovr.cfg"))
-    if "--check-settings" in sys.argv:
+    settings = read_settings(ARGS.settings)
+    if ARGS.check_settings:
         return 0
 
-    check_counters_were_saved()
     sources = read_counts(settings)
     for path, source in sources.items():
         remove_excluded_lines(path, source)
     sources = {path: source for path, source in sources.items() if source.lines}
     if not sources:
         reason = f"every compiled source is excluded or outside {os.getcwd()}"
-        sys.exit(f"coverage.sh: nothing to measure; {reason}")
+        sys.exit(f"mockd-coverage: nothing to measure; {reason}")
 
     totals = get_totals(sources.values())
     write_cobertura(sources, totals)

@@ -1,8 +1,10 @@
-"""Tests the settings of docs/ci/coverage.sh, and what it counts in projects that could mislead it."""
+"""Tests the settings of mockd-coverage, and what it counts in projects that could mislead it."""
 
+import json
 import os
 import re
 import shutil
+import subprocess
 import tempfile
 from pathlib import Path
 from xml.etree import ElementTree
@@ -11,8 +13,9 @@ import pytest
 from inputs import write_shell_script
 
 ROOT = Path(__file__).parents[2]
-SCRIPT = ROOT / "docs/ci/coverage.sh"
+SCRIPT = ROOT / "coverage/mockd-coverage"
 GUIDE = ROOT / "docs/coverage.md"
+CTEST_FAILED = 8
 
 PROJECT = """
 cmake_minimum_required(VERSION 4.4)
@@ -54,8 +57,6 @@ WORKER = """#define _DEFAULT_SOURCE
 #include <unistd.h>
 static void work(int fd) {{ write(fd, "x", 1); }}
 static int check(int status) {{ return !({is_expected}); }}
-static void on_signal(int number) {{ _exit(7); }}
-static void reraise(int number) {{ signal(number, SIG_DFL); raise(number); }}
 int run(void)
 {{
     int fds[2], status = pipe(fds), pid = {fork}();
@@ -71,65 +72,25 @@ int run(void)
 }}
 """
 EXITED = "WIFEXITED(status) && WEXITSTATUS(status) == 7"
-TERMINATED = "WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM"
+KILLED = "WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL"
 
-# Stops workers at varying moments, and fails unless each ends as expected and without a stall.
-SUPERVISOR = """#include <signal.h>
-#include <sys/wait.h>
-#include <time.h>
-#include <unistd.h>
-void work(int fd);
-int main(void)
-{{
-    int fds[2], status = pipe(fds);
-    for (int i = 0; i < {workers}; i++) {{
-        int pid = fork();
-        if (pid == 0) work(fds[1]);
-        read(fds[0], &status, 1);
-        usleep({delay_us});
-        time_t start = time(0);
-        kill(pid, SIGTERM);
-        waitpid(pid, &status, 0);
-        if (!({is_expected}) || time(0) - start > 8) return 1;
-    }}
+# Has a template, a thunk, a lambda, an exception and an asm label.
+VARIED_FUNCTIONS = """struct Item { virtual int price() { return 1; } virtual ~Item() {} };
+struct Taxed { virtual int tax() { return 2; } };
+struct Book : Item, Taxed { int tax() override { return 3; } };
+template <class T> T twice(T n) { return n > 5 ? n : 2 * n; }
+int sell(int n) asm("renamed");
+int sell(int n) { if (n == 3) throw n; return n; }
+int run()
+{
+    Book book;
+    Taxed *taxed = &book;
+    auto add = [&](int n) { return twice(n) + twice(1L) + taxed->tax(); };
+    for (int i = 0; i < 9; i++) {
+        try { add(sell(i)); } catch (int) { book.price(); }
+    }
     return 0;
-}}
-"""
-
-WORKER_HEADERS = """#include <pthread.h>
-#include <signal.h>
-#include <stdlib.h>
-#include <time.h>
-#include <unistd.h>
-"""
-
-ALLOCATOR = """static void on_signal(int number) {{ _exit(7); }}
-static void *idle(void *arg) {{ pause(); return arg; }}
-void work(int fd)
-{{
-    void *blocks[64] = {{0}};
-    pthread_t thread;
-    {set_up};
-    write(fd, "x", 1);
-    for (unsigned i = 0;; i++) {{
-        free(blocks[i % 64]);
-        blocks[i % 64] = malloc(2000 + i * 977 % 6000);
-    }}
-}}
-"""
-
-# The loop itself reports readiness, so that it has run however late the thread is scheduled.
-SPINNER = """int sum;
-static void on_signal(int number) {{ _exit(7); }}
-static void *spin(void *fd)
-{{
-    for (long i = 0;; i++) {{
-        if (i == 1000)
-            write(*(int *)fd, "x", 1);
-        sum = sum * 31 + 7;
-    }}
-}}
-void work(int fd) {{ pthread_t thread; {start}; }}
+}
 """
 
 
@@ -155,15 +116,6 @@ def write_project(source, suffix="c", before_project="", before_target="", after
     write("CMakeLists.txt", PROJECT.format(**locals()))
     write(f"tests/main.{suffix}", MAIN)
     write(f"shop.{suffix}", source)
-
-
-def write_supervised_project(source, workers, delay_us, is_expected=TERMINATED):
-    write_project(WORKER_HEADERS + source, after_target="target_link_libraries(shop pthread)")
-    write("tests/main.c", SUPERVISOR.format(**locals()))
-
-
-def write_embedded_file(name):
-    write(name, re.search(rf"{name}\" <<'END'\n(.*?\n)END\n", SCRIPT.read_text(), re.DOTALL)[1])
 
 
 def assert_total(output, kind, covered, valid):
@@ -200,7 +152,7 @@ def read_hits(path):
         {"before_target": "add_compile_options(-fprofile-dir=elsewhere -fprofile-exclude-files=shop)"},
         {"before_target": "add_compile_options(-fsanitize=undefined -Wall -Wpedantic -Werror)"},
         {"before_target": "add_link_options(-Wl,--wrap=open,--wrap,malloc -Xlinker --wrap=getpid)"},
-        {"before_target": "add_compile_options(-O2 -fhardened -Werror)"},
+        {"before_target": "add_compile_options(-O2 -fhardened -Werror -pipe)"},
     ],
     ids="append replace lto prefix_map launcher unity disabled cc profile sanitizer mocks hardened".split(),
 )
@@ -210,13 +162,6 @@ def test_project_settings_do_not_hide_untested_line(program, settings):
     output = program(SCRIPT).passes("")
     assert_total(output, "lines", 4, 5)
     assert_total(output, "branches", 1, 2)
-
-
-def test_environment_does_not_move_counters(program, monkeypatch, tmp_path):
-    write_project(RUN)
-    monkeypatch.setenv("GCOV_PREFIX", str(tmp_path / "elsewhere"))
-
-    assert_total(program(SCRIPT).passes(""), "lines", 1, 1)
 
 
 def test_multi_config_generator_runs_tests(program):
@@ -265,7 +210,7 @@ def test_project_with_own_compiler_and_ccache_counts(program):
 def test_object_that_bypasses_wrapper_fails_script(program):
     write_project(RUN, before_project="set(CMAKE_C_COMPILER gcc)\nset(CMAKE_C_COMPILER_LAUNCHER env)")
 
-    program(SCRIPT).fails("").assert_lines("coverage.sh: *.c.o was built without coverage*")
+    program(SCRIPT).fails("").assert_lines("mockd-coverage: *.c.o was built without coverage*")
 
 
 @pytest.mark.parametrize(
@@ -366,168 +311,135 @@ def test_only_branches_of_assertions_are_excluded(program):
     assert_total(program(SCRIPT).passes(""), "branches", 3, 6)
 
 
-@pytest.mark.parametrize("fork, end", [("fork", "_exit(7)"), ("fork", "_Exit(7)"), ("vfork", "_exit(7)")])
-def test_child_that_skips_exit_handlers_counts(program, fork, end):
+def test_counts_match_those_of_libgcov(program):
+    def read_gcov(notes):
+        [file] = json.loads(subprocess.check_output(["gcov", "-b", "--json-format", "--stdout", notes]))[
+            "files"
+        ]
+        return file["functions"], file["lines"]
+
+    write_project(VARIED_FUNCTIONS, "cpp")
+    program("g++").passes("--coverage shop.cpp tests/main.cpp -o plain")
+    program("./plain").passes("")
+
+    program(SCRIPT).passes("")
+    assert read_gcov("build/coverage/CMakeFiles/shop.dir/shop.cpp.gcno") == read_gcov("plain-shop.gcno")
+
+
+@pytest.mark.parametrize(
+    "link_options", ["", "-static", "-fuse-ld=gold -Wl,--gc-sections"], ids=["default", "static", "gold"]
+)
+def test_killed_child_counts(program, link_options):
+    if "gold" in link_options and not shutil.which("ld.gold"):
+        pytest.skip("gold is not installed")
+    source = WORKER.format(
+        fork="fork", set_up="", end="pause()", stop="kill(pid, SIGKILL)", is_expected=KILLED
+    )
+    write_project(source, before_target=f"add_link_options({link_options})")
+
+    program(SCRIPT).passes("")
+    hits = read_hits("shop.c")
+    assert (hits[6], hits[7]) == (1, 1)
+
+
+@pytest.mark.parametrize("fork", ["fork", "vfork"])
+def test_child_counts_until_exec(program, fork):
+    end = 'execlp("sh", "sh", "-c", "exit 7", NULL);\nabort()'
     write_project(WORKER.format(fork=fork, set_up="", end=end, stop="", is_expected=EXITED))
 
     program(SCRIPT).passes("")
     hits = read_hits("shop.c")
-    assert (hits[6], hits[7]) == (1, 1)
-
-
-@pytest.mark.parametrize(
-    "set_up, is_expected",
-    [
-        ("", TERMINATED),
-        ("signal(SIGTERM, SIG_DFL)", TERMINATED),
-        ("signal(SIGTERM, reraise)", TERMINATED),
-        ("if (signal(SIGTERM, on_signal) != SIG_DFL) abort()", EXITED),
-        (
-            "struct sigaction a; sigaction(SIGTERM, 0, &a); if (!a.sa_handler) signal(SIGTERM, on_signal)",
-            EXITED,
-        ),
-    ],
-    ids=["default", "restored", "raised_again", "own_handler", "own_handler_if_default"],
-)
-def test_terminated_child_counts_and_ends_as_usual(program, set_up, is_expected):
-    stop = "kill(pid, SIGTERM)"
-    write_project(
-        WORKER.format(fork="fork", set_up=set_up, end="pause()", stop=stop, is_expected=is_expected)
-    )
-
-    program(SCRIPT).passes("")
-    hits = read_hits("shop.c")
-    assert (hits[6], hits[7]) == (1, 1)
-
-
-@pytest.mark.parametrize("fork, flags", [("fork", "-std=c11"), ("vfork", "")])
-def test_child_that_calls_exec_counts(program, fork, flags):
-    end = 'execlp("sh", "sh", "-c", "exit 7", NULL)'
-    source = WORKER.format(fork=fork, set_up="", end=end, stop="", is_expected=EXITED)
-    write_project(source, before_target=f"add_compile_options({flags})")
-
-    program(SCRIPT).passes("")
-    hits = read_hits("shop.c")
-    assert (hits[6], hits[7]) == (1, 1)
-
-
-@pytest.mark.parametrize("name", ["SIGINT", "SIGABRT"])
-def test_child_that_other_signal_ends_counts(program, name):
-    set_up = f"signal({name}, SIG_DFL)"
-    is_expected = f"WTERMSIG(status) == {name}"
-    stop = f"kill(pid, {name})"
-    write_project(
-        WORKER.format(fork="fork", set_up=set_up, end="pause()", stop=stop, is_expected=is_expected)
-    )
-
-    program(SCRIPT).passes("")
-    assert read_hits("shop.c")[6] == 1
-
-
-def test_killed_child_is_an_error(program):
-    write_project(WORKER.format(fork="fork", set_up="", end="pause()", stop="kill(pid, 9)", is_expected="1"))
-
-    output = program(SCRIPT).fails("")
-    output.assert_lines("coverage.sh: build/coverage/shop could not save its counters in 1 of 2 processes")
-    assert "lines:" not in output
-
-
-def test_killed_child_that_ran_only_shared_library_is_an_error(program):
-    library = "add_library(refund SHARED refund.c)\ntarget_link_libraries(shop refund)"
-    source = WORKER.format(
-        fork="fork", set_up="refund()", end="pause()", stop="kill(pid, 9)", is_expected="1"
-    )
-    write_project(f"int refund(void);\n{source}", after_target=library)
-    write("refund.c", UNTESTED)
-    write("gcovr.cfg", "exclude = shop.c\n")
-
-    assert "could not save its counters" in program(SCRIPT).fails("")
+    line_after_exec = Path("shop.c").read_text().splitlines().index("abort();") + 1
+    assert (hits[6], hits[7], hits[line_after_exec]) == (1, 1, 0)
 
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root can change its user")
-@pytest.mark.parametrize("mode, status", [(0o755, 0), (0o700, 1)], ids=["reachable", "private"])
-def test_child_that_drops_root_counts_or_is_an_error(program, monkeypatch, mode, status):
+def test_program_that_starts_unprivileged_counts_or_says_why_not(program, monkeypatch):
+    test = "add_test(NAME unprivileged COMMAND setpriv --reuid=1 ./shop)"
     with tempfile.TemporaryDirectory(dir="/tmp") as directory:  # pytest's directories are private
-        os.chmod(directory, mode)
+        os.chmod(directory, 0o755)
         monkeypatch.chdir(directory)
-        write_project(
-            WORKER.format(fork="fork", set_up="setuid(1)", end="exit(7)", stop="", is_expected=EXITED)
-        )
+        write_project(RUN, after_target=f"enable_testing()\n{test}")
 
-        output = program(SCRIPT).run("", status=status)
-        assert "could not save" in output if status else read_hits("shop.c")[6] == 1
+        program(SCRIPT).passes("")
+        assert read_hits("shop.c") == {1: 2}
 
-
-@pytest.mark.parametrize(
-    "set_up, workers, is_expected",
-    [("pthread_create(&thread, 0, idle, 0)", 3, TERMINATED), ("signal(SIGTERM, on_signal)", 300, EXITED)],
-    ids=["default", "own_handler"],
-)
-def test_child_terminated_in_malloc_ends_as_usual(program, set_up, workers, is_expected):
-    write_supervised_project(ALLOCATOR.format(set_up=set_up), workers, 2000, is_expected)
-
-    program(SCRIPT).start("").wait()  # it fails if a worker could not save its counters
-    assert ElementTree.parse("build/coverage/ctest.xml").find("testcase").get("status") == "run"
+        os.chmod("build/coverage/coverage-tools", 0o700)
+        output = program("ctest").run("--test-dir build/coverage --output-on-failure", status=CTEST_FAILED)
+        output.assert_lines("mockd-coverage: this process cannot map its counters*")
 
 
-def test_child_terminated_around_exec_ends_as_usual(program):
-    source = 'void work(int fd) { write(fd, "x", 1); execlp("sleep", "sleep", "20", NULL); }'
-    write_supervised_project(source, 100, "i % 20 * 20")
-
-    program(SCRIPT).passes("")
-
-
-@pytest.mark.parametrize(
-    "start, is_expected",
-    [
-        ("spin(&fd)", TERMINATED),
-        ("signal(SIGTERM, on_signal); spin(&fd)", EXITED),
-        ("pthread_create(&thread, 0, spin, &fd); pause()", TERMINATED),
-    ],
-    ids=["default", "own_handler", "other_thread"],
-)
-def test_terminated_busy_child_counts(program, start, is_expected):
-    write_supervised_project(SPINNER.format(start=start), 3, 50000, is_expected)
-
-    program(SCRIPT).passes("")
-    lines = Path("shop.c").read_text().splitlines()
-    assert read_hits("shop.c")[lines.index("        sum = sum * 31 + 7;") + 1] > 0
-
-
-def test_terminated_child_with_idle_thread_counts(program):
-    source = """static void *idle(void *fd) { write(*(int *)fd, "x", 1); pause(); return fd; }
-    void work(int fd) { pthread_t thread; pthread_create(&thread, 0, idle, &fd); pause(); }
-    """
-    write_supervised_project(source, 1, 200000)
-
-    assert_total(program(SCRIPT).passes(""), "lines", 2, 2)
-
-
-@pytest.mark.parametrize(
-    "option", ["--exclude-libs,ALL", "--version-script=${PROJECT_SOURCE_DIR}/refund.map"]
-)
-def test_library_with_hidden_symbols_counts_after_exit_without_handlers(program, option):
-    library = f"""add_library(refund SHARED refund.c)
-    target_link_options(refund PRIVATE LINKER:{option},--no-undefined)
-    target_link_libraries(shop refund)
-    """
+def test_call_from_earlier_constructor_counts(program):
+    library = "add_library(early SHARED early.c)\ntarget_link_libraries(shop early)"
     write_project(
-        "#include <unistd.h>\nint refund(void);\nint run(void) { _exit(refund() - 1); }", after_target=library
+        "int early(void);\nint price(void) { return 0; }\nint run(void) { return early(); }\n",
+        after_target=library,
     )
-    write("refund.c", UNTESTED)
-    write("refund.map", "{ global: refund; local: *; };")
+    write(
+        "early.c",
+        """int price(void);
+        __attribute__((constructor)) static void set_up(void) { price(); }
+        int early(void) { return 0; }
+        """,
+    )
 
     program(SCRIPT).passes("")
-    assert read_hits("refund.c") == {1: 1}
+    assert read_hits("shop.c") == {2: 1, 3: 1}
 
 
-@pytest.mark.skipif(not shutil.which("valgrind"), reason="valgrind is not installed")
-def test_saving_counters_under_valgrind_does_not_repeat_output(program):
-    write_project('#include <stdio.h>\n#include <unistd.h>\nint run(void) { puts("sold"); _exit(0); }')
+def test_project_may_call_libgcov(program):
+    write_project("#include <gcov.h>\nint run(void) { __gcov_dump(); __gcov_reset(); return 0; }\n")
+
+    program(SCRIPT).passes("")
+    assert read_hits("shop.c") == {2: 1}
+
+
+def test_program_compiled_and_linked_by_one_command_counts(program):
+    build = "${CMAKE_C_COMPILER} ${PROJECT_SOURCE_DIR}/tool.c ${PROJECT_SOURCE_DIR}/shop.c -o tool"
+    test = f"add_custom_target(build_tool ALL {build})\nenable_testing()\nadd_test(NAME tool COMMAND ./tool)"
+    write_project(RUN, after_target=test)
+    write("tool.c", MAIN)
+
+    program(SCRIPT).passes("")
+    assert read_hits("tool.c") == {2: 1}
+    assert read_hits("shop.c") == {1: 2}
+
+
+def test_stale_program_does_not_affect_rebuilt_one(program):
+    write_project(RUN, after_target="enable_testing()\nadd_test(NAME rebuild COMMAND sh ../../rebuild.sh)")
+    write("new.c", UNTESTED + RUN)
+    write(
+        "rebuild.sh",
+        "mv shop stale && cp ../../new.c ../../shop.c && cmake --build . --clean-first && ./stale",
+    )
+
+    program(SCRIPT).passes("")
+    assert read_hits("shop.c") == {1: 0, 2: 1}
+
+
+def test_object_outside_build_directory_works_in_next_run(program):
+    vendored = """execute_process(COMMAND make -C ${PROJECT_SOURCE_DIR}/vendor price.o)
+    target_link_libraries(shop ${PROJECT_SOURCE_DIR}/vendor/price.o)
+    """
+    write_project("int price(void);\nint run(void) { return price(); }\n", after_target=vendored)
+    write("vendor/price.c", "int price(void) { return 0; }\n")
+
+    program(SCRIPT).passes("")
+    assert_total(program(SCRIPT).passes(""), "lines", 1, 1)
+    assert sorted(os.listdir("vendor")) == ["price.c", "price.o"]
+
+
+def test_system_library_is_found(program):
+    write_project(RUN, after_target="find_library(MATH m REQUIRED)")
+
     program(SCRIPT).passes("")
 
-    program("sh").passes("-c 'valgrind -q build/coverage/shop >output'")
-    assert Path("output").read_text().count("sold") <= 1
+
+def test_project_without_tests_fails_without_report(program):
+    write_project(RUN)
+    write("CMakeLists.txt", Path("CMakeLists.txt").read_text().partition("enable_testing")[0])
+
+    assert "lines:" not in program(SCRIPT).run("", status=CTEST_FAILED)
 
 
 def test_unloaded_library_counts_once(program):
@@ -546,18 +458,6 @@ def test_unloaded_library_counts_once(program):
     program(SCRIPT).passes("")
     assert read_hits("refund.c") == {1: 1}
     assert read_hits("shop.c")[7] == 1
-
-
-def test_loaded_library_counts_after_exit_without_handlers(program):
-    source = """#include <dlfcn.h>
-    #include <unistd.h>
-    int run(void) { _exit(((int (*)(void))dlsym(dlopen("./librefund.so", RTLD_NOW), "refund"))() - 1); }
-    """
-    write_project(source, after_target="add_library(refund MODULE refund.c)\ntarget_link_libraries(shop dl)")
-    write("refund.c", UNTESTED)
-
-    program(SCRIPT).passes("")
-    assert read_hits("refund.c") == {1: 1}
 
 
 def test_header_with_two_names_counts_once(program):
@@ -648,7 +548,7 @@ def test_project_without_measured_source_fails(program):
     write_project(RUN)
     write("gcovr.cfg", "exclude = shop.c\n")
 
-    program(SCRIPT).fails("").assert_lines("coverage.sh: nothing to measure*")
+    program(SCRIPT).fails("").assert_lines("mockd-coverage: nothing to measure*")
 
 
 def test_ctest_parallel_level_runs_tests_together(program, monkeypatch):
@@ -702,9 +602,8 @@ def test_running_from_parent_directory_includes_sibling_sources(program):
         shutil.move(name, "shop")
     write("common/refund.c", UNTESTED)
     write("gcovr.cfg", "exclude = shop/tests/\n")
-    write("coverage.sh", SCRIPT.read_text().replace("-S .", "-S shop"))
 
-    assert_total(program("sh").passes("coverage.sh"), "lines", 1, 2)
+    assert_total(program(SCRIPT).passes("-S shop"), "lines", 1, 2)
 
 
 def test_brace_that_only_exception_reaches_does_not_count(program):
@@ -803,12 +702,14 @@ def test_missing_compiler_is_not_replaced_by_wrapper(program, monkeypatch, tmp_p
     program(SCRIPT).fails("").assert_lines("*c++: not found*")
 
 
-@pytest.mark.skipif(not shutil.which("clang-22"), reason="clang-22 is not installed")
-def test_clang_fails_before_build(program, monkeypatch):
+@pytest.mark.parametrize("compiler", ["clang-22", "gcc-12"])
+def test_other_compiler_fails_before_build(program, monkeypatch, compiler):
+    if not shutil.which(compiler):
+        pytest.skip(f"{compiler} is not installed")
     write_project(RUN)
-    monkeypatch.setenv("CC", "clang-22")
+    monkeypatch.setenv("CC", compiler)
 
-    program(SCRIPT).fails("").assert_lines("coverage.sh: *CC=gcc*")
+    program(SCRIPT).fails("").assert_lines("mockd-coverage: GCC 16 is required*")
     assert not Path("build/coverage/shop").exists()
 
 
@@ -817,25 +718,3 @@ def test_build_directory_can_be_rebuilt_without_script(program):
     program(SCRIPT).passes("")
 
     program("cmake").passes("--build build/coverage --clean-first")
-
-
-@pytest.mark.parametrize(
-    "name, tool, arguments",
-    [
-        ("coverage-wrap", "shellcheck", ""),
-        ("report.py", "flake8", "--max-line-length=120"),
-        ("report.py", "mypy", "--strict"),
-        ("save_counters.c", "gcc", "-fsyntax-only -Wall -Wextra -Werror"),
-        ("save_counters.c", "gcc", "-fsyntax-only -Wall -Wextra -Werror -DSHARED_LIBRARY"),
-        ("receipt.c", "gcc", "-fsyntax-only -Wall -Wextra -Werror"),
-        ("save_counters.c", "clang-tidy-22", "--"),
-        ("save_counters.c", "clang-tidy-22", "-- -DSHARED_LIBRARY"),
-    ],
-)
-def test_embedded_file_passes_linter(program, name, tool, arguments):
-    if not shutil.which(tool):
-        pytest.skip(f"{tool} is not installed")
-    write_embedded_file(name)
-    shutil.copy(ROOT / ".clang-tidy", ".")
-
-    program(tool).passes(f"{name} {arguments}")

@@ -31,8 +31,7 @@ def find_blocks(start):
 
 
 SOURCE = (EXAMPLES / "mailer.c").read_text()
-[DELETED_TEST] = re.findall(r"Delete the line with `(.*?)`", PAGE)
-TESTS = re.sub(rf".*{re.escape(DELETED_TEST)}.*\n", "", (EXAMPLES / "test_mailer.c").read_text())
+TESTS = (EXAMPLES / "test_mailer.c").read_text()
 [CMAKE_LISTS] = find_blocks("# CMakeLists.txt")
 [MINIMUM] = find_blocks("fail-under-line")
 [FAULT_TEST] = find_blocks("static void keeps_job")
@@ -50,7 +49,6 @@ class CoverageGuide(unittest.TestCase):
 
     def setUp(self):
         self.project = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        shutil.copy(DOCS / "ci/coverage.sh", self.project)
         (self.project / "mailer.c").write_text(SOURCE)
         (self.project / "CMakeLists.txt").write_text(CMAKE_LISTS)
         (self.project / "gcovr.cfg").write_text(MINIMUM)

@@ -134,7 +134,7 @@ static inline void mockd_internal_check_exit(void)
     fflush(NULL);
 
     /* A handler must not call exit again. This also skips the destructors, which could wait forever for the
-     * program's threads, so gcov writes no data. */
+     * program's threads. */
     _Exit(EXIT_FAILURE);
 }
 

@@ -1,14 +1,10 @@
-# Deletes stale coverage data: all .gcda files, and the .gcno files of sources that are no longer built.
-file(GLOB_RECURSE stale_files ${BINARY}/*.gcda)
+# Deletes the .gcno files of sources that are no longer built.
 file(GLOB_RECURSE notes RELATIVE ${BINARY} ${BINARY}/*.gcno)
 file(READ ${BINARY}/compile_commands.json commands)
 foreach(note IN LISTS notes)
     string(REGEX REPLACE "gcno$" "o" object ${note})
     string(FIND "${commands}" " -o ${object} " index)
     if(index EQUAL -1)
-        list(APPEND stale_files ${BINARY}/${note})
+        file(REMOVE ${BINARY}/${note})
     endif()
 endforeach()
-if(stale_files)
-    file(REMOVE ${stale_files})
-endif()
