@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Lets a cmocka test use the cluster of `scn sweep` through its control port, in place of a server thread. */
-#include "mockd/base/duration.h"
 #include "mockd/base/node_name.h"
-#include "mockd/lang/passwords.h"
 #include "mockd/os/resp_client.h"
 #include "mockd/serve/serve_state.h"
+#include "mockd/steps/fixture_queries.h"
 #include "mockd/steps/step.h"
 
 #include <assert.h>
@@ -146,63 +145,6 @@ void attached_write_report(struct mockd_server *server, struct buffer *out)
 
 /* ---- Attaching ---- */
 
-static void print_duration_option(const char *name, int64_t duration_us, struct buffer *out)
-{
-    if (duration_us == 0)
-        return;
-    buffer_printf(out, " %s=", name);
-    duration_print(duration_us > 0 ? duration_us : 0, out);
-}
-
-/* Appends the options that shape the cluster, in the syntax of `scn sweep --cluster`. Passwords are left out,
- * so two clusters that differ only in their password count as the same. */
-static void print_options(const struct mockd_options *options, struct buffer *out)
-{
-    struct bytes config = bytes_of(options->config != NULL ? options->config : "");
-
-    buffer_printf(out, "%d", options->nodes);
-    if (options->seed != 0)
-        buffer_printf(out, " seed=%" PRIu64, options->seed);
-    if (options->job_id_seed != 0)
-        buffer_printf(out, " job_id_seed=%" PRIu64, options->job_id_seed);
-    if (options->no_jitter)
-        buffer_add_text(out, " jitter=no");
-    if (options->no_join)
-        buffer_add_text(out, " joined=no");
-    if (options->clock != MOCKD_CLOCK_AUTO)
-        buffer_printf(out, " clock=%s", options->clock == MOCKD_CLOCK_WALL ? "wall" : "manual");
-    print_duration_option("link_delay", options->link_delay_us, out);
-    print_duration_option("handler_timeout", options->handler_timeout_us, out);
-    print_duration_option("idle_timeout", options->idle_timeout_us, out);
-
-    while (config.size > 0) {
-        struct bytes value = bytes_trim(bytes_next_token(&config, '\n'));
-        struct bytes name = bytes_next_token(&value, ' ');
-
-        if (name.size == 0)
-            continue;
-        buffer_printf(out, " config.%.*s=", BYTES_ARG(name));
-        word_print(mentions_password(name) ? bytes_of("PASSWORD") : value, out);
-    }
-}
-
-static void print_sweep_options(struct buffer *out)
-{
-    const char *text = getenv("MOCKD_CLUSTER_OPTIONS");
-    struct mockd_options options = {.nodes = 3, .clock = MOCKD_CLOCK_AUTO};
-    struct step_outcome outcome;
-    struct args args = {.outcome = &outcome};
-    struct arena arena = {0};
-    char *config = NULL;
-
-    if (text != NULL && args_split(&args, text, &arena) && args.argc > 0)
-        (void)mockd_options_parse(&options, &config, args.argc, args.argv,
-                                  &outcome); /* mockd has accepted them */
-    print_options(&options, out);
-    free(config);
-    arena_fini(&arena);
-}
-
 bool mockd_internal_is_in_sweep(void)
 {
     const char *address = getenv("MOCKD_CONTROL");
@@ -213,25 +155,27 @@ bool mockd_internal_is_in_sweep(void)
 bool mockd_internal_skips_sweep(const struct mockd_options *options, const char *test_name)
 {
     const char *skip_path = getenv("SCN_SKIP_FILE");
-    struct buffer wanted = {0};
-    struct buffer actual = {0};
+    const char *sweep_options = getenv("MOCKD_CLUSTER_OPTIONS");
+    struct mockd_options wanted = *options;
+    struct buffer reason = {0};
 
-    print_options(options, &wanted);
-    print_sweep_options(&actual);
+    /* The fixture always sets this, and a sweep has no final check. */
+    wanted.allow_unfinished = false;
 
     /* As in the other fixtures, a test without options runs on any cluster. */
-    bool conflicts = strcmp(wanted.data, "3") != 0 && strcmp(wanted.data, actual.data) != 0;
-    FILE *skips = conflicts && skip_path != NULL ? fopen(skip_path, "ae") : NULL;
+    bool has_options = fixture_must_skip(&wanted, "", &reason);
 
-    if (conflicts)
-        fprintf(skips != NULL ? skips : stderr,
-                "%s requires a different cluster; run scn sweep --cluster '%s'\n", test_name, wanted.data);
+    buffer_fini(&reason);
+    if (!has_options || !fixture_must_skip(&wanted, sweep_options != NULL ? sweep_options : "", &reason))
+        return false;
+
+    FILE *skips = skip_path != NULL ? fopen(skip_path, "ae") : NULL;
+
+    fprintf(skips != NULL ? skips : stderr, "%s %s\n", test_name, reason.data);
     if (skips != NULL)
         fclose(skips);
-
-    buffer_fini(&wanted);
-    buffer_fini(&actual);
-    return conflicts;
+    buffer_fini(&reason);
+    return true;
 }
 
 struct mockd_server *mockd_internal_attach(char *error, size_t error_size)

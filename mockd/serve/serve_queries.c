@@ -2,6 +2,7 @@
 /* Answers a test's questions about a served cluster. */
 #include "mockd/serve/serve_state.h"
 #include "mockd/server/meter.h"
+#include "mockd/steps/fixture_queries.h"
 #include "mockd/steps/step.h"
 
 #include <assert.h>
@@ -63,4 +64,23 @@ int mockd_server_port(const struct mockd_server *server, int node)
     if (server->attachment == NULL)
         return mockd_node_port(server->cluster, node);
     return node >= 0 && node < server->options.cluster.nodes ? server->attachment->ports[node] : -1;
+}
+
+size_t mockd_internal_get_shown_size(const struct mockd_server *server, const char *script)
+{
+    return fixture_get_shown_size(server->options.cluster.nodes,
+                                  (struct bytes){script, strcspn(script, "\r\n")});
+}
+
+void mockd_internal_announce_real(const struct mockd_server *server)
+{
+    static bool has_announced;
+
+    /* A sweep says it in its own report. */
+    if (has_announced || server->attachment != NULL || mockd_real_version(server->cluster) == NULL)
+        return;
+
+    has_announced = true;
+    fflush(stdout);
+    fprintf(stderr, REAL_NOTICE "%s\n", mockd_real_version(server->cluster));
 }

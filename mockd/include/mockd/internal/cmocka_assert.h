@@ -7,24 +7,6 @@
 #include <mockd/internal/cmocka_cluster.h>
 #include <mockd/internal/cmocka_message.h>
 
-/* Returns the size of the part of a step that can be shown, which ends before any password. */
-static inline size_t mockd_internal_get_shown_size(const char *step)
-{
-    static const char *const keywords[] = {" AUTH ", " auth ", " Auth ", " requirepass ", " REQUIREPASS "};
-    size_t size = strcspn(step, "\r\n");
-
-    if (strncmp(step + strspn(step, " \t"), "expect", strlen("expect")) != 0)
-        return size;
-
-    for (size_t i = 0; i < sizeof(keywords) / sizeof(keywords[0]); i++) {
-        const char *keyword = strstr(step, keywords[i]);
-
-        if (keyword != NULL && keyword < step + size)
-            size = (size_t)(keyword - step) + strlen(keywords[i]) - 1;
-    }
-    return size;
-}
-
 static inline void mockd_internal_assert_step(const struct mockd_fixture *f, const char *script,
                                               const struct mockd_program *program, const char *file, int line)
 {
@@ -46,8 +28,8 @@ static inline void mockd_internal_assert_step(const struct mockd_fixture *f, con
 
     for (int i = 1; i < outcome.line; i++)
         step = strchr(step, '\n') + 1;
-    step_size =
-        mockd_internal_limit_size(step, mockd_internal_get_shown_size(step), MOCKD_INTERNAL_STEP_SIZE_MAX);
+    step_size = mockd_internal_limit_size(step, mockd_internal_get_shown_size(f->server, step),
+                                          MOCKD_INTERNAL_STEP_SIZE_MAX);
     if (outcome.line > 0 && strchr(script, '\n') != NULL)
         snprintf(position, sizeof(position), "line %d: ", outcome.line);
 

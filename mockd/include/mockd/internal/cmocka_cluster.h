@@ -178,6 +178,7 @@ static inline int mockd_internal_setup(void **state)
     current->is_in_sweep = mockd_internal_is_in_sweep();
     current->pid = getpid();
     current->short_reason[0] = '\0';
+    mockd_internal_announce_real(current->server);
     mockd_internal_on_stuck(current->server, mockd_internal_fail_current_test);
 
     f->base = current->base;
