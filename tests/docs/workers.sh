@@ -43,10 +43,10 @@ ruby)
     ;;
 esac
 # Use --only to skip the setup commands that client libraries send when they connect.
-"$scn" sweep --quick --only connect,ADDJOB,GETJOB,ACKJOB --allow added-twice -- docs/sweep/add_and_work.sh "${worker[@]}"
+"$scn" sweep --jobs 4 --quick --only connect,ADDJOB,GETJOB,ACKJOB --allow added-twice -- docs/sweep/add_and_work.sh "${worker[@]}"
 
 # A restart adds the jobs above again, so this sweep gives the worker none to add, and allows no failure.
-"$scn" sweep --quick --only GETJOB,ACKJOB,killed-before,killed-after,terminated -- docs/sweep/worker.sh "${worker[@]}"
+"$scn" sweep --jobs 4 --quick --only GETJOB,ACKJOB,killed-before,killed-after,terminated -- docs/sweep/worker.sh "${worker[@]}"
 
 export MOCKD=${scn%/*}/mockd
 . fixtures/shell/mockd.sh
