@@ -281,6 +281,7 @@ static int run_request_inline(struct mockd_server *server, struct request *reque
         run_program(server, request);
     }
     list_remove(&request->task.in_loop);
+    step_abandon(server->cluster, request->step);
     return rc == MOCKD_LIVELOCK ? rc : 0;
 }
 
@@ -451,6 +452,7 @@ void mockd_internal_abandon_program(struct mockd_server *server)
         return;
 
     list_remove(&request->task.in_loop);
+    step_abandon(server->cluster, request->step);
     free_request(request);
 }
 

@@ -20,7 +20,7 @@ enum {
 /* Returns how much real time `hits` or `expect` gives external clients to satisfy its condition. */
 static int64_t get_grace_period_us(const struct mockd *cluster, const struct mockd_step *step)
 {
-    if (cluster->auto_clock != NULL)
+    if (step->time_mode == TIME_AUTO)
         return step->within_us;
 
     /* Background clients act only when the cluster's clock advances, so waiting would just delay them. */
@@ -29,11 +29,18 @@ static int64_t get_grace_period_us(const struct mockd *cluster, const struct moc
     return step->within_us < REAL_WAIT_MAX_US ? step->within_us : REAL_WAIT_MAX_US;
 }
 
+/* Returns the time that a clock which follows real time will show after `delay_us` of it. */
+static int64_t get_time_after_us(const struct mockd *cluster, int64_t delay_us)
+{
+    return mockd_now_us(cluster) + MAX((int64_t)((double)delay_us * cluster->clock->speed), 1);
+}
+
 /* Makes the caller retry a step after `delay_us` of real time, without skipping ahead. A virtual clock also
  * retries it after every event. Returns MOCKD_AGAIN. */
-static int retry_in_real_time(struct mockd *cluster, int64_t delay_us, struct step_outcome *outcome)
+static int retry_in_real_time(struct mockd *cluster, const struct mockd_step *step, int64_t delay_us,
+                              struct step_outcome *outcome)
 {
-    outcome->again_at_us = clock_is_real(cluster->clock) ? mockd_now_us(cluster) + delay_us : TASK_WAITING;
+    outcome->again_at_us = step_can_skip(step) ? TASK_WAITING : get_time_after_us(cluster, delay_us);
     loop_run_tasks_at(cluster->loop, cluster->loop->real_us + delay_us);
     return MOCKD_AGAIN;
 }
@@ -56,12 +63,14 @@ static bool may_request_skip(const struct mockd *cluster, const struct mockd_ste
 {
     if (!step_has_flag(step, NEEDS_PROGRESS) || step->needs_program)
         return false;
+    if (!progress_allows_skip(cluster, step))
+        return false;
 
     if (auto_clock_skips_on_silence(cluster->auto_clock))
         return true;
 
     /* A program that slept through an outage has not shown that it can survive one. */
-    return timed_faults_find_longest(cluster, CLOCK_NEVER).text == NULL && !has_restarting_node(cluster);
+    return !timed_faults_exist(cluster, CLOCK_NEVER) && !has_restarting_node(cluster);
 }
 
 /* Lets a waiting step skip the automatic clock ahead only as far as is safe for a live program. */
@@ -70,29 +79,22 @@ static void limit_skip(struct mockd *cluster, struct mockd_step *step, struct st
     int64_t limit_us = 0;
 
     if (may_request_skip(cluster, step)) {
-        /* A slow handler looks like a failed one, so guess only when the alternative is to fail. */
-        if (progress_is_about_to_fail(cluster, step) && auto_clock_give_up_on_holds(cluster->auto_clock))
+        if (auto_clock_may_give_up_on_holds(cluster->auto_clock, progress_get_hold_limit_us(cluster, step))) {
+            auto_clock_give_up_on_holds(cluster->auto_clock);
             step->has_ended_holds = true;
+        }
         limit_us = auto_clock_request_skip(cluster->auto_clock).at_us;
     }
 
-    if (limit_us > mockd_now_us(cluster)) {
+    step->is_skipping = limit_us > mockd_now_us(cluster);
+    if (step->is_skipping) {
         outcome->again_at_us = MIN(outcome->again_at_us, limit_us);
         return;
     }
 
     int64_t delay_us = MIN(outcome->again_at_us - mockd_now_us(cluster), CLIENT_POLL_US);
 
-    retry_in_real_time(cluster, MAX(delay_us, STEP_POLL_US), outcome);
-}
-
-/* Retries a waiting step soon on the wall clock, because a client may act before the next timer fires. */
-static void poll_for_clients(const struct mockd *cluster, struct step_outcome *outcome)
-{
-    int64_t poll_at_us = mockd_now_us(cluster) + CLIENT_POLL_US;
-
-    if (outcome->again_at_us > poll_at_us)
-        outcome->again_at_us = poll_at_us;
+    retry_in_real_time(cluster, step, MAX(delay_us, STEP_POLL_US), outcome);
 }
 
 /* Returns true if the step asks to be retried at the next timer, but would not notice a tick. */
@@ -106,7 +108,7 @@ static void sleep_through_ticks(const struct mockd *cluster, struct mockd_step *
                                 struct step_outcome *outcome)
 {
     /* The shared clock passes over idle ticks only, because the program may react to what the others log. */
-    if (cluster->clock->is_exact) {
+    if (step->time_mode == TIME_SHARED) {
         int64_t work_at_us = clock_next_work_us(cluster->clock);
 
         step->timer_at_us = MIN(work_at_us, step->deadline_us);
@@ -115,7 +117,7 @@ static void sleep_through_ticks(const struct mockd *cluster, struct mockd_step *
 
     /* Except on the automatic clock, nothing retries a step before this time, even if a client has finished
      * its jobs. */
-    if (cluster->auto_clock != NULL || !step_has_flag(step, NEEDS_CLIENTS)) {
+    if (step->time_mode == TIME_AUTO || !step_has_flag(step, NEEDS_CLIENTS)) {
         int64_t event_at_us = clock_next_event_us(cluster->clock);
 
         outcome->again_at_us = MIN(event_at_us, step->deadline_us);
@@ -127,7 +129,7 @@ static void sleep_through_ticks(const struct mockd *cluster, struct mockd_step *
  * events. */
 static bool is_unchanged(const struct mockd *cluster, const struct mockd_step *step)
 {
-    return cluster->clock->is_exact && step->seen_activity == cluster->loop->activity &&
+    return step->time_mode == TIME_SHARED && step->seen_activity == cluster->loop->activity &&
            mockd_now_us(cluster) < step->timer_at_us;
 }
 
@@ -168,28 +170,19 @@ static int wait_for_clients(struct mockd *cluster, struct mockd_step *step, stru
 
     if (real_now_us < step->real_deadline_us) {
         step->deadline_us = 0; /* start the `within` timeout only after the grace period */
-        if (cluster->auto_clock != NULL)
+        if (step->time_mode == TIME_AUTO)
             return MOCKD_AGAIN; /* limit_skip decides */
-        return retry_in_real_time(cluster, step->real_deadline_us - real_now_us, outcome);
+        return retry_in_real_time(cluster, step, step->real_deadline_us - real_now_us, outcome);
     }
 
     /* A manual clock now advances. Otherwise, run the step with no time left, so that it describes its
      * failure. */
-    if (cluster->auto_clock != NULL) {
+    if (step->time_mode == TIME_AUTO) {
         step->deadline_us = 0;
         step->within_us = 0;
         return mockd_step_run(cluster, step, outcome);
     }
     return MOCKD_AGAIN;
-}
-
-/* Keeps the manual clock still while `drain` or `settle` waits for live clients. */
-static void hold_manual_clock(struct mockd *cluster, const struct mockd_step *step,
-                              struct step_outcome *outcome)
-{
-    int64_t remaining_us = step->real_deadline_us - cluster->loop->real_us;
-
-    retry_in_real_time(cluster, MIN(remaining_us, CLIENT_POLL_US), outcome);
 }
 
 /* Returns true if the step is a `drain` that has only just started. Requests that the program sent earlier
@@ -201,12 +194,21 @@ static bool awaits_earlier_requests(const struct mockd *cluster, const struct mo
     return cluster->loop->real_us - step->started_real_us < IN_FLIGHT_US;
 }
 
+static enum time_mode get_time_mode(const struct mockd *cluster)
+{
+    if (cluster->clock->is_exact)
+        return TIME_SHARED;
+    if (clock_is_real(cluster->clock))
+        return TIME_WALL;
+    return cluster->auto_clock != NULL ? TIME_AUTO : TIME_MANUAL;
+}
+
 int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     int rc;
 
-    if (!step->has_live_clients) {
-        step->has_live_clients = true;
+    if (step->time_mode == TIME_SIMULATED) {
+        step->time_mode = get_time_mode(cluster);
         step->started_real_us = cluster->loop->real_us;
         cluster->loop->activity++; /* whoever runs a step is not idle */
     }
@@ -214,11 +216,13 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
     /* Other steps still work after a service has failed, because a test may use them to clean up. */
     bool is_waiting = step->was_run || step_has_flag(step, NEEDS_CLIENTS);
 
-    if (is_waiting && supervision_check(cluster, outcome) != 0)
+    if (is_waiting && supervision_check(cluster, outcome) != 0) {
+        step_abandon(cluster, step);
         return MOCKD_FAILED;
+    }
     if (awaits_earlier_requests(cluster, step)) {
         /* Any timer restarts this interval, so the shared clock must not pass over an idle tick. */
-        retry_in_real_time(cluster, STEP_POLL_US, outcome);
+        retry_in_real_time(cluster, step, STEP_POLL_US, outcome);
         outcome->again_at_us = MIN(outcome->again_at_us, clock_next_deadline_us(cluster->clock));
         return MOCKD_AGAIN;
     }
@@ -246,16 +250,16 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
         sleep_through_ticks(cluster, step, outcome);
 
     if (rc == MOCKD_AGAIN && step_has_flag(step, NEEDS_CLIENTS)) {
-        if (clock_is_real(cluster->clock))
-            poll_for_clients(cluster, outcome);
+        if (!step_can_skip(step)) /* a client may act before the next timer fires */
+            outcome->again_at_us = MIN(outcome->again_at_us, get_time_after_us(cluster, CLIENT_POLL_US));
         else if (!step_has_flag(step, NEEDS_PROGRESS))
             rc = wait_for_clients(cluster, step, outcome);
-        else if (cluster->auto_clock == NULL && !step->needs_cluster_time)
-            hold_manual_clock(cluster, step, outcome);
+        else if (step->time_mode == TIME_MANUAL && !step->needs_cluster_time)
+            retry_in_real_time(cluster, step, CLIENT_POLL_US, outcome);
     }
 
     /* On the automatic clock, any request can make a skip unsafe, so every call has to decide anew. */
-    if (rc == MOCKD_AGAIN && cluster->auto_clock != NULL && !step_has_flag(step, ALWAYS_SKIPS))
+    if (rc == MOCKD_AGAIN && step->time_mode == TIME_AUTO && !step_has_flag(step, ALWAYS_SKIPS))
         limit_skip(cluster, step, outcome);
     else
         step->again_at_us = outcome->again_at_us;
@@ -273,8 +277,7 @@ bool steps_have_ended_holds(const struct mockd_step *steps)
 
 int step_run_advance(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    /* The shared clock counts as real, but skips whenever the program is idle. */
-    if (clock_is_real(cluster->clock) && !cluster->clock->is_exact) {
+    if (get_time_mode(cluster) == TIME_WALL) {
         return step_fail(outcome, MOCKD_INVALID,
                          "cannot advance the wall clock; use --clock manual or --clock auto");
     }

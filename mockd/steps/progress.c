@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/steps/progress.h"
 
+#include "mockd/cluster/auto_clock.h"
+#include "mockd/cluster/ledger.h"
 #include "mockd/conn/loop.h"
+#include "mockd/lang/words.h"
+#include "mockd/node/node.h"
+#include "mockd/node/queue.h"
+#include "mockd/steps/job_wait.h"
 #include "mockd/steps/step.h"
 #include "mockd/steps/timed_faults.h"
 
@@ -9,195 +15,407 @@
 
 #define SECOND_US INT64_C(1000000)
 #define MINUTE_US (60 * SECOND_US)
+#define DAY_US    (24 * 60 * MINUTE_US)
 
 #define REAL_LIMIT_US     MINUTE_US
-#define VIRTUAL_LIMIT_US  (20 * MINUTE_US) /* four times the default RETRY */
-#define REAL_FAULT_MAX_US (5 * MINUTE_US)
-#define LAST_SECONDS_US   (5 * SECOND_US)
+#define REAL_EXTRA_MAX_US (5 * MINUTE_US)  /* what skips and timed faults may add to it */
+#define IDLE_LIMIT_US     (20 * MINUTE_US) /* four times the default RETRY */
+#define WAITS_LIMIT_US    (30 * DAY_US)
 
-enum { HANDLED_JOBS_MAX = 10000 };
+/* Recognizing a wait takes a pass over the jobs, so it is sampled. The odd interval keeps the samples from
+ * all falling on the instants at which a worker is between two polls. */
+#define SAMPLE_INTERVAL_US (MINUTE_US + 13000)
 
-/* The shared clock has live clients too, but they run in its virtual time. */
-static bool has_live_clock(const struct mockd *cluster, const struct mockd_step *step)
+#define LAST_SECONDS_US      (5 * SECOND_US)
+#define HOLD_MIN_US          (SECOND_US / 2) /* a quick handler may be about to end a younger hold */
+#define EXTRA_MINUTE_HOLD_US (10 * SECOND_US)
+
+enum { WAITS_MAX = 100, HANDLED_JOBS_MAX = 10000 };
+
+/* ---- Waits for jobs ---- */
+
+static bool has_blocked_worker(struct node *node, const struct job *replica)
 {
-    return step->has_live_clients && !cluster->clock->is_exact;
+    const struct queue *queue = queue_find(node, job_queue_name(replica));
+
+    return queue != NULL && queue->waiting_count > 0;
 }
 
-static int64_t read_step_time_us(const struct mockd *cluster, const struct mockd_step *step)
+/* Returns when the job's DELAY or RETRY elapses, or CLOCK_NEVER if the job needs something other than time.
+ */
+static int64_t get_due_us(const struct mockd *cluster, const struct ledger_job *job)
 {
-    return has_live_clock(cluster, step) ? cluster->loop->real_us : mockd_now_us(cluster);
-}
+    int64_t due_us = CLOCK_NEVER;
+    int64_t due_beside_worker_us = CLOCK_NEVER;
+    bool is_queued = false;
 
-static void postpone_cluster_limit(struct progress *progress, int64_t until_us)
-{
-    progress->cluster_limit_starts_at_us = MAX(progress->cluster_limit_starts_at_us, until_us);
-}
+    if (job->hold != NULL)
+        return CLOCK_NEVER;
 
-/* ---- Timed faults ---- */
+    FOR_EACH_NODE_UP (node, cluster) {
+        const struct job *replica = node_find_job(node, &job->id);
 
-/* Returns the cluster time for which the timed faults suspend a limit in virtual time. */
-static int64_t get_virtual_suspension_us(const struct mockd *cluster, const struct progress *progress)
-{
-    int64_t now_us = mockd_now_us(cluster);
-    bool is_overdue = now_us >= progress->progressed_cluster_us + VIRTUAL_LIMIT_US;
+        if (replica == NULL || node->is_frozen)
+            continue;
+        if (replica->state == JOB_QUEUED)
+            is_queued = true;
+        if (replica->state != JOB_ACTIVE || !job_can_be_queued(replica))
+            continue;
 
-    /* A connection fault such as `always : crash here for 1s` can start timed faults forever. */
-    if (is_overdue && client_faults_find_ongoing(cluster->client_faults) != NULL)
-        return 0;
-    return timed_faults_find_longest(cluster, CLOCK_NEVER).ends_at_us - now_us;
-}
+        int64_t at_us = node_clock_us(node, replica->qtime_ms);
 
-/* Returns the real time for which the timed faults suspend a limit in real time. */
-static int64_t get_real_suspension_us(const struct mockd *cluster, const struct progress *progress)
-{
-    if (cluster->options.clock == MOCKD_CLOCK_MANUAL)
-        return 0; /* no fault ends by itself */
-
-    double speed = clock_is_real(cluster->clock) ? cluster->clock->speed : 1;
-    int64_t now_us = mockd_now_us(cluster);
-    int64_t allowed_us = progress->progressed_at_us + REAL_FAULT_MAX_US - cluster->loop->real_us;
-    struct timed_fault fault =
-        timed_faults_find_longest(cluster, now_us + (int64_t)((double)allowed_us * speed));
-
-    return (int64_t)((double)(fault.ends_at_us - now_us) / speed);
-}
-
-static void track_faults(const struct mockd *cluster, struct mockd_step *step)
-{
-    struct progress *progress = &step->progress;
-    int64_t now_us = read_step_time_us(cluster, step);
-    int64_t suspension_us = get_virtual_suspension_us(cluster, progress);
-
-    if (suspension_us > 0)
-        postpone_cluster_limit(progress, mockd_now_us(cluster) + suspension_us);
-    if (has_live_clock(cluster, step))
-        suspension_us = get_real_suspension_us(cluster, progress);
-
-    if (suspension_us > 0)
-        progress->suspended_until_us = now_us + suspension_us;
-    else if (progress->suspended_until_us > now_us)
-        progress->suspended_until_us = now_us; /* the fault has ended early */
-}
-
-/* ---- Jobs ---- */
-
-static void track_jobs(const struct mockd *cluster, struct mockd_step *step, struct progress_counts counts)
-{
-    struct progress *progress = &step->progress;
-    int64_t now_us = read_step_time_us(cluster, step);
-    bool has_progressed = counts.left < progress->low.left;
-
-    if (has_progressed) {
-        progress->progressed_at_us = now_us;
-        progress->progressed_cluster_us = mockd_now_us(cluster);
-        postpone_cluster_limit(progress, mockd_now_us(cluster));
+        due_us = MIN(due_us, at_us);
+        if (has_blocked_worker(node, replica))
+            due_beside_worker_us = MIN(due_beside_worker_us, at_us);
     }
 
-    if (has_progressed || now_us < progress->first_minute_ends_at_us)
-        progress->low = counts;
-    else if (now_us < progress->suspended_until_us)
-        progress->low.handled = counts.handled;
-    else if (counts.handled >= progress->low.handled + HANDLED_JOBS_MAX)
-        progress->state = PROGRESS_OUT_OF_JOBS;
+    /* A job that is queued beyond a partition reaches a worker once the replica on that side is queued too.
+     */
+    return is_queued ? due_beside_worker_us : due_us;
 }
 
-/* ---- Deadlines ---- */
-
-static int64_t get_real_limit_us(const struct mockd_step *step)
+static bool is_awaited(const struct mockd_step *step, const struct ledger_job *job)
 {
-    return step->has_within ? step->within_us : REAL_LIMIT_US;
-}
-
-static bool has_real_limit(const struct mockd *cluster, const struct mockd_step *step)
-{
-    if (!has_live_clock(cluster, step))
+    if (job->copies == 0 || !step_selects_queue(step, buffer_bytes(&job->queue->name)))
         return false;
 
-    /* The wall clock may run at any speed, and `within` is in its time. */
-    if (clock_is_real(cluster->clock))
-        return !step->has_within;
-
-    /* The result of advancing the manual clock must not depend on the speed of the machine. */
-    return cluster->auto_clock != NULL || !step->needs_cluster_time;
+    /* `settle` also waits for a replica that has missed the acknowledgment. */
+    return job->state == LEDGER_OUTSTANDING || step->kind->run == step_run_settle;
 }
 
-static bool has_cluster_limit(const struct mockd *cluster, const struct mockd_step *step)
+struct job_wait job_wait_find(const struct mockd *cluster, const struct mockd_step *step)
 {
-    if (!has_real_limit(cluster, step))
-        return true;
+    const struct job_wait none = {.ends_at_us = mockd_now_us(cluster)};
+    struct job_wait wait = none;
 
-    /* If a skip for a live worker counted, one RETRY could leave it no time. */
-    return cluster->auto_clock != NULL && step->needs_cluster_time;
+    LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
+        if (!is_awaited(step, job))
+            continue;
+
+        int64_t due_us = get_due_us(cluster, job);
+
+        if (due_us == CLOCK_NEVER || due_us <= none.ends_at_us)
+            return none;
+        if (wait.job == NULL || due_us < wait.ends_at_us)
+            wait = (struct job_wait){job, due_us};
+    }
+    return wait;
 }
 
-static void update_deadlines(const struct mockd *cluster, struct mockd_step *step)
+/* ---- Whose time counts ---- */
+
+static bool counts_real_time(const struct mockd_step *step)
+{
+    switch (step->time_mode) {
+    case TIME_SIMULATED:
+    case TIME_SHARED:
+        return false;
+    case TIME_WALL:
+        return !step->has_within; /* `within` is in the clock's time, which may run at any speed */
+    case TIME_AUTO:
+        return true;
+    case TIME_MANUAL:
+        return !step->needs_cluster_time; /* a verdict in its time must not depend on the machine */
+    }
+    unreachable();
+}
+
+static bool counts_cluster_time(const struct mockd_step *step)
+{
+    /* If a skip for a live worker counted, one RETRY could leave it no time. */
+    if (step->time_mode == TIME_AUTO)
+        return step->needs_cluster_time;
+    return !counts_real_time(step);
+}
+
+/* The automatic clock needs the waits even under `within`, to decide when to stop skipping. */
+static bool tracks_waits(const struct mockd_step *step)
+{
+    if (step->time_mode == TIME_AUTO)
+        return true;
+    return step->time_mode != TIME_WALL && !step->has_within;
+}
+
+/* ---- Real time ---- */
+
+static double get_speed(const struct mockd *cluster, const struct mockd_step *step)
+{
+    return step->time_mode == TIME_WALL ? cluster->clock->speed : 1;
+}
+
+/* Returns the cluster time by which a timed fault must end in order to suspend the real-time limit. */
+static int64_t get_fault_horizon_us(const struct mockd *cluster, const struct mockd_step *step)
+{
+    int64_t allowed_us = step->progress.stall.started_real_us + REAL_EXTRA_MAX_US - cluster->loop->real_us;
+
+    if (step->time_mode == TIME_MANUAL)
+        return mockd_now_us(cluster); /* no fault ends by itself */
+    return mockd_now_us(cluster) + (int64_t)((double)allowed_us * get_speed(cluster, step));
+}
+
+/* Accounts for the real time since the previous update. */
+static void postpone_real_limit(const struct mockd *cluster, struct mockd_step *step)
 {
     struct progress *progress = &step->progress;
+    struct stall *stall = &progress->stall;
+    int64_t elapsed_us = cluster->loop->real_us - progress->updated_real_us;
+    int64_t latest_us = stall->started_real_us + REAL_EXTRA_MAX_US;
+
+    if (!counts_real_time(step))
+        stall->real_limit_starts_us += elapsed_us;
+    else if (progress->is_in_fault) /* the workers get a whole minute to recover */
+        stall->real_limit_starts_us = MIN(cluster->loop->real_us, latest_us);
+    else if (step->is_skipping)
+        stall->real_limit_starts_us = MIN(stall->real_limit_starts_us + elapsed_us, latest_us);
+}
+
+static int64_t get_real_deadline_us(const struct mockd_step *step)
+{
+    const struct stall *stall = &step->progress.stall;
+
+    if (step->has_within)
+        return step->started_real_us + step->within_us;
+    return stall->real_limit_starts_us + REAL_LIMIT_US + (stall->has_extra_minute ? MINUTE_US : 0);
+}
+
+static bool is_out_of_real_time(const struct mockd *cluster, const struct mockd_step *step)
+{
+    return counts_real_time(step) && cluster->loop->real_us >= get_real_deadline_us(step);
+}
+
+/* Gives the retry of an abandoned job real time, where the step would otherwise fail. */
+static void allow_extra_minute(const struct mockd *cluster, struct mockd_step *step)
+{
+    if (step->time_mode != TIME_AUTO || !is_out_of_real_time(cluster, step))
+        return;
+    if (auto_clock_may_give_up_on_holds(cluster->auto_clock, HOLD_MIN_US))
+        step->progress.stall.has_extra_minute = true;
+}
+
+int64_t progress_get_hold_limit_us(const struct mockd *cluster, const struct mockd_step *step)
+{
+    if (!step->has_within)
+        return step->progress.stall.has_extra_minute ? EXTRA_MINUTE_HOLD_US : CLOCK_NEVER;
+
+    int64_t remaining_us = get_real_deadline_us(step) - cluster->loop->real_us;
+
+    return remaining_us <= MIN(LAST_SECONDS_US, step->within_us / 4) ? HOLD_MIN_US : CLOCK_NEVER;
+}
+
+/* ---- Cluster time ---- */
+
+static int64_t get_idle_limit_us(const struct stall *stall)
+{
+    int64_t idle_from_us = stall->is_in_wait ? stall->wait_ends_at_us : stall->sampled_at_us;
+
+    return idle_from_us + IDLE_LIMIT_US - stall->idle_us;
+}
+
+static int64_t get_next_sample_us(const struct stall *stall)
+{
+    return MIN(stall->sampled_at_us + SAMPLE_INTERVAL_US, get_idle_limit_us(stall));
+}
+
+/* Returns the end of the current wait, or the present if there is none. */
+static int64_t find_wait_end_us(const struct mockd *cluster, struct mockd_step *step)
+{
+    struct stall *stall = &step->progress.stall;
+    int64_t fault_ends_at_us = timed_faults_find_longest(cluster, CLOCK_NEVER).ends_at_us;
+    bool have_jobs_changed = cluster->ledger->last_event_at_us >= stall->sampled_at_us;
+
+    if (have_jobs_changed || stall->jobs_wait_until_us <= mockd_now_us(cluster))
+        stall->jobs_wait_until_us = job_wait_find(cluster, step).ends_at_us;
+    return MAX(stall->jobs_wait_until_us, fault_ends_at_us);
+}
+
+static void count_wait(const struct mockd *cluster, struct mockd_step *step)
+{
+    struct progress *progress = &step->progress;
+
+    if (step->has_within)
+        return;
+
+    progress->stall.wait_count++;
+    if (progress->stall.wait_count > WAITS_MAX)
+        progress->state = PROGRESS_OUT_OF_WAITS;
+    else if (mockd_now_us(cluster) - progress->stall.started_at_us > WAITS_LIMIT_US)
+        progress->state = PROGRESS_OUT_OF_DAYS;
+}
+
+static void sample_waits(const struct mockd *cluster, struct mockd_step *step)
+{
+    struct stall *stall = &step->progress.stall;
     int64_t now_us = mockd_now_us(cluster);
 
-    if (!has_cluster_limit(cluster, step))
-        postpone_cluster_limit(progress, now_us);
-    step->deadline_us =
-        progress->cluster_limit_starts_at_us + (step->has_within ? step->within_us : VIRTUAL_LIMIT_US);
-    step->real_deadline_us =
-        MAX(progress->progressed_at_us, progress->suspended_until_us) + get_real_limit_us(step);
+    if (!tracks_waits(step) || now_us < get_next_sample_us(stall))
+        return;
 
-    if (has_real_limit(cluster, step) && cluster->loop->real_us >= step->real_deadline_us)
-        progress->state = PROGRESS_OUT_OF_REAL_TIME;
-    else if (now_us >= step->deadline_us)
-        progress->state = PROGRESS_OUT_OF_CLUSTER_TIME;
+    int64_t ends_at_us = find_wait_end_us(cluster, step);
+    bool is_in_wait = ends_at_us > now_us;
 
-    if (progress->state != PROGRESS_WAITING)
-        step->deadline_us = now_us;
+    /* An interval is idle only if no wait touches it, so that sampling never shortens the limit. */
+    if (!is_in_wait && !stall->is_in_wait)
+        stall->idle_us = MIN(stall->idle_us + now_us - stall->sampled_at_us, IDLE_LIMIT_US);
+    stall->sampled_at_us = now_us;
+    stall->is_in_wait = is_in_wait;
+    if (!is_in_wait)
+        return;
+
+    /* A timer may fire a little early, so the next wait can begin before the expected end of this one. */
+    if (ends_at_us > stall->wait_ends_at_us)
+        count_wait(cluster, step);
+    stall->wait_ends_at_us = ends_at_us;
+}
+
+int64_t progress_get_cluster_limit_us(const struct mockd_step *step)
+{
+    const struct progress *progress = &step->progress;
+
+    if (step->has_within)
+        return progress->cluster_time_counts_from_us + step->within_us;
+    return MAX(get_idle_limit_us(&progress->stall), progress->cluster_time_counts_from_us + IDLE_LIMIT_US);
+}
+
+bool progress_allows_skip(const struct mockd *cluster, const struct mockd_step *step)
+{
+    return counts_cluster_time(step) || mockd_now_us(cluster) < get_idle_limit_us(&step->progress.stall);
+}
+
+/* ---- Progress ---- */
+
+static void start_stall(const struct mockd *cluster, struct progress *progress)
+{
+    progress->stall = (struct stall){
+        .started_at_us = mockd_now_us(cluster),
+        .sampled_at_us = mockd_now_us(cluster),
+        .started_real_us = cluster->loop->real_us,
+        .real_limit_starts_us = cluster->loop->real_us,
+    };
 }
 
 static void start_limit(const struct mockd *cluster, struct mockd_step *step, struct progress_counts counts)
 {
     struct progress *progress = &step->progress;
-    int64_t now_us = read_step_time_us(cluster, step);
+    int64_t now_us = mockd_now_us(cluster);
 
     *progress = (struct progress){
         .state = PROGRESS_WAITING,
         .low = counts,
-        .progressed_at_us = now_us,
-        .suspended_until_us = now_us,
-        .progressed_cluster_us = mockd_now_us(cluster),
-        .cluster_limit_starts_at_us = mockd_now_us(cluster),
+        .cluster_time_counts_from_us = now_us,
+        .updated_real_us = cluster->loop->real_us,
     };
+    start_stall(cluster, progress);
 
     /* An outage may keep the workers from starting. */
-    if (!step->has_within)
-        track_faults(cluster, step);
-    progress->first_minute_ends_at_us = progress->suspended_until_us + MINUTE_US;
+    struct timed_fault outage = timed_faults_find_longest(cluster, get_fault_horizon_us(cluster, step));
+    int64_t outage_real_us = (int64_t)((double)(outage.ends_at_us - now_us) / get_speed(cluster, step));
+
+    progress->first_minute_ends_real_us = cluster->loop->real_us + outage_real_us + MINUTE_US;
+    progress->first_minute_ends_at_us =
+        timed_faults_find_longest(cluster, CLOCK_NEVER).ends_at_us + MINUTE_US;
+}
+
+static bool is_in_first_minute(const struct mockd *cluster, const struct mockd_step *step)
+{
+    if (counts_real_time(step))
+        return cluster->loop->real_us < step->progress.first_minute_ends_real_us;
+    return mockd_now_us(cluster) < step->progress.first_minute_ends_at_us;
+}
+
+static void track_jobs(const struct mockd *cluster, struct mockd_step *step, struct progress_counts counts)
+{
+    struct progress *progress = &step->progress;
+    bool has_progressed = counts.left < progress->low.left;
+
+    if (has_progressed)
+        start_stall(cluster, progress);
+    else if (counts.handled > progress->low.handled)
+        progress->stall.has_handled_jobs = true;
+
+    int64_t horizon_us = counts_real_time(step) ? get_fault_horizon_us(cluster, step) : CLOCK_NEVER;
+
+    progress->is_in_fault = timed_faults_exist(cluster, horizon_us);
+    if (has_progressed || is_in_first_minute(cluster, step))
+        progress->low = counts;
+    else if (progress->is_in_fault)
+        progress->low.handled = counts.handled;
+    else if (!step->has_within && counts.handled >= progress->low.handled + HANDLED_JOBS_MAX)
+        progress->state = PROGRESS_OUT_OF_JOBS;
+}
+
+static void update_deadline(const struct mockd *cluster, struct mockd_step *step)
+{
+    struct progress *progress = &step->progress;
+    int64_t now_us = mockd_now_us(cluster);
+    int64_t sample_at_us = get_next_sample_us(&progress->stall);
+
+    if (!counts_cluster_time(step))
+        progress->cluster_time_counts_from_us = now_us;
+    step->deadline_us = progress_get_cluster_limit_us(step);
+
+    if (is_out_of_real_time(cluster, step))
+        progress->state = PROGRESS_OUT_OF_REAL_TIME;
+    else if (now_us >= step->deadline_us)
+        progress->state = PROGRESS_OUT_OF_CLUSTER_TIME;
+
+    /* The step is retried at its deadline at the latest, and the update then moves that. */
+    if (progress->state != PROGRESS_WAITING)
+        step->deadline_us = now_us;
+    else if (tracks_waits(step) && sample_at_us > now_us)
+        step->deadline_us = MIN(step->deadline_us, sample_at_us);
 }
 
 void progress_update(const struct mockd *cluster, struct mockd_step *step, struct progress_counts counts)
 {
-    if (step->progress.state == PROGRESS_NOT_STARTED) {
+    if (step->progress.state == PROGRESS_NOT_STARTED)
         start_limit(cluster, step, counts);
-    } else if (!step->has_within) {
-        track_faults(cluster, step);
-        track_jobs(cluster, step, counts);
-    }
-    update_deadlines(cluster, step);
+
+    postpone_real_limit(cluster, step);
+    step->progress.updated_real_us = cluster->loop->real_us;
+
+    track_jobs(cluster, step, counts);
+    sample_waits(cluster, step);
+    allow_extra_minute(cluster, step);
+    update_deadline(cluster, step);
 }
 
-bool progress_is_about_to_fail(const struct mockd *cluster, const struct mockd_step *step)
-{
-    int64_t remaining_us = step->real_deadline_us - cluster->loop->real_us;
+/* ---- Failures ---- */
 
-    return remaining_us <= MIN(LAST_SECONDS_US, get_real_limit_us(step) / 4);
+static void blame_endless_work(const struct mockd *cluster, const struct mockd_step *step,
+                               struct step_outcome *outcome)
+{
+    const struct ledger_job *job = job_wait_find(cluster, step).job;
+    struct buffer queue = {0};
+
+    /* The waits may instead be timed faults, or one job whose RETRY a worker keeps postponing. */
+    if (job == NULL || !step->progress.stall.has_handled_jobs)
+        return;
+
+    word_print(buffer_bytes(&job->queue->name), &queue);
+    outcome->remedy[0] = '\0'; /* the others are about the latest round, which did not fail */
+    step_add_remedy(outcome, "Check why jobs keep coming in queue %s, or allow more time with `within`.",
+                    queue.data);
+    buffer_fini(&queue);
 }
 
-void progress_explain_limit(const struct mockd_step *step, struct step_outcome *outcome)
+void progress_explain_limit(const struct mockd *cluster, const struct mockd_step *step,
+                            struct step_outcome *outcome)
 {
-    static const char *const limits[] = {
-        [PROGRESS_OUT_OF_REAL_TIME] = "a minute",
+    const struct progress *progress = &step->progress;
+    const char *const limits[] = {
+        [PROGRESS_OUT_OF_REAL_TIME] = progress->stall.has_extra_minute ? "two minutes" : "a minute",
         [PROGRESS_OUT_OF_CLUSTER_TIME] = "20 virtual minutes",
+        [PROGRESS_OUT_OF_WAITS] = "100 waits for a DELAY, RETRY or timed fault",
+        [PROGRESS_OUT_OF_DAYS] = "30 virtual days",
         [PROGRESS_OUT_OF_JOBS] = "10,000 finished or redelivered jobs",
     };
-    const char *limit = limits[step->progress.state];
+    const char *limit = limits[progress->state];
 
     if (limit != NULL && !step->has_within)
         step_append_actual(outcome, "; no progress in %s, which is the limit without `within`", limit);
+
+    if (progress->state == PROGRESS_OUT_OF_WAITS || progress->state == PROGRESS_OUT_OF_DAYS)
+        blame_endless_work(cluster, step, outcome);
+    if (progress->state == PROGRESS_OUT_OF_REAL_TIME && step->time_mode == TIME_MANUAL)
+        step_add_remedy(outcome, "On the manual clock, `advance` past a DELAY, RETRY or TTL first.");
 }

@@ -102,3 +102,13 @@ struct timed_fault timed_faults_find_longest_in_cluster(const struct mockd *clus
 {
     return find_longest(cluster, CLOCK_NEVER, find_cluster_fault);
 }
+
+bool timed_faults_exist(const struct mockd *cluster, int64_t latest_us)
+{
+    return timed_faults_find_longest(cluster, latest_us).text != NULL;
+}
+
+bool timed_faults_exist_in_cluster(const struct mockd *cluster)
+{
+    return timed_faults_find_longest_in_cluster(cluster).text != NULL;
+}

@@ -23,4 +23,8 @@ struct timed_fault timed_faults_find_longest(const struct mockd *cluster, int64_
  * links, except a sweep's refusal. */
 struct timed_fault timed_faults_find_longest_in_cluster(const struct mockd *cluster);
 
+/* Faster ways to tell whether those functions would find a fault, for use after every event. */
+bool timed_faults_exist(const struct mockd *cluster, int64_t latest_us);
+bool timed_faults_exist_in_cluster(const struct mockd *cluster);
+
 #endif

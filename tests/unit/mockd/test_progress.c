@@ -3,14 +3,16 @@
 #define SET_UP set_up_auto_clock
 
 #include "mockd/cluster/cluster.h"
+#include "mockd/conn/loop.h"
 #include "tests/support/control_fixture.h"
 
-#define REAL_LIMIT_US    (1 * MINUTES)
-#define VIRTUAL_LIMIT_US (20 * MINUTES)
-#define LAST_SECONDS_US  (5 * SECONDS)
-#define MARGIN_US        (100 * MILLISECONDS)
+#define REAL_LIMIT_US     (1 * MINUTES)
+#define VIRTUAL_LIMIT_US  (20 * MINUTES)
+#define HOLD_LIMIT_US     (10 * SECONDS) /* in the extra minute */
+#define SAMPLING_ERROR_US (2 * MINUTES)  /* by which a wait may prolong the virtual limit */
+#define MARGIN_US         (100 * MILLISECONDS)
 
-enum { HANDLED_JOBS_MAX = 10000 };
+enum { WAITS_MAX = 100, HANDLED_JOBS_MAX = 10000 };
 
 /* Options of a job whose RETRY no test reaches. */
 #define NEVER_RETRIED "REPLICATE 1 RETRY 7200"
@@ -71,13 +73,22 @@ TEST_NO_FIXTURE(step_fails_a_minute_after_latest_progress)
             send_line(f->control, steps[step]);
             finish_jobs(worker, 3, 50 * SECONDS);
 
-            /* In the last seconds, `settle` uses up its virtual time on the manual clock. */
-            assert_step_blocks_for(f, REAL_LIMIT_US - LAST_SECONDS_US - MARGIN_US);
-            run_loop(f, LAST_SECONDS_US + 2 * MARGIN_US);
-            assert_matches(receive_reply(f->control), "-FAILED *1 outstanding*no progress in*");
+            assert_matches(await_reply_after(f, REAL_LIMIT_US),
+                           "-FAILED *1 outstanding*no progress in a minute*");
             tear_down(state);
         }
     }
+}
+
+TEST_WITH(slow_wall_clock_does_not_delay_verdict, set_up_wall_clock, tear_down, struct fixture *f)
+{
+    struct conn *worker = new_client(f, "A.w");
+
+    clock_follow_real_time(f->cluster->clock, mockd_now_us(f->cluster), f->real_us, 0.001);
+    add_jobs(worker, 1);
+    send_line(f->control, "drain mail");
+    finish_jobs(worker, 1, 1 * SECONDS);
+    assert_passes_now(f);
 }
 
 TEST(within_ignores_progress, struct fixture *f)
@@ -294,15 +305,14 @@ TEST_WITH(any_timed_fault_suspends_virtual_limit, set_up_manual_clock, tear_down
     int64_t elapsed_us =
         time_script_us(f, "crash B for 30m\nafter 25m refuse A for 30m\ndrain", MOCKD_FAILED);
 
-    assert_int_equal(elapsed_us, 55 * MINUTES + VIRTUAL_LIMIT_US);
+    assert_in_range(elapsed_us - VIRTUAL_LIMIT_US, 55 * MINUTES, 55 * MINUTES + SAMPLING_ERROR_US);
 }
 
 TEST_WITH(recurring_fault_does_not_suspend_limit_forever, set_up_manual_clock, tear_down, struct fixture *f)
 {
     const char *script = "fault B on GETJOB always : crash here for 10s\nconsume B queue=mail\ndrain added=1";
 
-    assert_in_range(time_script_us(f, script, MOCKD_FAILED), VIRTUAL_LIMIT_US,
-                    2 * VIRTUAL_LIMIT_US + 10 * SECONDS);
+    assert_in_range(time_script_us(f, script, MOCKD_FAILED), VIRTUAL_LIMIT_US, 3 * HOURS);
 }
 
 TEST_WITH(job_that_produce_promises_counts_as_left, set_up_manual_clock, tear_down, struct fixture *f)
@@ -316,7 +326,7 @@ TEST_WITH(job_that_produce_promises_counts_as_left, set_up_manual_clock, tear_do
 TEST(skip_for_consume_is_virtual_time, struct fixture *f)
 {
     add_job(new_client(f, "A.w"), "mail");
-    assert_ok(f->control, "consume A queue=mail ack=no");
+    assert_ok(f->control, "crash B then consume B queue=mail");
 
     assert_contains(query_and_wait(f->control, "drain mail", 1 * SECONDS),
                     "no progress in 20 virtual minutes");
@@ -331,6 +341,126 @@ TEST(skip_for_live_worker_does_not_count, struct fixture *f)
     assert_contains(query_and_wait(worker, "GETJOB FROM mail", 1 * SECONDS), id);
     apply_to_job(worker, "ACKJOB", id);
     assert_passes_now(f);
+}
+
+/* ---- Waits for a job's timer ---- */
+
+TEST_WITH(limit_resumes_when_delay_has_elapsed, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    int64_t elapsed_us = time_script_us(f, "produce A queue=mail delay=1h\ndrain", MOCKD_FAILED);
+
+    assert_in_range(elapsed_us - VIRTUAL_LIMIT_US, 1 * HOURS, 1 * HOURS + SAMPLING_ERROR_US);
+}
+
+TEST_WITH(delayed_job_does_not_excuse_stuck_one, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    struct conn *producer = new_client(f, "A");
+
+    add_job_with(producer, "mail", "DELAY 7200");
+    add_job(producer, "mail");
+
+    assert_int_equal(time_script_us(f, "drain mail", MOCKD_FAILED), VIRTUAL_LIMIT_US);
+}
+
+TEST_WITH(delayed_job_of_other_queue_is_no_wait, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    add_job_with(new_client(f, "A"), "sms", "DELAY 7200");
+
+    assert_int_equal(time_script_us(f, "drain mail added=1", MOCKD_FAILED), VIRTUAL_LIMIT_US);
+}
+
+TEST_WITH(within_includes_waits, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    add_job_with(new_client(f, "A"), "mail", "DELAY 7200");
+
+    assert_int_equal(time_script_us(f, "consume A queue=mail\ndrain within 1h", MOCKD_FAILED), 1 * HOURS);
+}
+
+TEST_WITH(step_fails_after_100_waits, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    const int64_t retry_us = 2 * MINUTES;
+    int64_t start_us = mockd_now_us(f->cluster);
+
+    add_job_with(new_client(f, "A"), "mail", "REPLICATE 1 RETRY 120");
+    assert_ok(f->control, "consume A queue=mail ack=no");
+
+    assert_matches(query(f->control, "drain"), "-FAILED *jobs keep coming in queue mail*in 100 waits*");
+    assert_in_range(mockd_now_us(f->cluster) - start_us, WAITS_MAX * retry_us, (WAITS_MAX + 1) * retry_us);
+}
+
+TEST_WITH(no_wait_starts_after_30_days, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    /* Nodes that are down make the days cheap. */
+    const char *outages = "crash A B for 31d then after 31d crash A B for 1h";
+
+    assert_ok(f->control, outages);
+    assert_contains(query(f->control, "drain added=1"), "no progress in 30 virtual days");
+}
+
+TEST(clock_stops_skipping_after_20_idle_minutes, struct fixture *f)
+{
+    assert_ok(f->control, "partition A | B");
+    add_job_with(new_client(f, "B"), "mail", "REPLICATE 1");
+    send_blocking(new_client(f, "A.w"), "GETJOB FROM mail");
+
+    send_line(f->control, "drain mail");
+    assert_contains(await_reply_after(f, REAL_LIMIT_US), "no progress in a minute");
+    assert_in_range(get_skipped_us(f), VIRTUAL_LIMIT_US - 1 * SECONDS, VIRTUAL_LIMIT_US);
+}
+
+/* Runs the loop as on a machine where each of its iterations takes `each_us`, until the connection has a
+ * reply. */
+static void run_slowly_until_reply(struct conn *conn, int64_t each_us, int64_t limit_us)
+{
+    struct fixture *f = conn->fixture;
+
+    for (int64_t end_us = f->real_us + limit_us; !has_reply(conn); f->real_us += each_us) {
+        assert_true(f->real_us < end_us);
+        loop_run_once(f->loop, f->real_us);
+    }
+}
+
+TEST(slow_skips_add_at_most_five_minutes, struct fixture *f)
+{
+    int64_t start_us = f->real_us;
+
+    add_job_with(new_client(f, "A"), "mail", "DELAY 80000");
+    send_line(f->control, "drain mail");
+    run_slowly_until_reply(f->control, 1 * SECONDS, 7 * MINUTES);
+
+    assert_in_range(f->real_us - start_us, 6 * MINUTES, 6 * MINUTES + 5 * SECONDS);
+    assert_starts_with(receive_reply(f->control), "-FAILED ");
+}
+
+/* ---- The manual clock ---- */
+
+TEST_WITH(settle_never_skips_past_live_worker, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    int64_t start_us = mockd_now_us(f->cluster);
+
+    hold_job(new_client(f, "A.w"), "mail");
+    send_line(f->control, "settle");
+
+    assert_contains(await_reply_after(f, REAL_LIMIT_US), "`advance`");
+    assert_true(mockd_now_us(f->cluster) - start_us < 1 * SECONDS);
+}
+
+/* No real time passes here. The second job raises the count after the first minute, so its end is no new low.
+ */
+TEST_WITH(first_minute_is_in_time_that_counts, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    struct conn *other_control = connect_control(f);
+    int64_t start_us = mockd_now_us(f->cluster);
+
+    assert_ok(f->control, "consume A queue=mail");
+    add_job(new_client(f, "A"), "sms");
+    add_job_with(new_client(f, "A"), "mail", "DELAY 7200");
+    send_line(f->control, "drain");
+    send_line(other_control, "wait 10m then produce A queue=mail");
+    run_loop(f, MARGIN_US);
+
+    assert_starts_with(receive_reply(f->control), "-FAILED ");
+    assert_true(mockd_now_us(f->cluster) - start_us < VIRTUAL_LIMIT_US + 1 * MINUTES);
 }
 
 /* ---- Held jobs ---- */
@@ -352,13 +482,13 @@ static void assert_skips_after(struct fixture *f, int64_t duration_us)
     assert_true(get_skipped_us(f) > 1 * MINUTES);
 }
 
-TEST(abandoned_job_is_redelivered_in_last_seconds, struct fixture *f)
+TEST(abandoned_job_is_redelivered_after_a_minute, struct fixture *f)
 {
     struct conn *worker = new_client(f, "A.w");
     const char *id = abandon_job(worker);
 
     send_line(f->control, "drain mail");
-    assert_skips_after(f, REAL_LIMIT_US - LAST_SECONDS_US);
+    assert_skips_after(f, REAL_LIMIT_US);
     assert_contains(receive_reply(worker), id);
 
     apply_to_job(worker, "ACKJOB", id);
@@ -382,7 +512,7 @@ TEST(job_of_closed_connection_counts_as_abandoned, struct fixture *f)
     disconnect(worker);
 
     send_line(f->control, "drain mail");
-    assert_skips_after(f, REAL_LIMIT_US - LAST_SECONDS_US);
+    assert_skips_after(f, REAL_LIMIT_US);
 }
 
 TEST(one_silent_holder_prevents_skip, struct fixture *f)
@@ -395,21 +525,41 @@ TEST(one_silent_holder_prevents_skip, struct fixture *f)
     assert_no_skip(f);
 }
 
-TEST(redelivered_job_gets_half_a_second, struct fixture *f)
+/* Abandons the job that the worker has just received, and asserts that it comes back after `duration_us`. */
+static void assert_redelivered_after(struct conn *worker, int64_t duration_us)
+{
+    receive_reply(worker);
+    send_blocking(worker, "GETJOB FROM mail");
+    run_loop(worker->fixture, duration_us - 2 * MARGIN_US);
+    assert_false(has_reply(worker));
+    run_loop(worker->fixture, 2 * MARGIN_US);
+    assert_true(has_reply(worker));
+}
+
+TEST(extra_minute_allows_six_abandonments, struct fixture *f)
 {
     struct conn *worker = new_client(f, "A.w");
-    const char *id = abandon_job(worker);
 
+    abandon_job(worker);
     send_line(f->control, "drain mail");
-    assert_skips_after(f, REAL_LIMIT_US - LAST_SECONDS_US);
-    assert_contains(receive_reply(worker), id);
+    assert_skips_after(f, REAL_LIMIT_US);
+    for (int abandonments = 1; abandonments < 6; abandonments++)
+        assert_redelivered_after(worker, HOLD_LIMIT_US);
 
-    /* The hold is already MARGIN_US old. */
+    receive_reply(worker);
     send_blocking(worker, "GETJOB FROM mail");
-    run_loop(f, 500 * MILLISECONDS - 2 * MARGIN_US);
-    assert_false(has_reply(worker));
-    run_loop(f, 2 * MARGIN_US);
-    assert_contains(receive_reply(worker), id);
+    assert_matches(await_reply_after(f, HOLD_LIMIT_US - MARGIN_US),
+                   "-FAILED *handler_timeout*in two minutes*");
+}
+
+TEST(redelivered_job_gets_half_a_second_under_within, struct fixture *f)
+{
+    struct conn *worker = new_client(f, "A.w");
+
+    abandon_job(worker);
+    send_line(f->control, "drain mail within 1m");
+    assert_skips_after(f, 55 * SECONDS);
+    assert_redelivered_after(worker, 500 * MILLISECONDS);
 }
 
 TEST(failure_after_late_skips_recommends_handler_timeout_once, struct fixture *f)
