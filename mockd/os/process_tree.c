@@ -52,40 +52,27 @@ struct id_list process_tree_list_threads(pid_t process)
     return process_tree_list_ids(path);
 }
 
-static FILE *open_proc_file(pid_t process, pid_t thread, const char *name)
-{
-    char path[PATH_SIZE];
-
-    if (thread == WHOLE_PROCESS)
-        snprintf(path, sizeof(path), "/proc/%d/%s", process, name);
-    else
-        snprintf(path, sizeof(path), "/proc/%d/task/%d/%s", process, thread, name);
-    return fopen(path, "re");
-}
-
-void process_tree_add_children(struct id_list *list, pid_t process, pid_t thread)
-{
-    FILE *children = open_proc_file(process, thread, "children");
-    pid_t child;
-
-    if (children == NULL)
-        return;
-    while (fscanf(children, "%d", &child) == 1)
-        id_list_add(list, child);
-    fclose(children);
-}
-
 struct proc_stat process_tree_read_stat(pid_t process, pid_t thread)
 {
-    FILE *file = open_proc_file(process, thread, "stat");
     struct proc_stat result = {0};
     long ticks[4] = {0};
-    char text[512];
+    char path[PATH_SIZE];
+    char text[1024];
 
-    if (file == NULL)
+    if (thread == WHOLE_PROCESS)
+        snprintf(path, sizeof(path), "/proc/%d/stat", process);
+    else
+        snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", process, thread);
+
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0)
         return result;
-    text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
-    fclose(file);
+
+    ssize_t size = read(fd, text, sizeof(text) - 1);
+
+    close(fd);
+    text[size > 0 ? size : 0] = '\0';
 
     /* The name is in parentheses, and may contain more of them, as in Python's "Thread-1 (run)". */
     const char *name_end = strrchr(text, ')');
@@ -93,11 +80,61 @@ struct proc_stat process_tree_read_stat(pid_t process, pid_t thread)
     if (name_end == NULL)
         return result;
 
-    /* Read fields 3, 4, 9, and 14 to 17 (utime, stime, cutime and cstime); see proc(5). */
-    sscanf(name_end, ") %c %d %*d %*d %*d %*d %u %*u %*u %*u %*u %ld %ld %ld %ld", &result.state,
-           &result.parent, &result.flags, &ticks[0], &ticks[1], &ticks[2], &ticks[3]);
+    /* Read fields 3, 4, 9, 14 to 17 (utime, stime, cutime and cstime) and 38; see proc(5). */
+    sscanf(name_end,
+           ") %c %d %*s %*s %*s %*s %u %*s %*s %*s %*s %ld %ld %ld %ld "
+           "%*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d",
+           &result.state, &result.parent, &result.flags, &ticks[0], &ticks[1], &ticks[2], &ticks[3],
+           &result.exit_signal);
+    result.id = process;
     result.cpu_ticks = ticks[0] + ticks[1] + ticks[2] + ticks[3];
     return result;
+}
+
+static void process_list_add(struct process_list *list, struct proc_stat process)
+{
+    list->items = array_grow(list->items, list->count, sizeof(process));
+    list->items[list->count++] = process;
+}
+
+struct process_list process_tree_list_all(void)
+{
+    struct id_list ids = process_tree_list_ids("/proc");
+    struct process_list all = {0};
+
+    for (size_t i = 0; i < ids.count; i++)
+        process_list_add(&all, process_tree_read_stat(ids.ids[i], WHOLE_PROCESS));
+    free(ids.ids);
+    return all;
+}
+
+struct process_list process_tree_select_descendants(const struct process_list *all, pid_t root)
+{
+    struct process_list descendants = {0};
+    pid_t parent = root;
+
+    /* To /proc, 0 is the parent of process 1 and of those that have gone. */
+    if (root == 0)
+        return descendants;
+
+    for (size_t visited = 0;; visited++) {
+        for (size_t i = 0; i < all->count; i++) {
+            if (all->items[i].parent == parent && all->items[i].id != root)
+                process_list_add(&descendants, all->items[i]);
+        }
+        if (visited == descendants.count)
+            return descendants;
+        parent = descendants.items[visited].id;
+    }
+}
+
+struct process_list process_tree_list_descendants(pid_t root)
+{
+    struct process_list all = process_tree_list_all();
+    struct process_list descendants = process_tree_select_descendants(&all, root);
+
+    free(all.items);
+    return descendants;
 }
 
 bool process_tree_holds_socket(pid_t thread, ino_t inode)
@@ -198,17 +235,6 @@ bool process_tree_has_children(void)
     return pid == 0;
 }
 
-static void kill_children(void)
-{
-    struct id_list children = {0};
-
-    process_tree_add_children(&children, getpid(), getpid());
-    for (size_t i = 0; i < children.count; i++)
-        kill(children.ids[i], SIGKILL);
-    free(children.ids);
-}
-
-/* Killing a child makes the caller adopt that child's own children, so this takes several rounds. */
 void process_tree_kill_descendants(void)
 {
     const struct timespec interval = {.tv_nsec = KILL_INTERVAL_MS * 1000000L};
@@ -217,7 +243,11 @@ void process_tree_kill_descendants(void)
     sigemptyset(&child_signal);
     sigaddset(&child_signal, SIGCHLD);
     for (int i = 0; i < KILLS_MAX && process_tree_has_children(); i++) {
-        kill_children();
+        struct process_list descendants = process_tree_list_descendants(getpid());
+
+        for (size_t j = 0; j < descendants.count; j++)
+            kill(descendants.items[j].id, SIGKILL);
+        free(descendants.items);
         sigtimedwait(&child_signal, NULL, &interval);
     }
 }

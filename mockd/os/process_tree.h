@@ -15,10 +15,18 @@ struct id_list {
 };
 
 struct proc_stat {
+    pid_t id;
     char state; /* a letter from proc(5), such as 'R' */
     pid_t parent;
     unsigned flags;
-    long cpu_ticks; /* includes the children that have been reaped */
+    long cpu_ticks;  /* includes the children that have been reaped */
+    int exit_signal; /* unless this is SIGCHLD, an ordinary wait does not see the process */
+};
+
+/* The owner frees `items`. */
+struct process_list {
+    struct proc_stat *items;
+    size_t count;
 };
 
 enum { WHOLE_PROCESS = 0 }; /* in place of a thread ID */
@@ -29,11 +37,16 @@ void id_list_add(struct id_list *list, pid_t id);
 struct id_list process_tree_list_ids(const char *path);
 struct id_list process_tree_list_threads(pid_t process);
 
-/* Appends the IDs of the processes that a thread has started. */
-void process_tree_add_children(struct id_list *list, pid_t process, pid_t thread);
-
 /* Returns zeros if the process or thread is gone. */
 struct proc_stat process_tree_read_stat(pid_t process, pid_t thread);
+
+/* Reads every process on the machine, because not every kernel has /proc/PID/task/TID/children. That file can
+ * also omit a child while another exits. */
+struct process_list process_tree_list_all(void);
+
+/* These functions return the descendants of `root`, including zombies, with parents before their children. */
+struct process_list process_tree_select_descendants(const struct process_list *all, pid_t root);
+struct process_list process_tree_list_descendants(pid_t root);
 
 /* A process ID stands for the process's main thread. */
 bool process_tree_holds_socket(pid_t thread, ino_t inode);

@@ -79,6 +79,7 @@ static uint32_t find_peer_inode(int fd)
 
 struct search {
     uint32_t inode;
+    struct process_list processes; /* empty until a service needs them */
     bool is_found;
 
     /* A thread was exiting. Its descriptors vanish from /proc before its sockets close. */
@@ -88,17 +89,12 @@ struct search {
     const struct supervised_service *hidden;  /* one whose descriptors we may not read, or NULL */
 };
 
-/* Also appends the process's children to `tree`. */
-static void search_process(struct search *search, pid_t process, struct id_list *tree)
+static void search_process(struct search *search, pid_t process)
 {
     struct id_list threads = process_tree_list_threads(process);
     bool has_seen_descriptors = false;
 
-    for (size_t i = 0; i < threads.count && !search->is_found; i++) {
-        process_tree_add_children(tree, process, threads.ids[i]);
-        if (has_seen_descriptors)
-            continue;
-
+    for (size_t i = 0; i < threads.count && !search->is_found && !has_seen_descriptors; i++) {
         /* The threads share their descriptors, so one that is still alive afterward has shown them all. */
         search->is_found = process_tree_holds_socket(threads.ids[i], search->inode);
 
@@ -121,12 +117,12 @@ static void search_process(struct search *search, pid_t process, struct id_list 
 
 static void search_tree(struct search *search, pid_t root)
 {
-    struct id_list tree = {0};
+    struct process_list descendants = process_tree_select_descendants(&search->processes, root);
 
-    id_list_add(&tree, root);
-    for (size_t i = 0; i < tree.count && !search->is_found; i++)
-        search_process(search, tree.ids[i], &tree);
-    free(tree.ids);
+    search_process(search, root);
+    for (size_t i = 0; i < descendants.count && !search->is_found; i++)
+        search_process(search, descendants.items[i].id);
+    free(descendants.items);
 }
 
 static const struct supervised_service *search_services(struct search *search,
@@ -135,6 +131,8 @@ static const struct supervised_service *search_services(struct search *search,
     LIST_FOR_EACH (const struct supervised_service, service, &services->list, in_list) {
         if (service->supervisor == NULL)
             continue;
+        if (search->processes.count == 0)
+            search->processes = process_tree_list_all();
 
         search->service = service;
         search_tree(search, service->pid);
@@ -152,11 +150,12 @@ static const struct supervised_service *find_owner(struct services *services, ui
     const struct supervised_service *hidden = NULL;
     int misses = 0;
 
-    /* A search can overlook a process that changes its parent meanwhile, so it takes two to rule one out. */
+    /* A search can overlook a process that starts meanwhile, so it takes two to rule one out. */
     for (int i = 0; i < EXIT_POLLS_MAX && misses < 2; i++) {
         struct search search = {.inode = inode};
         const struct supervised_service *owner = search_services(&search, services);
 
+        free(search.processes.items);
         if (owner != NULL)
             return owner;
 

@@ -4,6 +4,7 @@
 #include "mockd/base/bytes.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -135,29 +136,27 @@ void proc_scan_add_other_threads(struct proc_scan *scan, pid_t ignored_tid)
 
 /* ---- Processes ---- */
 
-/* Not every kernel has /proc/PID/task/TID/children. */
 void proc_scan_list_descendants(struct id_list *list, const struct id_list *ignored)
 {
-    struct id_list all = process_tree_list_ids("/proc");
-    pid_t *parents = xcalloc(all.count + 1, sizeof(*parents));
-    pid_t parent = getpid();
+    struct process_list all = process_tree_list_all();
+    pid_t own_id = getpid();
 
-    for (size_t i = 0; i < all.count; i++)
-        parents[i] = process_tree_read_stat(all.ids[i], WHOLE_PROCESS).parent;
+    /* A child that the program cannot wait for belongs to the cluster; see real/host/keeper.h. */
+    for (size_t i = 0; i < all.count; i++) {
+        struct proc_stat *process = &all.items[i];
+        bool is_keeper = process->parent == own_id && process->exit_signal != SIGCHLD;
 
-    list->count = 0;
-    for (size_t visited = 0;; visited++) {
-        for (size_t i = 0; i < all.count; i++) {
-            if (parents[i] == parent && !id_list_contains(ignored, all.ids[i]))
-                id_list_add(list, all.ids[i]);
-        }
-        if (visited == list->count)
-            break;
-        parent = list->ids[visited];
+        if (is_keeper || id_list_contains(ignored, process->id))
+            *process = (struct proc_stat){0};
     }
 
-    free(parents);
-    free(all.ids);
+    struct process_list descendants = process_tree_select_descendants(&all, own_id);
+
+    list->count = 0;
+    for (size_t i = 0; i < descendants.count; i++)
+        id_list_add(list, descendants.items[i].id);
+    free(descendants.items);
+    free(all.items);
 }
 
 long proc_scan_read_last_pid(void)
