@@ -23,4 +23,7 @@ struct real_settings {
 
 extern const struct engine real_engine;
 
+/* Takes a real node down if its process has died between two turns. */
+void real_notice_death(struct node *node);
+
 #endif

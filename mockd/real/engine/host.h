@@ -32,6 +32,9 @@ struct real_host {
      * false if the process has died or does not answer. */
     bool (*exchange)(struct real_process *process, struct bytes input, struct buffer *output);
 
+    /* Returns true if the process has died since its last answer. Does not wait. */
+    bool (*has_died)(const struct real_process *process);
+
     /* Appends the contents of a file in the process's directory. Returns false if there is no such file. */
     bool (*read_file)(struct real_process *process, const char *name, struct buffer *contents);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/command/command.h"
 #include "mockd/real/engine/clients.h"
+#include "mockd/real/engine/engine.h"
 #include "mockd/real/engine/files.h"
 #include "mockd/real/engine/links.h"
 #include "mockd/real/engine/mirror.h"
@@ -55,6 +56,14 @@ static void report_death(struct real_node *real, struct bytes what)
     node->on_death(node->ctx, report.data);
     buffer_fini(&report);
     real->has_ended = true;
+}
+
+void real_notice_death(struct node *node)
+{
+    struct real_node *real = real_node_of(node);
+
+    if (!real->has_ended && !real->is_in_turn && real->host->has_died(real->process))
+        report_death(real, bytes_of("crashed"));
 }
 
 static void on_exit_status(struct real_node *real, int64_t status)
