@@ -78,7 +78,7 @@ static void print_handlers(const struct log *log, const struct table *jobs, stru
             continue;
         if (table_find(jobs, (struct bytes){event->job, EVENT_JOB_SIZE}) != NULL)
             buffer_printf(out, "#handled %.*s %s %" PRIu64 "\n", EVENT_JOB_SIZE, event->job, event->from,
-                          log_count_discarded(log) + i);
+                          event->number - 1);
     }
 }
 

@@ -11,6 +11,7 @@
  *     #client A.2 alice 5 1700              A.2 is alice once 5 events have been logged, at 1700 us
  *     #client A.2 alice 5 1700 9 1900       the same name, which ended after 9 events, at 1900 us
  *     #handled ID A.2 6                     A.2 changed the job in the seventh event
+ *     #idle 40 2                            40 events of idle polls are missing, and the next one's nth is 2
  *     #digest ID 9f2c...                    a hash of the job's whole queue name and body
  *
  * The cluster must have a ledger. */

@@ -168,6 +168,15 @@ static size_t measure_details(const struct log_event *event)
     return size;
 }
 
+size_t log_store_measure(const struct log_event *event)
+{
+    size_t size = strlen(event->node) + strlen(event->from) + strlen(event->word) + strlen(event->by);
+
+    if (!is_empty(event->job))
+        size += EVENT_JOB_SIZE;
+    return size + NAME_COUNT + measure_details(event);
+}
+
 static char *put_details(char *start, const struct log_event *event)
 {
     unsigned flags = (event->is_crash ? IS_CRASH : 0) | (event->is_refused ? IS_REFUSED : 0) |

@@ -69,6 +69,9 @@ void log_store_fini(struct log_store *store);
  * strings are stored as "", and long names and arguments are truncated. */
 void log_store_append(struct log_store *store, const struct log_event *event);
 
+/* Returns how much an event that has been read adds to the string_size of a store. */
+size_t log_store_measure(const struct log_event *event);
+
 /* Like log_store_append, but more than twice as fast. */
 void log_store_append_job_event(struct log_store *store, const struct log_job_event *event);
 
