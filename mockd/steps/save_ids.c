@@ -18,6 +18,7 @@ struct known_id {
 void save_ids_fini(struct save_ids *ids)
 {
     table_fini(&ids->by_text);
+    buffer_fini(&ids->job_ids);
 }
 
 /* Returns true if a job or node ID starts at offset `at` (at least 1). `line` must be NUL-terminated. */
@@ -89,6 +90,7 @@ static size_t add_variable(struct save_ids *ids, struct bytes line, size_t at, s
 
         id = add_id(ids, line.data + at);
         ids->job_count++;
+        buffer_printf(&ids->job_ids, "%.*s\n", ID_SIZE, line.data + at);
         snprintf(id->name, sizeof(id->name), "job%zu", ids->job_count);
     }
 

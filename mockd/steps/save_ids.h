@@ -11,7 +11,8 @@
 /* A zero-initialized struct knows no IDs. */
 struct save_ids {
     struct table by_text;
-    size_t job_count; /* number of job variables assigned so far */
+    size_t job_count;      /* number of job variables assigned so far */
+    struct buffer job_ids; /* their values, one per line */
 };
 
 void save_ids_fini(struct save_ids *ids);

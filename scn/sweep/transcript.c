@@ -2,7 +2,9 @@
 #include "scn/sweep/transcript.h"
 
 #include "mockd/base/duration.h"
+#include "mockd/base/table.h"
 #include "mockd/base/utf8.h"
+#include "mockd/node/job_id.h"
 
 #define SHORT_WAIT_US 500000
 #define WAIT          "wait "
@@ -264,4 +266,31 @@ void transcript_print_excerpt(struct buffer *out, const struct value *transcript
 
     if (request_count > after)
         buffer_printf(out, "# %zu more\n", request_count - after);
+}
+
+void transcript_name_jobs(struct buffer *text, const struct value *job_ids)
+{
+    struct table numbers = {0};
+    struct buffer named = {0};
+
+    for (size_t i = 0; i < job_ids->count; i++) {
+        size_t *number = table_find_or_add(&numbers, job_ids->items[i].text, sizeof(*number));
+
+        *number = i + 1;
+    }
+
+    for (struct bytes rest = buffer_bytes(text); rest.size > 0;) {
+        bool has_room = rest.size >= JOB_ID_SIZE;
+        const size_t *number = has_room ? table_find(&numbers, (struct bytes){rest.data, JOB_ID_SIZE}) : NULL;
+
+        if (number != NULL)
+            buffer_printf(&named, "$job%zu", *number);
+        else
+            buffer_add_char(&named, rest.data[0]);
+        rest = bytes_skip_prefix(rest, number != NULL ? JOB_ID_SIZE : 1);
+    }
+
+    table_fini(&numbers);
+    buffer_fini(text);
+    *text = named;
 }

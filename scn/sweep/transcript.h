@@ -16,4 +16,8 @@ void transcript_print(struct buffer *out, const struct value *transcript, const 
 void transcript_print_excerpt(struct buffer *out, const struct value *transcript, const char *step,
                               size_t after);
 
+/* Replaces each job ID in `text` with its variable in the transcript, if it has one. `job_ids` is the reply
+ * to `transcript jobs`. */
+void transcript_name_jobs(struct buffer *text, const struct value *job_ids);
+
 #endif
