@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-/* The web UI served by `mockd --web`. It streams the running cluster's event log to page.js for rendering.
+/* The web UI served by `mockd --web`. It passes the running cluster's event log to page.js for rendering.
  * That log may lack its older events, so the node panels and diagnoses come from mockd instead. */
 
 const EVENTS_MAX = 20000; // maximum number of events kept, because longer logs render slowly
+const POLL_DELAY_MS = 100;
 const RECONNECT_DELAY_MS = 500;
 const STATE_DELAY_MS = 20; // time from new events to the request for the state
 const DIAGNOSIS_DELAY_MS = 1000;
+const REST_MAX_MS = 500;
 const NODES_MAX = 50; // maximum number of nodes that get a control panel
 
 /* Returns a function that schedules a call of the asynchronous refresh(). Calls never overlap, and requests
@@ -26,7 +28,7 @@ function throttle(refresh, delayMs) {
             const beginMs = performance.now();
 
             await refresh();
-            await sleep(Math.min(performance.now() - beginMs, HEARTBEAT_MS)); // leaves time to mockd and the user
+            await sleep(Math.min(performance.now() - beginMs, REST_MAX_MS)); // leaves time to mockd and the user
         });
     };
 }
@@ -39,6 +41,7 @@ class LiveCluster {
     constructor() {
         this.stepBar = new StepBar(document.getElementById("steps"));
         this.status = new LiveStatus(button("Pause", () => this.togglePause()));
+        this.title = document.title;
         this.faultList = undefined;
         this.example = element("code", {});
         this.panels = [];
@@ -56,32 +59,28 @@ class LiveCluster {
 
     start() {
         this.status.draw();
-        this.status.checkForever();
-        this.streamForever();
+        this.followForever();
     }
 
-    async streamForever() {
+    async followForever() {
         for (;;) {
-            const controller = new AbortController();
-
-            try {
-                await this.streamEvents(controller.signal);
-            } catch {
-                controller.abort(); // the stream is still open if another request failed
-                this.status.setConnected(false);
-            }
+            await this.followCluster().catch(() => this.status.setConnected(false));
             await sleep(RECONNECT_DELAY_MS);
         }
     }
 
-    /* Streams events to the page until the cluster is replaced or the connection is lost. */
-    async streamEvents(signal) {
-        const response = await fetchResource("events", { signal });
-        const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+    /* Passes events to the page until the cluster is replaced or the connection is lost. A stream would occupy
+     * one of the six connections to mockd that a browser shares among all of its tabs. */
+    async followCluster() {
+        let update = await this.status.watch(fetchEvents(""));
 
         this.reset(await fetchState(), await sendStep("help"));
-        for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
-            page.append(chunk.value);
+        while (update !== undefined) {
+            if (update.text !== "") {
+                page.append(update.text);
+            }
+            await sleep(POLL_DELAY_MS);
+            update = await this.status.watch(fetchEvents(update.cursor));
         }
     }
 
@@ -111,19 +110,35 @@ class LiveCluster {
             element("p", { className: "facts" }, hint, this.example),
             element("ul", { className: "nodes" }, ...this.panels.map((panel) => panel.root)),
         );
+        if (state.nodes.length > NODES_MAX) {
+            const rest = count(state.nodes.length - NODES_MAX, "more node");
+
+            view.addToSummary(
+                element("p", { className: "facts" }, `and ${rest}, which only a step can control`),
+            );
+        }
         view.feed.limitEvents(EVENTS_MAX);
         view.feed.addFlushListener(() => this.onNewEvents());
         this.showState(state);
-        view.filterBar.setValues(readPlace());
+        view.goTo({ ...readPlace(), address: "", follow: "" }); // followLink shows those once they have arrived
         this.status.setConnected(true);
     }
 
     onNewEvents() {
         this.requestState();
         this.requestDiagnoses();
+        this.followLink();
 
-        /* The event that the URL refers to may have just arrived. */
-        if (!page.view.hasSelection()) {
+        document.title = page.view.log.realServer === undefined ? this.title : `${this.title} on real Disque`;
+        updateText(document.querySelector("h1"), document.title);
+    }
+
+    /* The event or diagnosis that the URL refers to may have just arrived. */
+    followLink() {
+        /* Selecting the event before its diagnosis has arrived would remove that from the URL. */
+        const awaitsDiagnosis = readPlace().why !== "" && this.shownDiagnosesKey === undefined;
+
+        if (!page.view.hasSelection() && !awaitsDiagnosis) {
             page.selectEventFromHash();
         }
     }
@@ -131,7 +146,7 @@ class LiveCluster {
     /* Returns the result of request(), or undefined if the page should keep what it shows. */
     async fetchUpdate(request) {
         const { view } = page;
-        const result = await request().catch(() => undefined); // streamForever reports a lost connection
+        const result = await request().catch(() => undefined); // followForever reports a lost connection
 
         const isSameView = view !== undefined && view === page.view;
 
@@ -191,6 +206,7 @@ class LiveCluster {
         if (key !== this.shownDiagnosesKey) {
             page.view.replaceDiagnoses(diagnoses);
             this.shownDiagnosesKey = key;
+            this.followLink();
         }
     }
 

@@ -54,12 +54,24 @@ async function fetchResource(path, options) {
     return response;
 }
 
+/**
+ * Returns the events after `cursor`, or the latest ones if that is empty, and the cursor for the next call.
+ * @param {string} cursor
+ * @returns {Promise<{cursor: string, text: string} | undefined>} undefined if mockd no longer has them
+ */
+async function fetchEvents(cursor) {
+    const headers = { "Content-Type": "application/x-mockd-cursor" };
+    const reply = await (await fetchResource("updates", { method: "POST", headers, body: cursor })).text();
+
+    return reply === "" ? undefined : { cursor: reply.split("\n", 1)[0], text: textAfter(reply, "\n") };
+}
+
 /** @returns {Promise<ClusterState>} */
 async function fetchState() {
     return (await fetchResource("state")).json();
 }
 
-/** @returns {Promise<string[]>} the diagnoses of lost and redelivered jobs, as in the event log */
+/** @returns {Promise<string[]>} the diagnoses of kills and of lost and redelivered jobs, as in the event log */
 async function fetchDiagnosisLines() {
     const text = await (await fetchResource("diagnoses")).text();
 

@@ -42,7 +42,7 @@ class FaultList {
      */
     addItem(step) {
         const isClient = CLIENT_STEP.test(step);
-        const remove = button("Remove", () => this.stepBar.run(formatCancelStep(step)));
+        const remove = singleClickButton("Remove", () => this.stepBar.run(formatCancelStep(step)));
         const item = element(
             "li",
             { className: isClient ? "background" : "fault" },

@@ -31,8 +31,10 @@ class NodePanel {
         /** @type {ClusterNode & {incidents: string[]} | undefined} */
         this.state = undefined;
 
-        this.crashButton = button("Crash", () => stepBar.run(`${this.isDown ? "restart" : "crash"} ${name}`));
-        this.freezeButton = button("Freeze", () =>
+        this.crashButton = singleClickButton("Crash", () =>
+            stepBar.run(`${this.isDown ? "restart" : "crash"} ${name}`),
+        );
+        this.freezeButton = singleClickButton("Freeze", () =>
             stepBar.run(`${this.isFrozen ? "thaw" : "freeze"} ${name}`),
         );
         this.upOnlyButtons = [

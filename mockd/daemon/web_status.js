@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* The line at the top of the web UI, which says "Live" only while the page shows the cluster as it is. */
 
-const HEARTBEAT_MS = 500;
-
 /* mockd counts as not responding after this many ticks without a reply. With one long timer, it would also be
  * blamed whenever the page itself was busy for that long. */
 const SILENCE = { tickMs: 500, ticksMax: 3 };
@@ -30,21 +28,25 @@ class LiveStatus {
         this.draw();
     }
 
-    /* A suspended mockd keeps its connections open, so only a request can tell it from an idle one. */
-    async checkForever() {
-        for (;;) {
-            let ticks = 0;
-            const timer = setInterval(() => {
-                ticks++;
-                this.isSilent = ticks >= SILENCE.ticksMax;
-                this.draw();
-            }, SILENCE.tickMs);
+    /**
+     * Returns the result of a request, and reports mockd as not responding while that is overdue.
+     * @template T
+     * @param {Promise<T>} request
+     */
+    async watch(request) {
+        let ticks = 0;
+        const timer = setInterval(() => {
+            ticks++;
+            this.isSilent = ticks >= SILENCE.ticksMax;
+            this.draw();
+        }, SILENCE.tickMs);
 
-            await fetchResource("ping").catch(() => undefined); // the event stream reports a lost connection
+        try {
+            return await request;
+        } finally {
             clearInterval(timer);
             this.isSilent = false;
             this.draw();
-            await sleep(HEARTBEAT_MS);
         }
     }
 

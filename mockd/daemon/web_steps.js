@@ -76,6 +76,20 @@ function getClientResult(state, isClient) {
  * @typedef {(text: string, hasFailed?: boolean) => boolean} ShowResult
  */
 
+/**
+ * Creates a button that ignores the second click of a double click, by which time it may have another meaning,
+ * or another such button may have taken its place.
+ * @param {string} text
+ * @param {() => void} onClick
+ */
+function singleClickButton(text, onClick) {
+    return button(text, (/** @type {MouseEvent} */ click) => {
+        if (click.detail <= 1) {
+            onClick();
+        }
+    });
+}
+
 /* Runs steps and shows the result of the latest one. */
 class StepBar {
     /** @param {HTMLElement} root */

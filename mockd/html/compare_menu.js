@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
-/* The "Compare with…" dropdown, which chooses a second run from the report or from a log file. */
+/* The "Compare with…" dropdown, which chooses a second run from the report or from a file. */
 
 const FILE_CHOICE = "file";
 const NO_CHOICE = "";
 
-/** @typedef {{path?: string, title?: string, log?: string}} ComparableRun */
+/** @typedef {Partial<FileRun>} ComparableRun */
 
 class CompareMenu {
     /**
@@ -24,8 +24,10 @@ class CompareMenu {
         /** @type {ComparableRun[]} an option's value is an index into this list */
         this.choices = [];
         this.chosenValue = NO_CHOICE;
+        /** @type {Place | undefined} of a link that needs a file which the user has yet to choose */
+        this.awaitedPlace = undefined;
         this.noChoice = option(NO_CHOICE, "Compare with…");
-        this.fileChoice = option(FILE_CHOICE, "Another log file…");
+        this.fileChoice = option(FILE_CHOICE, "Another log or report…");
 
         this.select.append(this.noChoice, this.fileChoice, ...this.addChoices(otherRuns));
         this.select.onchange = () => this.onChange();
@@ -37,7 +39,7 @@ class CompareMenu {
      * @returns {HTMLOptionElement[]}
      */
     addChoices(runs) {
-        return runs.slice(0, OPTIONS_MAX).map((run) => option(this.choices.push(run) - 1, runName(run)));
+        return runs.map((run) => option(this.choices.push(run) - 1, runName(run)));
     }
 
     onChange() {
@@ -70,33 +72,46 @@ class CompareMenu {
         this.choose(run === undefined ? NO_CHOICE : String(this.choices.indexOf(run)));
     }
 
-    /** @param {string} name */
-    askForFile(name) {
-        this.message.textContent = `This link compares the run with ${name}. Choose it under "Compare with…".`;
+    /** @param {Place} place */
+    askForFile(place) {
+        this.awaitedPlace = place;
+        this.message.textContent = `This link compares the run with ${place.file}. Choose it under "Compare with…".`;
     }
 
     /** @param {File} file */
     async openFile(file) {
-        const { runs, problem } = await readLogFile(file);
+        const { runs: allRuns, warning = "", problem } = await readRunsFromFile(file);
 
         this.fileInput.value = ""; // otherwise, choosing the same file again would not count as a change
         if (problem !== undefined) {
             this.message.textContent = problem;
             return;
         }
-        const counterpart = findCounterpart(this.run, runs);
+        const runs = allRuns.filter((run) => run.log !== undefined);
+        const linked = runs.find((run) => isLinkedRun(run, this.awaitedPlace));
+        const counterpart = linked ?? findCounterpart(this.run, runs);
         const others = runs.filter((run) => run !== counterpart);
         const options = this.addChoices(counterpart === undefined ? runs : [counterpart, ...others]);
 
         this.fileChoice.after(element("optgroup", { label: file.name }, ...options));
         if (counterpart !== undefined) {
             this.choose(options[0].value);
+            this.message.textContent = warning;
             return;
         }
         this.choose(NO_CHOICE);
-        this.message.textContent = `${file.name} has ${runs.length} runs. Choose one under "Compare with…".`;
+        this.message.textContent = `${file.name} has ${count(runs.length, "run")}. Choose one under "Compare with…". ${warning}`;
         this.select.focus();
     }
+}
+
+/**
+ * Returns true if the place compares with this run of a file.
+ * @param {ComparableRun | undefined} run
+ * @param {Place | undefined} place
+ */
+function isLinkedRun(run, place) {
+    return place !== undefined && run?.fileName === place.file && String(run.numberInFile) === place.fileRun;
 }
 
 /**

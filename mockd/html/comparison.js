@@ -1,103 +1,180 @@
 /* SPDX-License-Identifier: MIT */
-/* Compares the logs of two runs, and marks the first difference in both. */
+/* Compares the logs of two runs, and marks the first difference that a client could see.
+ *
+ * Each request or reply is paired with the one at the same position on the same connection in the other log.
+ * The order of different connections is therefore a matter of timing, and none at all within an instant. A
+ * "pair" is an array with an entry for each log, the left one first. */
 
-/* For each command, matches the numbers in its reply that depend on the clock. The text of INFO, CLIENT LIST
- * and CLUSTER NODES is preceded by its size, which changes with them. */
-const JOB_TIMES = /(?<= (?:ttl|ctime|next-requeue-within|next-awake-within) :)\d+/g;
-const CLOCK_VALUES = new Map([
-    ["SHOW", JOB_TIMES],
-    ["JSCAN", JOB_TIMES],
-    ["QSTAT", /(?<= (?:age|idle|import-rate) :)\d+/g],
-    ["INFO", /(?<= < \$|uptime_in_[a-z]+:|_time_sec:)\d+/g],
-    ["CLIENT", /(?<= < \$| age=| idle=)\d+/g],
-    ["CLUSTER", /(?<= < \$)\d+|\d+ \d+(?= (?:dis)?connected)/g],
-    ["TIME", /\$\d+ \d+/g],
-]);
-const COMMAND_NAME = / > "(?<name>\w+)"/;
-const PROCESS_ID = /(?<=\\x0aprocess_id:)\d+/;
-const TRUNCATED_END = /(?:D-[\w+/-]*)?\.{3}$/; // a partial job ID, which has no name, and the dots
-const NODE_ID = /(?<=\W|\\x0a)[0-9a-f]{40}\b/g; // in CLUSTER NODES, it follows an escaped line break
-const ANY_NODE = "\0"; // replaces a node ID, because no line of a log can contain it
-const NODE_LIST_SEPARATORS = new Map([
-    ["HELLO", / (?=\*4 )/],
-    ["CLUSTER", new RegExp(`(?=${ANY_NODE})`)],
-]);
-const PARTIAL_ID = /(?:D-[\w+/-]*|\b[0-9a-f]{1,40})(?=\.{3}$)/; // of a job or node, at the end of a reply
-const TRUNCATED_REPLY_BYTES_MIN = 512;
-const TRUNCATED_LINE_BYTES_MIN = 1020; // the log cuts a line at 1,023 bytes, without dots
-const REQUEST_WORD = /"(?:[^"\\]|\\.)*"(?:\.{3})?|\S+/g;
-
-/* Matches a partial job ID or character, the closing quote and the dots. */
-const TRUNCATED_ARGUMENT_END = /(?:D-[\w+/-]*|(?:\\x[0-9a-f]{2}){1,3})?"\.{3}$/;
+const SIDE_NAMES = ["left", "right"];
 
 class Comparison {
     constructor(run, log, otherRun) {
+        this.runs = [run, otherRun];
         this.otherRun = otherRun;
         this.logs = [log, parseLog(otherRun)];
-        this.names = [run, otherRun].map(describeOrigin);
-        this.commonCount = 0; // the number of events before the first one that differs, other than in its time
-        this.simultaneousCount = 0; // how many of those precede the first difference in timing
-        this.uncheckedCount = 0; // how many of those may differ in a part that a log omits
-        this.mark = undefined; // the first difference, if any
         this.update();
     }
 
     update() {
+        this.names = this.runs.map((run, i) => describeOrigin(run, this.logs[i]));
+        this.sides = this.logs.map((log) => new ComparedLog(log));
+        this.pairs = []; // the requests and replies that match, up to the divergence
+        this.matches = new Map(); // maps each event of those pairs to the other
+        this.jobIds = [new Map(), new Map()]; // for each log, maps a job's ID to its ID in the other log
+        this.divergence = this.findDivergence();
+
+        /* After omitted events, a connection's remaining ones would be paired with the wrong ones. */
+        const comparableCount = Math.min(...this.sides.map((side) => side.countBeforeOmission()));
+
+        this.endsAtGap = this.divergence?.position >= comparableCount;
+        this.marks = this.createMarks();
+        this.levelIndices = this.listLevelIndices();
+
         this.removeMarks();
-        const sides = this.logs.map((log) => new ComparedLog(log));
-
-        this.commonCount = countCommonEvents(sides);
-        this.simultaneousCount = countSimultaneousEvents(sides, this.commonCount);
-        this.uncheckedCount = countUncheckedEvents(this.logs, this.commonCount);
-        this.mark = this.findDifference();
-
-        if (this.mark !== undefined) {
-            for (const log of this.logs) {
-                log.marks.push(this.mark);
-            }
+        for (const [i, mark] of this.marks.entries()) {
+            this.logs[i].marks.push(mark);
         }
     }
 
-    /* Timing is secondary, because no two runs on the wall clock have the same. */
-    findDifference() {
-        if (this.endsAtGap()) {
-            return undefined;
-        }
-        if (!this.hasSameEvents()) {
-            return { index: this.commonCount, text: "The runs diverge here", className: "difference" };
-        }
-        if (this.simultaneousCount < this.commonCount) {
-            return {
-                index: this.simultaneousCount,
-                text: "The timing differs here",
-                className: "difference",
-            };
+    /* ---- Finding the difference ---- */
+
+    /* Pairs the events of both logs in order, and returns the first that has no equal in the other log:
+     *
+     *     position    the number of requests and replies before it
+     *     pair        the event and its counterpart, which may be undefined */
+    findDivergence() {
+        const length = Math.max(...this.sides.map((side) => side.visibleEvents.length));
+
+        for (let position = 0; position < length; position++) {
+            for (const side of this.sides) {
+                const event = side.visibleEvents[position];
+
+                if (event === undefined || this.matches.has(event)) {
+                    continue;
+                }
+                const pair = this.sides.map((each) => each.eventsByKey.get(side.keys.get(event)));
+
+                if (pair.includes(undefined) || !this.isSame(pair) || !this.matchJobs(pair)) {
+                    return { position, pair };
+                }
+                this.pairs.push(pair);
+                this.matches.set(pair[0], pair[1]).set(pair[1], pair[0]);
+            }
         }
         return undefined;
     }
 
-    hasSameEvents() {
-        return this.logs.every(({ events }) => events.length === this.commonCount);
+    getTexts(pair) {
+        return pair.map((event, i) => this.sides[i].getText(event));
     }
 
-    /* Returns true if the logs stop matching at a point where one of them omits events. */
-    endsAtGap() {
-        return this.logs.some(({ marks }) =>
-            marks.some((mark) => mark.isGap && mark.index === this.commonCount),
-        );
+    getDigests(pair) {
+        return pair.map((event, i) => this.sides[i].findDigests(event));
     }
 
-    /* Returns the first event of each log that the other log lacks. */
-    listDivergingEvents() {
-        return this.logs.map(({ events }) => events[this.commonCount]).filter(Boolean);
-    }
+    isSame(pair) {
+        const [event] = pair;
+        const texts = this.getTexts(pair);
 
-    /* Returns the other log's copy of an event that precedes the divergence, or undefined. */
-    findMatchingEvent(event) {
-        if (event.index >= this.commonCount) {
-            return undefined;
+        if (this.hasDifferentDigests(pair)) {
+            return false;
         }
-        return this.logs.map(({ events }) => events[event.index]).find((each) => each !== event);
+        return getRole(event) === "request" ? isSameRequest(texts) : isSameReply(texts, event.request);
+    }
+
+    hasDifferentDigests(pair) {
+        const [a, b] = this.getDigests(pair);
+
+        return pair.every(isTruncated) && a !== b && ![a, b].includes(undefined);
+    }
+
+    /* Records which jobs the two events name in the same places, and returns false if that contradicts an
+     * earlier pair. A job's number would not do, because it depends on the order within an instant. */
+    matchJobs(pair) {
+        const [leftIds, rightIds] = pair.map((event) => event.text.match(JOB_ID) ?? []);
+        const [toRight, toLeft] = this.jobIds;
+
+        for (const [i, left] of leftIds.slice(0, rightIds.length).entries()) {
+            const right = rightIds[i];
+            const areNew = !toRight.has(left) && !toLeft.has(right);
+
+            if (!areNew && toRight.get(left) !== right) {
+                return false;
+            }
+            toRight.set(left, right);
+            toLeft.set(right, left);
+        }
+        return true;
+    }
+
+    /* Returns true if the events happen at different times after the start, or report different times. */
+    differsInTiming(pair) {
+        const [leftUs, rightUs] = pair.map((event, i) => event.us - this.logs[i].startUs);
+        const [leftText, rightText] = this.getTexts(pair);
+
+        return leftUs !== rightUs || (isReply(pair[0]) && leftText !== rightText);
+    }
+
+    /* ---- Showing it ---- */
+
+    /* Returns a mark for each log, or none. Timing is secondary, because no two runs on the wall clock have the
+     * same. */
+    createMarks() {
+        const className = "difference";
+
+        if (this.endsAtGap) {
+            return [];
+        }
+        if (this.divergence === undefined) {
+            const pair = this.pairs.find((each) => this.differsInTiming(each)) ?? [];
+
+            return pair.map(({ index }) => ({ index, text: "The timing differs here", className }));
+        }
+
+        /* A log that lacks the event is marked at what its clients saw instead, or else at its end. */
+        return this.sides.map(({ log, visibleEvents }, i) => {
+            const event = this.divergence.pair[i] ?? visibleEvents.find((each) => !this.matches.has(each));
+
+            return { index: event?.index ?? log.events.length, text: "The runs diverge here", className };
+        });
+    }
+
+    /* Returns the pairs of event indices to draw side by side, which increase in both logs. */
+    listLevelIndices() {
+        const isDiverging = this.divergence !== undefined && !this.endsAtGap;
+        const end = this.logs.map(({ events }, i) => (isDiverging ? this.marks[i].index : events.length));
+        const isBefore = (a, b) => a[0] < b[0] && a[1] < b[1];
+        const candidates = this.pairs.map((pair) => pair.map(({ index }) => index));
+        const level = [];
+
+        for (const indices of [...candidates.filter((each) => isBefore(each, end)), end]) {
+            const previous = last(level) ?? [-1, -1];
+
+            if (!isBefore(previous, indices)) {
+                continue;
+            }
+
+            /* The nodes' events in between are level too, if they are equally many. */
+            const [distance, otherDistance] = indices.map((index, i) => index - previous[i]);
+
+            for (let step = 1; distance === otherDistance && step < distance; step++) {
+                level.push(previous.map((index) => index + step));
+            }
+            level.push(indices);
+        }
+        return level;
+    }
+
+    /* Returns the other log's event that is drawn beside this one, if any. */
+    findLevelEvent(event) {
+        const side = this.logs.findIndex(({ events }) => events[event.index] === event);
+        const indices = this.levelIndices.find((each) => each[side] === event.index);
+
+        return indices && this.logs[1 - side].events[indices[1 - side]];
+    }
+
+    listMarkedEvents() {
+        return this.marks.map(({ index }, i) => this.logs[i].events[index]).filter(Boolean);
     }
 
     removeMarks() {
@@ -107,222 +184,53 @@ class Comparison {
     }
 
     describe() {
-        const common = count(this.commonCount, "event");
-
-        if (this.endsAtGap()) {
-            return `The runs cannot be compared after ${common}, because a log omits the events that follow.`;
+        if (this.endsAtGap) {
+            return "The runs cannot be compared, because a log omits some of its events.";
         }
-        if (!this.hasSameEvents()) {
-            return `The runs diverge after ${common}${this.describeDivergence()}.`;
+        if (this.divergence !== undefined) {
+            return `The runs diverge where ${this.describeDivergence()}.`;
         }
-        if (this.logs.some((log) => log.missingUntilUs > -Infinity || log.hasGap)) {
+        if (this.logs.some((log) => log.omittedCount > 0)) {
             return "The logs match, but the runs may differ in the events that they omit.";
         }
-        if (this.uncheckedCount > 0) {
-            return `The logs match, but the runs may differ in the truncated end of ${count(this.uncheckedCount, "event")}.`;
+        if (this.pairs.length === 0) {
+            return "Neither run has a request or reply to compare.";
         }
-        if (this.simultaneousCount < this.commonCount) {
-            return "The runs have the same events, and differ only in timing.";
+        const isUnchecked = (pair) => pair.some(isTruncated) && this.getDigests(pair).includes(undefined);
+        const uncheckedCount = this.pairs.filter(isUnchecked).length;
+
+        if (uncheckedCount > 0) {
+            return `The logs match, but the runs may differ in the truncated end of ${count(uncheckedCount, "event")}.`;
         }
-        return "The runs are identical.";
+        if (this.marks.length > 0) {
+            return "The requests and replies differ only in timing.";
+        }
+        return "The requests and replies are identical.";
     }
 
     describeDivergence() {
-        if (this.listDivergingEvents().length === 1) {
-            return ", where one log ends";
+        const { pair } = this.divergence;
+        const side = pair.findIndex(Boolean);
+        const event = pair[side];
+        const client = this.logs[side].names.describe(event.client.name, event.serial);
+        const verb = getRole(event) === "request" ? "sends" : "receives";
+
+        if (pair.includes(undefined)) {
+            return `${client} ${verb} a ${getRole(event)} only in the ${SIDE_NAMES[side]} run`;
         }
-        return hasDifferentDigests(this.logs, this.commonCount)
-            ? ", where a job's body or queue differs"
-            : "";
+        if (this.hasDifferentDigests(pair)) {
+            return "a job's body or queue differs";
+        }
+        return `${client} ${verb} a different ${getRole(event)}`;
     }
 }
 
-/* Returns the heading of a run's pane, e.g. "jobs/crash.scn, seed 2" or "run.log: jobs/crash.scn". */
-function describeOrigin(run) {
+/* Returns the heading of a run's pane, e.g. "jobs/crash.scn, seed 2" or "run.log: jobs/crash.scn". The server
+ * comes first, because a narrow pane cuts off the end. */
+function describeOrigin(run, log) {
     const { fileName, path, seed } = run;
+    const server = log.realServer === undefined ? "" : "Real Disque · ";
+    const file = fileName === undefined || fileName === path ? "" : `${fileName}: `;
 
-    if (fileName === undefined) {
-        return seed === undefined ? path || runName(run) : `${path}, seed ${seed}`;
-    }
-    return path === fileName ? runName(run) : `${fileName}: ${runName(run)}`;
-}
-
-/* A log, without the random IDs, the process ID and the server's name, which tell nothing about what happened. */
-class ComparedLog {
-    constructor(log) {
-        this.log = log;
-        this.events = log.events;
-        this.nodeIds = findNodeIds(log);
-    }
-
-    textAt(index) {
-        const event = this.events[index];
-        const text = this.log
-            .shorten(event.text)
-            .replace(NODE_ID, (id) => (this.nodeIds.has(id) ? ANY_NODE : id))
-            .replace(PROCESS_ID, "");
-
-        if (text.startsWith("cluster ")) {
-            return text.replace(REAL_SERVER, "");
-        }
-        if (!isReply(event)) {
-            return text;
-        }
-        const separator = NODE_LIST_SEPARATORS.get(findCommand(event.request));
-
-        if (separator === undefined) {
-            return isTruncatedReply(event) ? text.replace(PARTIAL_ID, "") : text;
-        }
-
-        /* The order of the nodes depends on their IDs, and so does which of them a truncated reply shows. */
-        const [head, ...entries] = text.split(separator);
-
-        return isTruncatedReply(event) ? head : [head, ...entries.sort()].join(" ");
-    }
-}
-
-const findCommand = (request) => request?.text.match(COMMAND_NAME)?.groups.name.toUpperCase();
-
-/* A word that first appears in a request, such as a SHA-1 hash in a body, only looks like a node ID. CLUSTER is
- * the only command that takes a real one. */
-function findNodeIds(log) {
-    const seen = new Set();
-    const nodeIds = new Set();
-
-    for (const event of log.events) {
-        for (const id of event.text.match(NODE_ID) ?? []) {
-            const canIntroduceNode = isReply(event) || findCommand(event) === "CLUSTER";
-
-            if (canIntroduceNode && !seen.has(id)) {
-                nodeIds.add(id);
-            }
-            seen.add(id);
-        }
-    }
-    return nodeIds;
-}
-
-/* ---- What a log omits ---- */
-
-function isTruncatedReply(event) {
-    return (
-        isReply(event) &&
-        event.text.endsWith(ELLIPSIS) &&
-        toUtf8(event.text).length > TRUNCATED_REPLY_BYTES_MIN
-    );
-}
-
-function isTruncated(event) {
-    if (isReply(event)) {
-        return isTruncatedReply(event);
-    }
-    return (
-        event.text.match(REQUEST_WORD).some(isTruncatedWord) ||
-        toUtf8(event.text).length >= TRUNCATED_LINE_BYTES_MIN
-    );
-}
-
-/* Returns the digests of the event's jobs, or undefined if it has no jobs or the log lacks a digest. */
-function findDigests(log, index) {
-    const digests = log.events[index].jobs.map((job) => log.digests.get(job.id));
-
-    return digests.length > 0 && digests.every(Boolean) ? digests.join() : undefined;
-}
-
-function hasDifferentDigests(logs, index) {
-    const [a, b] = logs.map((log) => findDigests(log, index));
-
-    if (a === undefined || b === undefined || a === b) {
-        return false;
-    }
-    return logs.every((log) => isTruncated(log.events[index]));
-}
-
-function countUncheckedEvents(logs, length) {
-    let total = 0;
-
-    for (let i = 0; i < length; i++) {
-        const lacksDigests = logs.some((log) => findDigests(log, i) === undefined);
-
-        if (lacksDigests && logs.some((log) => isTruncated(log.events[i]))) {
-            total++;
-        }
-    }
-    return total;
-}
-
-/* ---- Comparing events ---- */
-
-function isTruncatedArgumentOf(word, longer) {
-    return word.endsWith(`"${ELLIPSIS}`) && longer.startsWith(word.replace(TRUNCATED_ARGUMENT_END, ""));
-}
-
-/* Compares two requests as far as both logs show them. Older versions truncate each argument at 64 bytes. */
-function isSameRequest(texts) {
-    const [a, b] = texts.map((text) => text.match(REQUEST_WORD));
-    const isSameWord = (x, y) => x === y || isTruncatedArgumentOf(x, y) || isTruncatedArgumentOf(y, x);
-
-    return a.length === b.length && a.every((word, i) => isSameWord(word, b[i]));
-}
-
-/* Returns the entry of CLOCK_VALUES for a reply, or undefined if the event cannot depend on the clock. */
-function findClockPattern(event) {
-    return isReply(event) ? CLOCK_VALUES.get(findCommand(event.request)) : undefined;
-}
-
-/* Returns true if the events at `index` are the same, apart from values that depend on the clock. */
-function isSameEvent(sides, index) {
-    const logs = sides.map(({ log }) => log);
-    const texts = sides.map((side) => side.textAt(index));
-
-    if (hasDifferentDigests(logs, index)) {
-        return false;
-    }
-    if (texts[0] === texts[1]) {
-        return true;
-    }
-    if (logs.every((log) => isRequest(log.events[index]))) {
-        return isSameRequest(texts);
-    }
-    const pattern = findClockPattern(logs[0].events[index]);
-
-    if (pattern === undefined) {
-        return false;
-    }
-    const [a, b] = texts.map((text) => text.replace(pattern, ""));
-
-    /* Longer numbers make the log truncate a reply sooner. */
-    return a === b || isTruncationOf(a, b) || isTruncationOf(b, a);
-}
-
-function isTruncationOf(text, longer) {
-    return text.endsWith(ELLIPSIS) && longer.startsWith(text.replace(TRUNCATED_END, ""));
-}
-
-/* Counts the events before the first difference other than in timing. */
-function countCommonEvents(sides) {
-    const length = Math.min(...sides.map(({ events }) => events.length));
-
-    for (let i = 0; i < length; i++) {
-        if (!isSameEvent(sides, i)) {
-            return i;
-        }
-    }
-    return length;
-}
-
-/* Counts how many of the first `length` events happen equally long after the start of their logs, and report
- * the same times. */
-function countSimultaneousEvents(sides, length) {
-    const [log, other] = sides.map((side) => side.log);
-
-    for (let i = 0; i < length; i++) {
-        if (log.events[i].us - log.startUs !== other.events[i].us - other.startUs) {
-            return i;
-        }
-        if (isReply(log.events[i]) && sides[0].textAt(i) !== sides[1].textAt(i)) {
-            return i;
-        }
-    }
-    return length;
+    return server + file + (seed === undefined ? runName(run) : `${path}, seed ${seed}`);
 }

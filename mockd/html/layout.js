@@ -155,7 +155,7 @@ class Placement {
     placePause(us, top) {
         const row = this.findRowAt(us);
 
-        if (row === undefined || this.lastRow === undefined) {
+        if (row === undefined || this.lastRow === undefined || row.us === this.lastRow.us) {
             return 0;
         }
         if (row.us - this.lastRow.us < IDLE_US) {
@@ -210,29 +210,41 @@ class Placement {
     }
 }
 
-/* Returns, for each log, the time by which each event is placed. The first `commonCount` events are level
- * with their counterparts whatever their timestamps, and the rest follow by the time since the last of those. */
-function alignTimes(logs, commonCount) {
+/* Returns, for each log, the time by which each event is placed. The events at each pair of `levelIndices` get
+ * a time of their own whatever their timestamps, and the others follow by the time since the last of those. */
+function alignTimes(logs, levelIndices) {
     const pauseBefore = ({ events }, i) => (i === 0 ? 0 : events[i].us - events[i - 1].us);
+    const times = logs.map(() => []);
 
-    return logs.map((log) => {
-        const timesUs = new Float64Array(log.events.length);
-        let us = 0;
+    function extend(side, end) {
+        const timesUs = times[side];
 
-        for (let i = 0; i < timesUs.length; i++) {
-            us +=
-                i < commonCount ? Math.max(...logs.map((each) => pauseBefore(each, i))) : pauseBefore(log, i);
-            timesUs[i] = us;
+        while (timesUs.length < Math.min(end, logs[side].events.length)) {
+            timesUs.push((last(timesUs) ?? 0) + pauseBefore(logs[side], timesUs.length));
         }
-        return timesUs;
-    });
+        return last(timesUs) ?? 0;
+    }
+
+    for (const indices of levelIndices) {
+        const us = Math.max(...indices.map((index, side) => extend(side, index + 1))) + 1;
+
+        for (const [side, index] of indices.entries()) {
+            if (index < times[side].length) {
+                times[side][index] = us;
+            }
+        }
+    }
+    for (const side of logs.keys()) {
+        extend(side, Infinity);
+    }
+    return times;
 }
 
-/* Computes the vertical position of every event in one log, or in two that start with `commonCount` matching
- * events. Returns {height, rowHeight, placements}. */
-function layOut(logs, { isShown, isFolded }, pinned, commonCount) {
+/* Computes the vertical position of every event in one log, or in the two of a comparison. Returns {height,
+ * rowHeight, placements}. */
+function layOut(logs, { isShown, isFolded }, pinned, levelIndices) {
     const rowHeight = logs.length > 1 ? COMPARED_ROW : ROW;
-    const times = alignTimes(logs, commonCount);
+    const times = alignTimes(logs, levelIndices);
     const placements = logs.map((log, i) => {
         const events = log.events.filter((event) => pinned.has(event) || isShown(log, event));
 

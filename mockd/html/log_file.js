@@ -1,21 +1,29 @@
 /* SPDX-License-Identifier: MIT */
-/* Reads an event log file that the user has chosen, and splits it into runs. */
+/* Reads an event log or a report that the user has chosen, and splits it into runs. */
 
 /**
- * A run from a log file. See page.js for the fields.
- * @typedef {{fileName: string, path: string, log: string, title?: string, isCut?: boolean}} FileRun
+ * A run from a file. See page.js for the fields.
+ * @typedef {object} FileRun
+ * @prop {string} path
+ * @prop {string} [log]
+ * @prop {string} [title]
+ * @prop {string} [fileName]
+ * @prop {number} [numberInFile]
+ * @prop {boolean} [isCut]
  */
 
+const REPORT_START = /^<!doctype html>.*?<meta name="generator" content="mockd">/s;
+const SCRIPT_END = /<\/script>/;
 const RUN_HEADER = /^# (?<path>.*)$/; // `scn run --log` writes this before each scenario
 const CLUSTER_START = /^\S+ cluster \d+(?: on real .*)?$/;
 const LINE_ENDING = /\r*\n\uFEFF?|\r/; // concatenated files leave a byte order mark after a line ending
 
 /**
- * Returns the runs in a file, or else a sentence that says why it has none.
+ * Returns the runs in a file, or else a sentence that says why it has none. `warning` says if some are missing.
  * @param {File} file
- * @returns {Promise<{runs?: FileRun[], problem?: string}>}
+ * @returns {Promise<{runs?: FileRun[], warning?: string, problem?: string}>}
  */
-async function readLogFile(file) {
+async function readRunsFromFile(file) {
     let text;
 
     try {
@@ -26,7 +34,60 @@ async function readLogFile(file) {
     if (text.trim() === "") {
         return { problem: `${file.name} is empty.` };
     }
+    const contents = REPORT_START.test(text)
+        ? parseReportFile(file.name, text)
+        : parseLogFile(file.name, text);
 
+    for (const [i, run] of (contents.runs ?? []).entries()) {
+        run.fileName = file.name;
+        run.numberInFile = i + 1;
+    }
+    return contents;
+}
+
+/**
+ * Parses the contents of a report's data elements (see page.js).
+ * @param {string[]} texts
+ * @returns {{runs: FileRun[], isComplete: boolean}}
+ */
+function parseReportData(texts) {
+    const blocks = [];
+
+    for (const text of texts) {
+        try {
+            blocks.push(JSON.parse(text));
+        } catch {
+            break; // the file is truncated
+        }
+    }
+    return {
+        runs: blocks.filter((block) => block?.path !== undefined),
+        isComplete: last(blocks)?.end === true,
+    };
+}
+
+/**
+ * @param {string} fileName
+ * @param {string} text
+ * @returns {{runs?: FileRun[], warning?: string, problem?: string}}
+ */
+function parseReportFile(fileName, text) {
+    /* The first element is the page's own script. DOMParser would log its style as a violation of the policy. */
+    const elements = text.split(SCRIPT_END).slice(1);
+    const { runs, isComplete } = parseReportData(elements.map((each) => textAfter(each, ">")));
+
+    if (!runs.some((run) => run.log)) {
+        return { problem: `${fileName} is a report without an event log. Write one with scn run --html.` };
+    }
+    return { runs, warning: isComplete ? "" : `${fileName} is truncated, so some scenarios are missing.` };
+}
+
+/**
+ * @param {string} fileName
+ * @param {string} text
+ * @returns {{runs?: FileRun[], problem?: string}}
+ */
+function parseLogFile(fileName, text) {
     /* What remains of a line can look like another event, such as "cluster 1" for "cluster 12". */
     const lines = text.split(LINE_ENDING);
     const unterminated = lines.pop();
@@ -35,15 +96,17 @@ async function readLogFile(file) {
         lines.shift();
     }
     if (lines.some(isEventLine)) {
-        const runs = splitIntoRuns(file.name, lines);
+        const runs = splitIntoRuns(fileName, lines);
 
         last(runs).isCut = unterminated.trim() !== "";
         return { runs };
     }
     if (isEventLine(unterminated)) {
-        return { problem: `${file.name} may be truncated: its only event has no line ending.` };
+        return { problem: `${fileName} may be truncated: its only event has no line ending.` };
     }
-    return { problem: `${file.name} is not an event log. Write one with scn run --log or mockd --log.` };
+    return {
+        problem: `${fileName} is not an event log or a report. Write one with --log or scn run --html.`,
+    };
 }
 
 /**
@@ -93,7 +156,7 @@ function splitIntoRuns(fileName, lines) {
         sections.shift(); // the file starts with a header
     }
 
-    const runs = sections.map((section) => ({ fileName, path: section.path, log: section.lines.join("\n") }));
+    const runs = sections.map((section) => ({ path: section.path, log: section.lines.join("\n") }));
 
     numberNamesakes(runs);
     return runs;

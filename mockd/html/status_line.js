@@ -80,12 +80,16 @@ function listOmissions({ chart, log, run, comparison }) {
     const overflows = panes.flatMap((pane) => pane.diagram.overflows);
     const hiddenBarCount = overflows.reduce((sum, overflow) => sum + overflow.count, 0);
     const skippedCount = panes.reduce((sum, pane) => sum + pane.log.skipped, 0);
+    const omittedCount = panes.reduce((sum, pane) => sum + pane.log.omittedCount, 0);
     const sentences = [];
 
     if (eventCount === 0) {
         sentences.push(explainEmptyLog(run));
     } else if (rowCount < eventCount) {
         sentences.push(`Showing ${rowCount} of ${count(eventCount, "event")}.`);
+    }
+    if (omittedCount > 0) {
+        sentences.push(`The page lacks ${count(omittedCount, "earlier event")}, which a search cannot find.`);
     }
     if (hiddenBarCount > 0) {
         sentences.push(`Not enough room for ${count(hiddenBarCount, "job bar")}.`);

@@ -4,10 +4,11 @@
 /**
  * Absent parts are empty.
  * @typedef {object} Place
- * @prop {string} run the run's number, counting from 1
+ * @prop {string} run the run's number, counting from 1; the list of runs has none
  * @prop {string} address the selected event; see addressOf
  * @prop {string} compare the number of the run in the right pane
- * @prop {string} file the name of the log file in the right pane
+ * @prop {string} file the name of the file in the right pane
+ * @prop {string} fileRun the number of the run in that file
  * @prop {string} pane "right" if the selected event is in that pane
  * @prop {string} follow the ID of the followed job
  * @prop {string} why the open diagnosis; see identifyDiagnosis
@@ -15,13 +16,14 @@
  * @prop {string} queue
  * @prop {string} node
  * @prop {string} search
- * @prop {string} toggled the event kinds whose checkboxes differ from the default, separated by commas
+ * @prop {string} toggled the checkboxes that differ from the default, separated by commas
  */
 
 const FRAGMENT = /^#?(?<run>[^/?]*)\/?(?<address>[^?]*)\??(?<query>.*)$/;
 const PLACE_PARAMETERS = [
     "compare",
     "file",
+    "fileRun",
     "pane",
     "follow",
     "why",

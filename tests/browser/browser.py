@@ -2,6 +2,7 @@
 """Controls headless Chromium through the DevTools protocol over a pipe, using only the standard library."""
 import atexit
 import base64
+import contextlib
 import functools
 import json
 import os
@@ -29,7 +30,7 @@ def query_all(selector):
 
 
 class Browser:
-    """A Chromium process with a single tab."""
+    """A Chromium process, with one tab that it controls."""
 
     def __init__(self):
         self.errors = []  # the page's console errors and uncaught exceptions
@@ -37,12 +38,27 @@ class Browser:
         self.last_id = 0
         self.buffer = b""
         self.process, self.to_browser, self.from_browser = self._start()
+        self._open_tab()
 
+    def _open_tab(self):
+        """Opens the tab that later commands control, and returns its ID."""
         target = self.call("Target.createTarget", url="about:blank")["targetId"]
         self.session = self.call("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
         for domain in ("Page", "Runtime", "Log"):
             self.call(f"{domain}.enable")
         self.call("Page.addScriptToEvaluateOnNewDocument", source=PROBES.read_text(encoding="utf-8"))
+        return target
+
+    @contextlib.contextmanager
+    def new_tab(self):
+        previous = self.session
+        target = self._open_tab()
+        try:
+            yield
+        finally:
+            self.call("Target.closeTarget", targetId=target)
+            self.session = previous
+            self.call("Page.bringToFront")
 
     def _start(self):
         """Starts Chromium, which reads commands from file descriptor 3 and writes responses to 4."""
@@ -180,7 +196,7 @@ class Browser:
         return SimpleNamespace(**self.run(f"{query(selector)}.getBoundingClientRect().toJSON()"))
 
     def click(self, selector):
-        """Clicks the center of the element. Any element that covers that point receives the click instead."""
+        """Clicks the center of the element, even if another covers it. Returns that point."""
         self.run(f"{query(selector)}.scrollIntoView({{block: 'center'}})")
 
         # Loading or scrolling can make the page redraw in a later frame. If that replaced the element between
@@ -190,8 +206,13 @@ class Browser:
         box = self.box(selector)
         x = box.left + box.width / 2
         y = box.top + box.height / 2
+        self.click_at(x, y)
+        return x, y
+
+    def click_at(self, x, y, click_count=1):
+        """`click_count` is 2 for the second click of a double click."""
         for kind in ("mousePressed", "mouseReleased"):
-            self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
+            self.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=click_count)
 
     def set_viewport(self, width, height, is_dark=False):
         """Sets the viewport size, in pixels, and the preferred color scheme."""

@@ -10,7 +10,7 @@ from collections import Counter
 from pathlib import Path
 
 from browser import query, query_all
-from test_page import JOB, PARTITION, REQUEUE, START_S, STORED, PageTest
+from test_page import JOB, OTHER_JOB, PARTITION, REQUEUE, START_S, STORED, PageTest
 
 LOSSES = "scenarios/losses"
 CRASH_LOSS = "scenarios/losses/crash-loses-replicate-1-job.scn"
@@ -408,10 +408,15 @@ class OpenLogTest(FileTest):
         self.assertEqual(self.text("h2"), "12 workers.scn")
 
     def test_other_files_are_refused(self):
-        report = self.open_report(REQUEUE, PARTITION)
+        self.open_report(REQUEUE, PARTITION)
         monitor_output = b'1700000000.123456 [0 127.0.0.1:50000] "PING"\n'
 
-        for contents in (Path(REQUEUE).read_bytes(), report.read_bytes(), bytes(range(256)), monitor_output):
+        for contents in (
+            Path(REQUEUE).read_bytes(),
+            b"<!doctype html><p>Hi",
+            bytes(range(256)),
+            monitor_output,
+        ):
             self.open_bytes(contents)
             self.assertIn("saved.log is not an event log", self.text("#summary .problem"))
             self.assertEqual(self.count(".list tbody tr"), 2)
@@ -421,12 +426,110 @@ class OpenLogTest(FileTest):
 
 
 class CompareTest(FileTest):
-    EVENTS = ["cluster 2", "A down", "A up", "B down"]
+    EVENTS = ["cluster 2", 'A.1 > "PING"', "A.1 < +PONG", "B down"]
+    REAL_CLUSTER = "cluster 2 on real Disque server v=1.0-rc1"
 
     def compare_logs(self, left, right):
         self.open_report(REQUEUE)
         self.open_log(left)
         self.compare_with_log(right)
+
+    def compare_instants(self, left, right):
+        """Compares two logs in which everything happens at once, and returns what the page says."""
+        self.compare_logs(self.write_log("a", *left, pause_s=0), self.write_log("b", *right, pause_s=0))
+        return self.text(".note")
+
+    def marked_rows(self):
+        """Returns the description below the mark of each pane."""
+        rows = []
+        for pane in (".pane:first-child", ".pane:last-child"):
+            mark_top = self.get(f"{pane} .mark.difference", "offsetTop")
+            placed = zip(self.texts(f"{pane} .row .what"), self.get_all(f"{pane} .row", "offsetTop"))
+            rows.append(next((text for text, top in placed if top >= mark_top), None))
+        return rows
+
+    def test_report_is_accepted_like_log(self):
+        other = self.open_report(PARTITION, REQUEUE).rename(self.directory / "ci.html")
+        self.open_report(REQUEUE)
+        self.compare_with_log(other)
+
+        self.assertIn("identical", self.text(".note"))
+        self.assertEqual(self.texts(".run-name")[1], f"ci.html: {REQUEUE}, seed 1")
+
+    def test_truncated_report_is_reported(self):
+        other = self.directory / "ci.html"
+        other.write_bytes(self.open_report(REQUEUE, PARTITION).read_bytes()[:-3000])
+        self.open_report(REQUEUE)
+        self.compare_with_log(other)
+
+        self.assertIn("ci.html is truncated", self.text(".compare-message"))
+
+    def test_report_without_log_is_refused(self):
+        other = self.open_report(self.write_scenario("wait 10x")).rename(self.directory / "ci.html")
+        self.open_report(REQUEUE)
+        self.compare_with_log(other)
+
+        self.assertIn("without an event log", self.text(".compare-message"))
+
+    def test_events_of_nodes_are_no_difference(self):
+        note = self.compare_instants(self.EVENTS, ["cluster 2", 'B->A NEEDJOBS "q" #1', *self.EVENTS[1:3]])
+        left_top, right_top = self.get_all(".row.client", "offsetTop")[::2]
+
+        self.assertIn("identical", note)
+        self.assertEqual(left_top, right_top)
+
+    def test_runs_without_clients_are_not_called_identical(self):
+        self.assertIn("Neither run has a request", self.compare_instants(["A down"], ["B down"]))
+
+    def test_order_of_clients_within_instant_is_no_difference(self):
+        tea = ['A.x > "ADDJOB" "q" "tea" "0"', f"A.x < +{JOB}"]
+        cups = ['A.y > "ADDJOB" "q" "cups" "0"', f"A.y < +{OTHER_JOB}"]
+
+        self.assertIn("identical", self.compare_instants(tea + cups, cups + tea))
+
+    def test_swapped_replies_to_one_client_diverge(self):
+        requests = ['A.1 > "QLEN" "a"', 'A.1 > "QLEN" "b"']
+        replies = ["A.1 < :0", "A.1 < :1"]
+
+        self.assertIn("diverge", self.compare_instants(requests + replies, requests + replies[::-1]))
+
+    def test_request_for_other_job_diverges(self):
+        added = [f"A.1 < +{JOB}", f"A.1 < +{OTHER_JOB}"]
+        note = self.compare_instants(
+            [*added, f'A.1 > "SHOW" "{JOB}"'], [*added, f'A.1 > "SHOW" "{OTHER_JOB}"']
+        )
+
+        self.assertIn("A.1 sends a different request", note)
+
+    def test_differing_reply_is_marked_in_both_panes(self):
+        self.compare_instants(['A.1 > "QLEN" "q"', "A.1 < :0"], ['A.1 > "QLEN" "q"', "B down", "A.1 < :1"])
+
+        self.assertEqual(self.marked_rows(), ["A.1 received: 0", "A.1 received: 1"])
+        self.assertEqual(len(set(self.get_all(".mark", "offsetTop"))), 1)
+
+    def test_missing_reply_diverges(self):
+        note = self.compare_instants(self.EVENTS[:2], self.EVENTS)
+
+        self.assertIn("A.1 receives a reply only in the right run", note)
+        self.assertEqual(self.marked_rows(), [None, "A.1 received: PONG"])
+
+    def test_reset_differs_from_silence(self):
+        self.assertIn("diverge", self.compare_instants(self.EVENTS[:2], [*self.EVENTS[:2], "A.1 reset"]))
+
+    def test_list_names_real_server(self):
+        self.open_report(REQUEUE)
+        self.open_log(self.write_log("d.log", "cluster 3", self.REAL_CLUSTER))
+
+        self.assertEqual(["real Disque" in row for row in self.texts(".list tbody tr")], [False, True])
+
+    def test_each_pane_names_its_real_server(self):
+        for left, right in itertools.permutations(["cluster 2", self.REAL_CLUSTER]):
+            self.compare_instants([left], [right])
+
+            self.assertEqual(
+                [name.startswith("Real Disque") for name in self.texts(".run-name")],
+                [left == self.REAL_CLUSTER, right == self.REAL_CLUSTER],
+            )
 
     def test_run_with_same_name_is_chosen(self):
         log = self.directory / "losses.log"
@@ -467,8 +570,8 @@ class CompareTest(FileTest):
 
     def test_real_server_is_no_difference(self):
         self.compare_logs(
-            self.write_log("mock.log", "cluster 1", "A down"),
-            self.write_log("real.log", "cluster 1 on real Disque server v=1.0-rc1", "A down"),
+            self.write_log("mock.log", *self.EVENTS),
+            self.write_log("real.log", self.REAL_CLUSTER, *self.EVENTS[1:]),
         )
 
         self.assertIn("identical", self.text(".note"))
@@ -516,21 +619,18 @@ class CompareTest(FileTest):
 
     def test_other_values_in_replies_diverge(self):
         request = 'A.1 > "QSTAT" "mail"'
-        self.compare_logs(
-            self.write_log("a", request, "A.1 < *4 $3 len :1 $3 age :5"),
-            self.write_log("b", request, "A.1 < *4 $3 len :2 $3 age :5"),
-        )
 
-        self.assertIn("diverge after 1 event", self.text(".note"))
+        for field in ("$3 len", "$11 import-rate"):
+            left, right = ([request, f"A.1 < *4 {field} :{value} $3 age :5"] for value in (1, 2))
+            self.assertIn("A.1 receives a different reply", self.compare_instants(left, right))
 
     def test_divergence_is_found_despite_timing(self):
         self.compare_logs(
-            self.write_log("a", *self.EVENTS, "A.1 connected"),
-            self.write_log("b", *self.EVENTS, "A.2 connected", pause_s=1.5),
+            self.write_log("a", *self.EVENTS, 'A.1 > "HELLO"'),
+            self.write_log("b", *self.EVENTS, 'A.2 > "INFO"', pause_s=1.5),
         )
 
-        self.assertIn("diverge after 4 events", self.text(".note"))
-        self.assertIn("A.2 connected.", self.descriptions())  # although connections are hidden
+        self.assertEqual(self.marked_rows(), ["A.1 sent: HELLO", "A.2 sent: INFO"])
 
     def test_revealed_event_is_shown_in_both_panes(self):
         log = self.write_log("a", "cluster 1", "A.1 connected", "A down")
@@ -544,7 +644,7 @@ class CompareTest(FileTest):
         with_gap.write_text("1.000000 cluster 2\n# 2 events are missing here\n4.000000 B down\n")
         self.compare_logs(self.write_log("a", *self.EVENTS), with_gap)
 
-        self.assertIn("cannot be compared after 1 event", self.text(".note"))
+        self.assertIn("cannot be compared", self.text(".note"))
 
     def test_label_does_not_cover_its_bar(self):
         crowded = self.write_scenario("cluster 3", "A> ADDJOB mail hello 0", "B> ADDJOB mail hello 0")

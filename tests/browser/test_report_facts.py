@@ -3,9 +3,10 @@
 
 Usage: test_report_facts.py SCN, from the source root.
 """
+import subprocess
 import unittest
 
-from test_page import JOB, PARTITION, REQUEUE
+from test_page import JOB, PARTITION, REQUEUE, SCN
 from test_report import FileTest
 
 LONG = "x" * 2000
@@ -35,7 +36,7 @@ class VerdictTest(FactsTest):
     def test_long_bodies_that_differ_at_end_diverge(self):
         note = self.compare_scenarios(self.add_and_fetch(f"{LONG}a"), self.add_and_fetch(f"{LONG}b"))
 
-        self.assertIn("diverge after 2 events, where a job's body", note)
+        self.assertIn("diverge where a job's body", note)
 
     def test_same_long_bodies_are_identical(self):
         self.assertIn(
@@ -155,6 +156,41 @@ class LinkTest(FactsTest):
         self.compare_with_log(log)
         self.assertEqual(self.count(".pane + .pane .row.selected"), 1)
 
+    def test_link_restores_run_chosen_from_compared_file(self):
+        log = self.directory / "other.log"
+        self.open_report("--log", log, REQUEUE, PARTITION)
+        self.open_report(REQUEUE)
+        self.compare_with_log(log)
+        self.set_value(".compare", self.get(".compare optgroup option:last-child", "value"))
+        self.reload()
+        self.compare_with_log(log)
+
+        self.assertEqual(self.texts(".run-name")[1], f"other.log: {PARTITION}")
+
+    def test_link_restores_run_chosen_from_opened_file(self):
+        log = self.directory / "other.log"
+        self.open_report("--log", log, REQUEUE, PARTITION)
+        self.open_log(log)
+        self.go_to_run(2)
+        self.reload()
+        self.open_log(log)
+
+        self.assertEqual(self.text("h2"), PARTITION)
+
+    def test_link_restores_filters_of_list(self):
+        self.open_report(REQUEUE, PARTITION)
+        self.set_value(".find", "partition")
+        self.activate(".only-failed")
+        self.reload()
+
+        self.assertEqual(self.text(".nothing"), 'No failed scenarios match "partition".')
+
+    def test_link_restores_diagnosis_during_comparison(self):
+        self.open_comparison(self.write_scenario("cluster 1", "A> ADDJOB mail x 0", "crash A"), REQUEUE)
+        self.reload()
+
+        self.assertIn("was lost", self.text(".why .shown"))
+
     def test_link_restores_filters(self):
         self.open_report(REQUEUE)
         self.set_value("select.node", "B")
@@ -223,7 +259,51 @@ class LinkTest(FactsTest):
             self.assertIn("run 7, which does not exist", self.text("#summary"))
 
 
+class OmissionTest(FactsTest):
+    def test_search_admits_dropped_events(self):
+        self.show_log("A down", "A up", "B down")
+        self.browser.probe("dropOldestEvents", 2)
+        self.set_value(".picture .find", "restarted")
+
+        self.assertIn("lacks 2 earlier events", self.text(".note"))
+
+    def test_job_filter_counts_jobs_that_it_lacks(self):
+        self.show_log(*(f'A.1 > "SHOW" "D-{i:08x}{JOB[10:]}"' for i in range(1003)))
+
+        self.assertIn("3 more jobs", self.get("select.job option:last-child", "text"))
+
+    def test_state_counts_nodes_that_it_lacks(self):
+        self.show_log("cluster 53", "A down")
+        self.select("A down")
+
+        self.assertEqual(self.texts(".state dd")[-1], "and 3 more nodes")
+
+    def test_every_failed_seed_is_listed(self):
+        lossy = self.write_scenario(
+            "cluster 2", "link A->B loss=50%", "A> ADDJOB q x 50 REPLICATE 2\n  $job", "A> DELJOB $job"
+        )
+
+        def fails(seed):
+            return subprocess.run([SCN, "run", "--seed", seed, lossy], capture_output=True).returncode == 1
+
+        failed = list(filter(fails, "123456"))
+        expected = f"{len(failed)} of 6 seeds failed: {', '.join(failed)}"
+        self.assertIn(len(failed), range(2, 6))
+
+        self.open_report("--seed", "1..6", lossy, REQUEUE)
+        self.assertEqual(self.texts(".list .tag"), [expected, "6 seeds passed"])
+        self.go_to_run(1)
+        self.assertIn(expected, self.text(".facts"))
+
+
 class KeyboardTest(FactsTest):
+    def test_opening_scenario_moves_focus_to_its_chart(self):
+        self.open_report(REQUEUE, PARTITION)
+        self.browser.click(".list a")
+        self.wait_for_element(".chart")
+
+        self.assertEqual(self.browser.run("document.activeElement.className"), "chart")
+
     def test_job_buttons_keep_focus(self):
         self.open_report(REQUEUE)
         self.select("ADDJOB")

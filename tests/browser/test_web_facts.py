@@ -9,6 +9,7 @@ import subprocess
 import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 
 from browser import TIMEOUT_S, query_all
 from live_page import FLOOD, MOCKD, NODE_A, NODE_B, StateTest
@@ -19,6 +20,14 @@ import socket, sys
 client = socket.create_connection(("127.0.0.1", int(sys.argv[1])))
 client.sendall(b"CLIENT SETNAME alice\\r\\nGETJOB FROM mail\\r\\n")
 client.makefile().read()
+"""
+ACKING_SERVICE = """
+import socket, sys
+client = socket.create_connection(("127.0.0.1", int(sys.argv[1])))
+client.sendall(b"GETJOB FROM mail\\r\\n")
+for line in client.makefile("rb"):
+    if line.startswith(b"D-"):
+        client.sendall(b"ACKJOB " + line)
 """
 
 
@@ -236,6 +245,26 @@ class FaultTest(FactsTest):
             self.wait_for_count(".faults li", remaining)
         self.assertEqual(self.list_faults(), [])
 
+    def test_double_click_removes_one_fault(self):
+        self.start()
+        self.send_step("hold A->B then hold A->C")
+        self.wait_for_count(".faults li", 2)
+        point = self.browser.click(".faults button")
+        self.wait_for_count(".faults li", 1)
+        self.browser.click_at(*point, click_count=2)
+
+        self.assertIn("hold A->B", self.text("#steps output"))
+        self.assertEqual(self.list_faults(), ["hold A->C"])
+
+    def test_double_click_does_not_undo_outage(self):
+        self.start()
+        for position, step, undo in ((3, "freeze A", "Thaw"), (4, "crash A", "Restart")):
+            point = self.browser.click(f"{NODE_A} .steps button:nth-child({position})")
+            self.wait_for_text(NODE_A, undo)
+            self.browser.click_at(*point, click_count=2)
+
+            self.assertIn(step, self.text("#steps output"))
+
     def test_removing_chaos_ends_it_and_its_faults(self):
         self.start()
         with ThreadPoolExecutor() as executor:
@@ -270,7 +299,51 @@ class FaultTest(FactsTest):
         self.assertIn("mailer", self.text(".faults"))
 
 
+class ServiceTest(FactsTest):
+    def test_kill_restart_and_note_are_shown(self):
+        self.start("--control", "0")
+        supervise = [MOCKD, "supervise", "--control", str(self.control_port), "--name", "worker", "--"]
+        command = [*supervise, sys.executable, "-c", ACKING_SERVICE, str(self.ports[0])]
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as supervisor:
+            try:
+                self.wait_for_text(".rows", "Service worker started.")
+                self.send_step("fault worker on ACKJOB : execute-then kill")
+                self.send_command("ADDJOB mail x 0 REPLICATE 1")
+
+                self.wait_for_text(".rows", "Service worker restarted.")
+                self.assertIn("Service worker got SIGKILL.", self.text(".rows"))
+                self.wait_for_text(".why", "service worker was killed just after it acknowledged job 1")
+            finally:
+                supervisor.terminate()
+
+
 class StatusTest(FactsTest):
+    def test_header_names_real_server(self):
+        self.start()
+        self.assertEqual(self.text("h1"), "Live cluster")
+
+        self.browser.probe("append", "2000000000.000000 cluster 3 on real Disque server v=1.0-rc1\n")
+        self.wait_for_text("h1", "Live cluster on real Disque")
+
+    def test_nodes_without_panel_are_counted(self):
+        self.start("--clock", "manual")
+        self.send_step("new 52")
+
+        self.wait_for_text(".story", "and 2 more nodes")
+
+    def test_sixth_tab_is_live(self):
+        """A browser opens at most six connections to a server."""
+        self.start_mockd()
+        with ExitStack() as tabs:
+            for _ in range(6):
+                tabs.enter_context(self.browser.new_tab())
+                self.browser.open_url(self.url)
+                self.wait_for_text(".rows", "with 3 nodes")
+            self.complete_steps("crash A")
+
+            self.wait_for_text(".rows", "A went down")
+            self.wait_for_text("#summary", "Live.")
+
     def test_selected_text_is_reported_as_pause(self):
         self.start()
         self.select_text(".node-state")
@@ -307,6 +380,16 @@ class OutputTest(FactsTest):
         self.wait_for_text(".why", "sms")
 
         self.assertEqual(self.count(".why details[open]"), 1)
+
+    def test_open_diagnosis_survives_reload(self):
+        self.start("--clock", "manual")
+        self.send_step("produce A queue=mail replicate=1 then advance 1s then crash A")
+        self.wait_for_text(".why", "mail")
+        self.activate(".why li > a")
+        self.browser.open_url(self.browser.run("location.href").replace("#", "?#"))
+
+        self.wait_for_text(".why .shown", "mail")
+        self.assertIn("A went down", self.text(".row.decisive"))
 
     def test_latest_diagnosis_is_first(self):
         self.start("--clock", "manual")
