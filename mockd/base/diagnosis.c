@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/diagnosis.h"
 
+#include "mockd/base/table.h"
+
+#include <ctype.h>
+
 #define QUEUE_PREFIX "in queue "
 
 static const struct {
@@ -36,6 +40,7 @@ void diagnosis_list_add(struct diagnosis_list *list, const struct diagnosis *dia
     copy.subject = arena_copy(&list->arena, diagnosis->subject);
     copy.text = arena_copy(&list->arena, diagnosis->text);
     copy.citations = arena_copy(&list->arena, diagnosis->citations);
+    copy.faults = arena_copy(&list->arena, diagnosis->faults);
     if (diagnosis->queue.data != NULL)
         copy.queue = arena_copy(&list->arena, diagnosis->queue);
 
@@ -51,6 +56,120 @@ void diagnosis_list_add_note(struct diagnosis_list *list, const char *client, co
     if (citations != NULL)
         note.citations = buffer_bytes(citations);
     diagnosis_list_add(list, &note);
+}
+
+/* ---- Merging ----
+ *
+ * As in the HTML report, two diagnoses have the same cause if they differ only in names and numbers. Here
+ * they must also cite the same faults, because a report shows just one of them. */
+
+#define JOB_ID_PREFIX "D-"
+#define PUNCTUATION   " ,;:()'>"
+
+enum { NODE_NAME_LETTERS_MAX = 2 }; /* a longer word in capitals is a command, a message or an option */
+
+/* Returns true for a number, a node as in "A" or "A->B", or a connection such as "A.worker". */
+static bool is_name_or_number(struct bytes word)
+{
+    size_t letters = 0;
+
+    while (letters < word.size && isupper((unsigned char)word.data[letters]))
+        letters++;
+
+    if (letters == 0)
+        return isdigit((unsigned char)word.data[0]);
+    if (letters > NODE_NAME_LETTERS_MAX)
+        return false;
+    return letters == word.size || !isalpha((unsigned char)word.data[letters]);
+}
+
+/* Appends the words of the NUL-terminated `text` that are the same for all jobs with one cause. Returns true
+ * if it names a job. */
+static bool add_wording(const char *text, struct buffer *key)
+{
+    bool names_job = false;
+
+    for (text += strspn(text, PUNCTUATION); *text != '\0'; text += strspn(text, PUNCTUATION)) {
+        struct bytes word = {text, strcspn(text, PUNCTUATION)};
+
+        if (bytes_has_prefix(word, JOB_ID_PREFIX))
+            names_job = true;
+        else if (!is_name_or_number(word))
+            buffer_printf(key, " %.*s", BYTES_ARG(word));
+        text += word.size;
+    }
+    return names_job;
+}
+
+/* Stores what the diagnosis shares with others of the same cause. Returns false if it is not about a job. */
+static bool make_key(const struct diagnosis *diagnosis, struct buffer *key)
+{
+    bool is_note = diagnosis->kind == DIAGNOSIS_NOTE;
+
+    key->size = 0;
+    buffer_printf(key, "%s ", diagnosis_kind_name(diagnosis->kind));
+    buffer_add_quoted(key, is_note ? diagnosis->subject : diagnosis->queue, SIZE_MAX);
+    buffer_add_bytes(key, diagnosis->faults);
+
+    bool names_job = add_wording(diagnosis->text.data, key);
+
+    return names_job || !is_note;
+}
+
+static void merge_same_causes(struct diagnosis_list *list)
+{
+    struct table firsts = {0}; /* a pointer to the first diagnosis with each key */
+    struct buffer key = {0};
+    size_t kept = 0;
+
+    for (size_t i = 0; i < list->count; i++) {
+        if (make_key(&list->items[i], &key)) {
+            struct diagnosis **first =
+                table_find_or_add(&firsts, buffer_bytes(&key), sizeof(struct diagnosis *));
+
+            if (*first != NULL) {
+                (*first)->merged_count++;
+                continue;
+            }
+            *first = &list->items[kept];
+        }
+        list->items[kept++] = list->items[i];
+    }
+    list->count = kept;
+
+    buffer_fini(&key);
+    table_fini(&firsts);
+}
+
+static void move_incidental_notes_to_end(struct diagnosis_list *list)
+{
+    struct diagnosis *incidental = arena_new(&list->arena, list->count, sizeof(*incidental));
+    size_t incidental_count = 0;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->items[i].is_incidental)
+            incidental[incidental_count++] = list->items[i];
+        else
+            list->items[kept++] = list->items[i];
+    }
+    for (size_t i = 0; i < incidental_count; i++)
+        list->items[kept + i] = incidental[i];
+}
+
+void diagnosis_list_merge(struct diagnosis_list *list)
+{
+    merge_same_causes(list);
+    move_incidental_notes_to_end(list);
+}
+
+size_t diagnosis_list_count_relevant(const struct diagnosis_list *list)
+{
+    size_t count = list->count;
+
+    while (count > 0 && list->items[count - 1].is_incidental)
+        count--;
+    return count;
 }
 
 /* ---- Printing ---- */
@@ -81,6 +200,8 @@ void diagnosis_print(const struct diagnosis *diagnosis, enum diagnosis_format fo
         buffer_add_text(out, kinds[diagnosis->kind].predicate);
     else if (format == DIAGNOSIS_FORMAT_PAST_SENTENCE)
         buffer_add_text(out, kinds[diagnosis->kind].past_predicate);
+    if (diagnosis->merged_count > 0)
+        buffer_printf(out, " (first of %zu such jobs)", diagnosis->merged_count + 1);
     buffer_printf(out, ": %.*s", BYTES_ARG(diagnosis->text));
 
     if (format == DIAGNOSIS_FORMAT_LOG)

@@ -24,7 +24,10 @@ struct diagnosis {
     struct bytes queue;     /* `data` is NULL for a note, or if the job's queue is no longer known */
     struct bytes text;      /* one line, without a newline */
     struct bytes citations; /* the supporting events, as written by history_cite */
-    const char *advice;     /* a string constant (see history_set_advice), or NULL */
+    struct bytes faults;    /* identifies the faults and outages among those events */
+    size_t merged_count; /* number of further diagnoses that this one stands for; see diagnosis_list_merge */
+    bool is_incidental;  /* true for a note about the past, which need not have affected anything since */
+    const char *advice;  /* a string constant (see history_set_advice), or NULL */
     bool
         is_never_requested; /* true for a leftover job whose only problem is that no GETJOB named its queue */
 };
@@ -44,6 +47,14 @@ void diagnosis_list_add(struct diagnosis_list *list, const struct diagnosis *dia
 /* Appends a note about `client`. `citations` may be NULL. */
 void diagnosis_list_add_note(struct diagnosis_list *list, const char *client, const struct buffer *text,
                              const struct buffer *citations);
+
+/* Prepares the list for a report. Of the jobs in one queue that have the same cause, keeps only the first,
+ * which is then printed with their number. The same goes for a client's notes that name different jobs. Moves
+ * the incidental notes to the end. */
+void diagnosis_list_merge(struct diagnosis_list *list);
+
+/* Returns the number of diagnoses in a merged list that precede its incidental notes. */
+size_t diagnosis_list_count_relevant(const struct diagnosis_list *list);
 
 enum diagnosis_format {
     /* `KIND SUBJECT in queue "NAME": TEXT`, as in the reply to `why`. The queue is optional. */

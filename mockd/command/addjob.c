@@ -177,7 +177,7 @@ static struct job *create_job(struct client *client, const struct addjob *add, s
     if (job->qtime_ms <= 0)
         job->qtime_ms = node_now_ms(node);
     if (add->delay_s > 0 && node_cached_time_ms(node) < node_now_ms(node))
-        log_warning(node->log, node->name,
+        log_warning(node->log, node->name, .word = "DELAY",
                     .text =
                         "a DELAY was set to end early, as it does on a node without jobs: allow for 100 ms");
 

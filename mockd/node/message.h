@@ -138,4 +138,7 @@ void message_receive_remote(struct message *message, struct connection *connecti
 /* Logs a message's arrival. Delivery to a remote node cannot be observed, so log it at send time. */
 void message_log_arrival(const struct message *message, struct log *log);
 
+/* Logs a message to a peer without a link as sent and then lost, and frees it. */
+void message_drop_unsent(struct node *node, const struct peer *to, struct message *message);
+
 #endif

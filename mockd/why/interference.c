@@ -41,11 +41,32 @@ static bool is_outage_cited(const struct job_history *history, const struct log_
     return history_is_cited(history, outage);
 }
 
+/* Returns true if the outage had ended before the job was first queued, and had left the job alone. */
+static bool is_outage_over(const struct job_history *history, const struct log_event *outage)
+{
+    const struct log_event *recovery = log_find_first(outage, history_find_first_enqueue(history),
+                                                      FILTER(EVENT_NODE, "up thawed", .node = outage->node));
+
+    if (recovery == NULL)
+        return false;
+
+    /* Going down destroys a replica, whereas a freeze only postpones its changes until the thaw. */
+    const struct log_event *event = is_one_of(outage->word, "down") ? history->events : outage;
+
+    for (; event < history->end && event->at_us <= recovery->at_us; event++) {
+        bool is_about_job = event->kind == EVENT_JOB || (event->kind == EVENT_SENT && event->job[0] != '\0');
+
+        if (is_about_job && is_same_node(event, outage))
+            return false;
+    }
+    return true;
+}
+
 bool interference_has_outage(const struct job_history *history, const struct log_event *begin,
                              const struct log_event *end)
 {
     for (const struct log_event *outage = history->events; outage < end; outage++) {
-        if (!is_outage(outage))
+        if (!is_outage(outage) || is_outage_over(history, outage))
             continue;
 
         bool overlaps = outage >= begin || history_find_outage(history, outage->node, begin) == outage;
@@ -61,7 +82,7 @@ bool interference_has_link_fault(const struct job_history *history, const struct
     const struct log_event *creation = history_find(history, FILTER(EVENT_JOB));
 
     for (const struct log_event *fault = history->events; fault < before; fault++) {
-        if (!history_is_active_fault(fault, creation) || log_event_is_connection_fault(fault))
+        if (!history_is_active_fault(history, fault, creation) || log_event_is_connection_fault(fault))
             continue;
         if (!history_is_cited(history, fault))
             return true;

@@ -9,7 +9,8 @@
  * stage, so the rules then give up.
  *
  * An outage or a pause counts only on a node that is involved with the job: one that held it, or was sent a
- * request for it or for its queue. */
+ * request for it or for its queue. A link fault or an outage that ended before the job was first queued
+ * counts only if it affected one of the job's messages or replicas. */
 
 /* Returns true if an uncited outage overlaps [begin, end). An outage that a cited fault caused, as in
  * `fault A on GETJOB : crash here`, counts as cited. */

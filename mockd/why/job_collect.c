@@ -71,18 +71,14 @@ static struct event_list sort_events(struct buffer *pointers)
     return list;
 }
 
-/* Returns the job's first state change or, if no node ever stored it, its ADDJOB. May return NULL. */
-static const struct log_event *find_start(struct event_list own)
+/* Returns the job's first enqueue, or the end of the log if there is none. */
+static const struct log_event *find_first_enqueue(const struct job_events *events, struct event_list own)
 {
-    const struct log_event *addjob = NULL;
-
     for (size_t i = 0; i < own.count; i++) {
-        if (own.items[i]->kind == EVENT_JOB)
+        if (log_event_matches(own.items[i], &FILTER(EVENT_JOB, "queued")))
             return own.items[i];
-        if (addjob == NULL && log_event_matches(own.items[i], &FILTER(EVENT_REQUEST, "ADDJOB")))
-            addjob = own.items[i];
     }
-    return addjob;
+    return job_events_lower_bound(events, INT64_MAX);
 }
 
 static void add_shared_events(const struct job_events *events, const struct job_event_group *job,
@@ -91,7 +87,7 @@ static void add_shared_events(const struct job_events *events, const struct job_
     struct job_span span = {.own = sort_events(pointers)};
     struct buffer shared = {0};
 
-    span.start = find_start(span.own);
+    span.enqueue = find_first_enqueue(events, span.own);
     if (job->record != NULL && job->record->state == LEDGER_LOST)
         span.loss = job_events_lower_bound(events, job->record->changed_at_us + 1);
 

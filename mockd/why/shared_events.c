@@ -204,6 +204,5 @@ void shared_events_select(const struct shared_events *shared, const struct job_s
     /* The timeline of a lost job ends with the loss, which need not be one of its own events. */
     if (job->loss != NULL)
         select_node_changes(shared, NULL, job->loss, out);
-    if (job->start != NULL)
-        select_link_faults(shared, job->start, out);
+    select_link_faults(shared, job->enqueue, out);
 }

@@ -10,7 +10,7 @@
  * history would take quadratic time, so a history gets only those that a rule or a timeline can reach:
  *
  * - the faults that caused one of its events;
- * - the first few link faults that were active at any time since the job's start;
+ * - the first few link faults that were active at any time since the job was first queued;
  * - between any two of its events, the first and last few changes of each kind on each node. */
 struct shared_events {
     struct arena arena;
@@ -27,9 +27,9 @@ struct shared_events {
 
 /* The events that decide which shared events belong in a job's history. */
 struct job_span {
-    struct event_list own;         /* the history's other events */
-    const struct log_event *start; /* the start of the job's timeline, or NULL */
-    const struct log_event *loss;  /* the log's first event after the job was lost, or NULL */
+    struct event_list own;           /* the history's other events */
+    const struct log_event *enqueue; /* the job's first enqueue, or else the end of the log */
+    const struct log_event *loss;    /* the log's first event after the job was lost, or NULL */
 };
 
 void shared_events_init(struct shared_events *shared);

@@ -183,6 +183,58 @@ void links_apply_record(struct real_node *real, const struct record *record)
         close_link(find_link(real, record->socket));
 }
 
+/* ---- Messages that Disque has dropped ---- */
+
+static bool is_connected(const struct real_node *real, const struct peer *peer)
+{
+    LIST_FOR_EACH (const struct link, link, &real->links, in_links) {
+        if (link->to == peer->address.bus_index && bus_is_open(&link->channel))
+            return true;
+    }
+    return false;
+}
+
+/* Logs a message of this type to each unconnected holder that has not confirmed the acknowledgment. */
+static void log_dropped_messages(const struct real_node *real, const struct job *job, enum message_type type)
+{
+    struct node *node = real->node;
+
+    for (size_t i = 0; i < node->known_count; i++) {
+        const struct peer *peer = node->known[i];
+
+        /* A dummy ACK lists no holders, so any node may have the job. */
+        bool may_hold_job = job->is_dummy || node_set_has(&job->holders, peer->index);
+        bool has_confirmed = type == MSG_SETACK && node_set_has(&job->nodes_confirmed, peer->index);
+
+        if (peer == node->self || peer->is_in_handshake)
+            continue;
+        if (may_hold_job && !has_confirmed && !is_connected(real, peer))
+            message_drop_unsent(node, peer, message_new_for_job(node->bus, type, &job->id, 0, 0));
+    }
+}
+
+void links_log_dropped_acks(const struct real_node *real, enum real_step step, const struct record *record)
+{
+    bool is_ackjob = step == REAL_STEP_COMMAND && turn_is_for_command(real, "ackjob");
+    bool is_fastack = step == REAL_STEP_COMMAND && turn_is_for_command(real, "fastack");
+
+    if (!is_ackjob && !is_fastack && step != REAL_STEP_JOB_TIMERS)
+        return;
+
+    const struct job *job = mirror_find_reported_job(real, record);
+    bool is_gone = record->type == OUTPUT_JOB_GONE;
+
+    if (job == NULL)
+        return;
+
+    /* ACKJOB and each timer of an acknowledged job send SETACK (§6.4), whereas FASTACK sends DELJOB (§5.4).
+     */
+    if (is_gone && is_fastack)
+        log_dropped_messages(real, job, MSG_DELJOB);
+    else if (!is_gone && job->state == JOB_ACKED)
+        log_dropped_messages(real, job, MSG_SETACK);
+}
+
 /* ---- Messages to Disque ---- */
 
 /* Returns the socket on which Disque is to read the message, and opens it if necessary. */
@@ -220,6 +272,15 @@ static bool note_confirmation(struct node *node, const struct peer *sender, cons
     return true;
 }
 
+/* Notes the sender of a GOTACK, to which Disque sends no further SETACK. */
+static void note_ack_confirmation(struct node *node, const struct peer *sender, const struct message *message)
+{
+    struct job *job = message->type == MSG_GOTACK ? node_find_job(node, &message->job_id) : NULL;
+
+    if (job != NULL && job->state == JOB_ACKED)
+        node_set_add(&job->nodes_confirmed, sender->index);
+}
+
 static void pass_to_disque(struct real_node *real, const struct message *message)
 {
     /* The bus may have merged copies of the message. Only for QUEUED does their number matter. */
@@ -252,6 +313,8 @@ static void handle_message(struct real_node *real, const struct message *message
     message_log_arrival(message, node->log);
     if (sender != NULL && !note_confirmation(node, sender, message))
         return;
+    if (sender != NULL)
+        note_ack_confirmation(node, sender, message);
 
     log_begin_cause(node->log, "", message_name(message->type), message->base.number);
     pass_to_disque(real, message);

@@ -13,6 +13,10 @@
 /* Applies an OUTPUT_OPEN, OUTPUT_DATA or OUTPUT_CLOSE for a cluster bus socket. */
 void links_apply_record(struct real_node *real, const struct record *record);
 
+/* Disque silently drops a message to a peer without a link. Given an OUTPUT_JOB, OUTPUT_NEW_JOB or
+ * OUTPUT_JOB_GONE of `step`, logs the notifications of an acknowledgment that it has dropped. */
+void links_log_dropped_acks(const struct real_node *real, enum real_step step, const struct record *record);
+
 /* The engine's bus_deliver_fn. */
 void links_deliver(void *receiver, struct bus_message *base);
 

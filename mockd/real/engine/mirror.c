@@ -208,6 +208,21 @@ struct job *mirror_find_job(const struct real_node *real, const struct job_id *i
     return node_find_job(real->node, id);
 }
 
+struct job *mirror_find_reported_job(const struct real_node *real, const struct record *record)
+{
+    struct bytes data = record->data;
+    struct job fields = {0};
+
+    if (record->type == OUTPUT_JOB_GONE)
+        return map_get(&real->node->jobs, data);
+
+    if (record->type == OUTPUT_NEW_JOB)
+        wire_read_job_id(&data, &fields.id);
+    else
+        wire_read_job_fields(data, &fields);
+    return node_find_job(real->node, &fields.id);
+}
+
 static enum node_event get_gone_event_for_command(const struct real_node *real)
 {
     if (turn_is_for_command(real, "ackjob"))

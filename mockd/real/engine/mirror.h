@@ -35,4 +35,7 @@ void mirror_note_jobs_in_file(struct node *node);
 
 struct queue *mirror_get_queue(struct node *node, struct bytes name);
 
+/* Returns the job that an OUTPUT_JOB, OUTPUT_NEW_JOB or OUTPUT_JOB_GONE of this turn is about, or NULL. */
+struct job *mirror_find_reported_job(const struct real_node *real, const struct record *record);
+
 #endif
