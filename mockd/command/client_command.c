@@ -46,17 +46,23 @@ static void client_list(struct client *client, const struct bytes *argv, size_t 
     buffer_fini(&text);
 }
 
+bool client_is_valid_name(struct bytes name)
+{
+    for (size_t i = 0; i < name.size; i++) {
+        if (name.data[i] < '!' || name.data[i] > '~')
+            return false;
+    }
+    return true;
+}
+
 /* Implements CLIENT SETNAME. An empty name removes the current one. */
 static void client_setname(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct bytes name = argv[2];
 
-    for (size_t i = 0; i < name.size; i++) {
-        if (name.data[i] < '!' || name.data[i] > '~') {
-            reply_error(&client->out,
-                        "ERR Client names cannot contain spaces, newlines or special characters.");
-            return;
-        }
+    if (!client_is_valid_name(name)) {
+        reply_error(&client->out, "ERR Client names cannot contain spaces, newlines or special characters.");
+        return;
     }
 
     client->name.size = 0;

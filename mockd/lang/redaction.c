@@ -3,6 +3,8 @@
 
 #include "mockd/base/resp.h"
 
+#include <sys/param.h>
+
 enum { WORD_SIZE_MIN = 6 }; /* shorter passwords also occur by chance */
 
 struct mark {
@@ -25,6 +27,7 @@ void redaction_fini(struct redaction *redaction)
 {
     vars_fini(&redaction->passwords);
     table_fini(&redaction->marks);
+    table_fini(&redaction->kept);
     arena_fini(&redaction->arena);
 }
 
@@ -170,28 +173,6 @@ static void mark_unquoted_word(struct redaction *redaction, struct bytes word)
     }
 }
 
-void redaction_mark_options(struct redaction *redaction, struct bytes options)
-{
-    bool is_redis_cli = false;
-
-    while (options.size > 0) {
-        struct plain_word word = plain_word_next(&options, &redaction->arena);
-
-        if (is_password_flag(word.value, &is_redis_cli))
-            redaction_mark_word(redaction, options);
-        mark_url(redaction, word.source);
-
-        /* RESP for printf gets no position, because a command must still run if its password is filled in. */
-        if (bytes_has_prefix(word.source, "*"))
-            redaction_mark_resp(redaction, (struct bytes){0}, decode(word.source, '\\', &redaction->arena));
-
-        if (!word.is_quoted)
-            mark_unquoted_word(redaction, word.source);
-        else if (!redaction_mark_option(redaction, word.source, word.value))
-            redaction_mark_options(redaction, word.source); /* it may be a command, as after `sh -c` */
-    }
-}
-
 /* Returns the size of `password` at the start of `text`, or 0 unless a word ends with it. */
 static size_t match_password(struct bytes text, struct bytes password, char escape)
 {
@@ -237,6 +218,85 @@ static bool is_word_start(const char *text, size_t i)
     return follows_backslash_escape || follows_percent_escape;
 }
 
+/* Marks only the passwords in RESP for printf, because a command must still run once they are filled in. */
+static void mark_escaped_resp(struct redaction *redaction, struct bytes source)
+{
+    redaction_mark_resp(redaction, (struct bytes){0}, decode(source, '\\', &redaction->arena));
+
+    for (size_t i = 0; i < source.size; i++) {
+        struct mark found = find_known_password(&redaction->passwords, bytes_skip_prefix(source, i));
+
+        if (found.source.size > 0 && is_word_start(source.data, i))
+            *(struct mark *)table_find_or_add(&redaction->marks, get_address(&found.source), sizeof(found)) =
+                found;
+    }
+}
+
+void redaction_mark_options(struct redaction *redaction, struct bytes options)
+{
+    bool is_redis_cli = false;
+
+    while (options.size > 0) {
+        struct plain_word word = plain_word_next(&options, &redaction->arena);
+
+        if (is_password_flag(word.value, &is_redis_cli))
+            redaction_mark_word(redaction, options);
+        mark_url(redaction, word.source);
+
+        if (bytes_has_prefix(word.source, "*"))
+            mark_escaped_resp(redaction, word.source);
+
+        if (!word.is_quoted)
+            mark_unquoted_word(redaction, word.source);
+        else if (!redaction_mark_option(redaction, word.source, word.value))
+            redaction_mark_options(redaction, word.source); /* it may be a command, as after `sh -c` */
+    }
+}
+
+/* A text that is itself a password cannot be told from one in other output. */
+static void keep_if_changed(struct redaction *redaction, struct bytes text)
+{
+    struct bytes copy = arena_copy(&redaction->arena, text); /* has no marks */
+
+    if (find_known_password(&redaction->passwords, copy).source.size == copy.size)
+        return;
+    if (!bytes_equal(redaction_apply(redaction, copy, &redaction->arena), copy))
+        table_find_or_add(&redaction->kept, copy, sizeof(bool));
+}
+
+void redaction_keep(struct redaction *redaction, struct bytes text)
+{
+    const char *slash = memrchr(text.data, '/', text.size);
+
+    if (slash != NULL)
+        keep_if_changed(redaction, (struct bytes){text.data, (size_t)(slash + 1 - text.data)});
+    keep_if_changed(redaction, text);
+}
+
+/* Returns the size of the longest text from redaction_keep that `text` starts with, or 0. */
+static size_t match_kept_text(const struct redaction *redaction, struct bytes text)
+{
+    size_t longest = 0;
+
+    for (size_t i = 0; i < redaction->kept.count; i++) {
+        struct bytes kept = table_get_key(redaction->kept.values[i]);
+
+        if (kept.size > longest && kept.size <= text.size && memcmp(kept.data, text.data, kept.size) == 0)
+            longest = kept.size;
+    }
+    return longest;
+}
+
+const char *redaction_consume_mark(const struct redaction *redaction, struct bytes *text)
+{
+    const struct mark *mark = table_find(&redaction->marks, get_address(text));
+
+    if (mark == NULL || mark->source.size == 0)
+        return NULL;
+    *text = bytes_skip_prefix(*text, MIN(mark->source.size, text->size));
+    return mark->placeholder;
+}
+
 struct bytes redaction_apply(const struct redaction *redaction, struct bytes text, struct arena *arena)
 {
     struct buffer out = {0};
@@ -244,20 +304,29 @@ struct bytes redaction_apply(const struct redaction *redaction, struct bytes tex
     if (redaction->passwords.count == 0)
         return arena_copy(arena, text);
 
-    for (size_t i = 0; i < text.size;) {
-        struct mark found = {.source = {text.data + i, 0}};
-        const struct mark *marked = table_find(&redaction->marks, get_address(&found.source));
+    for (struct bytes rest = text; rest.size > 0;) {
+        const char *placeholder = redaction_consume_mark(redaction, &rest);
+        struct mark found = {0};
 
-        if (marked != NULL)
-            found = *marked;
-        else if (is_word_start(text.data, i))
-            found = find_known_password(&redaction->passwords, bytes_skip_prefix(text, i));
+        if (placeholder != NULL) {
+            buffer_add_text(&out, placeholder);
+            continue;
+        }
 
-        if (found.source.size > 0)
+        size_t kept_size = match_kept_text(redaction, rest);
+
+        if (is_word_start(text.data, text.size - rest.size))
+            found = find_known_password(&redaction->passwords, rest);
+
+        if (found.source.size > kept_size) {
             buffer_add_text(&out, found.placeholder);
-        else
-            buffer_add_char(&out, text.data[i++]);
-        i += found.source.size;
+            rest = bytes_skip_prefix(rest, found.source.size);
+        } else {
+            size_t size = MAX(kept_size, 1);
+
+            buffer_add(&out, rest.data, size);
+            rest = bytes_skip_prefix(rest, size);
+        }
     }
     return arena_move_buffer(arena, &out);
 }

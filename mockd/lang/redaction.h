@@ -13,6 +13,7 @@
 struct redaction {
     struct vars passwords; /* see password_add */
     struct table marks;    /* indexed by address */
+    struct table kept;     /* see redaction_keep */
     struct arena arena;
 };
 
@@ -37,6 +38,14 @@ bool redaction_mark_option(struct redaction *redaction, struct bytes source, str
 
 /* Marks the passwords in a list of options and URLs, such as a command line. */
 void redaction_mark_options(struct redaction *redaction, struct bytes options);
+
+/* Keeps redaction_apply from changing copies of a path or command, and of its directory, in which a password
+ * occurs by chance. It must have no password of its own. Call this after marking all passwords. */
+void redaction_keep(struct redaction *redaction, struct bytes text);
+
+/* Returns the placeholder of the password that was marked at the start of *text, and consumes that password.
+ * Returns NULL if there is none. */
+const char *redaction_consume_mark(const struct redaction *redaction, struct bytes *text);
 
 /* Returns a NUL-terminated copy of `text` without passwords, which is allocated in `arena`. */
 struct bytes redaction_apply(const struct redaction *redaction, struct bytes text, struct arena *arena);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* Implements mockd_new and mockd_options_check, which are declared in mockd.h. They are outside the core,
  * because MOCKD_REAL makes them start processes. */
+#include "mockd/base/printable.h"
 #include "mockd/cluster/cluster.h"
 #include "mockd/real/host/selection.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 /* Returns an error message or NULL. */
 static const char *configure_cluster(struct cluster_options *params, const struct mockd_options *options)
@@ -36,6 +38,23 @@ const char *mockd_selected_real_version(void)
 
     configure_cluster(&params, NULL);
     return params.real_host != NULL ? params.real_host->version : NULL;
+}
+
+void mockd_print_real_variable(struct buffer *command)
+{
+    const char *name = getenv("MOCKD_REAL");
+
+    if (name == NULL || name[0] == '\0')
+        return;
+
+    /* The command may be pasted in another directory than the one in which a test runner ran the test. */
+    bool is_relative_path = name[0] != '/' && strchr(name, '/') != NULL;
+    char *absolute = is_relative_path ? realpath(name, NULL) : NULL;
+
+    buffer_add_text(command, "MOCKD_REAL=");
+    buffer_add_shell_word(command, absolute != NULL ? absolute : name);
+    buffer_add_char(command, ' ');
+    free(absolute);
 }
 
 struct mockd *mockd_new(const struct mockd_options *options)

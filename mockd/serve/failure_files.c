@@ -4,6 +4,7 @@
 #include "mockd/base/table.h"
 #include "mockd/base/utf8.h"
 #include "mockd/cluster/cluster.h"
+#include "mockd/cluster/recording.h"
 #include "mockd/os/output_file.h"
 #include "mockd/serve.h"
 #include "mockd/serve/serve_state.h"
@@ -112,8 +113,6 @@ static const char *save_failure(struct mockd *cluster, const char *test_name, st
     if (error != NULL)
         return error;
 
-    /* The first comment is the title, which scn shows next to the verdict of the replay. */
-    buffer_add_text(&scenario, "# Replay of a FAILED test, without the check that failed\n");
     recording_write_scenario(cluster, &scenario);
     failure_summary_write(cluster, &failure->summary);
     buffer_printf(&details, "%s\n%s", failure->summary.data, failure->report.data);
@@ -129,13 +128,14 @@ static const char *save_failure(struct mockd *cluster, const char *test_name, st
 
 static void print_summary(const struct failure *failure)
 {
-    struct buffer scenario_word = {0};
+    struct buffer command = {0};
 
-    buffer_add_shell_word(&scenario_word, failure->scenario_path.data);
-    text_printf(stderr, "%sdetails: %s\nscenario: %s\ndiagram: scn run --html report.html %s\n",
-                failure->summary.data, failure->report_path.data, failure->scenario_path.data,
-                scenario_word.data);
-    buffer_fini(&scenario_word);
+    mockd_print_real_variable(&command);
+    buffer_add_text(&command, "scn run --html report.html ");
+    buffer_add_shell_word(&command, failure->scenario_path.data);
+    text_printf(stderr, "%sdetails: %s\nscenario: %s\ndiagram: %s\n", failure->summary.data,
+                failure->report_path.data, failure->scenario_path.data, command.data);
+    buffer_fini(&command);
 }
 
 /* Returns true if the log proves that no client sent a request. The recording cannot tell, because it omits
@@ -163,6 +163,7 @@ void failure_files_print(struct mockd *cluster, const char *test_name)
     struct failure failure = {0};
     const char *error;
 
+    cluster->recording->has_test_failed = true;
     if (has_no_requests(&cluster->log)) {
         fputs("no job was added, and no node received a request\n", stderr);
         return;

@@ -42,16 +42,25 @@ struct step {
     size_t end;           /* for `repeat`: index of the matching `end` step */
 };
 
+/* What a recording says about the failure of its test. */
+struct recorded_failure {
+    bool has_test_failed;
+    struct step location;    /* the comment with the last step that failed, or else the title */
+    struct bytes step_error; /* that step's error, or empty if no step failed */
+};
+
 struct scenario {
     struct buffer error; /* parse error ("FILE:LINE:COLUMN: ..."), or empty if the scenario is valid */
     int error_line;
     struct arena arena; /* owns the memory of all fields below */
     const char *path;
-    struct bytes source;          /* contents of the file, up to the line of any error */
-    struct bytes title;           /* text of the first comment, or empty */
-    bool is_recording;            /* the file has the comment that mockd puts in a recording */
-    int format;                   /* format version of a recording; see migration.h */
-    bool is_incomplete;           /* a recording that lacks its first requests */
+    struct bytes source; /* contents of the file, up to the line of any error */
+    struct bytes title;  /* text of the first comment, or empty */
+    bool is_recording;   /* the file has the comment that mockd puts in a recording */
+    int format;          /* format version of a recording; see migration.h */
+    bool is_incomplete;  /* a recording that lacks its first requests */
+    bool is_from_real;   /* a recording that was made on real Disque */
+    struct recorded_failure recorded_failure;
     struct mockd_options cluster; /* cluster options; the seed is 0 if unspecified */
     int64_t reply_timeout_us;     /* timeout for each reply */
     bool allow_unfinished;        /* allow unused faults and running background clients at the end */

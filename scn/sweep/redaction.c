@@ -5,6 +5,15 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+static bool has_marked_password(const struct redaction *redaction, struct bytes word)
+{
+    for (; word.size > 0; word = bytes_skip_prefix(word, 1)) {
+        if (redaction_consume_mark(redaction, &word) != NULL)
+            return true;
+    }
+    return false;
+}
+
 void sweep_find_passwords(struct sweep *sweep)
 {
     static const char *const variables[] = {"DISQUE_PASSWORD", "REDISCLI_AUTH"};
@@ -34,6 +43,12 @@ void sweep_find_passwords(struct sweep *sweep)
 
         if (password != NULL)
             password_add(&redaction->passwords, bytes_of(password));
+    }
+
+    /* The test's output repeats the paths in its command line. */
+    for (char *const *arg = sweep->argv; *arg != NULL; arg++) {
+        if (!has_marked_password(redaction, bytes_of(*arg)))
+            redaction_keep(redaction, bytes_of(*arg));
     }
     sweep->program = redaction_apply(redaction, bytes_of(sweep->argv[0]), &redaction->arena).data;
 }
@@ -70,26 +85,34 @@ static struct bytes find_variable(const struct vars *names, struct bytes placeho
 
 void sweep_add_shell_word(const struct sweep *sweep, const char *word, struct buffer *out)
 {
-    struct arena arena = {0};
-    const char *rest = redaction_apply(&sweep->redaction, bytes_of(word), &arena).data;
+    struct buffer literal = {0}; /* the text since the last variable */
 
-    for (const char *at = strstr(rest, "password"); at != NULL; at = strstr(at + 1, "password")) {
-        size_t size = strlen("password") + strspn(at + strlen("password"), "0123456789");
-        struct bytes variable = find_variable(&sweep->redaction.passwords, (struct bytes){at, size});
+    for (struct bytes rest = bytes_of(word); rest.size > 0;) {
+        const char *placeholder = redaction_consume_mark(&sweep->redaction, &rest);
 
-        if (variable.size == 0)
+        if (placeholder == NULL) {
+            buffer_add_char(&literal, rest.data[0]);
+            rest = bytes_skip_prefix(rest, 1);
             continue;
-        if (at > rest)
-            buffer_add_shell_word(out, arena_copy(&arena, (struct bytes){rest, (size_t)(at - rest)}).data);
+        }
+
+        struct bytes variable = find_variable(&sweep->redaction.passwords, bytes_of(placeholder));
+
+        if (variable.size == 0) {
+            buffer_add_text(&literal, placeholder);
+            continue;
+        }
+        if (literal.size > 0)
+            buffer_add_shell_word(out, literal.data);
+        literal.size = 0;
 
         /* With :? the shell names the variable if it is not set where the command is pasted. */
         buffer_printf(out, "\"${%.*s:?}\"", BYTES_ARG(variable));
-        rest = at + size;
     }
 
-    if (rest[0] != '\0' || word[0] == '\0')
-        buffer_add_shell_word(out, rest);
-    arena_fini(&arena);
+    if (literal.size > 0 || word[0] == '\0')
+        buffer_add_shell_word(out, buffer_bytes(&literal).data);
+    buffer_fini(&literal);
 }
 
 void sweep_add_test_command(const struct sweep *sweep, struct buffer *out)

@@ -158,6 +158,14 @@ class TestRun:
         output.assert_lines('*expected: ?"requirepass", "password2"?', '*got: *"requirepass", "password1"?')
         assert "qz" not in output
 
+    def test_path_that_contains_password_is_kept(self, scn):
+        Path("disque").mkdir()
+        Path("disque/a.scn").write_text("cluster 1 config.requirepass=disque\nA> PING disque\n  +PONG")
+
+        scn.fails("run --seed 1..2 disque/a.scn").assert_lines(
+            "    disque/a.scn:2: A> PING password1", "*to reproduce: scn run --seed 1 disque/a.scn"
+        )
+
     def test_job_body_is_no_password(self, scn):
         Path("a.scn").write_text('cluster 1\nA> ADDJOB orders "bypass=orders" 0\nA> QLEN orders\n  2')
         scn.fails("run a.scn").assert_lines("*A> QLEN orders", '*"ADDJOB" "orders" "bypass=orders"*')
@@ -192,7 +200,7 @@ class TestSweep:
     @pytest.mark.parametrize("output_format", ["plain", "junit"])
     def test_password_of_cluster(self, scn, output_format):
         options = f"{self.REPORTS} --format {output_format} --cluster '1 config.requirepass={PASSWORD}'"
-        output = scn.fails(f"sweep {options} -- bash client.sh {PASSWORD}")
+        output = scn.fails(f"sweep {options} -- bash client.sh --password={PASSWORD}")
 
         assert_redacted(output, "config.requirepass=password1")
         assert_reports_redacted(output, "s.html", "s.md")
@@ -208,7 +216,10 @@ class TestSweep:
         output = scn.errors("sweep -- sh -c 'echo rejected $DISQUE_PASSWORD; false'")
         assert_redacted(output, "rejected password1")
 
-    @pytest.mark.parametrize("argument", [PASSWORD, f"it's {PASSWORD} too", f"\x01 {PASSWORD} \x01"])
+    @pytest.mark.parametrize(
+        "argument",
+        [f"--password={PASSWORD}", f"x --password {PASSWORD} it's", f"\x01 --password {PASSWORD} \x01"],
+    )
     def test_command_reproduces_failure(self, scn, program, monkeypatch, argument):
         monkeypatch.setenv("DISQUE_PASSWORD", PASSWORD)
         monkeypatch.setenv("ARGUMENT", argument)
@@ -240,6 +251,17 @@ class TestSweep:
     def test_command_line(self, scn, arguments, shown):
         output = scn.fails(f"sweep --only ADDJOB,closed --cluster 1 -- bash client.sh x {arguments}")
         assert f"client.sh x {shown}\n" in output
+
+    def test_path_that_contains_password_is_kept(self, scn):
+        Path("disque").mkdir()
+        Path("disque/client.sh").write_text(f'{self.CLIENT.rstrip()} || ! echo "$0 failed with disque"')
+        options = "--only ADDJOB,closed --cluster '1 config.requirepass=disque'"
+
+        output = scn.fails(f"sweep {options} -- bash disque/client.sh disque password1")
+
+        assert "requirepass=password1' --fault" in output
+        assert "-- bash disque/client.sh disque password1\n" in output
+        assert "disque/client.sh failed with password1" in output
 
     def test_percent_encoded_password_in_output(self, scn, monkeypatch):
         monkeypatch.setenv("DISQUE_PASSWORD", f"@/{PASSWORD}")

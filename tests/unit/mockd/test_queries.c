@@ -159,11 +159,11 @@ TEST(transcript_returns_all_lines_or_tail, struct fixture *f)
     send_requests_from_three_clients(f);
 
     assert_query(f->control, "transcript",
-                 ARRAY("# Recorded by mockd: 3 requests in 0ms (format 4)",
+                 ARRAY("# Recorded by mockd: 3 requests in 0ms (format 5)",
                        "cluster 2 seed=7 jitter=no link_delay=0ms", "A.1> QLEN q", "  0", "A.w> QLEN r",
                        "  0", "B.1> TIME"));
     assert_query(f->control, "transcript 1",
-                 ARRAY("# Recorded by mockd: 3 requests in 0ms (format 4)",
+                 ARRAY("# Recorded by mockd: 3 requests in 0ms (format 5)",
                        "# ... lines omitted; use `save FILE` for the full transcript", "B.1> TIME"));
 }
 
