@@ -74,14 +74,9 @@ class ComparedLog {
         }
     }
 
-    /** Returns how many of the visible events precede the first omitted event, or Infinity if there is none. */
-    countBeforeOmission() {
-        if (this.log.omittedCount === 0) {
-            return Infinity;
-        }
-        const gapIndex = this.log.marks.find((mark) => mark.isGap)?.index ?? 0;
-
-        return this.visibleEvents.filter((event) => event.index < gapIndex).length;
+    /** @param {number} position an index into visibleEvents, which may be beyond their end */
+    omitsEventsBefore(position) {
+        return this.log.firstOmissionIndex <= (this.visibleEvents[position]?.index ?? this.log.events.length);
     }
 
     /**

@@ -24,9 +24,9 @@ class Comparison {
         this.divergence = this.findDivergence();
 
         /* After omitted events, a connection's remaining ones would be paired with the wrong ones. */
-        const comparableCount = Math.min(...this.sides.map((side) => side.countBeforeOmission()));
-
-        this.endsAtGap = this.divergence?.position >= comparableCount;
+        this.endsAtGap =
+            this.divergence !== undefined &&
+            this.sides.some((side) => side.omitsEventsBefore(this.divergence.position));
         this.marks = this.createMarks();
         this.levelIndices = this.listLevelIndices();
 

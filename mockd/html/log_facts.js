@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 /* Parses the facts that mockd adds to a log for these pages. See mockd/cluster/log_facts.h for the lines. */
 
-const FACT_LINE = /^#(job|digest|client|handled|ongoing) /;
+const FACT_LINE = /^#(job|digest|client|handled|idle|ongoing) /;
 const JOB_FACT = /^#job (?<id>\S+) (?<number>\d+) (?<retry>\d+) (?<queue>.*)$/;
 const DIGEST_FACT = /^#digest (?<id>\S+) (?<hash>\w+)$/;
 const CLIENT_FACT =
     /^#client (?<label>\S+) (?<name>\S+) (?<begin>\d+) (?<beginUs>\d+)(?: (?<end>\d+) (?<endUs>\d+))?$/;
 const HANDLED_FACT = /^#handled (?<id>\S+) (?<label>\S+) (?<serial>\d+)$/;
+const IDLE_FACT = /^#idle (?<missing>\d+) (?<nth>\d+)$/;
 const ONGOING_FAULT = /^#ongoing fault (?<number>\d+) begins (?<step>.*)$/;
 const ONGOING_OUTAGE = /^#ongoing (?<name>[A-Z]+) (?<what>\w+)$/;
 
@@ -19,6 +20,7 @@ function parseFact(log, line) {
     const digest = matchGroups(DIGEST_FACT, line);
     const client = matchGroups(CLIENT_FACT, line);
     const handled = matchGroups(HANDLED_FACT, line);
+    const idle = matchGroups(IDLE_FACT, line);
     const fault = matchGroups(ONGOING_FAULT, line);
     const outage = matchGroups(ONGOING_OUTAGE, line);
 
@@ -38,6 +40,9 @@ function parseFact(log, line) {
         });
     } else if (handled.id !== undefined) {
         log.job(handled.id).handlers.set(Number(handled.serial), handled.label);
+    } else if (idle.missing !== undefined) {
+        log.skipEvents(Number(idle.missing));
+        log.nextNth = Number(idle.nth);
     } else if (fault.number !== undefined && !log.faults.has(fault.number)) {
         assumeFault(log, fault.number, fault.step);
     } else if (outage.name !== undefined) {

@@ -267,6 +267,21 @@ class OmissionTest(FactsTest):
 
         self.assertIn("lacks 2 earlier events", self.text(".note"))
 
+    def test_omitted_idle_polls_are_counted_and_keep_citations_true(self):
+        self.show_run(log="1.000000 cluster 2\n#idle 40 2\n2.000000 A down\n2.000000 B down\n")
+
+        self.assertIn("lacks 40 earlier events", self.text(".note"))
+        self.assertEqual(self.browser.probe("findEventNode", "2.000000+3"), "B")
+
+    def test_omitted_idle_polls_are_no_divergence(self):
+        poll = '1.000000 A.w > "GETJOB" "NOHANG" "FROM" "q"\n1.000000 A.w < *-1\n'
+        whole = self.directory / "whole.log"
+        whole.write_text(poll * 3)
+        self.show_run(log=f"{poll}#idle 2 4\n{poll}")
+        self.compare_with_log(whole)
+
+        self.assertIn("cannot be compared", self.text(".note"))
+
     def test_job_filter_counts_jobs_that_it_lacks(self):
         self.show_log(*(f'A.1 > "SHOW" "D-{i:08x}{JOB[10:]}"' for i in range(1003)))
 
