@@ -43,7 +43,7 @@ static const char *print_log(const struct mockd *cluster)
     struct buffer lines = {0};
 
     log_print(&cluster->log, SIZE_MAX, '\n', &lines);
-    return free_after_test(lines.data);
+    return take_text(&lines);
 }
 
 static size_t count_events(const struct mockd *cluster)
