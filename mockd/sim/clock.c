@@ -13,6 +13,9 @@ enum { IN_ORDER_AHEAD_MAX_US = 2000 };
 /* A host fires the quiet ticks without a break, and must still get to read its sockets. */
 #define QUIET_MAX_US INT64_C(10000000)
 
+/* Timers beyond this are distant. It exceeds QUIET_MAX_US, or clock_next_event_us would sort them at once. */
+#define DISTANT_US (2 * QUIET_MAX_US)
+
 /* A host that jumps further than a second would seem to have been suspended (see loop.c). */
 #define IDLE_MAX_US INT64_C(900000)
 
@@ -76,11 +79,16 @@ static struct timer *meld_siblings(struct timer *first)
     return root;
 }
 
+static void heap_insert_tree(struct heap *heap, struct timer *tree)
+{
+    set_link(&heap->root, heap->root != NULL ? meld(heap->root, tree) : tree);
+    heap->root->sibling = NULL;
+}
+
 static void heap_insert(struct heap *heap, struct timer *timer)
 {
     timer->child = NULL;
-    set_link(&heap->root, heap->root != NULL ? meld(heap->root, timer) : timer);
-    heap->root->sibling = NULL;
+    heap_insert_tree(heap, timer);
 }
 
 static inline void heap_remove(struct timer *timer)
@@ -103,6 +111,7 @@ struct clock *clock_new(int64_t start_us)
     struct clock *clock = xcalloc(1, sizeof(*clock));
 
     clock->now_us = start_us;
+    clock->distant_from_us = CLOCK_NEVER;
     return clock;
 }
 
@@ -178,6 +187,22 @@ static void append_in_order(struct clock *clock, struct timer *timer)
     clock->last_in_order = timer;
 }
 
+static void add_distant(struct clock *clock, struct timer *timer)
+{
+    timer->child = NULL;
+    set_link(&timer->sibling, clock->distant);
+    set_link(&clock->distant, timer);
+    clock->distant_from_us = MIN(clock->distant_from_us, timer->at_us);
+}
+
+__attribute__((noinline)) static void sort_distant_timers(struct clock *clock)
+{
+    if (clock->distant != NULL)
+        heap_insert_tree(&clock->timers, meld_siblings(clock->distant));
+    clock->distant = NULL;
+    clock->distant_from_us = CLOCK_NEVER;
+}
+
 void clock_arm(struct clock *clock, struct timer *timer, int64_t at_us)
 {
     assert(timer->fire != NULL);
@@ -186,6 +211,8 @@ void clock_arm(struct clock *clock, struct timer *timer, int64_t at_us)
     timer->order = ++clock->armed;
     if (is_in_order(clock, timer))
         append_in_order(clock, timer);
+    else if (timer->at_us - clock->now_us > DISTANT_US)
+        add_distant(clock, timer);
     else
         heap_insert(&clock->timers, timer);
 }
@@ -203,7 +230,7 @@ void clock_disarm(struct clock *clock, struct timer *timer)
     heap_remove(timer);
 }
 
-struct timer *clock_peek_timer(const struct clock *clock)
+static struct timer *peek_sorted_timer(const struct clock *clock)
 {
     struct timer *in_order = clock->in_order.root;
     struct timer *other = clock->timers.root;
@@ -213,7 +240,18 @@ struct timer *clock_peek_timer(const struct clock *clock)
     return other != NULL && timer_precedes(other, in_order) ? other : in_order;
 }
 
-int64_t clock_next_deadline_us(const struct clock *clock)
+struct timer *clock_peek_timer(struct clock *clock)
+{
+    struct timer *first = peek_sorted_timer(clock);
+
+    if (first != NULL && first->at_us < clock->distant_from_us)
+        return first;
+
+    sort_distant_timers(clock);
+    return peek_sorted_timer(clock);
+}
+
+int64_t clock_next_deadline_us(struct clock *clock)
 {
     const struct timer *first = clock_peek_timer(clock);
 
@@ -298,21 +336,26 @@ static int64_t search_heap(const struct timer *timer, tick_limit_fn *get_limit_u
     return next_us;
 }
 
-static int64_t search_timers(const struct clock *clock, tick_limit_fn *get_limit_us, int64_t limit_us)
+static int64_t search_timers(struct clock *clock, tick_limit_fn *get_limit_us, int64_t limit_us)
 {
     int64_t next_us = search_heap(clock->in_order.root, get_limit_us, limit_us);
 
+    next_us = search_heap(clock->timers.root, get_limit_us, next_us);
+    if (next_us <= clock->distant_from_us)
+        return next_us;
+
+    sort_distant_timers(clock);
     return search_heap(clock->timers.root, get_limit_us, next_us);
 }
 
-int64_t clock_next_event_us(const struct clock *clock)
+int64_t clock_next_event_us(struct clock *clock)
 {
     int64_t deadline_us = clock_next_deadline_us(clock);
 
     return search_timers(clock, get_quiet_until_us, MAX(deadline_us, clock->now_us + QUIET_MAX_US));
 }
 
-int64_t clock_next_work_us(const struct clock *clock)
+int64_t clock_next_work_us(struct clock *clock)
 {
     return search_timers(clock, get_idle_until_us, CLOCK_NEVER);
 }
@@ -330,9 +373,14 @@ void clock_skip_idle_ticks(struct clock *clock, int64_t until_us)
     for (size_t i = 0; i < ARRAY_LEN(ranks); i++)
         list_init(&ranks[i]);
 
-    /* Only ticks expire that early. */
-    while (clock_next_deadline_us(clock) < idle_until_us) {
-        struct tick *tick = container_of(clock_peek_timer(clock), struct tick, timer);
+    /* Only ticks expire that early, and the search has sorted them. */
+    for (;;) {
+        struct timer *first = peek_sorted_timer(clock);
+
+        if (first == NULL || first->at_us >= idle_until_us)
+            break;
+
+        struct tick *tick = container_of(first, struct tick, timer);
         int64_t count = count_repetitions(tick, idle_until_us);
         enum tick_rank rank = tick->kind->repeat(tick, count);
 

@@ -89,7 +89,13 @@ struct clock {
      * their own, in which each is the only child of the previous one, so that it works as a queue. */
     struct heap in_order;
     struct timer *last_in_order; /* NULL if that heap is empty */
-    struct heap timers;          /* all the others */
+
+    /* Most job timers are disarmed minutes before their time, so distant timers stay unsorted until a query
+     * reaches distant_from_us. In the heap, the next tick would sort them after they have left the cache. */
+    struct timer *distant;   /* a list of siblings without children */
+    int64_t distant_from_us; /* none of them expires earlier */
+
+    struct heap timers; /* all the others */
 };
 
 /* Parameters for a clock that follows real time. A zero-initialized struct selects virtual time. */
@@ -138,16 +144,16 @@ static inline bool timer_is_armed(const struct timer *timer)
 }
 
 /* Returns the earliest timer, or NULL if none is armed. */
-struct timer *clock_peek_timer(const struct clock *clock);
+struct timer *clock_peek_timer(struct clock *clock);
 
 /* Returns the expiration time of the earliest timer, or CLOCK_NEVER if none is armed. */
-int64_t clock_next_deadline_us(const struct clock *clock);
+int64_t clock_next_deadline_us(struct clock *clock);
 
 /* Like clock_next_deadline_us, but passes over up to ten seconds of quiet ticks. */
-int64_t clock_next_event_us(const struct clock *clock);
+int64_t clock_next_event_us(struct clock *clock);
 
 /* Like clock_next_deadline_us, but passes over up to a second of idle ticks. */
-int64_t clock_next_work_us(const struct clock *clock);
+int64_t clock_next_work_us(struct clock *clock);
 
 /* Does the idle repetitions of ticks that are due by `until_us` and before all other work, without moving the
  * clock. The caller must then fire the timers up to `until_us` before it lets anything else happen. */

@@ -141,6 +141,43 @@ TEST(timers_stay_ordered_after_rearm_and_disarm, struct fixture *f)
     assert_int_equal(clock_fire_due_timers(f->clock), TIMERS - disarmed);
 }
 
+TEST(distant_timer_precedes_later_one_with_same_time, struct fixture *f)
+{
+    clock_arm(f->clock, &f->a.timer, 300 * SECONDS);
+    clock_jump_to(f->clock, 299 * SECONDS);
+    clock_arm(f->clock, &f->b.timer, 300 * SECONDS);
+    clock_jump_to(f->clock, 300 * SECONDS);
+
+    assert_int_equal(clock_fire_due_timers(f->clock), 2);
+    assert_string_equal(f->fired, "ab");
+}
+
+TEST(disarmed_distant_timer_leaves_no_deadline, struct fixture *f)
+{
+    clock_arm(f->clock, &f->a.timer, 100 * SECONDS);
+    clock_arm(f->clock, &f->b.timer, 200 * SECONDS);
+    clock_disarm(f->clock, &f->a.timer);
+
+    assert_int_equal(clock_next_deadline_us(f->clock), 200 * SECONDS);
+}
+
+static int64_t get_never(const struct tick *tick)
+{
+    return CLOCK_NEVER;
+}
+
+TEST(distant_timer_ends_quiet_ticks, struct fixture *f)
+{
+    const struct tick_kind always_quiet = {.get_quiet_until_us = get_never};
+    struct tick tick = {.timer = {.fire = on_timer, .is_tick = true}, .kind = &always_quiet};
+
+    clock_arm(f->clock, &f->a.timer, 300 * SECONDS);
+    clock_jump_to(f->clock, 295 * SECONDS);
+    clock_arm(f->clock, &tick.timer, 296 * SECONDS);
+
+    assert_int_equal(clock_next_event_us(f->clock), 300 * SECONDS);
+}
+
 TEST(clock_follows_real_time_at_current_speed, struct fixture *f)
 {
     enum { SPEED = 100, REAL_START_US = 500, REAL_SLOWDOWN_US = 600 };
