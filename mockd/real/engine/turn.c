@@ -163,12 +163,18 @@ static bool exchange_frames(struct real_node *real, struct record *last, bool *h
 static void apply_output(struct real_node *real, bool has_checked_peers)
 {
     const struct bytes output = buffer_bytes(&real->output);
+    enum real_step step = REAL_STEP_OTHER;
     struct record record;
 
     for (struct bytes rest = output; record_read(&rest, &record);) {
         bool is_for_socket = record.type >= OUTPUT_OPEN && record.type <= OUTPUT_CLOSE;
+        bool is_for_job = record.type >= OUTPUT_NEW_JOB && record.type <= OUTPUT_JOB_GONE;
 
-        if (is_for_socket && record.socket.kind == SOCKET_CLIENT)
+        if (record.type == OUTPUT_STEP)
+            step = (enum real_step)record.value;
+        else if (is_for_job)
+            links_log_dropped_acks(real, step, &record);
+        else if (is_for_socket && record.socket.kind == SOCKET_CLIENT)
             clients_collect_record(real, &record);
         else if (is_for_socket)
             links_apply_record(real, &record);
