@@ -16,8 +16,8 @@ int disq_jobs_parse(struct disq *client, const struct disq_reply *reply, struct 
 /* Returns the job's delivery record, which disq_job_free removes from its table. */
 struct disq_delivery *disq_job_get_delivery(struct disq_job *job);
 
-/* Returns another delivery of a job from GETJOB, or NULL if every other one has been freed. */
-struct disq_job *disq_job_find_duplicate(struct disq_job *job);
+/* The inverse of disq_job_get_delivery. */
+struct disq_job *disq_job_from_delivery(struct disq_delivery *delivery);
 
 /* Frees the job's body and replaces it with an empty one, unless it takes at most 1 KiB. The job keeps its
  * address. */

@@ -62,14 +62,6 @@ static bool has_room(const struct disq_worker *worker)
 
 void disq_dead_letters_park(struct disq_worker *worker, struct held *held)
 {
-    struct held *earlier = disq_worker_find_duplicate(worker, held);
-
-    /* If heartbeats cannot prevent its redelivery, the job would otherwise gain a letter per RETRY. */
-    if (earlier != NULL && earlier->state == HELD_PARKED) {
-        unpark_job(worker, earlier);
-        disq_worker_release_job(worker, earlier);
-    }
-
     if (worker->is_stopping || !has_room(worker)) {
         disq_worker_abandon_job(worker, held);
         return;
@@ -100,11 +92,6 @@ void disq_dead_letters_unpark(struct disq_worker *worker)
     if (worker->is_stopping)
         count = worker->dead_letters.parked_count;
 
-    for (size_t i = 0; i < count && parked->first != NULL; i++) {
-        struct held *held = parked->first;
-
-        unpark_job(worker, held);
-        if (disq_worker_has_finished(worker, held->job)) /* a later delivery has overtaken this one */
-            disq_worker_release_job(worker, held);
-    }
+    for (size_t i = 0; i < count && parked->first != NULL; i++)
+        unpark_job(worker, parked->first);
 }

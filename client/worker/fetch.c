@@ -191,6 +191,20 @@ static size_t choose_first_queue(const struct disq_worker *worker, const struct 
     return 0; /* the server named a queue that was not requested */
 }
 
+/* Continues the hold on a job that has been delivered again, and frees that second delivery. */
+static void renew_job(struct disq_worker *worker, struct held *held, struct disq_job *redelivery)
+{
+    /* The heartbeats have not been reaching this node, whose retry timer started when it queued the job. */
+    disq_deliveries_move(disq_job_get_delivery(held->job), disq_job_get_delivery(redelivery)->node);
+    held->search = SEARCH_NOT_STARTED;
+    held->asked_serial = 0;
+    if (held->heartbeat_at_us != DISQ_NEVER)
+        held->heartbeat_at_us = worker->client->now_us;
+
+    disq_worker_set_job_state(worker, held, held->state);
+    disq_job_free(worker->client, redelivery);
+}
+
 /* Takes ownership of a new batch. */
 static void hold_batch(struct disq_worker *worker, struct disq_job *jobs)
 {
@@ -198,9 +212,23 @@ static void hold_batch(struct disq_worker *worker, struct disq_job *jobs)
 
     while (jobs != NULL) {
         struct disq_job *job = jobs;
+        struct held *earlier = disq_worker_find_duplicate(worker, job);
 
         jobs = job->next;
         job->next = NULL;
+
+        if (earlier != NULL) {
+            /* A retry delay lasts only as long as its heartbeats, or the job could expire while it waits. */
+            bool ends_delay = disq_held_is_delayed(earlier) && earlier->heartbeat_at_us == DISQ_NEVER;
+
+            if (!ends_delay) {
+                renew_job(worker, earlier, job);
+                continue;
+            }
+            worker->counts.failed++;
+            disq_worker_release_job(worker, earlier);
+        }
+
         if (job->additional_deliveries > redeliveries)
             redeliveries = job->additional_deliveries;
         if (disq_job_count_deliveries(job) >= DISQ_WARNING_DELIVERIES)

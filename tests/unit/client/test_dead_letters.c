@@ -77,28 +77,18 @@ CLUSTER_TEST(one_dead_letter_is_tried_after_each_backoff, struct worker_fixture 
     assert_in_range(*addjob_count, 16 + 5, 16 + 8);
 }
 
-CLUSTER_TEST(redelivery_replaces_parked_job, struct worker_fixture *f)
+CLUSTER_TEST(redelivered_parked_job_gets_one_dead_letter, struct worker_fixture *f)
 {
     produce_job(f, "x", .retry_s = 5);
     reject_dead_letters(f);
     start_rejecting_worker(f, (struct disq_worker_options){.no_heartbeat = true});
-    run_until_handled(f, 10);
+    run_until(f, 1 * MINUTES);
+    assert_true(f->retry_expiries > 0);
 
     run_passing_steps(f->cluster, "cancel full");
     run_until(f, elapsed_us(f) + 2 * MAX_BACKOFF_US);
+    assert_int_equal(f->handler.calls, 1);
     assert_counts(f, .dead = 1);
-}
-
-CLUSTER_TEST(parked_job_is_dropped_if_redelivery_succeeds, struct worker_fixture *f)
-{
-    produce_job(f, "x", .retry_s = 5);
-    reject_dead_letters(f);
-    start_rejecting_worker(f, (struct disq_worker_options){.no_heartbeat = true});
-    run_until_handled(f, 1);
-
-    f->handler.outcome = DISQ_JOB_DONE;
-    run_until(f, MAX_BACKOFF_US);
-    assert_counts(f, .done = 1);
 }
 
 CLUSTER_TEST(parked_jobs_count_toward_max_delayed, struct worker_fixture *f)

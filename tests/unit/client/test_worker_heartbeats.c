@@ -64,6 +64,47 @@ CLUSTER_TEST(heartbeats_protect_many_imported_jobs, struct worker_fixture *f)
     assert_int_equal(f->retry_expiries, 0);
 }
 
+CLUSTER_TEST(redelivered_pending_job_is_not_started_again, struct worker_fixture *f)
+{
+    produce_job(f, "x", .retry_s = 2);
+    f->handler.outcome = DISQ_JOB_PENDING;
+    start_worker(f, .no_heartbeat = true);
+    run_until(f, 5 * SECONDS);
+
+    assert_int_equal(f->retry_expiries, 2);
+    assert_int_equal(f->handler.calls, 1);
+    assert_counts(f, .held = 1);
+}
+
+/* A's heartbeats do not reach B, which requeues the job once. B's heartbeats reach A. */
+static void lose_heartbeats_to_b(struct worker_fixture *f)
+{
+    run_passing_steps(f->cluster, "link A->B loss=100% only=WORKING\n"
+                                  "produce A queue=mail replicate=2 retry=10s");
+}
+
+CLUSTER_TEST(heartbeats_move_to_node_that_redelivered_job, struct worker_fixture *f)
+{
+    lose_heartbeats_to_b(f);
+    f->handler.outcome = DISQ_JOB_PENDING;
+    start_worker(f);
+    run_until(f, 1 * MINUTES);
+
+    assert_int_equal(f->retry_expiries, 1);
+    assert_int_equal(f->handler.calls, 1);
+}
+
+CLUSTER_TEST(redelivery_does_not_shorten_delay_with_heartbeats, struct worker_fixture *f)
+{
+    lose_heartbeats_to_b(f);
+    f->handler = (struct handler){.calls_to_retry = 1, .retry_delay_s = 60};
+    start_worker(f);
+    run_until_handled(f, 2);
+
+    assert_true(f->retry_expiries > 0);
+    assert_in_range(elapsed_us(f), 60 * SECONDS, 63 * SECONDS);
+}
+
 /* The retry timer starts when the job is queued, not when it is delivered. */
 CLUSTER_TEST(heartbeat_accounts_for_time_in_queue, struct worker_fixture *f)
 {
