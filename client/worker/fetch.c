@@ -7,8 +7,10 @@
 #include "client/worker/suspects.h"
 #include "client/worker/warnings.h"
 
-/* Minimum interval between GETJOB calls that return no jobs, to avoid busy polling. */
+/* To avoid busy polling, GETJOB calls are this far apart once EARLY_REPLIES_MAX in a row have returned no
+ * jobs sooner than that. Short series of them are normal while a test's clock skips. */
 #define MIN_FETCH_INTERVAL_US INT64_C(100000)
+enum { EARLY_REPLIES_MAX = 10 };
 
 #define SLOW_BATCH_US INT64_C(250000)
 
@@ -99,7 +101,7 @@ static bool start_getjob(struct disq_worker *worker, const struct disq_getjob_op
     if (getjob->nohang) /* a node that hangs is left as soon as with a blocking GETJOB */
         worker->fetch->timeout_ms = worker->options.poll_ms + DISQ_GRACE_US / 1000;
     worker->fetch_count = (size_t)getjob->count;
-    worker->fetch_at_us = client->now_us + disq_min(getjob->timeout_ms * 1000, MIN_FETCH_INTERVAL_US);
+    worker->fetch_timeout_us = getjob->timeout_ms * 1000;
     return true;
 }
 
@@ -254,6 +256,21 @@ static int64_t count_jobs(const struct disq_job *jobs)
     return count;
 }
 
+/* Delays the next GETJOB if the reading node keeps returning no jobs without blocking. */
+static void limit_polling(struct disq_worker *worker, const struct disq_call *call)
+{
+    int64_t earliest_us = call->started_at_us + disq_min(worker->fetch_timeout_us, MIN_FETCH_INTERVAL_US);
+
+    if (worker->client->now_us >= earliest_us) {
+        worker->early_replies = 0;
+        return;
+    }
+
+    worker->early_replies++;
+    if (worker->early_replies >= EARLY_REPLIES_MAX)
+        worker->fetch_at_us = earliest_us;
+}
+
 /* Handles the result of a GETJOB on the reading node. */
 static void on_read_result(struct disq_worker *worker, const struct disq_call *call, int64_t received)
 {
@@ -263,13 +280,14 @@ static void on_read_result(struct disq_worker *worker, const struct disq_call *c
 
     if (call->rc != 0) {
         disq_batch_limit_on_failure(&worker->batch_limit, call, (int64_t)worker->fetch_count);
-        worker->fetch_at_us = 0; /* the backoff applies instead */
         return;
     }
 
     worker->first_queue = choose_first_queue(worker, call->jobs);
-    if (received == 0)
+    if (received == 0) {
+        limit_polling(worker, call);
         return;
+    }
     disq_batch_limit_on_reply(&worker->batch_limit, call, received);
 
     /* Only its progress kept the batch from timing out, and another node may be faster. */
@@ -293,7 +311,7 @@ void disq_fetch_finish(struct disq_worker *worker)
     if (received == 0)
         return;
 
-    worker->fetch_at_us = 0; /* MIN_FETCH_INTERVAL_US applies only after an empty reply */
+    worker->early_replies = 0;
     worker->has_requeued = false;
     worker->resumed_at_us = worker->client->now_us;
     worker->batch_at_us = worker->client->now_us;

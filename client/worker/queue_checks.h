@@ -12,7 +12,8 @@ static inline int64_t disq_queue_checks_deadline(const struct disq_worker *worke
 {
     if (worker->fetch == NULL || !worker->client->expects_cluster)
         return DISQ_NEVER;
-    return worker->visits.check_at_us;
+    return disq_visits_get_check_time(&worker->visits, worker->fetch->started_at_us,
+                                      worker->fetch_timeout_us);
 }
 
 /* Buffers the requests of a check, or starts connecting to the nodes that need it. */

@@ -81,6 +81,14 @@ static struct disq_node *find_next_candidate(const struct disq *client, uint64_t
     return first;
 }
 
+int64_t disq_visits_get_check_time(const struct visits *visits, int64_t started_at_us, int64_t timeout_us)
+{
+    /* Any GETJOB may be ended by a job, so a worker that skipped its first second might never check. */
+    if (visits->check_at_us <= started_at_us + CHECK_INTERVAL_US)
+        return visits->check_at_us;
+    return disq_max(visits->check_at_us, started_at_us + timeout_us - CHECK_INTERVAL_US);
+}
+
 size_t disq_visits_plan_check(struct visits *visits, struct disq *client,
                               struct disq_node *nodes[DISQ_NODES_PER_CHECK])
 {

@@ -7,7 +7,8 @@
  * would therefore starve behind a busy queue, and wait in a quiet one. This module performs no I/O.
  *
  * - Check. Once a second, two other nodes are asked for the state of up to DISQ_CHECKS_MAX queues, both in
- *   rotation. A queue with jobs becomes a "lead". queue_checks.h sends the requests.
+ *   rotation. A queue with jobs becomes a "lead". queue_checks.h sends the requests. No visit is possible
+ *   until the pending GETJOB ends, so a long one has checks only in its first and last seconds.
  * - Skip. A queue that is paused for output or importing is no lead, and neither is any queue on a node that
  *   was recently unhealthy.
  * - Visit. While there are leads, every other GETJOB goes to one of them, in turn.
@@ -33,7 +34,7 @@ struct visits {
     size_t queue_count;
     bool is_strict_priority; /* true if no job may overtake one from an earlier queue */
 
-    int64_t check_at_us;     /* time of the next check */
+    int64_t check_at_us;     /* earliest time for the next check */
     uint64_t checked_serial; /* serial number of the node that was checked last */
 
     bool is_visiting;        /* true while the pending GETJOB is a visit */
@@ -51,6 +52,9 @@ struct visits {
 /* Prepares a zero-initialized struct. `queues` must outlive it. */
 void disq_visits_init(struct visits *visits, const char *const *queues, size_t queue_count,
                       bool is_strict_priority, int64_t now_us);
+
+/* Returns the time of the next check during a GETJOB with the given start and timeout. */
+int64_t disq_visits_get_check_time(const struct visits *visits, int64_t started_at_us, int64_t timeout_us);
 
 /* Schedules the next check. Stores the nodes for this one in `nodes`, and returns their number. */
 size_t disq_visits_plan_check(struct visits *visits, struct disq *client,

@@ -70,6 +70,16 @@ CLUSTER_TEST(idle_worker_checks_other_node_once_a_second, struct worker_fixture 
     run_passing_steps(f->cluster, "expect B QSTAT mail x9\nexpect B GETJOB ... x0\nexpect A QSTAT mail x0");
 }
 
+CLUSTER_TEST(long_getjob_has_no_checks_between_first_and_last_seconds, struct worker_fixture *f)
+{
+    start_worker(f, .poll_ms = 30000);
+    run_until(f, 28900 * MILLISECONDS);
+    run_passing_steps(f->cluster, "expect B QSTAT mail x0");
+
+    run_until(f, 29500 * MILLISECONDS);
+    run_passing_steps(f->cluster, "expect B QSTAT mail x1");
+}
+
 CLUSTER_TEST(checks_cover_sixteen_queues_in_rotation, struct worker_fixture *f)
 {
     const char *queues[19];
@@ -140,6 +150,30 @@ CLUSTER_TEST(busy_queue_does_not_starve_other_node, struct worker_fixture *f)
     produce_on_b(f, "mail", 20, "b");
     start_worker(f);
     run_until(f, 10 * SECONDS);
+
+    assert_int_equal(get_length_on_b(f, "mail"), 0);
+}
+
+CLUSTER_TEST(job_on_other_node_is_fetched_when_long_getjob_ends, struct worker_fixture *f)
+{
+    prevent_imports(f);
+    start_worker(f, .poll_ms = 30000);
+    run_until(f, 28 * SECONDS);
+    produce_on_b(f, "mail", 1, "b");
+
+    run_until(f, 31 * SECONDS);
+    assert_int_equal(f->handler.calls, 1);
+}
+
+/* No GETJOB reaches its last second. */
+CLUSTER_TEST(trickle_of_jobs_does_not_starve_other_node, struct worker_fixture *f)
+{
+    prevent_imports(f);
+    produce_on_b(f, "mail", 1, "b");
+    for (int delay_s = 5; delay_s <= 20; delay_s += 5)
+        produce_job(f, "x", .delay_s = delay_s);
+    start_worker(f, .poll_ms = 30000);
+    run_until(f, 20 * SECONDS);
 
     assert_int_equal(get_length_on_b(f, "mail"), 0);
 }
