@@ -1,0 +1,170 @@
+"""Tests that the report of a failure blames the right line, and says each cause once."""
+
+import json
+import re
+import socket
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+
+from inputs import write_scenario
+
+TITLE = "# Recorded by mockd: 1 request in 0ms (format 5)"
+FAILED_TITLE = "# Recorded by mockd: 1 request in 0ms, from a FAILED test (format 5)"
+REAL_COMMENT = "# It ran on real Disque in lockstep: Disque server v=1.0-rc1"
+DELAY_NOTE = "a DELAY was set to end early"
+
+
+def flatten(output):
+    return " ".join(output.split())
+
+
+@pytest.fixture
+def control(program, scn):
+    """A function that sends commands to the control port of a new mockd, and returns the replies."""
+    mockd = program(scn.path.with_name("mockd")).start("--port 0 --control 0 --clock manual", stdout=-1)
+    port = json.loads(mockd.stdout.readline())["control"]
+
+    def send(*commands):
+        with socket.create_connection(("127.0.0.1", port), timeout=30) as connection:
+            connection.sendall("".join(f"{command}\r\n" for command in [*commands, "quit"]).encode())
+            with connection.makefile() as stream:
+                return stream.read()
+
+    return send
+
+
+class TestReplay:
+    def test_failed_test_fails_with_its_last_failed_step(self, scn, control):
+        control("restart A", "produce A queue=mail", "drain within 0s", "report failed", "save test.scn")
+
+        output = scn.fails("run test.scn")
+
+        output.assert_lines(
+            "*test.scn:*: # drain within 0s", "*test failed, and so did this step: expected *"
+        )
+        assert 'queue "mail": 1 added, 1 outstanding' in output
+
+    def test_plain_report_does_not_mark_recording(self, scn, control):
+        control("produce A queue=mail", "drain within 0s", "report", "save test.scn")
+        scn.passes("run test.scn").assert_lines("↻ *")
+
+    def test_failed_test_without_steps_fails_as_recorded(self, scn):
+        write_scenario(FAILED_TITLE, "cluster 1")
+        scn.fails("run test.scn").assert_lines("*test.scn:1: *", "    error:    the recorded test failed")
+
+    def test_failed_test_runs_to_its_end_and_writes_reports(self, scn):
+        write_scenario(FAILED_TITLE, "cluster 1", "# This step failed: no", "# drain", "A> PING last")
+
+        junit = ElementTree.fromstring(scn.fails("run --format junit --html a.html test.scn"))
+
+        assert "the recorded test failed" in junit.find(".//failure").text
+        assert "last" in re.search(r'"log": .*', Path("a.html").read_text())[0]
+
+    def test_divergence_replaces_recorded_failure(self, scn):
+        write_scenario(FAILED_TITLE, "cluster 1", "A> PING", "  +PING")
+
+        output = scn.fails("run test.scn")
+
+        output.assert_lines("*test.scn:3: *", "*the replay diverged from the recording")
+        assert "recorded test failed" not in output
+        assert "MOCKD_REAL" not in output
+
+    def test_divergence_names_server_of_recording(self, scn):
+        write_scenario(TITLE, REAL_COMMENT, "cluster 1", "A> PING", "  +PING")
+        assert "made on real Disque, so set MOCKD_REAL" in scn.fails("run test.scn")
+
+    def test_recording_from_real_disque_can_pass_on_mock(self, scn):
+        write_scenario(TITLE, REAL_COMMENT, "cluster 1", "A> PING", "  +PONG")
+        scn.passes("run test.scn")
+
+
+class TestBlamedLine:
+    @pytest.mark.parametrize(
+        "step", ["after 1s restart A", "after 1h crash A", "fault B on PING : restart A"]
+    )
+    def test_scheduled_step_is_blamed_on_its_own_line(self, scn, step):
+        write_scenario("cluster 2", "after 1ms heal", step, "wait 2s", "B> PING", "wait 1s")
+        assert re.search(r"test\.scn:\d+", scn.fails("run test.scn"))[0] == "test.scn:3"
+
+    def test_scheduled_step_is_blamed_instead_of_its_consequence(self, scn):
+        write_scenario("cluster 2", "after 1s restart A", "wait 2s", "B> PING", "  +WRONG")
+        assert "test.scn:4" not in scn.fails("run test.scn")
+
+    def test_failure_names_each_iteration(self, scn):
+        write_scenario("cluster 1", "repeat 4", "repeat 5", "A> ADDJOB q x 0 MAXLEN 7", "end", "end")
+
+        # The eighth ADDJOB is rejected.
+        scn.fails("run test.scn").assert_lines(
+            "    in iteration 3 of 5 of the `repeat` at line 3",
+            "    in iteration 2 of 4 of the `repeat` at line 2",
+            consecutive=True,
+        )
+
+    def test_scheduled_step_names_iteration_that_scheduled_it(self, scn):
+        write_scenario("cluster 2", "repeat 3", "after 1s crash A", "end", "wait 2s")
+        assert "in iteration 2 of 3" in scn.fails("run test.scn")
+
+    def test_failure_after_loop_names_no_iteration(self, scn):
+        write_scenario("cluster 1", "repeat 2", "A> PING", "end", "A> PING", "  +WRONG")
+        assert "iteration" not in scn.fails("run test.scn")
+
+
+class TestOneDiagnosisForEachCause:
+    def test_jobs_with_one_cause_are_counted(self, scn):
+        write_scenario(
+            """
+            cluster 3
+            produce A queue=mail count=40 replicate=1
+            wait 1m
+            crash A
+            A> PING
+            """
+        )
+
+        output = flatten(scn.fails("run test.scn"))
+
+        assert output.count("was lost") == 1
+        assert "first of 40 such jobs" in output
+
+    def test_other_fault_is_another_cause(self, control):
+        for node in "AB":
+            control(f"produce {node} queue=mail count=3 replicate=1", "advance 1s", f"crash {node}")
+
+        assert re.findall(r"first of 3 such jobs\): the only replica was on (.)", control("why")) == [
+            "A",
+            "B",
+        ]
+
+    @pytest.mark.parametrize("query, count", [("why", 1), ("report", 1), ("why all", 3)])
+    def test_only_why_all_lists_each_job(self, control, query, count):
+        control("produce A queue=mail count=3", "advance 1s")
+        assert control(query).count("leftover D-") == count
+
+
+class TestNotes:
+    DELAYED_JOB = ["cluster 1", "wait 50ms", "A> ADDJOB mail x 0 DELAY 60"]
+
+    def test_early_delay_explains_failure_before_job_was_due(self, scn):
+        write_scenario(*self.DELAYED_JOB, "wait 59990ms", "A> QLEN mail", "  0")
+        assert f"why: A: {DELAY_NOTE}" in flatten(scn.fails("run test.scn"))
+
+    @pytest.mark.parametrize("wait", ["1s", "2m"])
+    def test_early_delay_that_nobody_saw_is_omitted(self, scn, wait):
+        write_scenario(*self.DELAYED_JOB, f"wait {wait}", "A> QLEN mail", "  5")
+        assert f"A: {DELAY_NOTE}" not in flatten(scn.fails("run test.scn"))
+
+    def test_early_delay_does_not_head_later_failure(self, scn):
+        write_scenario(*self.DELAYED_JOB, "consume A queue=mail", "wait 2m", "A> QLEN mail", "  5")
+
+        output = flatten(scn.fails("run test.scn"))
+
+        assert f"earlier: A: {DELAY_NOTE}" in output
+        assert "why:" not in output
+
+    def test_error_that_client_recovered_from_does_not_head_failure(self, scn):
+        write_scenario("cluster 1", "A> ADDJOB mail x", "  -ERR", "A> ADDJOB mail x 0", "A> QLEN mail", "  5")
+        assert re.search(
+            "why: .* is left over.* earlier: .* was rejected", flatten(scn.fails("run test.scn"))
+        )
