@@ -69,46 +69,84 @@ static const char *find_cluster_fault(const struct mockd *cluster, const struct 
     return text != NULL && is_pinned_refusal(cluster, text) ? NULL : text;
 }
 
-typedef const char *find_fault_fn(const struct mockd *cluster, const struct mockd_step *step);
+struct search {
+    const char *(*find_fault)(const struct mockd *cluster, const struct mockd_step *step);
+    int64_t latest_us;
+    bool accepts_any; /* true if the fault need not be the longest */
+};
 
-static struct timed_fault find_longest(const struct mockd *cluster, int64_t latest_us,
-                                       find_fault_fn *find_fault)
+/* Replaces `found` with any longer fault that a deferred step of the given kind will end. */
+static void search_steps(const struct mockd *cluster, const struct search *search, const char *kind,
+                         struct timed_fault *found)
 {
-    struct timed_fault longest = {.ends_at_us = mockd_now_us(cluster)};
+    struct list_node *steps = multimap_find(&cluster->deferred_steps_by_kind, bytes_of(kind));
 
-    if (cluster->chaos_ends_at_us > longest.ends_at_us && cluster->chaos_ends_at_us <= latest_us)
-        longest = (struct timed_fault){"chaos", cluster->chaos_ends_at_us};
+    if (steps == NULL)
+        return;
 
-    LIST_FOR_EACH (const struct deferred_step, deferred, &cluster->deferred_steps, in_list) {
+    LIST_FOR_EACH (const struct deferred_step, deferred, steps, by_kind.in_group) {
         int64_t due_at_us = deferred->timer.at_us;
 
-        if (due_at_us <= longest.ends_at_us || due_at_us > latest_us)
+        if (search->accepts_any && found->text != NULL)
+            return;
+        if (due_at_us <= found->ends_at_us || due_at_us > search->latest_us)
             continue;
 
-        const char *text = find_fault(cluster, deferred->step);
+        const char *text = search->find_fault(cluster, deferred->step);
 
         if (text != NULL)
-            longest = (struct timed_fault){text, due_at_us};
+            *found = (struct timed_fault){text, due_at_us};
     }
-    return longest;
+}
+
+static bool affects_any_node(const struct mockd *cluster, const struct node_action *fault)
+{
+    for (int i = 0; i < cluster->process_count; i++) {
+        if (fault->is_in_effect(&cluster->processes[i]))
+            return true;
+    }
+    return false;
+}
+
+/* A long timeline has thousands of deferred steps, so this visits only the kinds that end a current fault. */
+static struct timed_fault run_search(const struct mockd *cluster, struct search search)
+{
+    struct timed_fault found = {.ends_at_us = mockd_now_us(cluster)};
+
+    if (cluster->chaos_ends_at_us > found.ends_at_us && cluster->chaos_ends_at_us <= search.latest_us)
+        found = (struct timed_fault){"chaos", cluster->chaos_ends_at_us};
+    if (list_is_empty(&cluster->deferred_steps))
+        return found;
+
+    for (size_t i = 0; i < node_action_count; i++) {
+        if (node_actions[i].undo != NULL && affects_any_node(cluster, &node_actions[i]))
+            search_steps(cluster, &search, node_actions[i].undo, &found);
+    }
+    if (link_faults_find_active(cluster->link_faults) != NULL) {
+        search_steps(cluster, &search, "heal", &found);
+        search_steps(cluster, &search, "release", &found);
+    }
+    search_steps(cluster, &search, "cancel", &found);
+    return found;
 }
 
 struct timed_fault timed_faults_find_longest(const struct mockd *cluster, int64_t latest_us)
 {
-    return find_longest(cluster, latest_us, find_any_fault);
+    return run_search(cluster, (struct search){find_any_fault, .latest_us = latest_us});
 }
 
 struct timed_fault timed_faults_find_longest_in_cluster(const struct mockd *cluster)
 {
-    return find_longest(cluster, CLOCK_NEVER, find_cluster_fault);
+    return run_search(cluster, (struct search){find_cluster_fault, .latest_us = CLOCK_NEVER});
 }
 
 bool timed_faults_exist(const struct mockd *cluster, int64_t latest_us)
 {
-    return timed_faults_find_longest(cluster, latest_us).text != NULL;
+    return run_search(cluster, (struct search){find_any_fault, latest_us, .accepts_any = true}).text != NULL;
 }
 
 bool timed_faults_exist_in_cluster(const struct mockd *cluster)
 {
-    return timed_faults_find_longest_in_cluster(cluster).text != NULL;
+    return run_search(cluster, (struct search){find_cluster_fault, CLOCK_NEVER, .accepts_any = true}).text !=
+           NULL;
 }

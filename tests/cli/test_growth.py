@@ -57,6 +57,16 @@ def faults_by_connection(count):
     return each(count, "fault A.c{i} on PING : delay 1ms\n") + open_connections(count)
 
 
+def pending_after_steps(count):
+    outages = each(count, "after {i}s freeze A for 100ms\n")
+    return outages + f"consume A queue=q\nproduce A queue=q count={4 * count} every=300ms\ndrain"
+
+
+def pending_ends_of_faults(count):
+    outages = each(count, "after {i}s refuse A\nafter {i}500ms accept A\n")
+    return outages + f"consume A queue=q\nproduce A queue=q count={4 * count} every=300ms\ndrain"
+
+
 def timed_faults(count):
     return each(count, "fault A on QLEN queue=q{i} optional : close for 1s\n") + "wait 1s"
 
@@ -110,6 +120,8 @@ def count_instructions(program, pytestconfig):
         (faults_by_queue, 200),
         (faults_by_connection, 200),
         (timed_faults, 200),
+        (pending_after_steps, 100),
+        (pending_ends_of_faults, 100),
         (expect_after_each_request, 200),
         (expects_at_end, 200),
         (expect_x0_with_common_words, 200),
