@@ -66,12 +66,19 @@ static const struct priced_function *find_function(const struct priced_function 
     return NULL;
 }
 
-static bool is_libmockd(struct bytes path)
+static struct bytes get_file_name(struct bytes path)
 {
     struct bytes name = path;
 
     while (path.size > 0)
         name = bytes_next_token(&path, '/');
+    return name;
+}
+
+static bool is_libmockd(struct bytes path)
+{
+    struct bytes name = get_file_name(path);
+
     return bytes_has_prefix(name, "libmockd.so") || bytes_has_prefix(name, "libmockd-clock.so");
 }
 
@@ -184,4 +191,23 @@ bool profile_parse(struct bytes profile, bool has_pauses, struct profile_cost *c
         }
     }
     return false;
+}
+
+bool profile_is_of_mockd(struct bytes profile, const char *mockd_path)
+{
+    static const char command_key[] = "cmd: ";
+    struct bytes line = {0};
+
+    while (profile.size > 0 && !bytes_has_prefix(line, command_key))
+        line = bytes_next_token(&profile, '\n');
+    if (!bytes_has_prefix(line, command_key))
+        return false;
+
+    struct bytes command = bytes_trim(bytes_skip_prefix(line, strlen(command_key)));
+
+    /* callgrind does not quote the words, so a path with spaces can be recognized only by its whole text. */
+    if (mockd_path != NULL && bytes_has_prefix(command, mockd_path) &&
+        bytes_has_prefix(bytes_skip_prefix(command, strlen(mockd_path)), " "))
+        return true;
+    return bytes_equal_text(get_file_name(bytes_next_token(&command, ' ')), "mockd");
 }

@@ -20,4 +20,7 @@ struct profile_cost {
  * the program may have paused its count. Returns false if the profile is incomplete. */
 bool profile_parse(struct bytes profile, bool has_pauses, struct profile_cost *cost);
 
+/* Returns true if the process ran a program named mockd, or the one at `mockd_path`, which may be NULL. */
+bool profile_is_of_mockd(struct bytes profile, const char *mockd_path);
+
 #endif

@@ -12,6 +12,14 @@ static struct profile_cost parse(const char *profile, bool has_pauses)
     return cost;
 }
 
+TEST_NO_FIXTURE(process_of_mockd_is_recognized_by_its_program)
+{
+    assert_true(profile_is_of_mockd(bytes_of(LINES("pid: 7", "cmd:  /usr/bin/mockd supervise")), NULL));
+    assert_true(profile_is_of_mockd(bytes_of("cmd:  /my bin/mockd-2 supervise"), "/my bin/mockd-2"));
+    assert_false(profile_is_of_mockd(bytes_of("cmd:  ./driver /usr/bin/mockd"), "/usr/bin/mockd"));
+    assert_false(profile_is_of_mockd(bytes_of("cmd:  mockd-worker mail"), "mockd"));
+}
+
 TEST_NO_FIXTURE(clock_read_has_its_price_and_is_no_system_call)
 {
     struct profile_cost cost = parse(LINES("ob=/lib/libc.so.6", "fn=clock_gettime@@GLIBC_2.17", "0x10 1 3",
