@@ -1,12 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Runs ./mailer until it has acknowledged JOBS jobs. usage: driver JOBS */
-#define _DEFAULT_SOURCE 1 /* declares kill, even with -std=c11 */
-
 #include <mockd/serve.h>
-#include <signal.h>
 #include <stdio.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 int main(int argc, char **argv)
 {
@@ -14,6 +9,7 @@ int main(int argc, char **argv)
     struct mockd_server *server = mockd_serve(&options, NULL, 0);
     char address[32];
     char workload[200];
+    char error[300];
 
     if (argc != 2 || server == NULL)
         return 1;
@@ -25,19 +21,13 @@ int main(int argc, char **argv)
              "drain mail added=%s",
              argv[1], argv[1]);
 
-    pid_t service = fork();
+    const char *command[] = {"./mailer", address, NULL};
+    const struct mockd_service service = {.name = "mailer", .argv = command};
+    int rc = mockd_server_start_service(server, &service, error, sizeof(error));
 
-    if (service < 0)
-        return 1;
-    if (service == 0) {
-        execl("./mailer", "mailer", address, (char *)NULL);
-        perror("cannot run the service");
-        _exit(127);
-    }
-
-    int rc = mockd_server_step(server, workload, NULL);
-
-    kill(service, SIGTERM);
-    waitpid(service, NULL, 0);
+    if (rc == 0)
+        rc = mockd_server_step(server, workload, NULL);
+    else
+        fprintf(stderr, "%s\n", error);
     return mockd_server_free(server) != 0 || rc != 0;
 }

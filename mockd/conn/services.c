@@ -5,14 +5,16 @@
 #include "mockd/conn/client_fault.h"
 #include "mockd/conn/loop.h"
 #include "mockd/conn/session.h"
+#include "mockd/sim/log.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-void services_init(struct services *services)
+void services_init(struct services *services, struct log *log)
 {
-    *services = (struct services){0};
+    *services = (struct services){.log = log};
     list_init(&services->list);
 }
 
@@ -22,8 +24,10 @@ void services_fini(struct services *services)
         if (service->supervisor != NULL)
             client_kill(service->supervisor);
         buffer_fini(&service->failure);
+        buffer_fini(&service->last_own_exit);
         free(service);
     }
+    table_fini(&services->output_files);
     buffer_fini(&services->misuse);
     buffer_fini(&services->misuse_reason);
 }
@@ -100,6 +104,13 @@ bool service_has_left_session(const struct session *session)
     return session->service != NULL && session->connection <= session->service->last_ended_connection;
 }
 
+void service_print_own_exits(const struct supervised_service *service, struct buffer *out)
+{
+    buffer_printf(out, "service %s had %" PRIu64 " exit%s that no fault ordered, and last %s", service->name,
+                  service->own_exit_count, service->own_exit_count == 1 ? "" : "s",
+                  service->last_own_exit.data);
+}
+
 /* ---- Orders and reports ---- */
 
 static void send_order(struct supervised_service *service, const char *order)
@@ -150,16 +161,37 @@ void service_record_end(struct supervised_service *service, struct loop *loop)
     release_replies(service, loop);
 }
 
+static void forget_supervisor(struct supervised_service *service, struct loop *loop)
+{
+    service->supervisor = NULL;
+    service->state = SERVICE_RUNNING; /* nobody is left to carry out an order */
+    release_replies(service, loop);
+}
+
+void service_record_stop(struct supervised_service *service, struct loop *loop)
+{
+    forget_supervisor(service, loop);
+    buffer_fini(&service->failure); /* the fixture hears of it from the supervisor */
+}
+
+void service_log(const struct services *services, const struct supervised_service *service, const char *text)
+{
+    struct buffer line = {0};
+
+    buffer_printf(&line, "%s %s", service->name, text);
+    log_event(services->log, EVENT_NOTE, .word = "service", .text = line.data);
+    buffer_fini(&line);
+}
+
 void services_detach_supervisor(struct loop *loop, const struct client *client)
 {
     LIST_FOR_EACH (struct supervised_service, service, &loop->services->list, in_list) {
         if (service->supervisor != client)
             continue;
 
-        /* Nobody is left to carry out an order, or to hear of the failure. */
-        service->supervisor = NULL;
-        service->state = SERVICE_RUNNING;
-        buffer_fini(&service->failure);
-        release_replies(service, loop);
+        forget_supervisor(service, loop);
+        service_log(loop->services, service, "lost its supervisor");
+        if (service->failure.size == 0)
+            buffer_printf(&service->failure, "service %s lost its supervisor", service->name);
     }
 }

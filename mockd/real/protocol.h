@@ -19,9 +19,8 @@
  * Linux would also wake the waiting side when its frame has been read. */
 enum { REAL_INPUT_FD = 3, REAL_OUTPUT_FD, REAL_LIBRARY_FD };
 
-/* The environment variables that the library reads. */
+/* The environment variable that the library reads. */
 #define REAL_DIRECTORY_VARIABLE "MOCKD_NODE_DIRECTORY" /* a template for mkdtemp */
-#define REAL_DETACH_VARIABLE    "MOCKD_NODE_DETACH"
 
 /* The file in a process's directory that receives its standard output and standard error. */
 #define REAL_LOG_FILE "disque.log"

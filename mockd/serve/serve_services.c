@@ -9,6 +9,7 @@
 #include "mockd/server/socket.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -53,7 +54,7 @@ static void close_control_port(void *ctx, struct mockd *cluster)
 /* Returns the supervisor's command line, which is allocated in `arena` and borrows from `service`. */
 static char **build_command(const struct mockd_service *service, int control_port, struct arena *arena)
 {
-    enum { OWN_WORDS_MAX = 10, PORT_SIZE = 8 };
+    enum { OWN_WORDS_MAX = 12, PORT_SIZE = 8 };
     const char *override = getenv("MOCKD");
     char *port = arena_new(arena, PORT_SIZE, 1);
     size_t argc = 0;
@@ -74,6 +75,13 @@ static char **build_command(const struct mockd_service *service, int control_por
     if (service->output != NULL) {
         words[count++] = "--output";
         words[count++] = service->output;
+    }
+    if (service->grace_period_us != 0) {
+        struct buffer duration = {0};
+
+        buffer_printf(&duration, "%" PRId64 "us", service->grace_period_us);
+        words[count++] = "--grace-period";
+        words[count++] = arena_move_buffer(arena, &duration).data;
     }
     if (service->restart)
         words[count++] = "--restart";
@@ -178,6 +186,7 @@ int mockd_internal_stop_services(struct mockd_server *server, char *error, size_
 {
     struct buffer failures = {0};
 
+    server->teardown_limit.is_paused = true;
     for (size_t i = 0; i < server->supervisor_count; i++)
         kill(server->supervisors[i].pid, SIGTERM);
 
@@ -193,6 +202,7 @@ int mockd_internal_stop_services(struct mockd_server *server, char *error, size_
     free(server->supervisors);
     server->supervisors = NULL;
     server->supervisor_count = 0;
+    server->teardown_limit.is_paused = false;
     return return_failures(&failures, error, error_size);
 }
 

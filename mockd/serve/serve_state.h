@@ -20,7 +20,8 @@
 struct teardown_limit {
     const char *test_name;
     bool needs_report;
-    int ticks; /* number that have started */
+    int ticks;              /* number that have started */
+    _Atomic bool is_paused; /* while services stop, which their grace periods limit */
 };
 
 /* A running `mockd supervise`. */

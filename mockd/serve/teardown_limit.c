@@ -39,7 +39,8 @@ static void on_tick(evutil_socket_t fd, short what, void *ctx)
     if (server->teardown_limit.ticks == TICKS_MAX)
         end_program(server);
 
-    server->teardown_limit.ticks++;
+    if (!server->teardown_limit.is_paused)
+        server->teardown_limit.ticks++;
     event_base_once(host_get_event_base(server->loop), -1, EV_TIMEOUT, on_tick, server, &tick);
 }
 

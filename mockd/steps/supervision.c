@@ -2,9 +2,11 @@
 #include "mockd/steps/supervision.h"
 
 #include "mockd/base/reply.h"
+#include "mockd/base/utf8.h"
 #include "mockd/cluster/auto_clock.h"
 #include "mockd/conn/session.h"
 #include "mockd/lang/redaction.h"
+#include "mockd/real/engine/engine.h"
 
 #include <stdio.h>
 
@@ -94,51 +96,103 @@ static bool register_supervisor(struct mockd *cluster, struct client *client, co
     service = services_find(&cluster->services, name);
     service->supervisor = client;
     service->pid = (int)pid;
+    buffer_fini(&service->failure); /* an earlier supervisor may have died */
     reply_status(&client->out, "OK");
     return true;
 }
 
+/* Each of these functions handles a report, and replies. `text` is its argument, or NULL. */
+
+static void on_output(struct mockd *cluster, struct supervised_service *service, const char *text)
+{
+    bool is_first_use = table_add_key(&cluster->services.output_files, bytes_of(text));
+
+    reply_status(&service->supervisor->out, is_first_use ? "empty" : "OK");
+}
+
+static void on_log(struct mockd *cluster, struct supervised_service *service, const char *text)
+{
+    service_log(&cluster->services, service, text);
+    reply_status(&service->supervisor->out, "OK");
+}
+
+static void on_own_exit(struct mockd *cluster, struct supervised_service *service, const char *text)
+{
+    service->own_exit_count++;
+    service->last_own_exit.size = 0;
+    buffer_add_text(&service->last_own_exit, text);
+    on_log(cluster, service, text);
+}
+
+static void on_signaled(struct mockd *cluster, struct supervised_service *service, const char *text)
+{
+    run_event(cluster, service->name, SERVICE_SIGNALED);
+    reply_status(&service->supervisor->out, "OK");
+}
+
+static void on_ended(struct mockd *cluster, struct supervised_service *service, const char *text)
+{
+    run_event(cluster, service->name, SERVICE_ENDED);
+    reply_status(&service->supervisor->out, "OK");
+}
+
 /* The reason quotes the service's output, so it may contain a password. The supervisor prints the reason too,
  * but only we know the passwords, so return the redacted text. */
-static void record_failure(const struct mockd *cluster, struct supervised_service *service,
-                           const char *reason)
+static void on_failed(struct mockd *cluster, struct supervised_service *service, const char *text)
 {
     struct redaction redaction;
 
     redaction_init(&redaction, &cluster->log.passwords);
     service->failure.size = 0;
-    buffer_add_bytes(&service->failure, redaction_apply(&redaction, bytes_of(reason), &redaction.arena));
+    buffer_add_bytes(&service->failure, redaction_apply(&redaction, bytes_of(text), &redaction.arena));
     redaction_fini(&redaction);
     reply_bulk(&service->supervisor->out, buffer_bytes(&service->failure));
 }
 
+static void on_stopped(struct mockd *cluster, struct supervised_service *service, const char *text)
+{
+    reply_status(&service->supervisor->out, "OK");
+    service_record_stop(service, cluster->loop);
+}
+
+static const struct report_kind {
+    const char *name;
+    const char *argument; /* describes it for an error message; NULL if there is none */
+    void (*handle)(struct mockd *cluster, struct supervised_service *service, const char *text);
+} report_kinds[] = {
+    {"output", "the identity of a file", on_output},
+    {"log", "an event", on_log},
+    {"exited", "how the service exited", on_own_exit},
+    {"signaled", NULL, on_signaled},
+    {"ended", NULL, on_ended},
+    {"failed", "the reason for the failure", on_failed},
+    {"stopped", NULL, on_stopped},
+};
+
 static bool handle_report(struct mockd *cluster, struct client *client, const char *name, struct args *args)
 {
     struct supervised_service *service = services_find(&cluster->services, name);
-    const char *reason;
+    const char *text = NULL;
 
     if (service == NULL || service->supervisor != client)
         return args_fail(args, "this connection has not registered a service named %s", name);
 
-    if (args_consume_keyword(args, "failed")) {
-        if (args_peek(args) == NULL)
-            return args_fail_expected(args, "the reason for the failure");
-        if (!args_parse_text(args, &reason) || !args_expect_end(args))
-            return false;
-        record_failure(cluster, service, reason);
-        return true;
-    }
+    for (size_t i = 0; i < ARRAY_LEN(report_kinds); i++) {
+        const struct report_kind *kind = &report_kinds[i];
 
-    for (enum service_event event = SERVICE_SIGNALED; event <= SERVICE_ENDED; event++) {
-        if (!args_consume_keyword(args, event_names[event]))
+        if (!args_consume_keyword(args, kind->name))
             continue;
+        if (kind->argument != NULL && args_peek(args) == NULL)
+            return args_fail_expected(args, kind->argument);
+        if (kind->argument != NULL && !args_parse_text(args, &text))
+            return false;
         if (!args_expect_end(args))
             return false;
-        run_event(cluster, name, event);
-        reply_status(&client->out, "OK");
+
+        kind->handle(cluster, service, text);
         return true;
     }
-    return args_fail_expected(args, "register, signaled, ended or failed");
+    return args_fail_expected(args, "register, or a report such as ended");
 }
 
 bool supervision_run_command(struct mockd *cluster, struct client *client, struct args *args)
@@ -160,17 +214,32 @@ bool supervision_run_command(struct mockd *cluster, struct client *client, struc
     return is_valid;
 }
 
-int supervision_check(const struct mockd *cluster, struct step_outcome *outcome)
+/* ---- Verdicts ---- */
+
+static int fail_for_death(struct step_outcome *outcome, const char *subject, const char *reason)
+{
+    *outcome = (struct step_outcome){0};
+    step_set_expected(outcome, "every %s to keep running", subject);
+    step_set_actual(outcome, "a failure: %s", reason);
+    return MOCKD_FAILED;
+}
+
+int supervision_check(struct mockd *cluster, struct step_outcome *outcome)
 {
     const struct services *services = &cluster->services;
     const struct supervised_service *failed = services_find_failed(services);
 
-    if (failed != NULL) {
-        *outcome = (struct step_outcome){0};
-        step_set_expected(outcome, "every service to keep running");
-        step_set_actual(outcome, "a failure: %s", failed->failure.data);
-        return MOCKD_FAILED;
+    /* A node that is frozen, or whose clock stands still, gets no turn in which its death would show. */
+    for (int i = 0; cluster_is_real(cluster) && i < cluster->process_count; i++) {
+        if (cluster->processes[i].node != NULL)
+            real_notice_death(cluster->processes[i].node);
     }
+
+    /* The death of a node comes first, because it may have caused that of a service. */
+    if (mockd_crash_error(cluster) != NULL)
+        return fail_for_death(outcome, "node", mockd_crash_error(cluster));
+    if (failed != NULL)
+        return fail_for_death(outcome, "service", failed->failure.data);
 
     if (services->misuse.size > 0) {
         *outcome = (struct step_outcome){0};
@@ -178,4 +247,32 @@ int supervision_check(const struct mockd *cluster, struct step_outcome *outcome)
                          services->misuse_reason.data);
     }
     return 0;
+}
+
+/* Shortens `text` if that is necessary to make room for the suffix, which may take up to half of `size`. */
+static void append_suffix(char *text, size_t size, struct bytes suffix)
+{
+    suffix = utf8_head(suffix, size / 2);
+
+    size_t kept = utf8_head(bytes_of(text), size - 1 - suffix.size).size;
+
+    snprintf(text + kept, size - kept, "%.*s", BYTES_ARG(suffix));
+}
+
+void supervision_explain_failure(const struct mockd *cluster, struct step_outcome *outcome)
+{
+    struct buffer exits = {0};
+
+    LIST_FOR_EACH (const struct supervised_service, service, &cluster->services.list, in_list) {
+        if (service->own_exit_count == 0)
+            continue;
+        buffer_add_text(&exits, "; ");
+        service_print_own_exits(service, &exits);
+    }
+
+    if (outcome->actual[0] != '\0')
+        append_suffix(outcome->actual, sizeof(outcome->actual), buffer_bytes(&exits));
+    else
+        append_suffix(outcome->message, sizeof(outcome->message), buffer_bytes(&exits));
+    buffer_fini(&exits);
 }

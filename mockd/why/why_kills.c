@@ -34,6 +34,14 @@ void why_explain_kills(const struct mockd *cluster, struct diagnosis_list *out)
     struct buffer citations = {0};
     const struct job_history history = history_of_log(&cluster->log, &text, &citations);
 
+    LIST_FOR_EACH (const struct supervised_service, service, &cluster->services.list, in_list) {
+        if (service->own_exit_count == 0)
+            continue;
+        text.size = 0;
+        service_print_own_exits(service, &text);
+        diagnosis_list_add_note(out, service->name, &text, NULL);
+    }
+
     for (const struct log_event *event = history.events; event < history.end; event++) {
         if (event->kind == EVENT_HIT && strcmp(event->word, "execute-then kill") == 0)
             note_kill(cluster, &history, event, out);

@@ -39,9 +39,19 @@ static void leaves_service_running(void **state)
 {
     struct mockd_fixture *f = *state;
 
-    /* A `sleep` that starts just after SIGTERM has been sent does not get it, so it must be short. */
+    /* The shell runs its trap only after the `sleep`, so that must be short. */
     mockd_start_service(f, "worker", "sh", "-c",
                         "trap 'exit 3' TERM; touch ready; while :; do sleep 0.1; done");
+    while (access("ready", F_OK) != 0)
+        mockd_assert_step(f, "wait 10ms");
+}
+
+static void ignores_sigterm(void **state)
+{
+    struct mockd_fixture *f = *state;
+    const char *argv[] = {"sh", "-c", "trap '' TERM; touch ready; sleep 600", NULL};
+
+    mockd_start_service_with(f, .name = "worker", .argv = argv, .grace_period_us = 200000);
     while (access("ready", F_OK) != 0)
         mockd_assert_step(f, "wait 10ms");
 }
@@ -67,6 +77,7 @@ int main(int argc, char **argv)
                         .cluster.config = "maxclients 50\n\nrequirepass opensesame"),
         mockd_unit_test(sends_mail, .name = "virtual_clock"),
         mockd_unit_test(leaves_service_running, .server_thread = true),
+        mockd_unit_test(ignores_sigterm, .server_thread = true),
         mockd_unit_test(prints_report, .server_thread = true),
     };
 

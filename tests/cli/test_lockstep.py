@@ -57,6 +57,14 @@ def test_static_executable_is_refused(refusal, stand_ins):
     assert "does not load a preloaded library" in refusal(server)
 
 
+def test_error_of_loader_is_quoted(refusal, program):
+    Path("main.c").write_text("int main(void) { return 0; }\n")
+    program("cc").passes("-shared -o libgone.so main.c")
+    program("cc").passes("-o server main.c -L. -Wl,--no-as-needed -lgone")
+    Path("libgone.so").unlink()
+    assert "libgone.so" in refusal("./server")
+
+
 def test_own_disque_server_is_refused(refusal, scn):
     server = scn.path.with_name("disque-server")
     assert server.exists()

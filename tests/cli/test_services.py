@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shlex
 import signal
 import socket
@@ -18,6 +19,7 @@ sys.path.insert(0, str(ROOT / "fixtures/pytest"))
 from pytest_disque_mockd import Cluster  # noqa: E402
 
 WORKER = [sys.executable, "-S", str(ROOT / "tests/fixtures/service_worker.py")]
+IDLE = "echo ready; while :; do sleep 0.1; done"
 KILL_ROWS = "killed-before,killed-after,terminated"
 
 
@@ -83,12 +85,47 @@ def start_script(disque, script, **options):
     wait_until(lambda: read_words("script"))
 
 
+@pytest.fixture
+def supervise(mockd, disque):
+    """A function that runs a shell script under `mockd supervise`, and waits for its first word."""
+
+    def start(script, options=""):
+        supervisor = mockd.start(
+            f"supervise --control {disque.control} --name script --output script {options} sh -c",
+            script,
+            stdout=subprocess.PIPE,
+        )
+        assert supervisor.stdout.readline() == b"started\n"
+        wait_until(lambda: read_words("script"))
+        return supervisor
+
+    return start
+
+
+def read_result(supervisor):
+    return supervisor.communicate()[0].decode()
+
+
+def list_events(disque):
+    """Returns what the log says about services, without their names."""
+    words = [line.split(maxsplit=3) for line in disque.step("log")]
+    return [line[3] for line in words if line[1] == "service"]
+
+
+def launch(script):
+    """Returns a script that runs `script` as a launcher does: it dies of SIGTERM without forwarding it."""
+    return f"sh -c {shlex.quote(script)}; exit"
+
+
 def count_deliveries(disque):
     return {job.body: job.deliveries for job in disque.jobs()}
 
 
 def is_running(pid):
-    return Path("/proc", str(pid)).exists()
+    try:
+        return ") Z " not in Path("/proc", str(pid), "stat").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return False
 
 
 FAULTS = {
@@ -247,11 +284,11 @@ class TestEnd:
         with pytest.raises(AssertionError, match="signal 9 .* after SIGTERM"):
             disque.stop_services()
 
-    @pytest.mark.slow
-    def test_descendant_that_outlives_sigterm_fails_and_is_killed(self, disque):
-        start_script(disque, "setsid sh -c 'echo $$; exec sleep 600' & wait")
-        with pytest.raises(AssertionError, match="needed SIGKILL"):
-            disque.stop_services()
+    def test_descendant_that_outlives_grace_period_fails_and_is_killed(self, supervise):
+        script = "setsid sh -c 'trap \"\" TERM; echo $$; exec sleep 600' & wait"
+        supervisor = supervise(script, "--grace-period 200ms")
+        supervisor.terminate()
+        assert re.search("200ms after SIGTERM, and needed SIGKILL.*--grace-period", read_result(supervisor))
         assert not is_running(read_words("script")[0])
 
     def test_service_ends_with_killed_parent(self, disque, mockd, program):
@@ -265,6 +302,118 @@ class TestEnd:
         start_script(disque, "echo $$; exec sleep 600")
         Cluster(disque.control).step("new")
         wait_until(lambda: not is_running(read_words("script")[0]))
+
+
+class TestShutdown:
+    def test_child_of_worker_gets_no_signal_while_worker_runs(self, disque):
+        child = "sh -c 'echo ready; until [ -e stopping ]; do sleep 0.01; done; echo finished'"
+        start_script(disque, f"trap 'touch stopping; wait; exit 0' TERM; {child} & wait")
+        disque.stop_services()
+        assert read_words("script") == ["ready", "finished"]
+        assert list_events(disque) == ["started", "got SIGTERM", "exited with status 0"]
+
+    @pytest.mark.parametrize("prefix", ["", "setsid "])
+    def test_worker_behind_launcher_gets_second_signal(self, disque, prefix):
+        start_script(disque, prefix + launch("echo ready; exec sleep 600"))
+        disque.stop_services()
+        assert list_events(disque)[2:] == [
+            "died of signal 15 (Terminated)",
+            "got SIGTERM in 1 remaining process",
+        ]
+
+    @pytest.mark.parametrize("launcher_trap", ["-", "'exit 143'"])
+    def test_crash_behind_launcher_fails(self, disque, launcher_trap):
+        worker = shlex.quote(f"trap 'exit 3' TERM; {IDLE}")
+        start_script(disque, f"trap {launcher_trap} TERM; sh -c {worker} & wait")
+        with pytest.raises(AssertionError, match="descendant that exited with status 3 after SIGTERM"):
+            disque.stop_services()
+
+    def test_children_of_worker_that_exits_with_0_are_not_judged(self, disque):
+        child = shlex.quote(f"trap 'exit 3' TERM; {IDLE}")
+        start_script(disque, f"trap 'exit 0' TERM; sh -c {child} & wait")
+        disque.stop_services()
+
+    def test_child_that_failed_before_shutdown_is_not_judged(self, disque):
+        # Python leaves a zombie, which the supervisor adopts at the end.
+        program = "import os, time; os.fork() or os._exit(3); os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)"
+        start_script(
+            disque, "exec " + shlex.join([sys.executable, "-uc", f"{program}; print(1); time.sleep(600)"])
+        )
+        disque.stop_services()
+
+
+class TestExits:
+    def test_kill_and_restart_are_logged(self, disque):
+        disque.command("A", "ADDJOB", "mail", "hello", 0)
+        disque.fault("worker on ACKJOB : kill")
+        start_worker(disque)
+        disque.drain(within="30s")
+        assert list_events(disque) == ["started", "got SIGKILL", "died of signal 9 (Killed)", "restarted"]
+        assert "no fault ordered" not in disque.report()
+
+    def test_failures_count_exits_of_restarted_service(self, disque):
+        script = "echo ran; [ $(wc -l <script) -gt 3 ] && exec sleep 600; exit $(wc -l <script)"
+        start_script(disque, script, restart=True)
+        wait_until(lambda: len(read_words("script")) == 4)
+
+        exits = "service script had 3 exits that no fault ordered, and last exited with status 3"
+        with pytest.raises(AssertionError, match=exits):
+            disque.step("expect A PING")
+        assert exits in disque.report()
+
+
+class TestDeathOfSupervisor:
+    """The service prints its parent, itself and a detached descendant."""
+
+    SCRIPT = "setsid sh -c 'echo $0 $1 $$; exec sleep 600' $PPID $$ & wait"
+
+    @pytest.mark.parametrize("victim", ["guard", "supervisor"])
+    def test_service_is_killed_and_waiting_step_fails(self, disque, supervise, victim):
+        disque.command("A", "ADDJOB", "mail", "hello", 0)
+        guard = supervise(self.SCRIPT)
+        supervisor, *service = read_words("script")
+
+        os.kill(guard.pid if victim == "guard" else int(supervisor), signal.SIGKILL)
+        with pytest.raises(AssertionError, match="service script lost its supervisor"):
+            disque.drain(within="1h")
+        assert "because its supervisor" in read_result(guard)
+        assert not any(is_running(pid) for pid in service)
+
+    def test_group_dies_with_both_processes(self, supervise):
+        guard = supervise("sleep 600 & echo $PPID $!; wait")
+        supervisor, child = map(int, read_words("script"))
+
+        for number in signal.SIGSTOP, signal.SIGKILL:
+            os.kill(guard.pid, number)
+            os.kill(supervisor, number)
+        wait_until(lambda: not is_running(child))
+
+
+class TestOutput:
+    def run_service(self, disque, word, output):
+        disque.start_service("worker", ["sh", "-c", f"echo {word}; exec sleep 600"], output=output)
+        wait_until(lambda: word in read_words(output))
+        disque.stop_services()
+
+    def test_only_first_use_in_cluster_empties_file(self, disque):
+        Path("sent").write_text("stale\n")
+        Path("link").symlink_to("sent")
+        self.run_service(disque, "first", "sent")
+        self.run_service(disque, "second", "link")
+        assert read_words("sent") == ["first", "second"]
+
+        disque.step("new")
+        self.run_service(disque, "third", "sent")
+        assert read_words("sent") == ["third"]
+
+    @pytest.mark.parametrize("fd", [1, 2])
+    def test_output_of_test_is_kept(self, disque, mockd, program, fd):
+        supervise = f"{mockd.path} supervise --control {disque.control} --name worker --output log"
+        service = "sh -c 'echo after; exec sleep 600'"
+        test = f"echo before >log; exec {fd}>>log; ({supervise} {service} >/dev/null 2>&1); exit"
+        program("sh").start("-c", test)
+        wait_until(lambda: "after" in read_words("log"))
+        assert read_words("log") == ["before", "after"]
 
 
 class TestControlPort:
@@ -299,6 +448,13 @@ class TestCommandLine:
     @pytest.mark.parametrize("arguments", ["--control {} true", "--control {} --name worker"])
     def test_name_and_command_are_required(self, mockd, refusing_port, arguments):
         assert "a name and a command" in mockd.errors(f"supervise {arguments.format(refusing_port)}")
+
+    @pytest.mark.parametrize("duration", ["0s", "30", "-1s"])
+    def test_invalid_grace_period_is_refused(self, mockd, refusing_port, duration):
+        output = mockd.fails(
+            f"supervise --control {refusing_port} --name worker --grace-period={duration} true"
+        )
+        assert f'expected a grace period above 0, such as 45s or 1500ms, got "{duration}"' in output
 
     def test_unknown_option_is_refused(self, mockd):
         assert "--respawn" in mockd.errors("supervise --respawn")
@@ -356,6 +512,9 @@ class TestCmocka:
 
     def test_end_of_test_checks_service(self, cmocka):
         assert "status 3 after SIGTERM" in cmocka.fails("leaves_service_running")
+
+    def test_grace_period_is_an_option(self, cmocka):
+        assert "still running 200ms after SIGTERM" in cmocka.fails("ignores_sigterm")
 
     def test_missing_mockd_is_explained(self, cmocka, monkeypatch):
         monkeypatch.setenv("MOCKD", "./no-mockd")

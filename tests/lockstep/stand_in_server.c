@@ -60,9 +60,9 @@ static long long now_us(void)
 /* No test makes the library use these, so they only have to exist. */
 char myself, beforeSleep, flushAppendOnlyFile, handleClientsWithPendingWrites, dictJobHash, dictObjHash,
     lookupJob, serializeJob, lookupQueue, queueLength, incrRefCount, decrRefCount,
-    catAppendOnlyGenericCommand, sdsempty, unblockClient, clusterSaveConfig, randomTimeError, ackjobCommand,
-    addjobCommand, clusterCommand, debugCommand, deljobCommand, dequeueCommand, enqueueCommand,
-    fastackCommand, getjobCommand, nackCommand, pauseCommand, workingCommand;
+    catAppendOnlyGenericCommand, sdsempty, unblockClient, clusterSaveConfig, ackjobCommand, addjobCommand,
+    clusterCommand, debugCommand, deljobCommand, dequeueCommand, enqueueCommand, fastackCommand,
+    getjobCommand, nackCommand, pauseCommand, workingCommand;
 
 void *server[LOOP_WORD + 2];
 void *jobsDictType = &dictJobHash;
@@ -192,10 +192,13 @@ static void sleep_for_an_hour(int fd)
     reply_time(fd);
 }
 
-static void reply_rand(int fd)
+/* The library takes a call of rand in any other function for jitter. */
+#pragma GCC visibility push(default)
+void clusterShuffleReachableNodes(int fd) /* NOLINT(readability-identifier-naming) */
 {
     REPLY(fd, "%d", rand()); /* NOLINT(cert-msc30-c,cert-msc50-cpp) */
 }
+#pragma GCC visibility pop
 
 static void reply_random(int fd)
 {
@@ -267,10 +270,18 @@ static const struct {
     const char *name;
     void (*run)(int fd);
 } requests[] = {
-    {"TIME", reply_time},       {"TICKS", reply_ticks},   {"SLEEP", sleep_for_an_hour},
-    {"RAND", reply_rand},       {"RANDOM", reply_random}, {"URANDOM", reply_urandom},
-    {"PID", reply_real_pid},    {"CONNECT", greet_peer},  {"ADDRESS", reply_peer_address},
-    {"QUIT", close_connection}, {"EXIT", exit_with_log},  {"DIE", die},
+    {"TIME", reply_time},
+    {"TICKS", reply_ticks},
+    {"SLEEP", sleep_for_an_hour},
+    {"RAND", clusterShuffleReachableNodes},
+    {"RANDOM", reply_random},
+    {"URANDOM", reply_urandom},
+    {"PID", reply_real_pid},
+    {"CONNECT", greet_peer},
+    {"ADDRESS", reply_peer_address},
+    {"QUIT", close_connection},
+    {"EXIT", exit_with_log},
+    {"DIE", die},
     {"HANG", loop_forever},
 };
 

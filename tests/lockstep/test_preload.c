@@ -6,6 +6,7 @@
 #include "tests/support/durations.h"
 #include "tests/support/test.h"
 
+#include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -292,13 +293,13 @@ static struct remains locate_server(struct fixture *f)
     return remains;
 }
 
-/* Waits for an orphan that this process has adopted. Kills it and fails if it keeps running. */
-static void assert_orphan_ends(pid_t pid)
+/* Waits for the orphans that this process has adopted. Kills the server and fails if one keeps running. */
+static void assert_orphans_end(pid_t pid)
 {
     enum { ATTEMPTS = 3000, PAUSE_US = 10000 };
 
     for (int i = 0; i < ATTEMPTS; i++) {
-        if (waitpid(pid, NULL, WNOHANG) == pid)
+        if (waitpid(-1, NULL, WNOHANG) < 0)
             return;
         usleep(PAUSE_US);
     }
@@ -306,13 +307,49 @@ static void assert_orphan_ends(pid_t pid)
     fail_msg("the server is still running");
 }
 
+TEST(death_shows_between_turns, struct fixture *f)
+{
+    pid_t pid = locate_server(f).pid;
+
+    assert_false(f->host.base.has_died(f->process));
+    kill(pid, SIGKILL);
+    assert_int_equal(waitid(P_PID, (id_t)pid, &(siginfo_t){0}, WEXITED | WNOWAIT), 0);
+    assert_true(f->host.base.has_died(f->process));
+}
+
 TEST(ending_server_leaves_nothing, struct fixture *f)
 {
-    struct remains remains = locate_server(f);
+    /* Any orphan would stay a zombie of this process. */
+    assert_int_equal(prctl(PR_SET_CHILD_SUBREAPER, 1), 0);
 
-    end_server(f);
-    assert_int_equal(kill(remains.pid, 0), -1);
-    assert_int_equal(access(remains.directory, F_OK), -1);
+    for (enum real_parentage parentage = REAL_CHILDREN; parentage <= REAL_DETACHED; parentage++) {
+        start_server(f, parentage, 1);
+
+        struct remains remains = locate_server(f);
+
+        end_server(f);
+        assert_int_equal(kill(remains.pid, 0), -1);
+        assert_int_equal(waitpid(-1, NULL, WNOHANG | __WALL), -1);
+        assert_int_equal(access(remains.directory, F_OK), -1);
+    }
+}
+
+TEST(program_cannot_wait_for_detached_server, struct fixture *f)
+{
+    start_server(f, REAL_DETACHED, 1);
+    assert_int_equal(waitpid(-1, NULL, WNOHANG), -1);
+}
+
+TEST(detached_server_does_not_keep_descriptor_open, struct fixture *f)
+{
+    int ends[2];
+    char byte;
+
+    assert_int_equal(pipe2(ends, O_NONBLOCK), 0);
+    start_server(f, REAL_DETACHED, 1);
+    close(ends[1]);
+    assert_int_equal(read(ends[0], &byte, 1), 0);
+    close(ends[0]);
 }
 
 /* Plays a test that is killed, together with its process group, after it has sent `request`. */
@@ -358,7 +395,7 @@ TEST(nothing_outlives_killed_test, struct fixture *f)
         assert_int_equal(read(ends[0], &remains, sizeof(remains)), sizeof(remains));
         close(ends[0]);
 
-        assert_orphan_ends(remains.pid);
+        assert_orphans_end(remains.pid);
         assert_int_equal(access(remains.directory, F_OK), -1);
     }
 }

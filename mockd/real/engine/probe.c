@@ -85,6 +85,7 @@ static bool check_version(struct probe *probe, struct buffer *version)
         return false;
     if (!run_turn(probe, NOW_MS)) {
         buffer_add_text(probe->error, "it crashed or stopped responding when run with --version");
+        files_append_log_end(probe->host, probe->process, probe->error);
         return false;
     }
     if (is_refused(probe))

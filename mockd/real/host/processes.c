@@ -2,8 +2,10 @@
 #include "mockd/real/host/processes.h"
 
 #include "mockd/base/list.h"
+#include "mockd/base/printable.h"
 #include "mockd/real/directory.h"
 #include "mockd/real/frame.h"
+#include "mockd/real/host/keeper.h"
 #include "mockd/real/protocol.h"
 
 #include <assert.h>
@@ -24,7 +26,8 @@
 enum { TURN_TIMEOUT_S = 60 };
 
 struct real_process {
-    pid_t child;             /* 0 if there is no child to reap */
+    pid_t child; /* the process or its keeper, or 0 if there is no child to reap */
+    bool has_keeper;
     pid_t owner;             /* the process that started it, as opposed to a fork of that */
     int input;               /* this end of its input socket, or -1 */
     int output;              /* likewise */
@@ -115,6 +118,7 @@ struct inherited {
     int input;
     int output;
     int library;
+    int errors; /* a file in memory for its stderr, until the library redirects that to the log */
 };
 
 static bool open_socket_pair(int *own_end, int *inherited_end)
@@ -140,10 +144,33 @@ static bool open_descriptors(struct real_process *process, struct inherited *inh
     if (!open_socket_pair(&process->output, &inherited->output))
         return false;
 
+    inherited->errors = move_out_of_the_way(memfd_create("mockd-errors", MFD_CLOEXEC));
+    if (inherited->errors < 0)
+        return false;
+
     inherited->library = move_out_of_the_way(memfd_create("mockd-lockstep", MFD_CLOEXEC));
     if (inherited->library < 0)
         return false;
     return write_all(inherited->library, (struct bytes){(const char *)real_library, real_library_size});
+}
+
+struct spawn_request {
+    const char *executable;
+    const posix_spawn_file_actions_t *actions;
+    const posix_spawnattr_t *attributes;
+    const char *const *argv;
+    const char *const *environment;
+};
+
+static int spawn_executable(void *ctx, pid_t *pid)
+{
+    const struct spawn_request *request = ctx;
+    int rc = posix_spawnp(pid, request->executable, request->actions, request->attributes,
+                          (char *const *)request->argv, (char *const *)request->environment);
+
+    if (rc != 0)
+        *pid = 0;
+    return rc;
 }
 
 /* Returns 0 or an errno value. */
@@ -164,19 +191,19 @@ static int start_child(const struct process_host *host, const struct real_launch
     buffer_printf(&directory, REAL_DIRECTORY_VARIABLE "=%s/mockd-real-XXXXXX",
                   parent != NULL && parent[0] == '/' ? parent : "/tmp");
 
+    /* Before glibc 2.34, the library's dlsym is in libdl, which Disque may not link. Later versions and musl
+     * accept that name too. */
     static_assert(REAL_LIBRARY_FD == 5, "update LD_PRELOAD");
-    const char *environment[] = {"LD_PRELOAD=/proc/self/fd/5",
+    const char *environment[] = {"LD_PRELOAD=/proc/self/fd/5 libdl.so.2",
                                  "JE_MALLOC_CONF=zero:true", /* see malloc in preload/system.c */
-                                 "TZ=UTC0",
-                                 directory.data,
-                                 host->parentage == REAL_DETACHED ? REAL_DETACH_VARIABLE "=1" : NULL,
-                                 NULL};
+                                 "TZ=UTC0", directory.data, NULL};
 
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, inherited->input, REAL_INPUT_FD);
     posix_spawn_file_actions_adddup2(&actions, inherited->output, REAL_OUTPUT_FD);
     posix_spawn_file_actions_adddup2(&actions, inherited->library, REAL_LIBRARY_FD);
-    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+    posix_spawn_file_actions_adddup2(&actions, inherited->errors, STDERR_FILENO);
+    for (int fd = STDIN_FILENO; fd <= STDOUT_FILENO; fd++)
         posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", O_RDWR, 0);
 
     /* In a group of its own, the process survives a signal to the test's group, and can remove its files. */
@@ -188,22 +215,14 @@ static int start_child(const struct process_host *host, const struct real_launch
     posix_spawnattr_setflags(&attributes,
                              POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
 
-    int rc = posix_spawnp(&process->child, host->executable, &actions, &attributes, (char *const *)argv,
-                          (char *const *)environment);
+    struct spawn_request request = {host->executable, &actions, &attributes, argv, environment};
+    int rc = process->has_keeper ? keeper_start(spawn_executable, &request, &process->child)
+                                 : spawn_executable(&request, &process->child);
 
-    if (rc != 0)
-        process->child = 0;
     posix_spawnattr_destroy(&attributes);
     posix_spawn_file_actions_destroy(&actions);
     buffer_fini(&directory);
     return rc;
-}
-
-static void reap_child(struct real_process *process)
-{
-    while (syscall(SYS_wait4, process->child, NULL, 0, NULL) < 0 && errno == EINTR)
-        continue;
-    process->child = 0;
 }
 
 static void end_process(struct real_process *process)
@@ -213,13 +232,13 @@ static void end_process(struct real_process *process)
         if (process->directory.size > 0)
             directory_remove(process->directory.data);
 
-        if (process->child != 0) {
-            kill(-process->child, SIGKILL);
-            reap_child(process);
-        }
-
-        /* A detached process kills itself when its input is shut down. */
+        /* A keeper's process kills itself when its input is shut down. */
         syscall(SYS_shutdown, process->input, SHUT_RDWR);
+        if (process->child != 0 && !process->has_keeper)
+            kill(-process->child, SIGKILL);
+        while (process->child != 0 && syscall(SYS_wait4, process->child, NULL, __WALL, NULL) < 0 &&
+               errno == EINTR)
+            continue;
     }
 
     close_descriptor(process->input);
@@ -228,9 +247,23 @@ static void end_process(struct real_process *process)
     free(process);
 }
 
+static void explain_missing_library(int errors_fd, struct buffer *error)
+{
+    char text[400];
+    ssize_t size = pread(errors_fd, text, sizeof(text), 0);
+
+    if (size <= 0) {
+        buffer_add_text(error, "it does not load a preloaded library; use a dynamically linked "
+                               "disque-server for this architecture that is not setuid");
+        return;
+    }
+    buffer_add_text(error, "it does not start with a preloaded library, but prints: ");
+    text_add_printable(error, bytes_trim((struct bytes){text, (size_t)size}));
+}
+
 /* The process creates its own directory, because nothing would remove one that the host had created just
  * before it was killed. Returns false and appends the reason to `error` on failure. */
-static bool receive_directory(struct real_process *process, struct buffer *error)
+static bool receive_directory(struct real_process *process, int errors_fd, struct buffer *error)
 {
     struct buffer frame = {0};
     struct record record;
@@ -238,8 +271,7 @@ static bool receive_directory(struct real_process *process, struct buffer *error
     struct bytes records = buffer_bytes(&frame);
 
     if (!has_answered || !record_read(&records, &record))
-        buffer_add_text(error, "it does not load a preloaded library; use a dynamically linked "
-                               "disque-server for this architecture that is not setuid");
+        explain_missing_library(errors_fd, error);
     else if (record.type == YIELD_DIRECTORY)
         buffer_add_bytes(&process->directory, record.data);
     else
@@ -253,20 +285,19 @@ static bool receive_directory(struct real_process *process, struct buffer *error
 static bool start_process(const struct process_host *host, const struct real_launch *launch,
                           struct real_process *process, struct buffer *error)
 {
-    struct inherited inherited = {-1, -1, -1};
+    struct inherited inherited = {-1, -1, -1, -1};
     int rc = open_descriptors(process, &inherited) ? start_child(host, launch, &inherited, process) : errno;
 
     close_descriptor(inherited.input);
     close_descriptor(inherited.output);
     close_descriptor(inherited.library);
-    if (rc != 0) {
+    if (rc != 0)
         buffer_add_text(error, strerror(rc));
-        return false;
-    }
 
-    if (host->parentage == REAL_DETACHED)
-        reap_child(process);
-    if (!receive_directory(process, error))
+    bool has_started = rc == 0 && receive_directory(process, inherited.errors, error);
+
+    close_descriptor(inherited.errors);
+    if (!has_started)
         return false;
 
     if (!write_files(process, launch)) {
@@ -283,6 +314,7 @@ static struct real_process *spawn_process(const struct real_host *base, const st
     struct real_process *process = xcalloc(1, sizeof(*process));
 
     process->owner = getpid();
+    process->has_keeper = host->parentage == REAL_DETACHED;
     process->input = -1;
     process->output = -1;
     if (start_process(host, launch, process, error))
@@ -297,11 +329,19 @@ static bool exchange_frames(struct real_process *process, struct bytes input, st
     return frame_send(process->input, input) && frame_receive(process->output, output);
 }
 
+static bool has_died(const struct real_process *process)
+{
+    char byte;
+
+    return syscall(SYS_recvfrom, process->output, &byte, 1, MSG_PEEK | MSG_DONTWAIT, NULL, NULL) == 0;
+}
+
 void process_host_init(struct process_host *host, const char *executable, enum real_parentage parentage)
 {
     *host = (struct process_host){
         .base = {.spawn = spawn_process,
                  .exchange = exchange_frames,
+                 .has_died = has_died,
                  .read_file = read_file,
                  .end = end_process},
         .executable = executable,

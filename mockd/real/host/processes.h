@@ -8,7 +8,7 @@
 
 enum real_parentage {
     REAL_CHILDREN, /* the processes are children of this one, which reaps them */
-    REAL_DETACHED, /* they are not, because the program under test may wait for all of its own children */
+    REAL_DETACHED, /* each has a keeper, because the program under test may wait for its own children */
 };
 
 struct process_host {

@@ -66,7 +66,6 @@ void disque_find_symbols(void)
     FIND(getMemoryWarningLevel);
     FIND(aofGetStateString);
     FIND(bioPendingJobsOfType);
-    FIND(randomTimeError);
 }
 
 void *disque_get_loop(void)

@@ -56,7 +56,6 @@ struct disque {
     int (*getMemoryWarningLevel)(void);
     const char *(*aofGetStateString)(void);
     unsigned long long (*bioPendingJobsOfType)(int type);
-    void *randomTimeError;
 };
 
 extern struct disque disque;

@@ -17,7 +17,9 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-static void *watch_input(void *directory)
+static const char *directory; /* NULL if it could not be created */
+
+void lifetime_await_end(void)
 {
     struct pollfd input = {.fd = REAL_INPUT_FD, .events = POLLRDHUP};
 
@@ -27,7 +29,12 @@ static void *watch_input(void *directory)
     if (directory != NULL)
         directory_remove(directory);
     kill(0, SIGKILL); /* the host has given the process a group of its own */
-    return NULL;
+    _exit(EXIT_FAILURE);
+}
+
+static void *watch_input(void *ctx)
+{
+    lifetime_await_end();
 }
 
 /* A socket of the test that stayed open here would not close when the test closes it. */
@@ -50,17 +57,8 @@ static void close_inherited_descriptors(void)
     closedir(descriptors);
 }
 
-/* Continues in a grandchild of the host, while the host reaps its child. */
-static void detach_from_host(void)
-{
-    pid_t pid = rewrite_fork_unnoticed();
-
-    if (pid != 0)
-        _exit(pid > 0 ? EXIT_SUCCESS : EXIT_FAILURE);
-}
-
 /* Enters the directory, and sends all output to the log in it. Returns false and sets errno on failure. */
-static bool enter_directory(const char *directory)
+static bool enter_directory(void)
 {
     if (syscall(SYS_chdir, directory) != 0)
         return false;
@@ -83,29 +81,19 @@ const char *lifetime_begin(void)
     if (template == NULL)
         _exit(EXIT_FAILURE);
     close_inherited_descriptors();
-    if (getenv(REAL_DETACH_VARIABLE) != NULL)
-        detach_from_host();
 
     /* Disque overwrites the environment with its process title, so the thread needs a copy. */
-    char *directory = mkdtemp(xmemdup(template, strlen(template) + 1));
-    int error = directory != NULL && enter_directory(directory) ? 0 : errno;
-    int thread_error = pthread_create(&watcher, NULL, watch_input, directory);
+    directory = mkdtemp(xmemdup(template, strlen(template) + 1));
+
+    int error = directory != NULL && enter_directory() ? 0 : errno;
+    int thread_error = pthread_create(&watcher, NULL, watch_input, NULL);
 
     if (error == 0 && thread_error == 0)
         return directory;
 
-    /* The host does not learn the path from a process that refuses to run. */
-    if (directory != NULL)
-        directory_remove(directory);
     if (error != 0)
         turn_refuse("cannot write to %s: %s", template, strerror(error));
     turn_refuse("cannot start a thread in it");
-}
-
-void lifetime_await_end(void)
-{
-    for (;;)
-        pause();
 }
 
 /* Stays alive after Disque has exited, so that the files are still removed if the host is killed now. */

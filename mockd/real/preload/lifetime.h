@@ -10,6 +10,7 @@
  * thread. Returns the directory's path. */
 const char *lifetime_begin(void);
 
+/* Does the same as that thread. */
 _Noreturn void lifetime_await_end(void);
 
 #endif

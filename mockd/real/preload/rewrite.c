@@ -23,16 +23,10 @@ bool rewrite_is_child(void)
     return is_child;
 }
 
-pid_t rewrite_fork_unnoticed(void)
-{
-    pid_t (*libc_fork)(void) = dlsym(RTLD_NEXT, "fork");
-
-    return libc_fork();
-}
-
 OVERRIDE(pid_t, fork, (void))
 {
-    pid_t pid = rewrite_fork_unnoticed();
+    pid_t (*libc_fork)(void) = dlsym(RTLD_NEXT, "fork");
+    pid_t pid = libc_fork();
 
     if (pid > 0)
         running_child = pid;

@@ -12,9 +12,6 @@
 
 bool rewrite_is_child(void);
 
-/* Calls libc's fork, without taking the child for a rewrite. */
-pid_t rewrite_fork_unnoticed(void);
-
 /* Sets the epoll events that Disque awaits on one of its pipes to the child. */
 void rewrite_watch_pipe(int fd, uint32_t events);
 

@@ -47,21 +47,30 @@ static int draw(struct rng *rng, const char *purpose)
     return (int)rng_next_below(rng, (uint64_t)RAND_MAX + 1);
 }
 
-static bool is_in_jitter_function(const void *address)
+/* Disque calls rand to shuffle the nodes, and for its jitter. Link-time optimization copies the latter into
+ * many functions, whereas at most one gets a copy of the shuffle. */
+static bool is_in_shuffle(const void *address)
 {
-    /* dladdr searches all symbols, so remember its answers. Disque has only two callers of rand. */
-    static const void *jitter_caller;
-    static const void *other_caller;
     Dl_info info;
 
-    if (address == jitter_caller || address == other_caller)
-        return address == jitter_caller;
+    if (dladdr(address, &info) == 0 || info.dli_sname == NULL)
+        return false;
+    return strcmp(info.dli_sname, "clusterShuffleReachableNodes") == 0 ||
+           strcmp(info.dli_sname, "clusterReplicateJob") == 0;
+}
 
-    if (dladdr(address, &info) != 0 && info.dli_saddr == disque.randomTimeError)
-        jitter_caller = address;
-    else
-        other_caller = address;
-    return address == jitter_caller;
+static bool is_call_for_jitter(const void *address)
+{
+    /* dladdr searches all symbols, so remember its answers. */
+    static struct caller {
+        const void *address;
+        bool is_for_jitter;
+    } callers[61];
+    struct caller *caller = &callers[(uintptr_t)address % ARRAY_LEN(callers)];
+
+    if (caller->address != address)
+        *caller = (struct caller){address, !is_in_shuffle(address)};
+    return caller->is_for_jitter;
 }
 
 OVERRIDE(int, rand, (void))
@@ -69,7 +78,7 @@ OVERRIDE(int, rand, (void))
     enum { JITTER_RANGE_MS = 500 };
     static struct rng rng;
 
-    if (!is_in_jitter_function(__builtin_return_address(0)))
+    if (!is_call_for_jitter(__builtin_return_address(0)))
         return draw(&rng, "rand");
 
     /* Disque subtracts half of the range. The stream is the model's, so that their runs are comparable. */
