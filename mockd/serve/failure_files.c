@@ -158,6 +158,20 @@ static bool has_no_requests(const struct log *log)
     return true;
 }
 
+/* A service that crashes at startup is a likely reason why there were no requests. */
+static void print_own_exits(const struct services *services)
+{
+    LIST_FOR_EACH (const struct supervised_service, service, &services->list, in_list) {
+        struct buffer line = {0};
+
+        if (service->own_exit_count == 0)
+            continue;
+        service_print_own_exits(service, &line);
+        text_printf(stderr, "%s\n", line.data);
+        buffer_fini(&line);
+    }
+}
+
 void failure_files_print(struct mockd *cluster, const char *test_name)
 {
     struct failure failure = {0};
@@ -166,6 +180,7 @@ void failure_files_print(struct mockd *cluster, const char *test_name)
     cluster->recording->has_test_failed = true;
     if (has_no_requests(&cluster->log)) {
         fputs("no job was added, and no node received a request\n", stderr);
+        print_own_exits(&cluster->services);
         return;
     }
 
