@@ -94,6 +94,7 @@ WORKLOADS = {
     "idle_daemon": partial(run_skip, []),
     "idle_node_down": partial(run_skip, ["crash C"]),
     "idle_cmocka": partial(run_fixture, "idle"),
+    "idle_long_poll": partial(run_fixture, "long_poll"),
     "cmocka_timers": partial(run_fixture, "timers"),
     "link_ramp": run_link_ramp,
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests on three nodes that add, fetch and acknowledge JOBS jobs, for counting what the C fixtures cost.
  *
- * The workload `idle` instead waits for JOBS seconds, and `timers` fires JOBS timers.
+ * The workloads `idle` and `long_poll` instead wait for JOBS seconds, and `timers` fires JOBS timers.
  *
- * usage: bench-fixture libevent|hiredis|pool|lab|idle|timers JOBS */
+ * usage: bench-fixture libevent|hiredis|pool|lab|idle|long_poll|timers JOBS */
 #include "disq/outbox.h"
 #include "mockd/cmocka.h"
 #include "mockd/lab.h"
@@ -89,12 +89,11 @@ static void pool(void **state)
         redisFree(connections[i]);
 }
 
-static void idle(void **state)
+static void run_idle_worker(struct mockd_fixture *f, int64_t poll_ms)
 {
-    struct mockd_fixture *f = *state;
     struct disq *client = disq_new(&(struct disq_options){.nodes = f->nodes});
-    struct disq_worker *worker =
-        disq_worker_new(client, &(struct disq_worker_options){.queue = "q", .handler = handle_job});
+    struct disq_worker *worker = disq_worker_new(
+        client, &(struct disq_worker_options){.queue = "q", .handler = handle_job, .poll_ms = poll_ms});
     struct disq_libevent *adapter = disq_libevent_new_worker(f->base, client, worker, NULL, NULL);
     char script[64];
 
@@ -104,6 +103,16 @@ static void idle(void **state)
     disq_libevent_free(adapter);
     disq_worker_free(worker);
     disq_free(client);
+}
+
+static void idle(void **state)
+{
+    run_idle_worker(*state, 1000);
+}
+
+static void long_poll(void **state)
+{
+    run_idle_worker(*state, 30000);
 }
 
 static void on_timer(evutil_socket_t fd, short what, void *ctx)
@@ -147,12 +156,16 @@ static void lab(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        mockd_unit_test(libevent, .cluster.nodes = 3), mockd_unit_test(hiredis, .cluster.nodes = 3),
-        mockd_unit_test(pool, .cluster.nodes = 3),     mockd_unit_test(idle, .cluster.nodes = 3),
-        mockd_unit_test(timers, .cluster.nodes = 3),   cmocka_unit_test(lab),
+        mockd_unit_test(libevent, .cluster.nodes = 3),
+        mockd_unit_test(hiredis, .cluster.nodes = 3),
+        mockd_unit_test(pool, .cluster.nodes = 3),
+        mockd_unit_test(idle, .cluster.nodes = 3),
+        mockd_unit_test(timers, .cluster.nodes = 3),
+        mockd_unit_test(long_poll, .cluster.nodes = 3),
+        cmocka_unit_test(lab),
     };
 
-    require(argc == 3, "usage: bench-fixture libevent|hiredis|pool|lab|idle|timers JOBS");
+    require(argc == 3, "usage: bench-fixture libevent|hiredis|pool|lab|idle|long_poll|timers JOBS");
     job_count = strtol(argv[2], NULL, 10);
     memset(body, 'x', BODY_SIZE);
     cmocka_set_test_filter(argv[1]);
