@@ -326,22 +326,32 @@ static void blame_endless_work(const struct mockd *cluster, const struct mockd_s
     buffer_fini(&queue);
 }
 
-void progress_explain_limit(const struct mockd *cluster, const struct mockd_step *step,
-                            struct step_outcome *outcome)
+static void report_limit(const struct mockd *cluster, const struct progress *progress,
+                         struct step_outcome *outcome)
 {
-    const struct progress *progress = &step->progress;
-    const char *const limits[] = {
-        [PROGRESS_OUT_OF_REAL_TIME] = progress->stall.has_extra_minute ? "two minutes" : "a minute",
+    static const char *const limits[] = {
+        [PROGRESS_OUT_OF_REAL_TIME] = "a minute",
         [PROGRESS_OUT_OF_CLUSTER_TIME] = "20 virtual minutes",
         [PROGRESS_OUT_OF_WAITS] = "100 waits for a DELAY, RETRY or timed fault",
         [PROGRESS_OUT_OF_DAYS] = "30 virtual days",
         [PROGRESS_OUT_OF_JOBS] = "10,000 finished or redelivered jobs",
     };
-    const char *limit = limits[progress->state];
+    int real_minutes = (int)((cluster->loop->real_us - progress->stall.started_real_us) / MINUTE_US);
 
-    if (limit != NULL && !step->has_within)
-        step_append_actual(outcome, "; no progress in %s, which is the limit without `within`", limit);
+    if (progress->state == PROGRESS_OUT_OF_REAL_TIME && real_minutes > 1)
+        step_append_actual(outcome, "; no progress in %d minutes", real_minutes);
+    else
+        step_append_actual(outcome, "; no progress in %s", limits[progress->state]);
+    step_append_actual(outcome, ", which is the limit without `within`");
+}
 
+void progress_explain_limit(const struct mockd *cluster, const struct mockd_step *step,
+                            struct step_outcome *outcome)
+{
+    const struct progress *progress = &step->progress;
+
+    if (progress->state != PROGRESS_WAITING && !step->has_within)
+        report_limit(cluster, progress, outcome);
     if (progress->state == PROGRESS_OUT_OF_WAITS || progress->state == PROGRESS_OUT_OF_DAYS)
         blame_endless_work(cluster, step, outcome);
     if (progress->state == PROGRESS_OUT_OF_REAL_TIME && step->time_mode == TIME_MANUAL)

@@ -429,7 +429,7 @@ TEST(slow_skips_add_at_most_five_minutes, struct fixture *f)
     run_slowly_until_reply(f->control, 1 * SECONDS, 7 * MINUTES);
 
     assert_in_range(f->real_us - start_us, 6 * MINUTES, 6 * MINUTES + 5 * SECONDS);
-    assert_starts_with(receive_reply(f->control), "-FAILED ");
+    assert_contains(receive_reply(f->control), "no progress in 6 minutes");
 }
 
 /* ---- The manual clock ---- */
@@ -548,8 +548,7 @@ TEST(extra_minute_allows_six_abandonments, struct fixture *f)
 
     receive_reply(worker);
     send_blocking(worker, "GETJOB FROM mail");
-    assert_matches(await_reply_after(f, HOLD_LIMIT_US - MARGIN_US),
-                   "-FAILED *handler_timeout*in two minutes*");
+    assert_matches(await_reply_after(f, HOLD_LIMIT_US - MARGIN_US), "-FAILED *handler_timeout*in 2 minutes*");
 }
 
 TEST(redelivered_job_gets_half_a_second_under_within, struct fixture *f)
