@@ -3,6 +3,7 @@
  * in which a replay must send and receive them. */
 #include "mockd/cluster/recording.h"
 
+#include "mockd/base/polling.h"
 #include "mockd/base/reply.h"
 #include "mockd/cluster/ledger.h"
 #include "mockd/command/client_timer.h"
@@ -351,8 +352,29 @@ static bool is_session_delayed(const struct session *session)
 
 static void record_reply(struct recording *recording, struct recorded_conn *conn, struct bytes reply)
 {
-    recording_add_event(recording, conn, RECORDED_REPLY, reply);
+    struct recorded_event *event = recording_add_event(recording, conn, RECORDED_REPLY, reply);
+
     conn->unsent_replies++;
+    if (conn->pending_idle_size > 0) {
+        conn->pending_idle_size -= reply.size;
+        recording_mark_idle_poll(recording, event);
+    }
+}
+
+/* Returns true if the connection's latest request, whose output this is, was an idle poll. */
+static bool is_idle_poll(const struct recorded_conn *conn, struct bytes output)
+{
+    const struct recorded_event *request = conn->last_request;
+
+    if (!is_idle_reply(output) || request == NULL)
+        return false;
+    if (request->failure != NULL || conn->session->client.is_monitor)
+        return false;
+
+    /* Behind another kind of reply, record_reply could not tell which one is the poll's. */
+    if (conn->pending_output.size > conn->pending_idle_size)
+        return false;
+    return is_polling_command(recording_get_command_name(request));
 }
 
 /* Records each complete reply in the connection's pending output, except in its last `unsent` bytes. */
@@ -384,6 +406,10 @@ static void on_output(void *ctx, struct session *session, struct bytes output)
     struct recorded_conn *conn = find_or_create_conn(ctx, session);
 
     conn->has_new_output = true;
+    if (is_idle_poll(conn, output)) {
+        recording_mark_idle_poll(ctx, conn->last_request);
+        conn->pending_idle_size += output.size;
+    }
 
     /* Sending the next request early is harmless if it has already arrived or must wait anyway. */
     conn->can_pipeline = resp_unread_size(&session->reader) > 0 || session_is_reply_delayed(session);
