@@ -23,7 +23,9 @@ def flatten(output):
 @pytest.fixture
 def control(program, scn):
     """A function that sends commands to the control port of a new mockd, and returns the replies."""
-    mockd = program(scn.path.with_name("mockd")).start("--port 0 --control 0 --clock manual", stdout=-1)
+    mockd = program(scn.path.with_name("mockd")).start(
+        "--nodes 3 --port 0 --control 0 --clock manual", stdout=-1
+    )
     port = json.loads(mockd.stdout.readline())["control"]
 
     def send(*commands):

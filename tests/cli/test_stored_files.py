@@ -25,6 +25,7 @@ WRONG_REPLIES = {
     "job-expires-before-request": 12,
     "job-expires-during-freeze": 15,
 }
+FAILED_TESTS = STORED / "format-5/failed-tests"
 RECORDINGS = [path for path in sorted(STORED.glob("*/recordings/*.scn")) if path.stem not in WRONG_REPLIES]
 
 
@@ -73,6 +74,17 @@ def test_recording_replays(scn, recording, transport):
     output = scn.passes(f"run --transport {transport}", recording)
 
     output.assert_lines("*replayed)", "1 passed, 0 failed")
+
+
+@pytest.mark.parametrize(
+    "name, error", [("failed-step", "this step: expected"), ("failed-assertion", "failed\n")]
+)
+def test_replay_of_failed_test_fails(scn, name, error):
+    output = scn.fails("run", FAILED_TESTS / f"{name}.scn")
+
+    assert "the recorded test failed" in output
+    assert error in output
+    assert "diverged" not in output
 
 
 @pytest.mark.parametrize("name, line", WRONG_REPLIES.items())
