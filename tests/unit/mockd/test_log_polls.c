@@ -65,14 +65,17 @@ static void run_idle_history(struct mockd *cluster)
 {
     poll_queue(cluster, "abandoned", IDLE_SECONDS);
     run_client(cluster, "A.producer",
-               "ADDJOB idle a 0 DELAY 5000\r\nADDJOB abandoned b 0\r\nADDJOB twice c 0 RETRY 100\r\n");
+               "ADDJOB idle a 0 DELAY 5000\r\n"
+               "ADDJOB abandoned b 0 REPLICATE 1\r\n"
+               "ADDJOB twice c 0 REPLICATE 1\r\n");
     run_client(cluster, "A.first", "GETJOB FROM twice\r\n");
     poll_queue(cluster, "idle", IDLE_SECONDS);
     run_client(cluster, "A.second", "GETJOB FROM twice\r\n");
 
     run_passing_steps(cluster, "partition A | B");
-    run_client(cluster, "B.producer", "ADDJOB expired d 0 REPLICATE 1 TTL 200\r\n");
-    poll_queue(cluster, "expired", IDLE_SECONDS);
+    run_client(cluster, "B.producer", "ADDJOB expired d 0 REPLICATE 1 TTL 20\r\n");
+    poll_queue(cluster, "expired", 30);
+    run_passing_steps(cluster, "heal");
     poll_queue(cluster, "idle", IDLE_SECONDS);
 }
 

@@ -4,6 +4,7 @@
 
 #include "mockd/cluster/cluster.h"
 #include "mockd/cluster/ledger.h"
+#include "mockd/cluster/recording.h"
 #include "tests/support/control_fixture.h"
 
 /* Leaves A with two clients, two queues and the first of the producer's jobs. */
@@ -76,6 +77,39 @@ TEST(log_fails_instead_of_omitting_events, struct fixture *f)
     assert_contains(query(f->control, "log"), "-ERR the event log has discarded");
     assert_contains(query(f->control, "log 1000"), "-ERR the event log has discarded");
     assert_contains(query(f->control, "log 1"), "A accepts");
+}
+
+static void send_pings(struct conn *client, int count)
+{
+    for (int i = 0; i < count; i++)
+        assert_query(client, "PING", "+PONG");
+}
+
+TEST(log_fails_instead_of_omitting_idle_polls, struct fixture *f)
+{
+    f->cluster->log.half_size_max = 1024;
+    send_pings(new_client(f, "A"), 100);
+
+    assert_false(log_is_truncated(&f->cluster->log));
+    assert_contains(query(f->control, "log"), "-ERR the event log has discarded");
+    assert_contains(query(f->control, "log 1"), "+PONG");
+}
+
+TEST(requests_stay_in_order_when_polls_are_evicted, struct fixture *f)
+{
+    struct conn *client = new_client(f, "A");
+
+    assert_query(f->control, "keep-requests", "0");
+    send_pings(client, 1);
+    assert_query(client, "QLEN mail", "0");
+    send_pings(client, 50);
+    const char *whole = query(f->control, "requests");
+
+    f->cluster->recording->size_max = 1024;
+    assert_ok(f->control, "refuse B"); /* any new event starts the eviction */
+
+    assert_true(f->cluster->recording->dropped_polls > 1);
+    assert_string_equal(query(f->control, "requests"), whole);
 }
 
 /* Completes a job whose body has four bytes. */
