@@ -93,15 +93,7 @@ __attribute__((flatten)) void *map_get(const struct map *map, struct bytes key)
     return find_entry(map, key);
 }
 
-static void insert_link(struct map *map, struct map_link *link)
-{
-    struct map_link **head = find_bucket(map, map->key_of(link_to_entry(map, link)));
-
-    link->next = *head;
-    *head = link;
-}
-
-/* Changes the number of buckets and rehashes every entry. */
+/* Changes the number of buckets and rehashes every entry. Recordings depend on the resulting order. */
 static void resize_map(struct map *map, size_t size)
 {
     struct map_link **old_buckets = map->buckets;
@@ -110,13 +102,15 @@ static void resize_map(struct map *map, size_t size)
     map->size = size;
     map->buckets = xcalloc(map->size, sizeof(struct map_link *));
 
-    for (size_t i = 0; i < old_size; i++) {
-        struct map_link *link = old_buckets[i];
+    for (size_t i = old_size; i > 0; i--) {
+        struct map_link *link = old_buckets[i - 1];
 
         while (link != NULL) {
             struct map_link *next = link->next;
+            struct map_link **head = find_bucket(map, map->key_of(link_to_entry(map, link)));
 
-            insert_link(map, link);
+            link->next = *head;
+            *head = link;
             link = next;
         }
     }
@@ -128,7 +122,14 @@ void map_add(struct map *map, void *entry)
     assert(map_get(map, map->key_of(entry)) == NULL);
     if (map->count == map->size)
         resize_map(map, map->size == 0 ? SIZE_MIN : map->size * 2);
-    insert_link(map, entry_to_link(map, entry));
+
+    /* Jobs mostly leave oldest first, so appending keeps their lookups away from other, uncached entries. */
+    struct map_link **end = find_bucket(map, map->key_of(entry));
+
+    while (*end != NULL)
+        end = &(*end)->next;
+    *end = entry_to_link(map, entry);
+    (*end)->next = NULL;
     map->count++;
 }
 
@@ -158,14 +159,21 @@ bool map_shrink_if_sparse(struct map *map)
     return true;
 }
 
+static void visit_newest_first(const struct map *map, struct map_link *link, map_visit_fn *visit, void *ctx)
+{
+    if (link == NULL)
+        return;
+    visit_newest_first(map, link->next, visit, ctx);
+    visit(ctx, link_to_entry(map, link));
+}
+
 uint64_t map_scan(const struct map *map, uint64_t cursor, map_visit_fn *visit, void *ctx)
 {
     if (map->count == 0)
         return 0;
 
     cursor &= map->size - 1;
-    for (struct map_link *link = map->buckets[cursor]; link != NULL; link = link->next)
-        visit(ctx, link_to_entry(map, link));
+    visit_newest_first(map, map->buckets[cursor], visit, ctx);
 
     /* Count with the bits reversed. The buckets that one splits into are then visited consecutively, so a
      * cursor stays valid when the map is resized. */
