@@ -27,7 +27,6 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/select.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -42,6 +41,7 @@ struct virtual_net {
 
     struct real_waits real_waits;
     uint64_t checked_activity; /* the loop's `activity` when we last examined the children */
+    struct buffer known_fds;   /* for watches_other_descriptors: a Boolean byte for each descriptor */
 };
 
 /* A socket pair whose node's end is still open. */
@@ -319,37 +319,42 @@ static bool await_children(struct virtual_net *net)
     return true;
 }
 
-/* The casts suit the macros of both glibc and musl. A descriptor that does not fit counts as unknown. */
-static void add_known_descriptor(void *known, int fd)
+static void add_known_descriptor(void *ctx, int fd)
 {
-    if (fd < FD_SETSIZE)
-        FD_SET((uint16_t)fd, (fd_set *)known);
+    struct buffer *known = ctx;
+
+    while (known->size <= (size_t)fd)
+        buffer_add_char(known, false);
+    known->data[fd] = true;
 }
 
-static bool has_unknown_descriptor(const struct event *event, void *known)
+static bool has_unknown_descriptor(const struct event *event, void *ctx)
 {
+    const struct buffer *known = ctx;
     int fd = event_get_fd(event);
 
     if (event_peek_is_internal(event) || (event_get_events(event) & (EV_READ | EV_WRITE | EV_CLOSED)) == 0)
         return false;
-    return fd >= FD_SETSIZE || !FD_ISSET((uint16_t)fd, (fd_set *)known);
+    return (size_t)fd >= known->size || !known->data[fd];
 }
 
 /* Returns true if the event loop watches anything but the nodes' ports and socket pairs. */
-static bool watches_other_descriptors(const struct virtual_net *net)
+static bool watches_other_descriptors(struct virtual_net *net)
 {
-    fd_set known;
+    struct buffer *known = &net->known_fds;
 
-    FD_ZERO(&known);
-    node_ports_visit_sockets(net->ports, add_known_descriptor, &known);
+    if (known->size > 0)
+        memset(known->data, false, known->size);
+
+    node_ports_visit_sockets(net->ports, add_known_descriptor, known);
     LIST_FOR_EACH (struct pair, pair, &net->pairs, in_net) {
-        add_known_descriptor(&known, pair->node_fd);
+        add_known_descriptor(known, pair->node_fd);
 
         /* The program may have reused the number of a descriptor that it has closed. */
         if (pair->session != NULL && !pair->session->has_input_ended)
-            add_known_descriptor(&known, pair->client_fd);
+            add_known_descriptor(known, pair->client_fd);
     }
-    return event_peek_has_descriptor(net->time->base, has_unknown_descriptor, &known);
+    return event_peek_has_descriptor(net->time->base, has_unknown_descriptor, known);
 }
 
 bool virtual_net_prepare_to_skip(struct virtual_net *net)
@@ -454,6 +459,7 @@ void virtual_net_free(struct virtual_net *net)
         pair_drain_and_free(pair);
     ready_set_fini(&net->node_ends);
     real_waits_fini(&net->real_waits);
+    buffer_fini(&net->known_fds);
     thread_net = NULL;
     free(net);
 }
