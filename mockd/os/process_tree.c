@@ -3,7 +3,6 @@
 
 #include "mockd/base/bytes.h"
 
-#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -137,32 +136,36 @@ struct process_list process_tree_list_descendants(pid_t root)
     return descendants;
 }
 
-bool process_tree_holds_socket(pid_t thread, ino_t inode)
+bool process_tree_has_socket_at(pid_t thread, int fd, ino_t inode)
 {
     char path[PATH_SIZE];
     char wanted[32];
-    bool is_held = false;
+    char link[sizeof(wanted)];
 
-    snprintf(path, sizeof(path), "/proc/%d/fd", thread);
+    snprintf(path, sizeof(path), "/proc/%d/fd/%d", thread, fd);
     snprintf(wanted, sizeof(wanted), "socket:[%llu]", (unsigned long long)inode);
 
-    DIR *directory = opendir(path);
+    ssize_t size = readlink(path, link, sizeof(link));
 
-    if (directory == NULL)
-        return false;
+    return size > 0 && bytes_equal_text((struct bytes){link, (size_t)size}, wanted);
+}
 
-    int fd = dirfd(directory);
-    const struct dirent *entry;
+int process_tree_find_socket(pid_t thread, ino_t inode)
+{
+    char path[PATH_SIZE];
 
-    assert(fd >= 0);
-    while (!is_held && (entry = readdir(directory)) != NULL) {
-        char link[sizeof(wanted)];
-        ssize_t size = readlinkat(fd, entry->d_name, link, sizeof(link));
+    snprintf(path, sizeof(path), "/proc/%d/fd", thread);
 
-        is_held = size > 0 && bytes_equal_text((struct bytes){link, (size_t)size}, wanted);
+    struct id_list fds = process_tree_list_ids(path);
+    int found = -1;
+
+    /* A new socket usually has the highest number. */
+    for (size_t i = fds.count; i > 0 && found < 0; i--) {
+        if (process_tree_has_socket_at(thread, fds.ids[i - 1], inode))
+            found = fds.ids[i - 1];
     }
-    closedir(directory);
-    return is_held;
+    free(fds.ids);
+    return found;
 }
 
 /* ---- Starting and killing ---- */

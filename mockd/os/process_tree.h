@@ -48,8 +48,9 @@ struct process_list process_tree_list_all(void);
 struct process_list process_tree_select_descendants(const struct process_list *all, pid_t root);
 struct process_list process_tree_list_descendants(pid_t root);
 
-/* A process ID stands for the process's main thread. */
-bool process_tree_holds_socket(pid_t thread, ino_t inode);
+/* Returns a descriptor of the thread for the socket, or -1. A process ID stands for its main thread. */
+int process_tree_find_socket(pid_t thread, ino_t inode);
+bool process_tree_has_socket_at(pid_t thread, int fd, ino_t inode);
 
 /* Returns true if the caller is not permitted to see the thread's descriptors. */
 bool process_tree_is_hidden(pid_t thread);

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/server/peer_owner.h"
 
+#include "mockd/conn/loop.h"
 #include "mockd/conn/services.h"
 #include "mockd/os/kernel_io.h"
 #include "mockd/os/process_tree.h"
+#include "mockd/server/host.h"
+#include "mockd/server/recent_sockets.h"
 
 #include <linux/inet_diag.h>
 #include <linux/netlink.h>
@@ -79,6 +82,7 @@ static uint32_t find_peer_inode(int fd)
 
 struct search {
     uint32_t inode;
+    struct recent_sockets *recent;
     struct process_list processes; /* empty until a service needs them */
     bool is_found;
 
@@ -96,7 +100,7 @@ static void search_process(struct search *search, pid_t process)
 
     for (size_t i = 0; i < threads.count && !search->is_found && !has_seen_descriptors; i++) {
         /* The threads share their descriptors, so one that is still alive afterward has shown them all. */
-        search->is_found = process_tree_holds_socket(threads.ids[i], search->inode);
+        search->is_found = recent_sockets_search_thread(search->recent, threads.ids[i], search->inode);
 
         bool is_hidden = process_tree_is_hidden(threads.ids[i]);
         struct proc_stat thread = process_tree_read_stat(process, threads.ids[i]);
@@ -145,14 +149,15 @@ static const struct supervised_service *search_services(struct search *search,
 /* Returns the service that has the client's socket open, or NULL. If a process is exiting, waits until the
  * socket is certain to be closed or someone else's. It could otherwise take a job that nobody would release.
  */
-static const struct supervised_service *find_owner(struct services *services, uint32_t inode)
+static const struct supervised_service *search_until_certain(struct services *services,
+                                                             struct recent_sockets *recent, uint32_t inode)
 {
     const struct supervised_service *hidden = NULL;
     int misses = 0;
 
     /* A search can overlook a process that starts meanwhile, so it takes two to rule one out. */
     for (int i = 0; i < EXIT_POLLS_MAX && misses < 2; i++) {
-        struct search search = {.inode = inode};
+        struct search search = {.inode = inode, .recent = recent};
         const struct supervised_service *owner = search_services(&search, services);
 
         free(search.processes.items);
@@ -171,13 +176,52 @@ static const struct supervised_service *find_owner(struct services *services, ui
     return NULL;
 }
 
-const char *peer_owner_find_service(struct services *services, int fd)
+/* Returns the service whose process tree includes the thread, or NULL. */
+static const struct supervised_service *find_enclosing_service(const struct services *services, pid_t thread)
 {
+    for (pid_t id = thread; id != 0; id = process_tree_read_stat(id, id).parent) {
+        LIST_FOR_EACH (const struct supervised_service, service, &services->list, in_list) {
+            if (service->supervisor != NULL && service->pid == id)
+                return service;
+        }
+    }
+    return NULL;
+}
+
+/* Returns the service that has the client's socket open, or NULL. Tries the cheap places first. */
+static const struct supervised_service *find_owner(struct loop *loop, uint32_t inode)
+{
+    struct recent_sockets *recent = host_get_recent_sockets(loop);
+    pid_t holder = recent_sockets_find_holder(recent, inode);
+
+    /* The test is our parent, or with a C fixture, this process. Neither can be part of a service. */
+    pid_t parent = getppid();
+    pid_t self = getpid();
+
+    if (holder == 0) {
+        if (recent_sockets_search_thread(recent, parent, inode) ||
+            recent_sockets_search_thread(recent, self, inode))
+            return NULL;
+        return search_until_certain(loop->services, recent, inode);
+    }
+    if (holder == parent || holder == self)
+        return NULL;
+
+    /* The holder's ID may have been reused, so its ancestors decide, unless one exits while we look. */
+    const struct supervised_service *owner = find_enclosing_service(loop->services, holder);
+
+    return owner != NULL ? owner : search_until_certain(loop->services, recent, inode);
+}
+
+const char *peer_owner_find_service(struct loop *loop, int fd)
+{
+    const struct services *services = loop->services;
+
     if (list_is_empty(&services->list))
         return "";
 
     uint32_t inode = find_peer_inode(fd);
-    const struct supervised_service *owner = inode != 0 ? find_owner(services, inode) : NULL;
+    const struct supervised_service *owner = inode != 0 ? find_owner(loop, inode) : NULL;
 
     if (owner != NULL)
         return owner->name;

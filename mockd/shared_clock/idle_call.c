@@ -80,11 +80,11 @@ static bool has_foreign_peer(const struct blocked_call *call, ino_t inode)
 {
     ino_t peer = 0;
 
-    if (!find_peer(inode, &peer) || process_tree_holds_socket(getpid(), peer))
+    if (!find_peer(inode, &peer) || process_tree_find_socket(getpid(), peer) >= 0)
         return false;
 
     for (size_t i = 0; i < call->children->count; i++) {
-        if (process_tree_holds_socket(call->children->ids[i], peer))
+        if (process_tree_find_socket(call->children->ids[i], peer) >= 0)
             return false;
     }
     return true;

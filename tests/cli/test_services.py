@@ -196,6 +196,30 @@ class TestFaults:
 
 
 class TestNames:
+    def test_alternating_connections_are_named_after_their_owners(self, disque):
+        rounds = 3
+        script = f"""
+            for round in $(seq {rounds}); do
+                until [ -e $0$round ]; do sleep 0.01; done
+                exec {{fd}}<>/dev/tcp/127.0.0.1/{disque.ports["A"]}
+                echo QLEN $0 >&$fd
+                read -r <&$fd
+                echo $round
+            done
+            exec sleep 600
+        """
+        for name in ("left", "right"):
+            disque.start_service(name, ["bash", "-c", script, name], output=name)
+
+        for number in range(1, rounds + 1):
+            for name in ("left", "right"):
+                Path(f"{name}{number}").touch()
+                wait_until(lambda: len(read_words(name)) == number)
+            disque.command("A", "QLEN", "test")
+
+        owners = re.findall(r'A\.([a-z]*)\S* > "QLEN" "(\w+)"', "\n".join(disque.step("log")))
+        assert owners == [("left", "left"), ("right", "right"), ("", "test")] * rounds
+
     @pytest.mark.parametrize("host", ["127.0.0.1", "::1", "::ffff:127.0.0.1"])
     def test_connection_of_descendant_is_named(self, disque, host):
         try:
