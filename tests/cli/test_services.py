@@ -532,7 +532,7 @@ class TestCmocka:
         monkeypatch.setenv("FAULT", "fault worker on ACKJOB : execute-then kill")
         cmocka.passes("sends_mail", *WORKER, "correct")
         assert "killed just after it acknowledged" in cmocka.fails("sends_mail", *WORKER, "ack-first")
-        scn.passes("run mockd-failures")
+        assert "the recorded test failed" in scn.fails("run mockd-failures")
 
     def test_end_of_test_checks_service(self, cmocka):
         assert "status 3 after SIGTERM" in cmocka.fails("leaves_service_running")
