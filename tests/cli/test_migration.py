@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 TITLE = "# Recorded by mockd: 1 request in 1s"
-CURRENT_FORMAT = 4
+CURRENT_FORMAT = 5
 
 FORMAT_1 = {
     "random faults need not match": """
