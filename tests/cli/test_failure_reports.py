@@ -65,7 +65,7 @@ class TestReplay:
         assert "last" in re.search(r'"log": .*', Path("a.html").read_text())[0]
 
     def test_recording_keeps_quotes_of_client_name(self, control):
-        assert 'fault "A" optional : close' in control("""'fault "A" optional : close'""", "transcript")
+        assert 'fault "A" optional : close' in control("""'fault "A" optional : close'""", "report")
 
     def test_divergence_replaces_recorded_failure(self, scn):
         write_scenario(FAILED_TITLE, "cluster 1", "A> PING", "  +PING")
