@@ -105,3 +105,5 @@ TEST(invalid_options_are_not_skipped, struct fixture *f)
 {
     assert_starts_with(get_skip_reason(f, "3", "sead=7"), "-ERR");
 }
+
+RUN_TESTS
