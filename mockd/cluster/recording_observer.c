@@ -350,7 +350,7 @@ static bool is_session_delayed(const struct session *session)
     return session->throttle != NULL || client_is_frozen(&session->client);
 }
 
-static void record_reply(struct recording *recording, struct recorded_conn *conn, struct bytes reply)
+static inline void record_reply(struct recording *recording, struct recorded_conn *conn, struct bytes reply)
 {
     struct recorded_event *event = recording_add_event(recording, conn, RECORDED_REPLY, reply);
 
