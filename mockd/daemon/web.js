@@ -3,7 +3,7 @@
  * That log may lack its older events, so the node panels and diagnoses come from mockd instead. */
 
 const EVENTS_MAX = 20000; // maximum number of events kept, because longer logs render slowly
-const POLL_DELAY_MS = 100;
+const POLL_DELAY_MS = 250;
 const RECONNECT_DELAY_MS = 500;
 const STATE_DELAY_MS = 20; // time from new events to the request for the state
 const DIAGNOSIS_DELAY_MS = 1000;
