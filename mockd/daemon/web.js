@@ -28,7 +28,7 @@ function throttle(refresh, delayMs) {
             const beginMs = performance.now();
 
             await refresh();
-            await sleep(Math.min(performance.now() - beginMs, REST_MAX_MS)); // leaves time to mockd and the user
+            await sleep(Math.min(performance.now() - beginMs, REST_MAX_MS)); // leaves time for other work
         });
     };
 }
@@ -69,8 +69,8 @@ class LiveCluster {
         }
     }
 
-    /* Passes events to the page until the cluster is replaced or the connection is lost. A stream would occupy
-     * one of the six connections to mockd that a browser shares among all of its tabs. */
+    /* Passes events to the page until the cluster is replaced or the connection is lost. A stream would
+     * occupy one of the six connections to mockd that a browser shares among all of its tabs. */
     async followCluster() {
         let update = await this.status.watch(fetchEvents(""));
 
@@ -120,7 +120,7 @@ class LiveCluster {
         view.feed.limitEvents(EVENTS_MAX);
         view.feed.addFlushListener(() => this.onNewEvents());
         this.showState(state);
-        view.goTo({ ...readPlace(), address: "", follow: "" }); // followLink shows those once they have arrived
+        view.goTo({ ...readPlace(), address: "", follow: "" }); // followLink shows those later
         this.status.setConnected(true);
     }
 

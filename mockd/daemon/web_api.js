@@ -71,7 +71,7 @@ async function fetchState() {
     return (await fetchResource("state")).json();
 }
 
-/** @returns {Promise<string[]>} the diagnoses of kills and of lost and redelivered jobs, as in the event log */
+/** @returns {Promise<string[]>} the diagnoses of kills and of lost and redelivered jobs, as logged */
 async function fetchDiagnosisLines() {
     const text = await (await fetchResource("diagnoses")).text();
 

@@ -77,8 +77,8 @@ function getClientResult(state, isClient) {
  */
 
 /**
- * Creates a button that ignores the second click of a double click, by which time it may have another meaning,
- * or another such button may have taken its place.
+ * Creates a button that ignores the second click of a double click, by which time it may have another
+ * meaning, or another such button may have taken its place.
  * @param {string} text
  * @param {() => void} onClick
  */

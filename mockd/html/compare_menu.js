@@ -3,6 +3,7 @@
 
 const FILE_CHOICE = "file";
 const NO_CHOICE = "";
+const UNDER_MENU = 'under "Compare with…"';
 
 /** @typedef {Partial<FileRun>} ComparableRun */
 
@@ -75,7 +76,7 @@ class CompareMenu {
     /** @param {Place} place */
     askForFile(place) {
         this.awaitedPlace = place;
-        this.message.textContent = `This link compares the run with ${place.file}. Choose it under "Compare with…".`;
+        this.message.textContent = `This link compares the run with ${place.file}. Choose it ${UNDER_MENU}.`;
     }
 
     /** @param {File} file */
@@ -100,7 +101,7 @@ class CompareMenu {
             return;
         }
         this.choose(NO_CHOICE);
-        this.message.textContent = `${file.name} has ${count(runs.length, "run")}. Choose one under "Compare with…". ${warning}`;
+        this.message.textContent = `${file.name} has ${runs.length} runs. Choose one ${UNDER_MENU}. ${warning}`;
         this.select.focus();
     }
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* What a comparison sees of a log: the requests and replies of each connection, without the values that differ
- * between any two runs. */
+/* What a comparison sees of a log: the requests and replies of each connection, without the values that
+ * differ between any two runs. */
 
 /* For each command, matches the numbers in its reply that depend on the clock. The text of INFO, CLIENT LIST
  * and CLUSTER NODES is preceded by its size, which changes with them. */
@@ -119,8 +119,8 @@ class ComparedLog {
 const findCommand = (request) => request?.text.match(COMMAND_NAME)?.groups.name.toUpperCase();
 
 /**
- * A word that first appears in a request, such as a SHA-1 hash in a body, only looks like a node ID. CLUSTER is
- * the only command that takes a real one.
+ * A word that first appears in a request, such as a SHA-1 hash in a body, only looks like a node ID. CLUSTER
+ * is the only command that takes a real one.
  * @param {Log} log
  * @returns {Set<string>}
  */

@@ -117,8 +117,8 @@ class Comparison {
 
     /* ---- Showing it ---- */
 
-    /* Returns a mark for each log, or none. Timing is secondary, because no two runs on the wall clock have the
-     * same. */
+    /* Returns a mark for each log, or none. Timing is secondary, because no two runs on the wall clock have
+     * the same. */
     createMarks() {
         const className = "difference";
 

@@ -210,8 +210,9 @@ class Placement {
     }
 }
 
-/* Returns, for each log, the time by which each event is placed. The events at each pair of `levelIndices` get
- * a time of their own whatever their timestamps, and the others follow by the time since the last of those. */
+/* Returns, for each log, the time by which each event is placed. The events at each pair of `levelIndices`
+ * get a time of their own whatever their timestamps, and the others follow by the time since the last of
+ * those. */
 function alignTimes(logs, levelIndices) {
     const pauseBefore = ({ events }, i) => (i === 0 ? 0 : events[i].us - events[i - 1].us);
     const times = logs.map(() => []);

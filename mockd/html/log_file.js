@@ -19,7 +19,8 @@ const CLUSTER_START = /^\S+ cluster \d+(?: on real .*)?$/;
 const LINE_ENDING = /\r*\n\uFEFF?|\r/; // concatenated files leave a byte order mark after a line ending
 
 /**
- * Returns the runs in a file, or else a sentence that says why it has none. `warning` says if some are missing.
+ * Returns the runs in a file, or else a sentence that says why it has none. `warning` says if some are
+ * missing.
  * @param {File} file
  * @returns {Promise<{runs?: FileRun[], warning?: string, problem?: string}>}
  */
@@ -72,7 +73,7 @@ function parseReportData(texts) {
  * @returns {{runs?: FileRun[], warning?: string, problem?: string}}
  */
 function parseReportFile(fileName, text) {
-    /* The first element is the page's own script. DOMParser would log its style as a violation of the policy. */
+    /* The first element is the page's own script. DOMParser would report its style as a violation. */
     const elements = text.split(SCRIPT_END).slice(1);
     const { runs, isComplete } = parseReportData(elements.map((each) => textAfter(each, ">")));
 
