@@ -164,6 +164,7 @@ void service_record_end(struct supervised_service *service, struct loop *loop)
 static void forget_supervisor(struct supervised_service *service, struct loop *loop)
 {
     service->supervisor = NULL;
+    service->was_started = false;
     service->state = SERVICE_RUNNING; /* nobody is left to carry out an order */
     release_replies(service, loop);
 }
@@ -189,9 +190,10 @@ void services_detach_supervisor(struct loop *loop, const struct client *client)
         if (service->supervisor != client)
             continue;
 
-        forget_supervisor(service, loop);
-        service_log(loop->services, service, "lost its supervisor");
-        if (service->failure.size == 0)
+        if (service->was_started)
+            service_log(loop->services, service, "lost its supervisor");
+        if (service->was_started && service->failure.size == 0)
             buffer_printf(&service->failure, "service %s lost its supervisor", service->name);
+        forget_supervisor(service, loop);
     }
 }

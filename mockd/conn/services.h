@@ -40,6 +40,7 @@ struct supervised_service {
 
     struct client *supervisor; /* NULL in a replay, and once the supervisor has disconnected */
     int pid;                   /* root of the service's process tree; valid if there is a supervisor */
+    bool was_started;          /* true once the current supervisor has run the command */
     struct buffer failure;     /* why the service has ended for good, or empty */
 
     uint64_t own_exit_count;     /* exits that neither a fault nor the test ordered */
@@ -83,7 +84,8 @@ void services_record_stray_fault(struct services *services, const char *fault, c
 /* Records that the host cannot tell which connections belong to the service. */
 void services_record_hidden(struct services *services, const struct supervised_service *service);
 
-/* Fails the service of a control session that is closing, if it is still a supervisor. */
+/* Fails the service of a control session that is closing, if it has started that service and not stopped it.
+ */
 void services_detach_supervisor(struct loop *loop, const struct client *client);
 
 /* Returns true if the session belongs to a service's processes that have since ended. */

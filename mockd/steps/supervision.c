@@ -112,6 +112,7 @@ static void on_output(struct mockd *cluster, struct supervised_service *service,
 
 static void on_log(struct mockd *cluster, struct supervised_service *service, const char *text)
 {
+    service->was_started = true; /* that is the first event */
     service_log(&cluster->services, service, text);
     reply_status(&service->supervisor->out, "OK");
 }

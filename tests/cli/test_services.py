@@ -193,6 +193,7 @@ class TestFaults:
 
         worker.send_signal(signal.SIGUSR1)
         worker.finish(status=-signal.SIGUSR1)
+        disque.step("finish")  # no service was started, so none has lost its supervisor
 
 
 class TestNames:
