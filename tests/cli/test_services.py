@@ -523,7 +523,7 @@ class TestAttachedCmocka:
         output = cmocka.passes("custom_cluster true")
         assert (
             "--cluster '3 seed=7 job_id_seed=8 jitter=no joined=no clock=wall link_delay=2ms "
-            "config.maxclients=50 config.requirepass=PASSWORD'"
+            "config.requirepass=PASSWORD config.maxclients=50'"
         ) in output
         assert "opensesame" not in output
 
