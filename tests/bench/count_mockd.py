@@ -8,6 +8,7 @@ usage: count_mockd.py BUILD_DIR
 """
 
 import re
+import resource
 import subprocess
 import sys
 import tempfile
@@ -16,10 +17,23 @@ from functools import partial
 from pathlib import Path
 
 import redis
-from clusters import FIXTURE_OPTIONS, Load, start_mockd
+from clusters import FIXTURE_OPTIONS, Load, start_mockd, start_process, wait_until
 
 SMALL_JOBS = 320
 LARGE_JOBS = 1600
+DESCRIPTORS_MIN = 4096
+
+# usage: SERVICE PORT COUNT DONE_PATH. Opens COUNT connections, one after the other, and keeps them.
+SERVICE = """
+import pathlib, signal, socket, sys
+kept = []
+for _ in range(int(sys.argv[2])):
+    kept.append(socket.create_connection(("127.0.0.1", int(sys.argv[1]))))
+    kept[-1].sendall(b"PING\\r\\n")
+    kept[-1].recv(64)
+pathlib.Path(sys.argv[3]).touch()
+signal.pause()
+"""
 
 TOTAL = re.compile(r"^totals: (?P<count>\d+)", re.MULTILINE)
 
@@ -65,6 +79,24 @@ def run_skip(steps, build, valgrind, seconds):
         control.read_response()
 
 
+def run_service(build, valgrind, connections):
+    """A service opens half of the connections, and the test then opens the others."""
+    mockd = build / "bin/mockd"
+    options = "--nodes 1 --port 0 --control 0 --clock manual --seed 1".split()  # no timer fires
+
+    with start_mockd([*valgrind, mockd, *options]) as cluster, tempfile.TemporaryDirectory() as directory:
+        done = Path(directory, "done")
+        service = [sys.executable, "-c", SERVICE, str(cluster.port), str(connections // 2), done]
+        supervisor = [mockd, "supervise", f"--control={cluster.control_port}", "--name=pool", "--", *service]
+
+        with start_process(supervisor, stdout=subprocess.DEVNULL):
+            wait_until(done.exists, "the service did not open its connections")
+            pool = [redis.Connection(port=cluster.port, host="127.0.0.1") for _ in range(connections // 2)]
+            for connection in pool:
+                connection.send_command("PING")
+                connection.read_response()
+
+
 def run_link_ramp(build, valgrind, repetitions):
     lines = ["cluster 3", f"repeat {repetitions} as i", "link A->B delay=${i}us", "wait 1s", "end"]
     with tempfile.NamedTemporaryFile("w", suffix=".scn") as scenario:
@@ -95,8 +127,10 @@ WORKLOADS = {
     "idle_node_down": partial(run_skip, ["crash C"]),
     "idle_cmocka": partial(run_fixture, "idle"),
     "idle_long_poll": partial(run_fixture, "long_poll"),
+    "idle_workers": partial(run_fixture, "workers"),
     "cmocka_timers": partial(run_fixture, "timers"),
     "link_ramp": run_link_ramp,
+    "service_pool": run_service,
 }
 
 
@@ -120,6 +154,10 @@ def main():
         sys.exit(__doc__)
     build = Path(sys.argv[1])
     jobs = LARGE_JOBS - SMALL_JOBS
+
+    # Under valgrind, a program cannot raise this limit itself.
+    soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft_limit, DESCRIPTORS_MIN), hard_limit))
 
     for name, workload in WORKLOADS.items():
         small = count(workload, build, SMALL_JOBS)

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests on three nodes that add, fetch and acknowledge JOBS jobs, for counting what the C fixtures cost.
  *
- * The workloads `idle` and `long_poll` instead wait for JOBS seconds, and `timers` fires JOBS timers.
+ * The workloads `idle` and `long_poll` instead wait for JOBS seconds, `workers` spreads those seconds over
+ * many workers, and `timers` fires JOBS timers.
  *
- * usage: bench-fixture libevent|hiredis|pool|lab|idle|long_poll|timers JOBS */
+ * usage: bench-fixture libevent|hiredis|pool|lab|idle|long_poll|workers|timers JOBS */
 #include "disq/outbox.h"
 #include "mockd/cmocka.h"
 #include "mockd/lab.h"
@@ -115,6 +116,39 @@ static void long_poll(void **state)
     run_idle_worker(*state, 30000);
 }
 
+struct idle_worker {
+    struct disq *client;
+    struct disq_worker *worker;
+    struct disq_libevent *adapter;
+};
+
+/* The large run has more descriptors than fit in an fd_set. */
+static void workers(void **state)
+{
+    enum { SECONDS_PER_WORKER = 8 };
+    struct mockd_fixture *f = *state;
+    const struct disq_worker_options options = {.queue = "q", .handler = handle_job};
+    size_t count = (size_t)job_count / SECONDS_PER_WORKER;
+    struct idle_worker *all = test_calloc(count, sizeof(*all));
+    char script[64];
+
+    for (size_t i = 0; i < count; i++) {
+        all[i].client = disq_new(&(struct disq_options){.nodes = f->nodes});
+        all[i].worker = disq_worker_new(all[i].client, &options);
+        all[i].adapter = disq_libevent_new_worker(f->base, all[i].client, all[i].worker, NULL, NULL);
+    }
+
+    snprintf(script, sizeof(script), "wait %ds", SECONDS_PER_WORKER);
+    mockd_assert_step(f, script);
+
+    for (size_t i = 0; i < count; i++) {
+        disq_libevent_free(all[i].adapter);
+        disq_worker_free(all[i].worker);
+        disq_free(all[i].client);
+    }
+    test_free(all);
+}
+
 static void on_timer(evutil_socket_t fd, short what, void *ctx)
 {
 }
@@ -156,16 +190,13 @@ static void lab(void **state)
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        mockd_unit_test(libevent, .cluster.nodes = 3),
-        mockd_unit_test(hiredis, .cluster.nodes = 3),
-        mockd_unit_test(pool, .cluster.nodes = 3),
-        mockd_unit_test(idle, .cluster.nodes = 3),
-        mockd_unit_test(timers, .cluster.nodes = 3),
-        mockd_unit_test(long_poll, .cluster.nodes = 3),
-        cmocka_unit_test(lab),
+        mockd_unit_test(libevent, .cluster.nodes = 3), mockd_unit_test(hiredis, .cluster.nodes = 3),
+        mockd_unit_test(pool, .cluster.nodes = 3),     mockd_unit_test(idle, .cluster.nodes = 3),
+        mockd_unit_test(timers, .cluster.nodes = 3),   mockd_unit_test(long_poll, .cluster.nodes = 3),
+        mockd_unit_test(workers, .cluster.nodes = 3),  cmocka_unit_test(lab),
     };
 
-    require(argc == 3, "usage: bench-fixture libevent|hiredis|pool|lab|idle|long_poll|timers JOBS");
+    require(argc == 3, "usage: bench-fixture libevent|hiredis|pool|lab|idle|long_poll|workers|timers JOBS");
     job_count = strtol(argv[2], NULL, 10);
     memset(body, 'x', BODY_SIZE);
     cmocka_set_test_filter(argv[1]);

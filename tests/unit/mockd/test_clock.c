@@ -161,6 +161,18 @@ TEST(disarmed_distant_timer_leaves_no_deadline, struct fixture *f)
     assert_int_equal(clock_next_deadline_us(f->clock), 200 * SECONDS);
 }
 
+/* Sorting costs cache misses rather than instructions, so no benchmark would notice it. */
+TEST(earlier_timers_leave_distant_one_unsorted, struct fixture *f)
+{
+    clock_arm(f->clock, &f->a.timer, 300 * SECONDS);
+    clock_arm(f->clock, &f->b.timer, 1 * SECONDS);
+    clock_arm(f->clock, &f->c.timer, 2 * SECONDS);
+    clock_jump_to(f->clock, 1 * SECONDS);
+
+    assert_int_equal(clock_fire_due_timers(f->clock), 1);
+    assert_ptr_equal(f->clock->distant, &f->a.timer);
+}
+
 static int64_t get_never(const struct tick *tick)
 {
     return CLOCK_NEVER;
