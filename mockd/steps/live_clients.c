@@ -40,7 +40,7 @@ static int64_t get_time_after_us(const struct mockd *cluster, int64_t delay_us)
 static int retry_in_real_time(struct mockd *cluster, const struct mockd_step *step, int64_t delay_us,
                               struct step_outcome *outcome)
 {
-    outcome->again_at_us = step_can_skip(step) ? TASK_WAITING : get_time_after_us(cluster, delay_us);
+    outcome->again_at_us = step_steers_clock(step) ? TASK_WAITING : get_time_after_us(cluster, delay_us);
     loop_run_tasks_at(cluster->loop, cluster->loop->real_us + delay_us);
     return MOCKD_AGAIN;
 }
@@ -79,10 +79,8 @@ static void limit_skip(struct mockd *cluster, struct mockd_step *step, struct st
     int64_t limit_us = 0;
 
     if (may_request_skip(cluster, step)) {
-        if (auto_clock_may_give_up_on_holds(cluster->auto_clock, progress_get_hold_limit_us(cluster, step))) {
-            auto_clock_give_up_on_holds(cluster->auto_clock);
+        if (auto_clock_give_up_on_holds(cluster->auto_clock, progress_get_hold_limit_us(cluster, step)))
             step->has_ended_holds = true;
-        }
         limit_us = auto_clock_request_skip(cluster->auto_clock).at_us;
     }
 
@@ -250,7 +248,7 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
         sleep_through_ticks(cluster, step, outcome);
 
     if (rc == MOCKD_AGAIN && step_has_flag(step, NEEDS_CLIENTS)) {
-        if (!step_can_skip(step)) /* a client may act before the next timer fires */
+        if (!step_steers_clock(step)) /* a client may act before the next timer fires */
             outcome->again_at_us = MIN(outcome->again_at_us, get_time_after_us(cluster, CLIENT_POLL_US));
         else if (!step_has_flag(step, NEEDS_PROGRESS))
             rc = wait_for_clients(cluster, step, outcome);

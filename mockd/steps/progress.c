@@ -5,6 +5,7 @@
 #include "mockd/cluster/ledger.h"
 #include "mockd/conn/loop.h"
 #include "mockd/lang/words.h"
+#include "mockd/steps/drain.h"
 #include "mockd/steps/job_wait.h"
 #include "mockd/steps/step.h"
 #include "mockd/steps/timed_faults.h"
@@ -116,7 +117,9 @@ static void allow_extra_minute(const struct mockd *cluster, struct mockd_step *s
 {
     if (step->time_mode != TIME_AUTO || !is_out_of_real_time(cluster, step))
         return;
-    if (auto_clock_may_give_up_on_holds(cluster->auto_clock, HOLD_MIN_US))
+
+    /* A worker that adds each job again always holds a new one, and needs no retry. */
+    if (auto_clock_has_unlimited_hold(cluster->auto_clock, mockd_now_us(cluster) - EXTRA_MINUTE_HOLD_US))
         step->progress.stall.has_extra_minute = true;
 }
 
@@ -320,9 +323,7 @@ static void blame_endless_work(const struct mockd *cluster, const struct mockd_s
         return;
 
     word_print(buffer_bytes(&job->queue->name), &queue);
-    outcome->remedy[0] = '\0'; /* the others are about the latest round, which did not fail */
-    step_add_remedy(outcome, "Check why jobs keep coming in queue %s, or allow more time with `within`.",
-                    queue.data);
+    step_add_remedy(outcome, "Check why jobs keep coming in queue %s.", queue.data);
     buffer_fini(&queue);
 }
 
@@ -354,6 +355,10 @@ void progress_explain_limit(const struct mockd *cluster, const struct mockd_step
         report_limit(cluster, progress, outcome);
     if (progress->state == PROGRESS_OUT_OF_WAITS || progress->state == PROGRESS_OUT_OF_DAYS)
         blame_endless_work(cluster, step, outcome);
-    if (progress->state == PROGRESS_OUT_OF_REAL_TIME && step->time_mode == TIME_MANUAL)
+
+    bool has_held_manual_clock =
+        progress->state == PROGRESS_OUT_OF_REAL_TIME && step->time_mode == TIME_MANUAL;
+
+    if (has_held_manual_clock && drain_count_jobs(cluster, step).outstanding > 0)
         step_add_remedy(outcome, "On the manual clock, `advance` past a DELAY, RETRY or TTL first.");
 }

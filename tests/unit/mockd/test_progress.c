@@ -521,7 +521,7 @@ TEST(one_silent_holder_prevents_skip, struct fixture *f)
     abandon_job(new_client(f, "A.w"));
 
     send_line(f->control, "drain mail");
-    assert_contains(await_reply_after(f, REAL_LIMIT_US), "A.stuck has not acknowledged");
+    assert_contains(await_reply_after(f, 2 * REAL_LIMIT_US), "A.stuck has not acknowledged");
     assert_no_skip(f);
 }
 
@@ -549,6 +549,20 @@ TEST(extra_minute_allows_six_abandonments, struct fixture *f)
     receive_reply(worker);
     send_blocking(worker, "GETJOB FROM mail");
     assert_matches(await_reply_after(f, HOLD_LIMIT_US - MARGIN_US), "-FAILED *handler_timeout*in 2 minutes*");
+}
+
+TEST(retry_that_starts_just_before_limit_gets_real_time, struct fixture *f)
+{
+    struct conn *worker = new_client(f, "A.w");
+    const char *id = hold_job_with(worker, "mail", "REPLICATE 1 RETRY 59");
+
+    send_blocking(worker, "GETJOB FROM mail");
+    send_line(f->control, "drain mail");
+    assert_step_blocks_for(f, REAL_LIMIT_US + 5 * SECONDS);
+    assert_contains(receive_reply(worker), id);
+
+    apply_to_job(worker, "ACKJOB", id);
+    assert_passes_now(f);
 }
 
 TEST(redelivered_job_gets_half_a_second_under_within, struct fixture *f)
