@@ -103,7 +103,7 @@ static int64_t get_real_deadline_us(const struct mockd_step *step)
     const struct stall *stall = &step->progress.stall;
 
     if (step->has_within)
-        return step->started_real_us + step->within_us;
+        return step->real_deadline_us;
     return stall->real_limit_starts_us + REAL_LIMIT_US + (stall->has_extra_minute ? MINUTE_US : 0);
 }
 
@@ -236,6 +236,7 @@ static void start_limit(const struct mockd *cluster, struct mockd_step *step, st
         .updated_real_us = cluster->loop->real_us,
     };
     start_stall(cluster, progress);
+    step->real_deadline_us = cluster->loop->real_us + step->within_us;
 
     /* An outage may keep the workers from starting. */
     struct timed_fault outage = timed_faults_find_longest(cluster, get_fault_horizon_us(cluster, step));
