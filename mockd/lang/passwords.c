@@ -50,7 +50,12 @@ bool is_password_option(struct bytes name)
 
 bool is_password_flag(struct bytes word, bool *is_redis_cli)
 {
-    if (memmem(word.data, word.size, "redis-cli", strlen("redis-cli")) != NULL)
+    /* Disque's command-line client is a fork of redis-cli, with the same options. */
+    size_t name_size = strlen("disque");
+    bool is_disque =
+        word.size >= name_size && bytes_equal_text(bytes_skip_prefix(word, word.size - name_size), "disque");
+
+    if (is_disque || memmem(word.data, word.size, "redis-cli", strlen("redis-cli")) != NULL)
         *is_redis_cli = true;
     if (*is_redis_cli)
         return bytes_equal_text(word, "-a") || is_password_option(word);

@@ -14,6 +14,18 @@ static bool has_marked_password(const struct redaction *redaction, struct bytes 
     return false;
 }
 
+/* Keeps `word` if it names a file, or else its directory, as for "tests/disque/test_a.py::test_b". */
+static void keep_existing_path(struct redaction *redaction, const char *word)
+{
+    const char *slash = strrchr(word, '/');
+    struct bytes path = bytes_of(word);
+
+    if (slash != NULL && access(word, F_OK) != 0)
+        path = arena_copy(&redaction->arena, (struct bytes){word, (size_t)(slash + 1 - word)});
+    if (access(path.data, F_OK) == 0)
+        redaction_keep(redaction, path);
+}
+
 void sweep_find_passwords(struct sweep *sweep)
 {
     static const char *const variables[] = {"DISQUE_PASSWORD", "REDISCLI_AUTH"};
@@ -45,10 +57,15 @@ void sweep_find_passwords(struct sweep *sweep)
             password_add(&redaction->passwords, bytes_of(password));
     }
 
-    /* The test's output repeats the paths in its command line. */
+    /* The test's output repeats the paths in its command line. Any other argument may hold a password. */
     for (char *const *arg = sweep->argv; *arg != NULL; arg++) {
-        if (!has_marked_password(redaction, bytes_of(*arg)))
+        if (has_marked_password(redaction, bytes_of(*arg)))
+            continue;
+
+        if (arg == sweep->argv) /* the program may be found through PATH */
             redaction_keep(redaction, bytes_of(*arg));
+        else
+            keep_existing_path(redaction, *arg);
     }
     sweep->program = redaction_apply(redaction, bytes_of(sweep->argv[0]), &redaction->arena).data;
 }

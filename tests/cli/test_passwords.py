@@ -241,6 +241,7 @@ class TestSweep:
             ("REDISCLI_AUTH=qz", "'REDISCLI_AUTH=password1'"),
             ("-c 'REDISCLI_AUTH=qz t'", "-c 'REDISCLI_AUTH=password1 t'"),
             ("redis-cli -a qz PING", "redis-cli -a password1 PING"),
+            ("disque -a qz PING", "disque -a password1 PING"),
             ("'redis-cli -a qz PING'", "'redis-cli -a password1 PING'"),
             ("'t --password \"q z\"'", "'t --password \"password1\"'"),
             ("'redis-cli -a \"${PW}\"'", "'redis-cli -a \"${PW}\"'"),
@@ -262,6 +263,12 @@ class TestSweep:
         assert "requirepass=password1' --fault" in output
         assert "-- bash disque/client.sh disque password1\n" in output
         assert "disque/client.sh failed with password1" in output
+
+    @pytest.mark.parametrize("argument", ["--dbpass={}", "app:{}@tcp/db"])
+    def test_echoed_argument_is_redacted(self, scn, monkeypatch, argument):
+        monkeypatch.setenv("DISQUE_PASSWORD", PASSWORD)
+        output = scn.errors("sweep -- sh -c 'echo rejected $0; false'", argument.format(PASSWORD))
+        assert_redacted(output, "rejected " + argument.format("password1"))
 
     def test_percent_encoded_password_in_output(self, scn, monkeypatch):
         monkeypatch.setenv("DISQUE_PASSWORD", f"@/{PASSWORD}")

@@ -44,6 +44,8 @@ TEST_NO_FIXTURE(parsed_passwords_are_replaced)
         {"A>> \"AUTH\\r\\npw\\r\\n\"", "A>> \"password1\""},
         {"A>> \"*2\\r\\n$3\\r\\nAUTH\\r\\n$2\\r\\npw\"", "A>> \"password1\""},
         {"# sh -c 'redis-cli -a pw PING'", "# sh -c 'redis-cli -a password1 PING'"},
+        {"# src/disque -a pw PING", "# src/disque -a password1 PING"},
+        {"# ls disque/src -a pw", "# ls disque/src -a pw"},
         {"# CLI='redis-cli -a pw'", "# CLI='redis-cli -a password1'"},
         {"## A> AUTH pw", "## A> AUTH password1"},
         {"# note: password=pw", "# note: password=password1"},
