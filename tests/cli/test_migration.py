@@ -179,6 +179,13 @@ def test_current_format_is_not_migrated(scn, steps):
     assert "an earlier mockd" not in scn.fails("run test.scn")
 
 
+@pytest.mark.parametrize("version, is_doubted", [(3, True), (4, False)])
+def test_replies_are_doubted_only_before_format_4(scn, version, is_doubted):
+    write_recording(f"{TITLE} (format {version})", "\ncluster 1\nA> PING\n  +WRONG")
+
+    assert ("an earlier mockd" in scn.fails("run test.scn")) == is_doubted
+
+
 def test_name_that_resembles_step_is_kept(scn):
     steps = """
         cluster 1
