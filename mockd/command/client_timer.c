@@ -45,7 +45,8 @@ bool client_is_overdue(const struct client *client)
 static void warn_if_overdue(const struct client *client)
 {
     if (client_is_overdue(client))
-        log_warning(client->node->log, client->node->name, .text = "a timeout was late, " LATE_TIMEOUT_CAUSE);
+        log_warning(client->node->log, client->node->name, .word = "TIMEOUT",
+                    .text = "a timeout was late, " LATE_TIMEOUT_CAUSE);
 }
 
 /* Fails a client's blocked request if it has timed out or the node is leaving, and otherwise retries it. */

@@ -93,9 +93,24 @@ class TestBlamedLine:
         write_scenario("cluster 2", "after 1ms heal", step, "wait 2s", "B> PING", "wait 1s")
         assert re.search(r"test\.scn:\d+", scn.fails("run test.scn"))[0] == "test.scn:3"
 
-    def test_scheduled_step_is_blamed_instead_of_its_consequence(self, scn):
+    def test_scheduled_step_is_reported_before_later_failure(self, scn):
         write_scenario("cluster 2", "after 1s restart A", "wait 2s", "B> PING", "  +WRONG")
-        assert "test.scn:4" not in scn.fails("run test.scn")
+        scn.fails("run test.scn").assert_lines(
+            "*test.scn:2: *", "*its step failed*", "*test.scn:4: *", "*expected: +WRONG", "*got: *+PONG"
+        )
+
+    def test_scheduled_step_is_reported_before_timeout(self, scn):
+        write_scenario(
+            "cluster 2",
+            "after 0s restart A",
+            "wait 1s",
+            "repeat 1000000",
+            "repeat 1000000",
+            "B> PING",
+            "end",
+            "end",
+        )
+        scn.fails("run --timeout 1s test.scn").assert_lines("*its step failed*", "*error: *timed out*")
 
     def test_failure_names_each_iteration(self, scn):
         write_scenario("cluster 1", "repeat 4", "repeat 5", "A> ADDJOB q x 0 MAXLEN 7", "end", "end")
@@ -173,3 +188,19 @@ class TestNotes:
         assert re.search(
             "why: .* is left over.* earlier: .* was rejected", flatten(scn.fails("run test.scn"))
         )
+
+    @pytest.mark.parametrize(
+        "rejected, executed",
+        [("ADDJOB mail x", "ADDJOB other x 0"), ("GETJOB WRONG FROM mail", "GETJOB NOHANG FROM other")],
+    )
+    def test_success_on_another_queue_is_no_recovery(self, scn, rejected, executed):
+        write_scenario("cluster 1", f"A> {rejected}", "  -ERR", f"A> {executed}", "A> QLEN mail", "  1")
+
+        output = flatten(scn.fails("run test.scn"))
+
+        assert re.search("why: .* was rejected", output)
+        assert "earlier:" not in output
+
+    def test_lost_input_heads_later_failure(self, scn):
+        write_scenario("cluster 1", r'A>> "PING\nPING\n"', "wait 1s", "A.other> QLEN mail", "  1")
+        assert "why: A: a request lost its first byte" in flatten(scn.fails("run test.scn"))
