@@ -196,6 +196,12 @@ static size_t choose_first_queue(const struct disq_worker *worker, const struct 
 /* Continues the hold on a job that has been delivered again, and frees that second delivery. */
 static void renew_job(struct disq_worker *worker, struct held *held, struct disq_job *redelivery)
 {
+    /* The reply to a pending WORKING would undo the renewal. Once the job has forgotten that call, a NACK
+     * can no longer prevent its resend. */
+    if (held->heartbeat != NULL)
+        held->heartbeat->is_superseded = true;
+    held->heartbeat = NULL;
+
     /* The heartbeats have not been reaching this node, whose retry timer started when it queued the job. */
     disq_deliveries_move(disq_job_get_delivery(held->job), disq_job_get_delivery(redelivery)->node);
     held->search = SEARCH_NOT_STARTED;

@@ -312,6 +312,21 @@ SCRIPTED_TEST(rejected_heartbeat_does_not_delay_getjob, struct worker_fixture *f
     assert_counts(f, .heartbeats = 1, .held = 1);
 }
 
+SCRIPTED_TEST(late_working_reply_does_not_undo_renewal, struct worker_fixture *f)
+{
+    const int64_t redelivery_at_us = FIRST_HEARTBEAT_US + 100 * MILLISECONDS;
+
+    f->handler.outcome = DISQ_JOB_PENDING;
+    start_connected_worker(f, .max_in_flight = 2, .max_batch = 1);
+    scripted_reply_job(f->a, 'a', 1);
+    scripted_reply_after(f->a, redelivery_at_us, BATCH_REPLY(JOB_ID(1)));
+    scripted_reply_after(f->a, 200 * MILLISECONDS, working_reply(10 * MINUTES));
+
+    run_until(f, redelivery_at_us + 300 * MILLISECONDS);
+    assert_int_equal(f->handler.calls, 1);
+    assert_int_equal(disq_worker_get_counts(f->worker).heartbeats, 2);
+}
+
 /* The second job reuses the first one's slot, and must not inherit the long retry time in its reply. */
 SCRIPTED_TEST(late_working_reply_does_not_affect_other_jobs, struct worker_fixture *f)
 {
