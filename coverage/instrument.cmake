@@ -1,15 +1,12 @@
-# Adds coverage instrumentation to mockd_flags. A target that cannot use the rest of those links to mockd_coverage_flags.
-add_library(mockd_coverage_flags INTERFACE)
-target_link_libraries(mockd_flags INTERFACE mockd_coverage_flags)
-
+# Adds coverage instrumentation to mockd_flags.
 set(coverage_tools ${PROJECT_BINARY_DIR}/coverage-tools)
 file(MAKE_DIRECTORY ${coverage_tools}/objects)
 foreach(file coverage-wrap counters.ld map_counters.c)
     configure_file(${CMAKE_CURRENT_LIST_DIR}/${file} ${coverage_tools}/${file} COPYONLY)
 endforeach()
-target_compile_options(mockd_coverage_flags INTERFACE -wrapper ${coverage_tools}/coverage-wrap)
+target_compile_options(mockd_flags INTERFACE -wrapper ${coverage_tools}/coverage-wrap)
 
 # Keeping uncalled inline functions spares the wrapper its extra pass. One may refer to a library that the program does not
 # link, so let the linker drop its code.
-target_compile_options(mockd_coverage_flags INTERFACE -fkeep-inline-functions -ffunction-sections)
-target_link_options(mockd_coverage_flags INTERFACE LINKER:--gc-sections)
+target_compile_options(mockd_flags INTERFACE -fkeep-inline-functions -ffunction-sections)
+target_link_options(mockd_flags INTERFACE LINKER:--gc-sections)

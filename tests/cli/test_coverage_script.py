@@ -405,6 +405,14 @@ def test_program_compiled_and_linked_by_one_command_counts(program):
     assert read_hits("shop.c") == {1: 2}
 
 
+def test_one_command_with_two_sources_of_same_name_is_refused(program):
+    build = "${CMAKE_C_COMPILER} ${PROJECT_SOURCE_DIR}/tool/shop.c ${PROJECT_SOURCE_DIR}/shop.c -o tool"
+    write_project(RUN, after_target=f"add_custom_target(build_tool ALL {build})")
+    write("tool/shop.c", MAIN)
+
+    program(SCRIPT).run("", status=2).assert_lines("mockd-coverage: */tool/shop.c and * same base name*")
+
+
 def test_stale_program_does_not_affect_rebuilt_one(program):
     write_project(RUN, after_target="enable_testing()\nadd_test(NAME rebuild COMMAND sh ../../rebuild.sh)")
     write("new.c", UNTESTED + RUN)
@@ -604,6 +612,48 @@ def test_running_from_parent_directory_includes_sibling_sources(program):
     write("gcovr.cfg", "exclude = shop/tests/\n")
 
     assert_total(program(SCRIPT).passes("-S shop"), "lines", 1, 2)
+
+
+def test_settings_in_other_source_directory_are_refused(program, monkeypatch):
+    write_project(RUN)
+    write("gcovr.cfg", "fail-under-line = 100\n")
+    Path("elsewhere").mkdir()
+    monkeypatch.chdir("elsewhere")
+
+    program(SCRIPT).fails("-S ..").assert_lines("mockd-coverage: */gcovr.cfg would be ignored*")
+
+
+@pytest.mark.parametrize("option", ["-h", "--help"])
+def test_help_keeps_last_report(program, option):
+    write("build/coverage/coverage.xml", "")
+
+    program(SCRIPT).passes(option).assert_lines("usage: mockd-coverage *")
+    assert Path("build/coverage/coverage.xml").exists()
+
+
+def test_missing_gcov_fails_before_build(program, monkeypatch):
+    write_project(RUN)
+    monkeypatch.setenv("GCOV", "/missing/gcov")
+
+    program(SCRIPT).fails("").assert_lines("mockd-coverage: cannot find /missing/gcov; *")
+    assert not Path("build").exists()
+
+
+def test_run_that_skips_every_test_fails(program):
+    write_project(RUN)
+    write("tests/main.c", "int main(void) { return 77; }\n")
+    write("CMakeLists.txt", Path("CMakeLists.txt").read_text().replace("TIMEOUT 60", "SKIP_RETURN_CODE 77"))
+
+    program(SCRIPT).fails("").assert_lines("mockd-coverage: nothing was tested*")
+
+
+@pytest.mark.parametrize("compiler", ["{directory}/my gcc", "gcc -g"])
+def test_compiler_may_have_space_in_path_or_arguments(program, monkeypatch, compiler):
+    write_project(RUN)
+    write_shell_script('exec gcc "$@"', path="my gcc")
+    monkeypatch.setenv("CC", compiler.format(directory=Path.cwd()))
+
+    assert_total(program(SCRIPT).passes(""), "lines", 1, 1)
 
 
 def test_brace_that_only_exception_reaches_does_not_count(program):

@@ -386,7 +386,6 @@ TEST(helper_may_compute_before_it_replies, struct fixture *f)
     assert_int_equal(elapsed_us(), 0);
 }
 
-/* With libgcov, a child that exits or calls exec locks files that parallel tests lock as well. */
 TEST(helper_may_wait_for_file_lock_before_it_replies, struct fixture *f)
 {
     char locked;
