@@ -156,17 +156,13 @@ bool mockd_internal_skips_sweep(const struct mockd_options *options, const char 
 {
     const char *skip_path = getenv("SCN_SKIP_FILE");
     const char *sweep_options = getenv("MOCKD_CLUSTER_OPTIONS");
-    struct mockd_options wanted = *options;
     struct buffer reason = {0};
 
-    /* The fixture always sets this, and a sweep has no final check. */
-    wanted.allow_unfinished = false;
-
     /* As in the other fixtures, a test without options runs on any cluster. */
-    bool has_options = fixture_must_skip(&wanted, "", &reason);
+    bool has_options = fixture_must_skip(options, "", &reason);
 
     buffer_fini(&reason);
-    if (!has_options || !fixture_must_skip(&wanted, sweep_options != NULL ? sweep_options : "", &reason))
+    if (!has_options || !fixture_must_skip(options, sweep_options != NULL ? sweep_options : "", &reason))
         return false;
 
     FILE *skips = skip_path != NULL ? fopen(skip_path, "ae") : NULL;

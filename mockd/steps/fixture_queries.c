@@ -132,7 +132,8 @@ static void print_config_options(const struct mockd_options *options, struct buf
 }
 
 /* Returns the options in the syntax of `scn sweep --cluster`. Options that mean the same get the same text,
- * and so do those that differ only in their password. */
+ * and so do those that differ only in their password, or in allow_unfinished, as a sweep has no final check.
+ */
 static struct bytes format_options(const struct mockd_options *options, struct arena *arena)
 {
     struct buffer text = {0};
@@ -146,8 +147,6 @@ static struct bytes format_options(const struct mockd_options *options, struct a
         buffer_add_text(&text, " jitter=no");
     if (options->no_join)
         buffer_add_text(&text, " joined=no");
-    if (options->allow_unfinished)
-        buffer_add_text(&text, " allow_unfinished=yes");
     if (options->clock != MOCKD_CLOCK_AUTO)
         buffer_printf(&text, " clock=%s", options->clock == MOCKD_CLOCK_WALL ? "wall" : "manual");
 
@@ -191,10 +190,6 @@ bool fixture_must_skip(const struct mockd_options *wanted, const char *sweep_opt
 
     if (args_split(&args, sweep_options, &arena))
         parse_options(&args, &provided, &arena); /* the sweep's mockd has accepted them */
-
-    /* This option only relaxes checks, so it harms no test that has not asked for it. */
-    if (!wanted->allow_unfinished)
-        provided.allow_unfinished = false;
 
     struct bytes wanted_text = format_options(wanted, &arena);
     bool is_same = bytes_equal(wanted_text, format_options(&provided, &arena)) &&
@@ -242,10 +237,20 @@ static bool reply_with_skip_reason(struct args *args, struct buffer *out, struct
 {
     const char *sweep_options = args_next(args);
     struct mockd_options wanted;
+    struct args steps;
     struct buffer reason = {0};
 
-    if (!enter_new_request(args, arena) || !parse_options(args, &wanted, arena))
+    if (!enter_new_request(args, arena))
         return false;
+    args_split_at(args, "then", &steps);
+    if (!parse_options(args, &wanted, arena))
+        return false;
+
+    /* The sweep creates the cluster, so these steps would never run. */
+    if (args_peek(&steps) != NULL) {
+        reply_text(out, "has steps in its new request; run them separately");
+        return true;
+    }
 
     /* A test without options runs on any cluster. */
     if (args_peek(args) != NULL && fixture_must_skip(&wanted, sweep_options, &reason))

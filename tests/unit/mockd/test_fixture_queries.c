@@ -68,6 +68,7 @@ TEST(sweep_serves_test_whose_options_mean_the_same, struct fixture *f)
         {"3", "clock=auto jitter=yes"},
         {"config.hz=20 config.maxmemory=1mb", "config.maxmemory=1048576 config.hz=20"},
         {"3 allow_unfinished=yes", "3"},
+        {"3", "allow_unfinished=yes"},
     };
 
     FOR_EACH_ROW (i, rows)
@@ -88,7 +89,6 @@ TEST(skip_reason_names_options_that_sweep_lacks, struct fixture *f)
         "3 handler_timeout=1s",
         "3 idle_timeout=1s",
         "3 config.hz=20",
-        "3 allow_unfinished=yes",
     };
 
     FOR_EACH_ROW (i, options)
@@ -99,6 +99,11 @@ TEST(other_password_is_skipped_without_being_shown, struct fixture *f)
 {
     assert_contains(get_skip_reason(f, "config.requirepass=sesame", "config.requirepass=hunter2"),
                     "--cluster '3 config.requirepass=PASSWORD'");
+}
+
+TEST(request_with_steps_is_skipped, struct fixture *f)
+{
+    assert_starts_with(get_skip_reason(f, "3", "3 then crash A"), "\"has steps");
 }
 
 TEST(invalid_options_are_not_skipped, struct fixture *f)
