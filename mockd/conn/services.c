@@ -157,6 +157,7 @@ void service_record_signal(struct supervised_service *service, struct loop *loop
 void service_record_end(struct supervised_service *service, struct loop *loop)
 {
     service->state = SERVICE_RUNNING;
+    service->is_stopping = false;
     service->last_ended_connection = loop->connections;
     release_replies(service, loop);
 }
@@ -165,6 +166,7 @@ static void forget_supervisor(struct supervised_service *service, struct loop *l
 {
     service->supervisor = NULL;
     service->was_started = false;
+    service->is_stopping = false;
     service->state = SERVICE_RUNNING; /* nobody is left to carry out an order */
     release_replies(service, loop);
 }

@@ -41,6 +41,7 @@ struct supervised_service {
     struct client *supervisor; /* NULL in a replay, and once the supervisor has disconnected */
     int pid;                   /* root of the service's process tree; valid if there is a supervisor */
     bool was_started;          /* true once the current supervisor has run the command */
+    bool is_stopping;          /* true during its grace period, whether a fault or the test began that */
     struct buffer failure;     /* why the service has ended for good, or empty */
 
     uint64_t own_exit_count;     /* exits that neither a fault nor the test ordered */

@@ -307,7 +307,7 @@ static void terminate_service(struct supervisor *supervisor)
     supervisor->before_sigterm = process_tree_list_descendants(getpid());
     supervisor->has_signaled_child = true;
     kill(supervisor->child, SIGTERM);
-    log_text(supervisor, "got SIGTERM");
+    supervisor_report(supervisor, "stopping", "got SIGTERM");
 
     int64_t signaled_at_us = host_monotonic_us();
     bool may_be_launcher = supervisor->before_sigterm.count > 1;

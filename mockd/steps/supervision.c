@@ -125,6 +125,12 @@ static void on_own_exit(struct mockd *cluster, struct supervised_service *servic
     on_log(cluster, service, text);
 }
 
+static void on_stopping(struct mockd *cluster, struct supervised_service *service, const char *text)
+{
+    service->is_stopping = true;
+    on_log(cluster, service, text);
+}
+
 static void on_signaled(struct mockd *cluster, struct supervised_service *service, const char *text)
 {
     run_event(cluster, service->name, SERVICE_SIGNALED);
@@ -164,6 +170,7 @@ static const struct report_kind {
     {"output", "the identity of a file", on_output},
     {"log", "an event", on_log},
     {"exited", "how the service exited", on_own_exit},
+    {"stopping", "the signal that the service got", on_stopping},
     {"signaled", NULL, on_signaled},
     {"ended", NULL, on_ended},
     {"failed", "the reason for the failure", on_failed},
@@ -213,6 +220,18 @@ bool supervision_run_command(struct mockd *cluster, struct client *client, struc
     args->arena = NULL;
     arena_fini(&arena);
     return is_valid;
+}
+
+bool query_stopping_count(struct mockd *cluster, struct buffer *out, struct args *args)
+{
+    int count = 0;
+
+    LIST_FOR_EACH (const struct supervised_service, service, &cluster->services.list, in_list) {
+        if (service->is_stopping)
+            count++;
+    }
+    reply_integer(out, count);
+    return true;
 }
 
 /* ---- Verdicts ---- */

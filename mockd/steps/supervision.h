@@ -19,4 +19,7 @@ int supervision_check(struct mockd *cluster, struct step_outcome *outcome);
 /* Adds to the failure of a step how often each service has exited by itself, which is a likely cause. */
 void supervision_explain_failure(const struct mockd *cluster, struct step_outcome *outcome);
 
+/* The `stopping-count` query, which replies with the number of services that are in their grace period. */
+query_fn query_stopping_count;
+
 #endif

@@ -9,6 +9,7 @@ import socket
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -157,6 +158,19 @@ class TestFaults:
         disque.start_service("worker", ["bash", "-c", script], output="pids")
         wait_until(lambda: len(read_words("pids")) == 2)
         disque.stop_services()
+
+    def test_service_counts_as_stopping_until_it_exits(self, disque, control):
+        script = f"trap 'until [ -e done ]; do sleep 0.1; done; exit' TERM; {IDLE}"
+        disque.start_service("worker", ["sh", "-c", script], output="out")
+        wait_until(lambda: read_words("out"))
+        assert disque.step("stopping-count") == 0
+
+        with ThreadPoolExecutor() as pool:
+            stopped = pool.submit(disque.stop_services)
+            wait_until(lambda: control("stopping-count") == ":1")
+            Path("done").touch()
+            stopped.result()
+        assert disque.step("stopping-count") == 0
 
     def test_other_service_keeps_its_job(self, disque):
         disque.command("A", "ADDJOB", "slow", "held", 0)
