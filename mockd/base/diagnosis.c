@@ -6,6 +6,7 @@
 #include <ctype.h>
 
 #define QUEUE_PREFIX "in queue "
+#define COUNT_PREFIX "(first of "
 
 static const struct {
     const char *name;
@@ -201,7 +202,7 @@ void diagnosis_print(const struct diagnosis *diagnosis, enum diagnosis_format fo
     else if (format == DIAGNOSIS_FORMAT_PAST_SENTENCE)
         buffer_add_text(out, kinds[diagnosis->kind].past_predicate);
     if (diagnosis->merged_count > 0)
-        buffer_printf(out, " (first of %zu such jobs)", diagnosis->merged_count + 1);
+        buffer_printf(out, " " COUNT_PREFIX "%zu such jobs)", diagnosis->merged_count + 1);
     buffer_printf(out, ": %.*s", BYTES_ARG(diagnosis->text));
 
     if (format == DIAGNOSIS_FORMAT_LOG)
@@ -227,12 +228,30 @@ static enum diagnosis_kind parse_kind(struct bytes name)
     return DIAGNOSIS_UNKNOWN;
 }
 
+/* Returns the merged_count that `heading` ends with, or 0. A queue's name ends with a quote instead. */
+static size_t parse_merged_count(struct bytes heading)
+{
+    const char *start = memrchr(heading.data, '(', heading.size);
+    int64_t count;
+
+    if (start == NULL || heading.data[heading.size - 1] != ')')
+        return 0;
+
+    heading = bytes_skip_prefix(heading, (size_t)(start - heading.data));
+    if (!bytes_has_prefix(heading, COUNT_PREFIX))
+        return 0;
+
+    heading = bytes_skip_prefix(heading, strlen(COUNT_PREFIX));
+    return bytes_to_integer(bytes_next_token(&heading, ' '), &count) && count > 0 ? (size_t)count - 1 : 0;
+}
+
 void diagnosis_list_add_parsed(struct diagnosis_list *list, struct bytes line)
 {
     struct diagnosis diagnosis = {.kind = parse_kind(bytes_next_token(&line, ' '))};
     struct bytes heading = bytes_next_unquoted_token(&line, ':');
     struct buffer queue = {0};
 
+    diagnosis.merged_count = parse_merged_count(heading);
     diagnosis.subject = bytes_next_token(&heading, ' ');
     diagnosis.text = bytes_trim(line);
 

@@ -6,7 +6,7 @@
 
 #include "mockd/lang/value.h"
 
-/* Appends each distinct diagnosis in a `why` reply on its own line. Job bodies are looked up in `jobs`. */
+/* Appends each diagnosis in a `why` reply on its own line. Job bodies are looked up in `jobs`. */
 void diagnoses_print(struct buffer *out, const struct value *why, const struct value *jobs);
 
 #endif

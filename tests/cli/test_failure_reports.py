@@ -148,6 +148,24 @@ class TestOneDiagnosisForEachCause:
         assert output.count("was lost") == 1
         assert "first of 40 such jobs" in output
 
+    def test_sweep_counts_jobs_on_different_nodes(self, scn):
+        Path("client.sh").write_text(
+            r"""
+            for node in ${DISQUE_NODES//,/ }; do
+                exec 3<>"/dev/tcp/${node/://}"
+                printf 'ADDJOB q x 0 REPLICATE 1\r\n' >&3
+                read -r -u 3
+            done
+            printf 'QLEN q\r\n' >&3
+            read -r -u 3
+            """
+        )
+
+        output = scn.fails("sweep --cluster 3 --fault 'fault any on QLEN : close' -- bash client.sh")
+
+        assert output.count("was left over") == 1
+        assert "first of 3 such jobs" in output
+
     def test_other_fault_is_another_cause(self, control):
         for node in "AB":
             control(f"produce {node} queue=mail count=3 replicate=1", "advance 1s", f"crash {node}")
