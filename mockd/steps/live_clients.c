@@ -183,6 +183,15 @@ static int wait_for_clients(struct mockd *cluster, struct mockd_step *step, stru
     return MOCKD_AGAIN;
 }
 
+/* Keeps the manual clock still while `drain` or `settle` waits for live clients. */
+static void hold_manual_clock(struct mockd *cluster, const struct mockd_step *step,
+                              struct step_outcome *outcome)
+{
+    int64_t remaining_us = step->real_deadline_us - cluster->loop->real_us;
+
+    retry_in_real_time(cluster, step, MIN(remaining_us, CLIENT_POLL_US), outcome);
+}
+
 /* Returns true if the step is a `drain` that has only just started. Requests that the program sent earlier
  * use other connections, so they may arrive after the step does. */
 static bool awaits_earlier_requests(const struct mockd *cluster, const struct mockd_step *step)
@@ -253,7 +262,7 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
         else if (!step_has_flag(step, NEEDS_PROGRESS))
             rc = wait_for_clients(cluster, step, outcome);
         else if (step->time_mode == TIME_MANUAL && !step->needs_cluster_time)
-            retry_in_real_time(cluster, step, CLIENT_POLL_US, outcome);
+            hold_manual_clock(cluster, step, outcome);
     }
 
     /* On the automatic clock, any request can make a skip unsafe, so every call has to decide anew. */

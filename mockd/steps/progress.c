@@ -236,7 +236,7 @@ static void start_limit(const struct mockd *cluster, struct mockd_step *step, st
         .updated_real_us = cluster->loop->real_us,
     };
     start_stall(cluster, progress);
-    step->real_deadline_us = cluster->loop->real_us + step->within_us;
+    step->real_deadline_us = cluster->loop->real_us + step->within_us; /* only `within` keeps it there */
 
     /* An outage may keep the workers from starting. */
     struct timed_fault outage = timed_faults_find_longest(cluster, get_fault_horizon_us(cluster, step));
@@ -284,6 +284,7 @@ static void update_deadline(const struct mockd *cluster, struct mockd_step *step
     if (!counts_cluster_time(step))
         progress->cluster_time_counts_from_us = now_us;
     step->deadline_us = progress_get_cluster_limit_us(step);
+    step->real_deadline_us = get_real_deadline_us(step);
 
     if (is_out_of_real_time(cluster, step))
         progress->state = PROGRESS_OUT_OF_REAL_TIME;

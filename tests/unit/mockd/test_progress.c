@@ -384,17 +384,17 @@ TEST_WITH(step_fails_after_100_waits, set_up_manual_clock, tear_down, struct fix
     add_job_with(new_client(f, "A"), "mail", "REPLICATE 1 RETRY 120");
     assert_ok(f->control, "consume A queue=mail ack=no");
 
-    assert_matches(query(f->control, "drain"), "-FAILED *jobs keep coming in queue mail*in 100 waits*");
+    assert_matches(query_and_wait(f->control, "drain", MARGIN_US),
+                   "-FAILED *jobs keep coming in queue mail*in 100 waits*");
     assert_in_range(mockd_now_us(f->cluster) - start_us, WAITS_MAX * retry_us, (WAITS_MAX + 1) * retry_us);
 }
 
 TEST_WITH(no_wait_starts_after_30_days, set_up_manual_clock, tear_down, struct fixture *f)
 {
     /* Nodes that are down make the days cheap. */
-    const char *outages = "crash A B for 31d then after 31d crash A B for 1h";
-
-    assert_ok(f->control, outages);
-    assert_contains(query(f->control, "drain added=1"), "no progress in 30 virtual days");
+    assert_ok(f->control, "crash A B for 31d then after 31d crash A B for 1h");
+    assert_ok(f->control, "consume A queue=mail then produce A queue=mail");
+    assert_contains(query_and_wait(f->control, "drain", MARGIN_US), "no progress in 30 virtual days");
 }
 
 TEST(clock_stops_skipping_after_20_idle_minutes, struct fixture *f)
@@ -445,18 +445,19 @@ TEST_WITH(settle_never_skips_past_live_worker, set_up_manual_clock, tear_down, s
     assert_true(mockd_now_us(f->cluster) - start_us < 1 * SECONDS);
 }
 
-/* No real time passes here. The second job raises the count after the first minute, so its end is no new low.
- */
+/* Finishing the late job is a decrease, but no new low. */
 TEST_WITH(first_minute_is_in_time_that_counts, set_up_manual_clock, tear_down, struct fixture *f)
 {
-    struct conn *other_control = connect_control(f);
+    struct conn *producer = new_client(f, "A");
     int64_t start_us = mockd_now_us(f->cluster);
 
-    assert_ok(f->control, "consume A queue=mail");
-    add_job(new_client(f, "A"), "sms");
-    add_job_with(new_client(f, "A"), "mail", "DELAY 7200");
+    assert_ok(f->control, "crash B then consume B queue=stuck then consume A queue=mail takes=1s");
+    add_job_with(producer, "stuck", NEVER_RETRIED);
     send_line(f->control, "drain");
-    send_line(other_control, "wait 10m then produce A queue=mail");
+
+    /* After ten minutes of cluster time and hardly any real time, this adds a job to `mail`. */
+    send_line(producer, "GETJOB TIMEOUT 600000 FROM none");
+    send_line(producer, "ADDJOB mail late 0 REPLICATE 1");
     run_loop(f, MARGIN_US);
 
     assert_starts_with(receive_reply(f->control), "-FAILED ");
