@@ -221,7 +221,8 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
     }
 
     /* Other steps still work after a service has failed, because a test may use them to clean up. */
-    bool is_waiting = step->was_run || step_has_flag(step, NEEDS_CLIENTS);
+    bool takes_time = step->was_run && !step_has_flag(step, ALWAYS_SKIPS);
+    bool is_waiting = takes_time || step_has_flag(step, NEEDS_CLIENTS);
 
     if (is_waiting && supervision_check(cluster, outcome) != 0) {
         step_abandon(cluster, step);
