@@ -321,10 +321,10 @@ static void terminate_service(struct supervisor *supervisor)
         if (elapsed_us >= supervisor->grace_period_us) {
             buffer_printf(&supervisor->failure, "service %s was still running ", supervisor->options.name);
             duration_print(supervisor->grace_period_us, &supervisor->failure);
-            buffer_add_text(
-                &supervisor->failure,
-                " after SIGTERM, and needed SIGKILL; if it needs more time, raise its grace period "
-                "(grace_period, gracePeriod, WithGracePeriod or --grace-period)");
+            buffer_add_text(&supervisor->failure,
+                            " after SIGTERM, and needed SIGKILL; check that any wrapper forwards the signal, "
+                            "or raise the grace period "
+                            "(grace_period, gracePeriod, WithGracePeriod or --grace-period)");
             return;
         }
 

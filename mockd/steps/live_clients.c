@@ -201,6 +201,14 @@ static bool awaits_earlier_requests(const struct mockd *cluster, const struct mo
     return cluster->loop->real_us - step->started_real_us < IN_FLIGHT_US;
 }
 
+/* Replaces the handler of a waiting step once a node or service has died, so that the recording has the
+ * cause. */
+static int fail_doomed_step(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
+{
+    step_abandon(cluster, step);
+    return supervision_check(cluster, outcome);
+}
+
 static enum time_mode get_time_mode(const struct mockd *cluster)
 {
     if (cluster->clock->is_exact)
@@ -224,10 +232,8 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
     bool takes_time = step->was_run && !step_has_flag(step, ALWAYS_SKIPS);
     bool is_waiting = takes_time || step_has_flag(step, NEEDS_CLIENTS);
 
-    if (is_waiting && supervision_check(cluster, outcome) != 0) {
-        step_abandon(cluster, step);
-        return MOCKD_FAILED;
-    }
+    if (is_waiting && supervision_check(cluster, outcome) != 0)
+        return step_run_with(cluster, step, fail_doomed_step, outcome);
     if (awaits_earlier_requests(cluster, step)) {
         /* Any timer restarts this interval, so the shared clock must not pass over an idle tick. */
         retry_in_real_time(cluster, step, STEP_POLL_US, outcome);

@@ -294,6 +294,16 @@ class TestEnd:
         with pytest.raises(AssertionError, match="status 3"):
             disque.stop_services()
 
+    def test_step_that_exit_failed_is_recorded(self, disque):
+        disque.command("A", "ADDJOB", "mail", "hello", 0)
+        disque.start_service("worker", ["sh", "-c", "echo out of; echo disk; exit 3"])
+        for call in (disque.drain, disque.stop_services):
+            with pytest.raises(AssertionError):
+                call()
+
+        saved = Path(disque.step("save run.scn")).read_text("utf-8")
+        assert re.search(r"^# This step failed: .*status 3.*out of.*disk", saved, re.MULTILINE)
+
     def test_failure_hides_password_in_output(self, disque):
         disque.command("A", "ADDJOB", "mail", "hello", 0)
         script = (
