@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "scn/sweep/redaction.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -36,8 +35,8 @@ void sweep_find_passwords(struct sweep *sweep)
     /* The cluster's password comes first, so that it has the same placeholder as in the transcripts. */
     redaction_init(redaction, &(struct vars){0});
     redaction_mark_options(redaction, bytes_of(sweep->options.cluster));
+    struct bytes program = bytes_of(sweep->argv[0]);
 
-    assert(sweep->argv[0] != NULL);
     for (char *const *arg = sweep->argv; *arg != NULL; arg++) {
         struct bytes word = bytes_of(*arg);
         bool is_script = bytes_has_prefix(previous, "-") && previous.data[previous.size - 1] == 'c';
@@ -67,7 +66,7 @@ void sweep_find_passwords(struct sweep *sweep)
         else
             keep_existing_path(redaction, *arg);
     }
-    sweep->program = redaction_apply(redaction, bytes_of(sweep->argv[0]), &redaction->arena).data;
+    sweep->program = redaction_apply(redaction, program, &redaction->arena).data;
 }
 
 void sweep_redact(const struct sweep *sweep, struct buffer *text)
