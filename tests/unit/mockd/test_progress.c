@@ -392,9 +392,11 @@ TEST_WITH(step_fails_after_100_waits, set_up_manual_clock, tear_down, struct fix
 TEST_WITH(no_wait_starts_after_30_days, set_up_manual_clock, tear_down, struct fixture *f)
 {
     /* Nodes that are down make the days cheap. */
-    assert_ok(f->control, "crash A B for 31d then after 31d crash A B for 1h");
-    assert_ok(f->control, "consume A queue=mail then produce A queue=mail");
-    assert_contains(query_and_wait(f->control, "drain", MARGIN_US), "no progress in 30 virtual days");
+    const char *script = "crash A B for 31d\nafter 31d crash A B for 1h\ndrain added=1";
+    struct mockd_outcome outcome;
+
+    assert_int_equal(mockd_step(f->cluster, script, &outcome), MOCKD_FAILED);
+    assert_contains(outcome.actual, "no progress in 30 virtual days");
 }
 
 TEST(clock_stops_skipping_after_20_idle_minutes, struct fixture *f)
