@@ -31,7 +31,11 @@ static bool remove_files(const char *path)
 
 void directory_remove(const char *path)
 {
-    /* Disque is still running, and may create a file meanwhile. */
-    while (rmdir(path) != 0 && remove_files(path))
-        continue;
+    /* Disque may create a file meanwhile, and another thread may have removed the last one. */
+    for (;;) {
+        bool has_removed = remove_files(path);
+
+        if (rmdir(path) == 0 || !has_removed)
+            return;
+    }
 }
