@@ -4,7 +4,7 @@
 # Usage: notes.sh vVERSION
 set -eu
 cd "$(dirname "$0")/.."
-tag=${1:?expected a tag, such as v0.1.0}
+tag=${1:?expected a tag, such as v0.3.0}
 version=${tag#v}
 
 # Matches a version in CMake's project(), package.json, pyproject.toml or the name of a download.
@@ -12,7 +12,7 @@ version_pattern='(mockd VERSION |"version": "|^version = "|mockd-)[0-9]+\.[0-9]+
 
 list_versions() {
     grep -noE "$version_pattern" CMakeLists.txt fixtures/node/package.json fixtures/pytest/pyproject.toml \
-        docs/*.md docs/reference/*.md
+        docs/*.md docs/*/*.md
 }
 
 if mismatches=$(list_versions | grep -vE "[^0-9]$version\$"); then
@@ -20,7 +20,7 @@ if mismatches=$(list_versions | grep -vE "[^0-9]$version\$"); then
     exit 1
 fi
 
-if notices=$(grep -n '^<!-- unreleased' README.md docs/*.md docs/reference/*.md); then
+if notices=$(grep -n '^<!-- unreleased' README.md docs/*.md docs/*/*.md); then
     printf 'notes.sh: remove these pre-release notices before tagging %s:\n%s\n' "$tag" "$notices" >&2
     exit 1
 fi

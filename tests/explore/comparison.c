@@ -110,7 +110,7 @@ static void add_reply(struct observer *observer, struct observed_conn *connectio
     buffer_add_char(&connection->replies, '\n');
 }
 
-/* See docs/reference/event-log.md. */
+/* See docs/reference/reports.md. */
 static void observe_event(void *ctx, const char *line)
 {
     struct observer *observer = ctx;

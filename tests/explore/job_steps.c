@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Generates job commands for a fault-free cluster. A model of the job lifecycle (docs/reference/disque.md §6)
+/* Generates job commands for a fault-free cluster. A model of the job lifecycle (docs/internals/disque.md §6)
  * predicts each reply. No command is emitted for a job while timer jitter makes its state unpredictable. */
 #include "tests/explore/generator.h"
 

@@ -4,7 +4,7 @@
 
 /* Runs a generated scenario and classifies any failure. The following properties are checked:
  *
- * - In the absence of faults, every reply matches docs/reference/disque.md exactly.
+ * - In the absence of faults, every reply matches docs/internals/disque.md exactly.
  * - After faults, `settle` and `check guarantees` succeed, and every disq call completes by its deadline.
  * - The job states and diagnoses agree with what the clients observed (see oracle.h).
  * - A second run, on the libevent transport, produces the same job states and event log. */

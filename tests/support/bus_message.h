@@ -2,7 +2,7 @@
 #ifndef TESTS_SUPPORT_BUS_MESSAGE_H
 #define TESTS_SUPPORT_BUS_MESSAGE_H
 
-/* The layout of cluster bus messages (docs/reference/bus-protocol.md), for tests that impersonate a node. It
+/* The layout of cluster bus messages (docs/internals/bus-protocol.md), for tests that impersonate a node. It
  * is deliberately independent of mockd's encoder. Integers are in network byte order. */
 
 #include <arpa/inet.h>
