@@ -7,8 +7,8 @@ add_compile_definitions(EXPECTED_STDC_VERSION=201112L)
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # there are none, and clang would need another tool
 
-find_package(mockd 0.1 REQUIRED) # also finds disq
-find_package(disq 0.1 REQUIRED)
+find_package(mockd 0.3 REQUIRED) # also finds disq
+find_package(disq 0.3 REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(LAB REQUIRED IMPORTED_TARGET mockd-lab)
 pkg_check_modules(EVENT REQUIRED IMPORTED_TARGET libevent_core)
