@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests a blocking disq worker, as docs/c-blocking.md describes. To build the file:
+/* Tests a blocking disq worker, as docs/c-tests.md describes. To build the file:
  *
  *     cc test_disq_worker.c $(pkg-config --cflags --libs disq mockd-clock libevent_core cmocka) */
 #define _DEFAULT_SOURCE 1 /* declares usleep, even with -std=c11 */

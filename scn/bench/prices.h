@@ -4,7 +4,7 @@
 
 /* The instructions that a call takes natively, for the calls that valgrind or libmockd-clock replaces. A
  * clock read is glibc's clock_gettime and the vDSO, and a system call is only glibc's wrapper.
- * docs/benchmarking.md lists the prices and their sources. */
+ * docs/performance.md lists the prices and their sources. */
 
 #ifdef __aarch64__
 enum { PRICE_CLOCK_READ = 51, PRICE_TIME_CALL = PRICE_CLOCK_READ, PRICE_SYSTEM_CALL = 17 };
