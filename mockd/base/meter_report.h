@@ -2,7 +2,7 @@
 #ifndef MOCKD_BASE_METER_REPORT_H
 #define MOCKD_BASE_METER_REPORT_H
 
-/* How a program that serves its own cluster reports to `scn bench`; see mockd/server/meter.h.
+/* How a program that serves its own cluster reports to `scn bench`; see mockd/host/net/meter.h.
  *
  * The variable names a file. A process appends a line with METER_SERVING or METER_UNSUPPORTED for each
  * cluster that it serves, and later a line "queue CREATED RECEIVED COMPLETED" with the numbers of jobs in

@@ -13,7 +13,7 @@ enum { UTF8_VISIBLE_SIZE_MAX = 32 };
 /* Returns the size of the character at the start of `text`, which must not be empty, together with any
  * variation selector, joiner or tags that determine how it is drawn. Returns 0 if the first byte has to be
  * escaped: it is invalid, or starts a control character, an invisible character or a space other than ' '.
- * mockd/html/text.js has a copy of this rule. */
+ * mockd/web/report/text.js has a copy of this rule. */
 size_t utf8_visible_size(struct bytes text);
 
 /* Returns true if no byte of `text` has to be escaped. */

@@ -2,8 +2,8 @@
 add_library(mockd_preload MODULE EXCLUDE_FROM_ALL
     base/bytes.c
     base/map.c
-    sim/clock.c
-    sim/rng.c
+    model/sim/clock.c
+    model/sim/rng.c
     real/directory.c
     real/frame.c
     real/protocol.c

@@ -13,7 +13,7 @@
  * followed by its data. Both sides come from the same build, so the protocol has no versions. */
 
 #include "mockd/base/bytes.h"
-#include "mockd/sim/rng.h"
+#include "mockd/model/sim/rng.h"
 
 /* The descriptors with which disque-server starts. Each direction has its own socket. With only one,
  * Linux would also wake the waiting side when its frame has been read. */

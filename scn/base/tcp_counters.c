@@ -2,7 +2,7 @@
 #include "scn/base/tcp_counters.h"
 
 #include "mockd/base/bytes.h"
-#include "mockd/os/cli.h"
+#include "mockd/host/os/cli.h"
 
 #include <stdlib.h>
 

@@ -29,7 +29,7 @@ static const struct priced_function vdso_functions[] = {
     {0},
 };
 
-/* See mockd/server/meter.h. */
+/* See mockd/host/net/meter.h. */
 static const struct priced_function charge_functions[] = {
     {"mockd_internal_charge_system_call", PRICE_SYSTEM_CALL, 1},
     {"mockd_internal_charge_clock_read", PRICE_CLOCK_READ, 0},

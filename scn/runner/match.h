@@ -4,7 +4,7 @@
 
 /* Matching of replies against expected patterns. */
 
-#include "mockd/lang/pattern.h"
+#include "mockd/base/lang/pattern.h"
 
 /* Returns the name of the variable bound to `id`, or NULL if there is none or `id` is not a job ID. */
 const char *vars_find_job_name(const struct vars *vars, struct bytes id);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "scn/runner/redaction.h"
 
-#include "mockd/lang/typed_text.h"
+#include "mockd/base/lang/typed_text.h"
 #include "scn/runner/run.h"
 #include "scn/runner/steps.h"
 

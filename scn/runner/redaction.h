@@ -2,7 +2,7 @@
 #ifndef SCN_RUNNER_REDACTION_H
 #define SCN_RUNNER_REDACTION_H
 
-#include "mockd/lang/redaction.h"
+#include "mockd/base/lang/redaction.h"
 
 struct failure;
 struct run;

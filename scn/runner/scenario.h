@@ -4,8 +4,8 @@
 
 /* The parsed form of a scenario file. */
 
+#include "mockd/base/lang/pattern.h"
 #include "mockd/harness.h"
-#include "mockd/lang/pattern.h"
 
 enum expect_kind {
     EXPECT_NO_ERROR, /* no expectation given; any non-error reply passes */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "scn/runner/string_difference.h"
 
+#include "mockd/base/lang/words.h"
 #include "mockd/base/utf8.h"
-#include "mockd/lang/words.h"
 
 #include <sys/param.h>
 

@@ -21,7 +21,7 @@
  * explain them all (repeats.h). A job that only moved to a queue that the baseline did not use is not
  * lost. */
 
-#include "mockd/lang/value.h"
+#include "mockd/base/lang/value.h"
 #include "scn/sweep/plan.h"
 
 /* A multiset of jobs, which are identified by their bodies. */

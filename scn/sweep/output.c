@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "scn/sweep/output.h"
 
-#include "mockd/node/job_id.h"
+#include "mockd/model/node/job_id.h"
 #include "scn/base/text.h"
 
 static bool has_digit(struct bytes word)

@@ -2,8 +2,8 @@
 #ifndef SCN_SWEEP_SWEEP_PAGE_H
 #define SCN_SWEEP_SWEEP_PAGE_H
 
-/* The self-contained HTML report of `scn sweep --html`. It consists of mockd/html/sweep.html followed by the
- * results as a JSON object, whose members are documented in mockd/html/sweep.js. */
+/* The self-contained HTML report of `scn sweep --html`. It consists of mockd/web/sweep/sweep.html followed by
+ * the results as a JSON object, whose members are documented in mockd/web/sweep/sweep.js. */
 
 #include "scn/sweep/sweep.h"
 

@@ -4,7 +4,7 @@
 #include "mockd/base/duration.h"
 #include "mockd/base/table.h"
 #include "mockd/base/utf8.h"
-#include "mockd/node/job_id.h"
+#include "mockd/model/node/job_id.h"
 
 #define SHORT_WAIT_US 500000
 #define WAIT          "wait "

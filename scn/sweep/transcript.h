@@ -4,7 +4,7 @@
 
 /* Shortens a run's transcript, an array with a string for each line of its saved scenario. */
 
-#include "mockd/lang/value.h"
+#include "mockd/base/lang/value.h"
 
 /* Appends the part of the transcript around the fault injected by `step`, or all of it if `step` is NULL. */
 void transcript_print(struct buffer *out, const struct value *transcript, const char *step);

@@ -3,7 +3,7 @@
  * fetches and acknowledges them. In each round, every connection sends PIPELINE requests before any reads.
  *
  * usage: bench-load add|work PORT CONNECTIONS PIPELINE ROUNDS */
-#include "mockd/os/host_time.h"
+#include "mockd/host/os/host_time.h"
 #include "tests/bench/require.h"
 
 #include <hiredis/hiredis.h>

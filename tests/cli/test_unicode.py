@@ -181,7 +181,7 @@ def test_page_and_mockd_have_same_invisible_characters():
     table = re.search(r"invisible\[\] = \{(.*?)\n\};", (mockd / "base/utf8.c").read_text("utf-8"), re.DOTALL)[
         1
     ]
-    copy = re.search(r"INVISIBLE_RANGES = \[(.*?)\]", (mockd / "html/text.js").read_text("utf-8"), re.DOTALL)[
+    copy = re.search(r"INVISIBLE_RANGES = \[(.*?)\]", (mockd / "web/report/text.js").read_text("utf-8"), re.DOTALL)[
         1
     ]
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/explore/client_history.h"
 
+#include "mockd/base/lang/value.h"
 #include "mockd/base/resp.h"
-#include "mockd/lang/value.h"
 #include "mockd/mockd.h"
-#include "mockd/node/node.h"
+#include "mockd/model/node/node.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -11,7 +11,7 @@
 
 #include "mockd/base/list.h"
 #include "mockd/base/map.h"
-#include "mockd/node/job_id.h"
+#include "mockd/model/node/job_id.h"
 
 struct mockd;
 

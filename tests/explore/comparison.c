@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/explore/comparison.h"
 
-#include "mockd/cluster/cluster.h"
-#include "mockd/cluster/ledger.h"
+#include "mockd/harness/cluster/cluster.h"
+#include "mockd/harness/cluster/ledger/ledger.h"
 #include "scn/runner/run.h"
 #include "tests/explore/generator.h"
 

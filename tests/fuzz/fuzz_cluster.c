@@ -2,10 +2,10 @@
 /* Fuzzes a three-node cluster with arbitrary commands from multiple clients. The input is a sequence of
  * opcodes, each followed by its operands. All replies must be valid RESP and of bounded size, the cluster
  * must not livelock, and every running node must still serve a new client at the end. */
+#include "mockd/base/lang/value.h"
 #include "mockd/base/reply.h"
-#include "mockd/command/command.h"
-#include "mockd/lang/value.h"
 #include "mockd/mockd.h"
+#include "mockd/model/command/command.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/durations.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Fuzzes the cluster bus decoder. Valid messages must survive an encode/decode round trip, and no message
  * from a known peer may crash the receiving node. */
-#include "mockd/node/wire.h"
+#include "mockd/model/node/wire.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/support/nodes.h"
 

@@ -17,7 +17,7 @@
 
 #include "mockd/base/bytes.h"
 #include "mockd/lab.h"
-#include "mockd/sim/rng.h"
+#include "mockd/model/sim/rng.h"
 #include "tests/support/durations.h"
 
 #include <inttypes.h>

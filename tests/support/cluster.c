@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/support/cluster.h"
 
+#include "mockd/base/lang/value.h"
 #include "mockd/base/reply.h"
-#include "mockd/lang/value.h"
 
 #include <stdio.h>
 

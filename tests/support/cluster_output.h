@@ -4,7 +4,7 @@
 
 /* Helpers for tests of a cluster's reports and logs. Returned strings are valid until the test ends. */
 
-#include "mockd/node/job_id.h"
+#include "mockd/model/node/job_id.h"
 #include "tests/support/byte_strings.h"
 #include "tests/support/cluster.h"
 

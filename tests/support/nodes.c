@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/support/nodes.h"
 
-#include "mockd/command/model.h"
-#include "mockd/node/membership.h"
+#include "mockd/model/command/model.h"
+#include "mockd/model/node/membership.h"
 #include "tests/support/durations.h"
 
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #ifndef TESTS_SUPPORT_NODES_H
 #define TESTS_SUPPORT_NODES_H
 
-#include "mockd/node/node.h"
+#include "mockd/model/node/node.h"
 
 enum { NODES_MAX = 5, NODES_BASE_PORT = 7711, NODES_LINK_DELAY_MS = 1, NODES_TICK_MS = 100 };
 

@@ -2,9 +2,9 @@
 #ifndef TESTS_SUPPORT_OLDEST_JOB_H
 #define TESTS_SUPPORT_OLDEST_JOB_H
 
-#include "mockd/cluster/cluster.h"
-#include "mockd/node/job.h"
-#include "mockd/node/node.h"
+#include "mockd/harness/cluster/cluster.h"
+#include "mockd/model/node/job.h"
+#include "mockd/model/node/node.h"
 #include "tests/support/test.h"
 
 /* Copies the ID of node A's oldest job to `id`. Unlike JSCAN, this leaves no trace in the event log. */

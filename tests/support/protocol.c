@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "tests/support/protocol.h"
 
-#include "mockd/node/job_id.h"
+#include "mockd/model/node/job_id.h"
 
 const char *format_request_row(struct request_row row)
 {

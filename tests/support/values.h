@@ -2,7 +2,7 @@
 #ifndef TESTS_SUPPORT_VALUES_H
 #define TESTS_SUPPORT_VALUES_H
 
-#include "mockd/lang/value.h"
+#include "mockd/base/lang/value.h"
 
 /* Splits `text` into an array value with one string per line. */
 static inline struct value split_lines(struct arena *arena, const char *text)

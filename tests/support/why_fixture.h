@@ -4,7 +4,7 @@
 
 /* Helpers for the tests of diagnoses and notes. Clusters and strings are valid until the test ends. */
 
-#include "mockd/why/why.h"
+#include "mockd/harness/why/why.h"
 #include "tests/support/cluster_output.h"
 #include "tests/support/oldest_job.h"
 

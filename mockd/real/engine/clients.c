@@ -2,8 +2,8 @@
 #include "mockd/real/engine/clients.h"
 
 #include "mockd/base/reply.h"
-#include "mockd/command/command.h"
-#include "mockd/command/getjob.h"
+#include "mockd/model/command/command.h"
+#include "mockd/model/command/getjob.h"
 #include "mockd/real/engine/mirror.h"
 #include "mockd/real/engine/replies.h"
 

@@ -8,7 +8,7 @@
  * Each request, message and timer gives the process one turn (protocol.h). The engine then updates the node's
  * jobs, queues and peers to mirror the process, and raises the same events as the model would. */
 
-#include "mockd/node/engine.h"
+#include "mockd/model/node/engine.h"
 #include "mockd/real/engine/host.h"
 
 /* Every pair of nodes has two connections, on which they exchange heartbeats before the test starts. */

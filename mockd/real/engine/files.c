@@ -2,7 +2,7 @@
 #include "mockd/real/engine/files.h"
 
 #include "mockd/base/reply.h"
-#include "mockd/node/wire.h"
+#include "mockd/model/node/wire.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/real/engine/links.h"
 
-#include "mockd/node/wire.h"
+#include "mockd/model/node/wire.h"
 #include "mockd/real/engine/mirror.h"
 
 #include <stdio.h>

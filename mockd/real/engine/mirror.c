@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/real/engine/mirror.h"
 
-#include "mockd/command/client.h"
-#include "mockd/node/wire.h"
+#include "mockd/model/command/client.h"
+#include "mockd/model/node/wire.h"
 #include "mockd/real/engine/clients.h"
 
 #include <assert.h>

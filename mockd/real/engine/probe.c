@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/real/engine/probe.h"
 
-#include "mockd/node/queue.h"
-#include "mockd/node/wire.h"
+#include "mockd/model/node/queue.h"
+#include "mockd/model/node/wire.h"
 #include "mockd/real/engine/files.h"
 #include "mockd/real/protocol.h"
 

@@ -4,8 +4,8 @@
 
 /* The state of the real engine for one node, and the turns that update it. Private to this directory. */
 
-#include "mockd/node/message.h"
-#include "mockd/node/node.h"
+#include "mockd/model/node/message.h"
+#include "mockd/model/node/node.h"
 #include "mockd/real/engine/engine.h"
 #include "mockd/real/protocol.h"
 

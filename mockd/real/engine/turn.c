@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/command/command.h"
+#include "mockd/model/command/command.h"
 #include "mockd/real/engine/clients.h"
 #include "mockd/real/engine/engine.h"
 #include "mockd/real/engine/files.h"

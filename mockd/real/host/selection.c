@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/real/host/selection.h"
 
-#include "mockd/node/peer.h"
+#include "mockd/model/node/peer.h"
 #include "mockd/real/engine/engine.h"
 #include "mockd/real/engine/probe.h"
 

@@ -2,11 +2,11 @@
 #include "mockd/real/preload/observer.h"
 
 #include "mockd/base/map.h"
-#include "mockd/node/job_id.h"
+#include "mockd/model/node/job_id.h"
+#include "mockd/model/sim/clock.h"
 #include "mockd/real/preload/disque.h"
 #include "mockd/real/preload/sockets.h"
 #include "mockd/real/preload/turn.h"
-#include "mockd/sim/clock.h"
 
 #include <stdlib.h>
 

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: MIT */
 /* Replaces what would make two runs of Disque differ: the time, random numbers, the process ID, the working
  * directory, resource usage and the contents of new memory. */
+#include "mockd/model/sim/rng.h"
 #include "mockd/real/preload/disque.h"
 #include "mockd/real/preload/event_loop.h"
 #include "mockd/real/preload/override.h"
 #include "mockd/real/preload/rewrite.h"
 #include "mockd/real/preload/turn.h"
-#include "mockd/sim/rng.h"
 
 #include <dlfcn.h>
 #include <errno.h>

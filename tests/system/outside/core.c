@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Adds a job on one node and fetches it from another, without sockets, threads, files or system clocks. */
-#include "mockd/cluster/cluster.h"
+#include "mockd/harness/cluster/cluster.h"
 #include "tests/support/durations.h"
 
 #include <stdio.h>

@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: MIT */
+#include "mockd/harness/control/fixture_queries.h"
+
+#include "mockd/base/duration.h"
+#include "mockd/base/lang/redaction.h"
+#include "mockd/base/printable.h"
+#include "mockd/base/reply.h"
+#include "mockd/harness/steps/step.h"
+#include "mockd/model/node/config_file.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* ---- Showing a step ---- */
+
+/* Returns true if the line consists of valid steps, none of which has a password. */
+static bool is_safe_to_show(int nodes, struct bytes line, struct arena *arena)
+{
+    struct step_outcome outcome;
+    struct args rest = {.nodes = nodes, .outcome = &outcome};
+    struct redaction redaction;
+    bool is_safe = args_split(&rest, arena_copy(arena, line).data, arena);
+
+    redaction_init(&redaction, &(struct vars){0});
+    while (is_safe && args_peek(&rest) != NULL) {
+        struct args words = rest;
+
+        args_split_at(&words, "then", &rest);
+
+        struct mockd_step *step = step_new(&words);
+
+        if (step != NULL)
+            mockd_step_mark_passwords(&redaction, bytes_of(step->text));
+        is_safe = step != NULL && redaction.marks.count == 0;
+        mockd_step_free(step);
+    }
+    redaction_fini(&redaction);
+    return is_safe;
+}
+
+/* Returns the size of the words before the first one whose name suggests that a password follows. */
+static size_t get_size_before_password(struct bytes line, struct arena *arena)
+{
+    size_t size = 0;
+
+    for (struct bytes rest = line; rest.size > 0;) {
+        struct bytes word = plain_word_next(&rest, arena).value;
+        bool is_auth = bytes_equal_text_nocase(word, "auth");
+
+        /* Any other word may include the password. */
+        if (!is_auth && mentions_password(bytes_next_token(&word, '=')))
+            break;
+        size = (size_t)(rest.data - line.data);
+        if (is_auth)
+            break;
+    }
+
+    while (size > 0 && is_space(line.data[size - 1]))
+        size--;
+    return size;
+}
+
+size_t fixture_get_shown_size(int nodes, struct bytes line)
+{
+    struct arena arena = {0};
+    size_t size = is_safe_to_show(nodes, line, &arena) ? line.size : get_size_before_password(line, &arena);
+
+    arena_fini(&arena);
+    return size;
+}
+
+static void reply_with_shown_step(int nodes, struct bytes line, struct buffer *out)
+{
+    struct bytes shown = {line.data, fixture_get_shown_size(nodes, line)};
+    struct buffer text = {0};
+
+    buffer_add_bytes(&text, shown);
+    if (shown.size < line.size)
+        buffer_add_text(&text, " ...");
+    reply_bulk(out, buffer_bytes(&text));
+    buffer_fini(&text);
+}
+
+/* ---- Comparing cluster options ---- */
+
+static const struct mockd_options fixture_defaults = {.nodes = 3, .clock = MOCKD_CLOCK_AUTO};
+
+/* The caller must call config_fini. */
+static void load_config(const struct mockd_options *options, struct config *config)
+{
+    config_init(config);
+    if (options->config != NULL)
+        config_apply_lines(config, bytes_of(options->config));
+}
+
+static struct bytes get_password(const struct mockd_options *options, struct arena *arena)
+{
+    struct config config;
+
+    load_config(options, &config);
+
+    struct bytes password = arena_copy(arena, config_get_text(&config, CONFIG_REQUIREPASS));
+
+    config_fini(&config);
+    return password;
+}
+
+static void print_duration_option(const char *name, int64_t duration_us, struct buffer *out)
+{
+    if (duration_us == 0)
+        return;
+    buffer_printf(out, " %s=", name);
+    duration_print(duration_us > 0 ? duration_us : 0, out);
+}
+
+static void print_config_options(const struct mockd_options *options, struct buffer *out)
+{
+    struct config config;
+
+    load_config(options, &config);
+    for (enum config_name name = 0; name < CONFIG_FIRST_FIXED; name++) {
+        if (config_is_default(&config, name))
+            continue;
+
+        buffer_printf(out, " config.%s=", config_parameter_name(name));
+        if (name == CONFIG_REQUIREPASS)
+            buffer_add_text(out, "PASSWORD");
+        else
+            config_format(&config, name, out);
+    }
+    config_fini(&config);
+}
+
+/* Returns the options in the syntax of `scn sweep --cluster`. Options that mean the same get the same text,
+ * and so do those that differ only in their password, or in allow_unfinished, as a sweep has no final check.
+ */
+static struct bytes format_options(const struct mockd_options *options, struct arena *arena)
+{
+    struct buffer text = {0};
+
+    buffer_printf(&text, "%d", options->nodes);
+    if (options->seed != 0)
+        buffer_printf(&text, " seed=%" PRIu64, options->seed);
+    if (options->job_id_seed != 0)
+        buffer_printf(&text, " job_id_seed=%" PRIu64, options->job_id_seed);
+    if (options->no_jitter)
+        buffer_add_text(&text, " jitter=no");
+    if (options->no_join)
+        buffer_add_text(&text, " joined=no");
+    if (options->clock != MOCKD_CLOCK_AUTO)
+        buffer_printf(&text, " clock=%s", options->clock == MOCKD_CLOCK_WALL ? "wall" : "manual");
+
+    if (options->link_delay_us == LINK_DELAY_WALL)
+        buffer_add_text(&text, " link_delay=wall");
+    else if (options->link_delay_us == LINK_DELAY_AUTO)
+        buffer_add_text(&text, " link_delay=auto");
+    else
+        print_duration_option("link_delay", options->link_delay_us, &text);
+    print_duration_option("handler_timeout", options->handler_timeout_us, &text);
+    print_duration_option("idle_timeout", options->idle_timeout_us, &text);
+
+    print_config_options(options, &text);
+    return arena_move_buffer(arena, &text);
+}
+
+/* Parses the remaining arguments, of which there may be none. The configuration is allocated in `arena`. */
+static bool parse_options(const struct args *args, struct mockd_options *options, struct arena *arena)
+{
+    struct args rest = args_get_rest(args);
+    char *config;
+
+    *options = fixture_defaults;
+    if (rest.argc == 0)
+        return true;
+
+    int rc = mockd_options_parse(options, &config, rest.argc, rest.argv, args->outcome);
+
+    if (config != NULL)
+        options->config = arena_copy(arena, bytes_of(config)).data;
+    free(config);
+    return rc == 0;
+}
+
+bool fixture_must_skip(const struct mockd_options *wanted, const char *sweep_options, struct buffer *reason)
+{
+    struct mockd_options provided = fixture_defaults;
+    struct step_outcome outcome;
+    struct args args = {.outcome = &outcome};
+    struct arena arena = {0};
+
+    if (args_split(&args, sweep_options, &arena))
+        parse_options(&args, &provided, &arena); /* the sweep's mockd has accepted them */
+
+    struct bytes wanted_text = format_options(wanted, &arena);
+    bool is_same = bytes_equal(wanted_text, format_options(&provided, &arena)) &&
+                   bytes_equal(get_password(wanted, &arena), get_password(&provided, &arena));
+
+    if (!is_same)
+        buffer_printf(reason, "requires a different cluster; run scn sweep --cluster '%s'", wanted_text.data);
+    arena_fini(&arena);
+    return !is_same;
+}
+
+/* ---- Queries ---- */
+
+/* Moves the cursor to the options of the `new` request that it is at. */
+static bool enter_new_request(struct args *args, struct arena *arena)
+{
+    *args = args_get_rest(args);
+    if (args->argc == 1 && !args_split(args, args->argv[0], arena))
+        return false;
+    if (!args_consume_keyword(args, "new"))
+        return args_fail(args, "expected a new request");
+    args_consume_keyword(args, "fresh-ports");
+    return true;
+}
+
+static bool reply_with_password(struct args *args, struct buffer *out, struct arena *arena)
+{
+    struct mockd_options options;
+    struct args steps;
+
+    if (!enter_new_request(args, arena))
+        return false;
+    args_split_at(args, "then", &steps);
+    if (!parse_options(args, &options, arena))
+        return false;
+
+    if (args_peek(args) == NULL)
+        reply_nil(out);
+    else
+        reply_bulk(out, get_password(&options, arena));
+    return true;
+}
+
+static bool reply_with_skip_reason(struct args *args, struct buffer *out, struct arena *arena)
+{
+    const char *sweep_options = args_next(args);
+    struct mockd_options wanted;
+    struct args steps;
+    struct buffer reason = {0};
+
+    if (!enter_new_request(args, arena))
+        return false;
+    args_split_at(args, "then", &steps);
+    if (!parse_options(args, &wanted, arena))
+        return false;
+
+    /* The sweep creates the cluster, so these steps would never run. */
+    if (args_peek(&steps) != NULL) {
+        reply_text(out, "has steps in its new request; run them separately");
+        return true;
+    }
+
+    /* A test without options runs on any cluster. */
+    if (args_peek(args) != NULL && fixture_must_skip(&wanted, sweep_options, &reason))
+        reply_text(out, reason.data);
+    else
+        reply_nil(out);
+    buffer_fini(&reason);
+    return true;
+}
+
+bool fixture_answer_query(const struct args *words, struct buffer *out)
+{
+    struct args args = *words;
+    struct arena arena = {0};
+    struct buffer error = {0};
+    bool is_valid = true;
+
+    if (args.argc < 2)
+        return false;
+
+    if (args_consume_keyword(&args, "redact"))
+        reply_with_shown_step(args.nodes, bytes_trim(args_peek_bytes(&args)), out);
+    else if (args_consume_keyword(&args, "password"))
+        is_valid = reply_with_password(&args, out, &arena);
+    else if (args_consume_keyword(&args, "skip-reason"))
+        is_valid = reply_with_skip_reason(&args, out, &arena);
+    else
+        return false;
+
+    if (!is_valid) {
+        text_add_printable(&error, bytes_of(args.outcome->message));
+        reply_error(out, "ERR %s", error.data);
+    }
+    buffer_fini(&error);
+    arena_fini(&arena);
+    return true;
+}
