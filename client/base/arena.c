@@ -2,8 +2,6 @@
 #include "client/base/arena.h"
 #include "client/base/memory.h"
 
-#include <stdalign.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 

@@ -10,7 +10,8 @@ enum { DISQ_ERROR_TEXT_SIZE = 256 };
 
 /* Formats an error message into `text`, which must be NULL or hold DISQ_ERROR_TEXT_SIZE bytes. Returns
  * `error` so that the caller can set the message and return in one statement. */
-int disq_format_error(char *text, int error, const char *format, ...) __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]]
+int disq_format_error(char *text, int error, const char *format, ...);
 
 /* Returns the error code for a reply such as "NOJOB unknown job", or DISQ_SERVER_ERROR if it is not
  * recognized. */

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "client/base/heap.h"
 
-#include <stdbool.h>
-
 static bool has_smaller_key(const struct disq_heap *a, const struct disq_heap *b)
 {
     if (a->key != b->key)

@@ -48,6 +48,6 @@ static inline void disq_heap_move(struct disq_heap **heap, struct disq_heap *nod
 }
 
 /* Returns a pointer to the `type` struct that embeds `node` as `field`, like container_of. */
-#define DISQ_HEAP_ENTRY(node, type, field) ((type *)(void *)((char *)(node)-offsetof(type, field)))
+#define DISQ_HEAP_ENTRY(node, type, field) ((type *)(void *)((char *)(node) - offsetof(type, field)))
 
 #endif

@@ -40,7 +40,7 @@ void disq_writer_begin(struct disq_writer *writer)
 }
 
 /* Inlining is disabled so that disq_writer_add does not have to save registers for this rare case. */
-static __attribute__((noinline)) void grow_and_add(struct disq_writer *writer, const void *bytes, size_t size)
+[[gnu::noinline]] static void grow_and_add(struct disq_writer *writer, const void *bytes, size_t size)
 {
     if (size <= ARG_SIZE_MAX && reserve_capacity(writer, size + ARG_OVERHEAD_MAX))
         disq_writer_add(writer, bytes, size);

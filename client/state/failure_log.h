@@ -10,7 +10,8 @@
 #define DISQ_REPORT_INTERVAL_US INT64_C(60000000) /* minimum time between two reports of the same kind */
 
 /* Prints to stderr without raising SIGPIPE, which would kill a program whose log reader has exited. */
-void disq_report(const struct disq *client, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+void disq_report(const struct disq *client, const char *format, ...);
 
 /* The uncommon cases of disq_failure_log_record. */
 void disq_failure_log_update(struct failure_log *log, const struct disq_call *call);

@@ -2,7 +2,6 @@
 #include "mockd/base/arena.h"
 
 #include <assert.h>
-#include <stdalign.h>
 #include <stdlib.h>
 
 #define BLOCK_SIZE 4000 /* minimum block size, in bytes */

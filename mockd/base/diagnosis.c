@@ -119,8 +119,9 @@ static bool make_key(const struct diagnosis *diagnosis, struct buffer *key)
 
 static void merge_same_causes(struct diagnosis_list *list)
 {
-    struct table firsts = {0}; /* a pointer to the first diagnosis with each key */
-    struct buffer key = {0};
+    /* A pointer to the first diagnosis with each key. */
+    [[gnu::cleanup(table_fini)]] struct table firsts = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer key = {0};
     size_t kept = 0;
 
     for (size_t i = 0; i < list->count; i++) {
@@ -137,9 +138,6 @@ static void merge_same_causes(struct diagnosis_list *list)
         list->items[kept++] = list->items[i];
     }
     list->count = kept;
-
-    buffer_fini(&key);
-    table_fini(&firsts);
 }
 
 static void move_incidental_notes_to_end(struct diagnosis_list *list)
@@ -249,7 +247,7 @@ void diagnosis_list_add_parsed(struct diagnosis_list *list, struct bytes line)
 {
     struct diagnosis diagnosis = {.kind = parse_kind(bytes_next_token(&line, ' '))};
     struct bytes heading = bytes_next_unquoted_token(&line, ':');
-    struct buffer queue = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer queue = {0};
 
     diagnosis.merged_count = parse_merged_count(heading);
     diagnosis.subject = bytes_next_token(&heading, ' ');
@@ -261,5 +259,4 @@ void diagnosis_list_add_parsed(struct diagnosis_list *list, struct bytes line)
     }
 
     diagnosis_list_add(list, &diagnosis);
-    buffer_fini(&queue);
 }

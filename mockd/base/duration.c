@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/duration.h"
 
+#include "mockd/base/time_units.h"
+
 #include <inttypes.h>
 
 static const struct {
     const char *name;
     int64_t us;
 } units[] = {
-    {"d", DAY_US}, {"h", INT64_C(3600000000)}, {"m", 60000000}, {"s", 1000000}, {"ms", 1000}, {"us", 1},
+    {"d", DAY_US}, {"h", HOUR_US}, {"m", MINUTE_US}, {"s", SECOND_US}, {"ms", 1000}, {"us", 1},
 };
 
 bool duration_parse(struct bytes text, int64_t *duration_us)

@@ -2,11 +2,10 @@
 #ifndef MOCKD_BASE_LIST_H
 #define MOCKD_BASE_LIST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Converts a pointer to a member into a pointer to the enclosing struct. */
-#define container_of(pointer, type, member) ((type *)(void *)((char *)(pointer)-offsetof(type, member)))
+#define container_of(pointer, type, member) ((type *)(void *)((char *)(pointer) - offsetof(type, member)))
 
 /* An intrusive, circular, doubly linked list with a sentinel head node. An unlinked node points to itself, as
  * does the head of an empty list. */

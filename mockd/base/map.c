@@ -82,7 +82,7 @@ static inline void *find_entry(const struct map *map, struct bytes key)
     return NULL;
 }
 
-__attribute__((flatten)) void *map_get(const struct map *map, struct bytes key)
+[[gnu::flatten]] void *map_get(const struct map *map, struct bytes key)
 {
     if (map->count == 0)
         return NULL;

@@ -4,7 +4,6 @@
 #include "mockd/base/bytes.h"
 #include "mockd/base/list.h"
 
-#include <stdalign.h>
 #include <stdlib.h>
 
 enum {

@@ -41,23 +41,21 @@ void text_add_printable(struct buffer *text, struct bytes bytes)
 
 void text_print(struct bytes bytes, FILE *out)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     text_add_printable(&text, bytes);
     fwrite(buffer_bytes(&text).data, 1, text.size, out);
-    buffer_fini(&text);
 }
 
 void text_printf(FILE *out, const char *format, ...)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
     va_list args;
 
     va_start(args, format);
     buffer_vprintf(&text, format, args);
     va_end(args);
     text_print(buffer_bytes(&text), out);
-    buffer_fini(&text);
 }
 
 void text_add_printable_line(struct buffer *text, struct bytes bytes)

@@ -18,7 +18,8 @@ void text_add_printable_line(struct buffer *text, struct bytes bytes);
 
 /* These functions print with the same escaping as text_add_printable. */
 void text_print(struct bytes bytes, FILE *out);
-void text_printf(FILE *out, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+void text_printf(FILE *out, const char *format, ...);
 
 /* Appends `word` as a single shell argument of printable characters, quoting it if necessary. */
 void buffer_add_shell_word(struct buffer *buffer, const char *word);

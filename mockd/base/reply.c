@@ -40,14 +40,13 @@ void reply_error_bytes(struct buffer *out, struct bytes line)
 
 void reply_error(struct buffer *out, const char *format, ...)
 {
-    struct buffer line = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer line = {0};
     va_list args;
 
     va_start(args, format);
     buffer_vprintf(&line, format, args);
     va_end(args);
     reply_error_bytes(out, buffer_bytes(&line));
-    buffer_fini(&line);
 }
 
 /* Formats a RESP header such as "*3\r\n" and returns its length. This avoids snprintf, which takes longer

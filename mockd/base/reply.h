@@ -12,7 +12,8 @@ void reply_status(struct buffer *out, const char *text);
 void reply_status_bytes(struct buffer *out, struct bytes text);
 
 /* Appends an error reply, such as "ERR syntax error". Any CR or LF in the text is replaced with a space. */
-void reply_error(struct buffer *out, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+void reply_error(struct buffer *out, const char *format, ...);
 
 /* Like reply_error, but accepts client-supplied text that may contain NULs. */
 void reply_error_bytes(struct buffer *out, struct bytes line);

@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/base/table.h"
 
-#include <stdalign.h>
-
 struct entry {
     struct map_link by_key;
     struct bytes key;

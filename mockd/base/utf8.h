@@ -40,7 +40,7 @@ struct bytes utf8_head_escaped(struct bytes text, size_t limit);
 void utf8_print_code_points(struct bytes text, struct buffer *out);
 
 /* Like vsnprintf, but truncates the result as utf8_head does. `size` must not be 0. */
-void utf8_vformat(char *text, size_t size, const char *format, va_list args)
-    __attribute__((format(printf, 3, 0)));
+[[gnu::format(printf, 3, 0)]]
+void utf8_vformat(char *text, size_t size, const char *format, va_list args);
 
 #endif

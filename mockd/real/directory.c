@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <dirent.h>
-#include <stdbool.h>
 #include <unistd.h>
 
 /* Returns true if there was a file to remove. */

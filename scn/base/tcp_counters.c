@@ -9,7 +9,7 @@
 struct tcp_counters tcp_counters_read(void)
 {
     struct tcp_counters counters = {0};
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     cli_read_file("/proc/net/snmp", &text);
 
@@ -30,6 +30,5 @@ struct tcp_counters tcp_counters_read(void)
         }
     }
 
-    buffer_fini(&text);
     return counters;
 }

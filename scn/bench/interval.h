@@ -4,8 +4,6 @@
 
 /* The range of a measurement that does not repeat exactly, and the rule for comparing it with a limit. */
 
-#include <stdbool.h>
-
 /* The lowest and highest of several results, in instructions. */
 struct interval {
     double low;

@@ -5,7 +5,6 @@
 /* Assigns each item of a set pattern to a distinct array element that it fits. This is bipartite matching by
  * augmenting paths (Kuhn's algorithm), so it takes polynomial time however ambiguous the items are. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Returns true if `item` may be assigned to `element`. Both are indexes. */

@@ -70,7 +70,7 @@ struct scenario {
     struct scenario_client {
         struct bytes name; /* for example, "A.worker" for a connection or "w" for a disq client */
         int node;          /* index of the connection's node, or -1 for a disq client */
-    } * clients;           /* in order of first appearance */
+    } *clients;            /* in order of first appearance */
     size_t client_count;
     double wait_us; /* total duration of all `wait` steps, including repetitions */
 };

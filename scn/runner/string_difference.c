@@ -59,10 +59,9 @@ void string_difference_print(const struct string_difference *difference, struct 
     if (difference->is_ascii)
         return;
 
-    struct buffer code_points = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer code_points = {0};
 
     utf8_print_code_points(character, &code_points);
     if (code_points.size > 0)
         buffer_printf(out, " (with %s)", code_points.data);
-    buffer_fini(&code_points);
 }

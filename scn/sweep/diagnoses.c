@@ -53,7 +53,7 @@ static void add_job(struct buffer *out, const struct bodies *bodies, struct byte
 
 void diagnoses_print(struct buffer *out, const struct value *why, const struct value *jobs)
 {
-    struct diagnosis_list list = {0};
+    [[gnu::cleanup(diagnosis_list_fini)]] struct diagnosis_list list = {0};
     struct bodies bodies = index_bodies(jobs, &list.arena);
 
     for (size_t i = 0; i < why->count; i++) {
@@ -70,5 +70,4 @@ void diagnoses_print(struct buffer *out, const struct value *why, const struct v
     }
 
     diagnosis_list_print(&list, DIAGNOSIS_FORMAT_PAST_SENTENCE, out);
-    diagnosis_list_fini(&list);
 }

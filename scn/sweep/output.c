@@ -45,26 +45,20 @@ void output_add_with_masked_ids(struct buffer *out, struct bytes text)
  * surrounded by newlines. */
 static bool has_line(const struct buffer *list, struct bytes line)
 {
-    struct buffer wanted = {0};
-    bool found;
+    [[gnu::cleanup(buffer_fini)]] struct buffer wanted = {0};
 
     buffer_add_char(&wanted, '\n');
     output_add_with_masked_ids(&wanted, line);
     buffer_add_char(&wanted, '\n');
-    found = memmem(buffer_bytes(list).data, list->size, wanted.data, wanted.size) != NULL;
-    buffer_fini(&wanted);
-    return found;
+    return memmem(buffer_bytes(list).data, list->size, wanted.data, wanted.size) != NULL;
 }
 
 static bool has_pattern(const struct buffer *patterns, struct bytes line)
 {
-    struct buffer pattern = {0};
-    bool found;
+    [[gnu::cleanup(buffer_fini)]] struct buffer pattern = {0};
 
     output_add_pattern(&pattern, line);
-    found = strstr(buffer_bytes(patterns).data, pattern.data) != NULL;
-    buffer_fini(&pattern);
-    return found;
+    return strstr(buffer_bytes(patterns).data, pattern.data) != NULL;
 }
 
 /* Adds the output of a baseline run. A line remains constant only while every run has printed it. */

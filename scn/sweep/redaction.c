@@ -71,12 +71,11 @@ void sweep_find_passwords(struct sweep *sweep)
 
 void sweep_redact(const struct sweep *sweep, struct buffer *text)
 {
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
     struct bytes redacted = redaction_apply(&sweep->redaction, buffer_bytes(text), &arena);
 
     text->size = 0;
     buffer_add_bytes(text, redacted);
-    arena_fini(&arena);
 }
 
 /* Returns the name of an environment variable that holds the password behind `placeholder`, or "". */
@@ -101,7 +100,7 @@ static struct bytes find_variable(const struct vars *names, struct bytes placeho
 
 void sweep_add_shell_word(const struct sweep *sweep, const char *word, struct buffer *out)
 {
-    struct buffer literal = {0}; /* the text since the last variable */
+    [[gnu::cleanup(buffer_fini)]] struct buffer literal = {0}; /* the text since the last variable */
 
     for (struct bytes rest = bytes_of(word); rest.size > 0;) {
         const char *placeholder = redaction_consume_mark(&sweep->redaction, &rest);
@@ -128,7 +127,6 @@ void sweep_add_shell_word(const struct sweep *sweep, const char *word, struct bu
 
     if (literal.size > 0 || word[0] == '\0')
         buffer_add_shell_word(out, buffer_bytes(&literal).data);
-    buffer_fini(&literal);
 }
 
 void sweep_add_test_command(const struct sweep *sweep, struct buffer *out)

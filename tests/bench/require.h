@@ -2,7 +2,6 @@
 #ifndef TESTS_BENCH_REQUIRE_H
 #define TESTS_BENCH_REQUIRE_H
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -118,9 +118,9 @@ static void observe_input(struct observed_conn *conn, const void *bytes, size_t 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker's --wrap option dictates these names. */
 struct mockd_conn *__real_memory_conn_open(struct loop *loop, struct node *node, const char *name);
 struct mockd_conn *__wrap_memory_conn_open(struct loop *loop, struct node *node, const char *name);
-__typeof__(mockd_send) __real_mockd_send, __wrap_mockd_send;
-__typeof__(mockd_recv) __real_mockd_recv, __wrap_mockd_recv;
-__typeof__(mockd_close) __real_mockd_close, __wrap_mockd_close;
+typeof(mockd_send) __real_mockd_send, __wrap_mockd_send;
+typeof(mockd_recv) __real_mockd_recv, __wrap_mockd_recv;
+typeof(mockd_close) __real_mockd_close, __wrap_mockd_close;
 
 /* Returns NULL if the connection is not being observed. */
 static struct observed_conn *find_conn(const struct mockd_conn *conn)

@@ -213,8 +213,8 @@ static void toggle_leaving(struct fault_phase *phase)
 static void emit_random_step(struct fault_phase *phase)
 {
     enum { COMMAND, WAIT, OUTAGE, FAULT, WORKLOAD, LEAVING };
-    static const unsigned weights[] = {
-        [COMMAND] = 8, [WAIT] = 3, [OUTAGE] = 3, [FAULT] = 3, [WORKLOAD] = 2, [LEAVING] = 1};
+    static const unsigned weights[] = {[COMMAND] = 8, [WAIT] = 3,     [OUTAGE] = 3,
+                                       [FAULT] = 3,   [WORKLOAD] = 2, [LEAVING] = 1};
     struct choices *choices = phase->gen->choices;
 
     switch (choose_weighted(choices, weights, ARRAY_LEN(weights))) {

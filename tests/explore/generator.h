@@ -55,7 +55,8 @@ struct generator {
 };
 
 /* Appends a line to the scenario, preceded by a `wait` step if one is pending. */
-void generator_emit(struct generator *gen, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+void generator_emit(struct generator *gen, const char *format, ...);
 
 /* Advances the model's clock. The corresponding `wait` step is emitted before the next line. */
 void generator_wait(struct generator *gen, int64_t ms);

@@ -191,8 +191,8 @@ static void emit_close(struct lossy_scenario *scenario, unsigned conn)
 static void emit_random_step(struct lossy_scenario *scenario)
 {
     enum { REQUEST, DISRUPTION, ACTIVITY, CLOSE, CANCEL, LINK_FAULT };
-    static const unsigned weights[] = {
-        [REQUEST] = 8, [DISRUPTION] = 4, [ACTIVITY] = 3, [CLOSE] = 2, [CANCEL] = 1, [LINK_FAULT] = 2};
+    static const unsigned weights[] = {[REQUEST] = 8, [DISRUPTION] = 4, [ACTIVITY] = 3,
+                                       [CLOSE] = 2,   [CANCEL] = 1,     [LINK_FAULT] = 2};
     struct choices *choices = scenario->choices;
     size_t action = choose_weighted(choices, weights, ARRAY_LEN(weights));
 

@@ -2,7 +2,6 @@
 #ifndef TESTS_FUZZ_FUZZ_H
 #define TESTS_FUZZ_FUZZ_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 

@@ -8,7 +8,6 @@
  * Defining MISPLACES_LOOP or FAILS_TO_START builds a variant that is refused for that reason. */
 #include <arpa/inet.h>
 #include <errno.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -8,8 +8,8 @@ struct episode {
     int64_t duration_ms; /* 0 if the step is never undone */
 };
 
-__attribute__((format(printf, 3, 4))) static void
-schedule_step(struct simulation *sim, struct episode episode, const char *format, ...)
+[[gnu::format(printf, 3, 4)]]
+static void schedule_step(struct simulation *sim, struct episode episode, const char *format, ...)
 {
     struct buffer step = {0};
     va_list args;

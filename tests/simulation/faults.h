@@ -19,11 +19,12 @@ void faults_change_host(struct simulation *sim);
 void faults_change_node_ids(struct simulation *sim);
 
 /* Runs a step at once. */
-void faults_run_step(struct simulation *sim, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+void faults_run_step(struct simulation *sim, const char *format, ...);
 
 /* Has an administrator send a command, whose words are separated by spaces. Fails the run after an error. */
-void faults_run_command(struct simulation *sim, int node, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]]
+void faults_run_command(struct simulation *sim, int node, const char *format, ...);
 
 void faults_join_nodes(struct simulation *sim, int node, int peer);
 

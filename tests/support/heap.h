@@ -6,7 +6,8 @@
 #include <stdint.h>
 
 /* Provided by AddressSanitizer, whose allocator mallinfo2 does not see. NULL in other builds. */
-size_t __sanitizer_get_current_allocated_bytes(void) __attribute__((weak));
+[[gnu::weak]]
+size_t __sanitizer_get_current_allocated_bytes(void);
 
 /* Returns the amount of heap memory that the process is using. */
 static inline int64_t get_heap_bytes(void)

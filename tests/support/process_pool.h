@@ -2,7 +2,6 @@
 #ifndef TESTS_SUPPORT_PROCESS_POOL_H
 #define TESTS_SUPPORT_PROCESS_POOL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A pool of worker processes that run one task for each number in a range. A worker exits if its task fails

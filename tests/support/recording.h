@@ -10,7 +10,7 @@ struct recording {
     struct recorded {
         char *title; /* e.g. "+25 ms  A -> B on the link that A opened: MEET, 144 bytes" */
         struct buffer bytes;
-    } * messages;
+    } *messages;
 };
 
 /* Loads the named recording. The working directory must be the root of the source tree. */

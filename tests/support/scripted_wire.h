@@ -5,7 +5,6 @@
 /* A simulated connection in the scripted environment. It buffers unprocessed client input and the packets
  * that are in flight to the client. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

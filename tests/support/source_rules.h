@@ -2,8 +2,6 @@
 #ifndef TESTS_SUPPORT_SOURCE_RULES_H
 #define TESTS_SUPPORT_SOURCE_RULES_H
 
-#include <stdbool.h>
-
 /* Checks source files against the project's rules on include dependencies and on the use of clocks and
  * randomness. The rules are defined by the tables in source_rules.c. */
 

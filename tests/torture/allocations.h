@@ -5,7 +5,6 @@
 /* Counts allocations made by disq and hiredis and injects allocation failures. CMakeLists.txt redirects
  * malloc, calloc, realloc and free in both libraries to the functions in allocations.c. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Resets the allocation count and makes allocation number `fail_at` (1-based) fail, or none if it is 0. If

@@ -53,7 +53,7 @@ static bool parse_escape(struct word *regex, struct cursor *cursor)
 bool regex_matches(const struct word *regex, const struct vars *vars, struct bytes subject,
                    char error[REGEX_ERROR_SIZE])
 {
-    struct buffer expression = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer expression = {0};
     bool is_match = false;
 
     for (size_t i = 0; i < regex->count; i++) {
@@ -77,7 +77,6 @@ bool regex_matches(const struct word *regex, const struct vars *vars, struct byt
         snprintf(error, REGEX_ERROR_SIZE, "%s", exceeded_limit);
     else
         is_match = bytes_match(subject, buffer_bytes(&expression).data, error);
-    buffer_fini(&expression);
     return is_match;
 }
 

@@ -62,11 +62,10 @@ static const struct character_set punctuation[] = {
 static struct lookalike describe(struct bytes character, const char *name, const char *correction)
 {
     struct lookalike found = {.at = character.data};
-    struct buffer code = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer code = {0};
 
     utf8_print_code_points(character, &code);
     snprintf(found.error, sizeof(found.error), "%s (%s); %s", name, code.data, correction);
-    buffer_fini(&code);
     return found;
 }
 

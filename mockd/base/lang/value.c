@@ -199,7 +199,7 @@ void value_print(const struct value *value, struct buffer *out)
 
 void reply_print(struct bytes bytes, const char *const *wildcard_keys, struct buffer *out)
 {
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
     struct style style = {.as_pattern = true, .wildcard_keys = wildcard_keys};
     struct value value;
 
@@ -207,5 +207,4 @@ void reply_print(struct bytes bytes, const char *const *wildcard_keys, struct bu
         print_value_with_style(&value, style, out);
     else
         string_print(bytes, out);
-    arena_fini(&arena);
 }

@@ -240,7 +240,8 @@ bool word_parse_quoted(struct word *word, struct cursor *cursor)
 {
     const char *begin = cursor->at++;
     char quote = *begin;
-    struct buffer decoded = {0}; /* the text from an escape to the next variable, which becomes one part */
+    /* The text from an escape to the next variable, which becomes one part. */
+    [[gnu::cleanup(buffer_fini)]] struct buffer decoded = {0};
 
     assert(quote == '"' || quote == '\'');
 
@@ -273,7 +274,6 @@ bool word_parse_quoted(struct word *word, struct cursor *cursor)
         }
     }
 
-    buffer_fini(&decoded);
     return cursor_fail(cursor, begin, "missing closing quote");
 }
 
@@ -532,7 +532,7 @@ static bool add_key(struct table *keys, const struct word *word, struct cursor *
 
 bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys)
 {
-    struct table keys = {0};
+    [[gnu::cleanup(table_fini)]] struct table keys = {0};
     bool ok = true;
 
     cursor_skip_spaces(cursor);
@@ -542,20 +542,16 @@ bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys)
             ok = add_key(&keys, &words->list[words->count - 1], cursor);
     }
 
-    table_fini(&keys);
     return ok;
 }
 
 bool words_contain_nul(const struct words *words, const struct vars *vars)
 {
-    struct buffer text = {0};
-    bool has_nul;
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     for (size_t i = 0; i < words->count; i++)
         word_expand(&words->list[i], vars, &text);
-    has_nul = bytes_contain_nul(buffer_bytes(&text));
-    buffer_fini(&text);
-    return has_nul;
+    return bytes_contain_nul(buffer_bytes(&text));
 }
 
 const bool *words_list_quoted(const struct words *words, struct arena *arena)

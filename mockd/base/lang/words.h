@@ -21,8 +21,8 @@ struct cursor {
 };
 
 /* Records an error at `at` unless an error was already recorded. Always returns false. */
-bool cursor_fail(struct cursor *cursor, const char *at, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]]
+bool cursor_fail(struct cursor *cursor, const char *at, const char *format, ...);
 
 static inline bool cursor_is_at_end(const struct cursor *cursor)
 {
@@ -87,7 +87,7 @@ struct word {
             NAME_ESCAPED, /* escape the value for use inside a quoted string */
             NAME_QUOTED,  /* escape the value and enclose it in double quotes */
         } form;
-    } * parts;
+    } *parts;
     size_t count;     /* number of parts */
     const char *at;   /* start of the word in the scenario source */
     struct bytes key; /* key of a KEY=VALUE option, or empty; `parts` holds only the value */

@@ -6,6 +6,7 @@
 
 #include "mockd/base/duration.h"
 #include "mockd/base/lang/passwords.h"
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/auto_clock/auto_clock.h"
 #include "mockd/harness/cluster/ledger/job_index.h"
 #include "mockd/harness/cluster/ledger/ledger.h"
@@ -21,6 +22,7 @@
 
 #include <assert.h>
 #include <ctype.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -224,7 +226,7 @@ static struct clock *create_cluster_clock(const struct real_time *time, const st
 {
     bool follows_real_time = time->speed > 0;
     int64_t now_us = time->unix_time_us != 0 ? time->unix_time_us : MOCKD_EPOCH_US;
-    int64_t start_us = now_us - now_us % 1000000;
+    int64_t start_us = now_us - now_us % SECOND_US;
     struct clock *clock;
 
     if (disks != NULL) {
@@ -269,7 +271,7 @@ static void add_configured_passwords(struct log *log, struct bytes config)
 static void init_log(struct mockd *cluster, const struct cluster_options *params)
 {
     const struct mockd_options *options = &cluster->options;
-    struct buffer description = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer description = {0};
 
     cluster->log = (struct log){.clock = cluster->clock,
                                 .is_enabled = options->keep_log || options->on_event != NULL,
@@ -288,7 +290,6 @@ static void init_log(struct mockd *cluster, const struct cluster_options *params
     if (cluster_is_real(cluster))
         buffer_printf(&description, " on real %s", mockd_real_version(cluster));
     log_event(&cluster->log, EVENT_NOTE, .word = "cluster", .text = description.data);
-    buffer_fini(&description);
 }
 
 void cluster_init(struct mockd *cluster, const struct cluster_options *params)
@@ -510,11 +511,11 @@ int mockd_run_until(struct mockd *cluster, int64_t deadline_us, bool (*done)(voi
 
 int mockd_advance(struct mockd *cluster, int64_t duration_us)
 {
-    int64_t now_us = clock_now_us(cluster->clock);
+    int64_t deadline_us;
 
-    if (duration_us < 0 || duration_us > INT64_MAX - now_us)
+    if (duration_us < 0 || ckd_add(&deadline_us, clock_now_us(cluster->clock), duration_us))
         return MOCKD_INVALID;
-    return mockd_run_until(cluster, now_us + duration_us, NULL, NULL);
+    return mockd_run_until(cluster, deadline_us, NULL, NULL);
 }
 
 const char *cluster_conn_name(const char *name)

@@ -84,7 +84,7 @@ static void print_handlers(const struct log *log, const struct table *jobs, stru
 
 void log_facts_print_clients(const struct log *log, struct bytes text, struct buffer *out)
 {
-    struct table words = {0};
+    [[gnu::cleanup(table_fini)]] struct table words = {0};
     size_t start = out->size;
 
     while (text.size > 0) {
@@ -101,7 +101,6 @@ void log_facts_print_clients(const struct log *log, struct bytes text, struct bu
     }
     if (out->size > start)
         print_handlers(log, &words, out);
-    table_fini(&words);
 }
 
 static void print_clients_after(const struct log *log, uint64_t omitted_count, struct buffer *out)

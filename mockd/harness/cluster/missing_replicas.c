@@ -163,7 +163,7 @@ bool explain_missing_replicas(const struct mockd *cluster, const struct job *job
 void log_missing_replicas(struct mockd *cluster, const struct node *node, const struct job_id *id)
 {
     const struct job *job = node_find_job(node, id);
-    struct buffer diagnosis = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer diagnosis = {0};
 
     if (!log_is_enabled(&cluster->log) || job == NULL)
         return;
@@ -176,5 +176,4 @@ void log_missing_replicas(struct mockd *cluster, const struct node *node, const 
                       .word = REPLICATION_FAILED_WORD, .text = diagnosis.data);
         }
     }
-    buffer_fini(&diagnosis);
 }

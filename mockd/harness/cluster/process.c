@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/harness/cluster/process.h"
 
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/auto_clock/auto_clock.h"
 #include "mockd/harness/cluster/cluster.h"
 #include "mockd/harness/cluster/ledger/ledger.h"
@@ -20,7 +21,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SUPERVISOR_DELAY_US = 1000000 };
+enum { SUPERVISOR_DELAY_US = SECOND_US };
 
 #define SEGFAULT_NOTE                                                                                        \
     "the node crashed for a second, as Disque does when it imports a job that it has acknowledged without "  \

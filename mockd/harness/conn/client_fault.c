@@ -457,14 +457,13 @@ static void schedule_fault_step(struct client_fault *fault, struct session *sess
     /* A repeated step may find its work already done, such as a node that is still down. The hit count cannot
      * identify the first step, because `with-job` can hit several requests before it schedules any. */
     bool must_succeed = fault->rule.must_hit && !fault->has_scheduled_step;
-    struct buffer step = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer step = {0};
 
     fault->has_scheduled_step = true;
     session_report_change(session, SESSION_FAULTED);
     client_fault_expand_step(fault->rule.bytes.data, session->client.node->name, &step);
     fault->rule.run_step(session->loop->client_faults->ctx, step.data, must_succeed,
                          fault->rule.exempts_helper, fault->entry->number);
-    buffer_fini(&step);
 }
 
 /* Injects the fault into the session's current request, which may be new or already blocked. */
@@ -659,7 +658,7 @@ bool client_fault_replaces_reply(const struct client_fault *fault)
 static void run_action(struct session *session, struct client_fault *fault, size_t start)
 {
     struct client *client = &session->client;
-    struct buffer original = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer original = {0};
 
     buffer_add_bytes(&original, session_get_output_slice(session, start));
     fault->rule.action->act(session, fault, start);
@@ -670,7 +669,6 @@ static void run_action(struct session *session, struct client_fault *fault, size
 
     if (!is_intact)
         receipts_discard_unsealed(&client->receipts, client->node);
-    buffer_fini(&original);
 }
 
 void client_fault_apply_to_reply(struct session *session)

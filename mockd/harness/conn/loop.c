@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/harness/conn/loop.h"
 
+#include "mockd/base/time_units.h"
 #include "mockd/harness/conn/session.h"
 #include "mockd/mockd.h"
 #include "mockd/model/sim/bus.h"
@@ -16,8 +17,8 @@ enum {
     PAUSE_US = 100000,      /* lag that indicates a suspended process (see skip_suspended_time) */
 };
 
-#define LIVELOCK_BACKOFF_US INT64_C(1000000)
-#define LONG_PAUSE_US       INT64_C(1000000)
+#define LIVELOCK_BACKOFF_US SECOND_US
+#define LONG_PAUSE_US       SECOND_US
 
 struct loop *loop_new(void)
 {

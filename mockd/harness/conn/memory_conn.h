@@ -2,8 +2,6 @@
 #ifndef MOCKD_HARNESS_CONN_MEMORY_CONN_H
 #define MOCKD_HARNESS_CONN_MEMORY_CONN_H
 
-#include <stdbool.h>
-
 struct loop;
 struct node;
 struct mockd_conn;

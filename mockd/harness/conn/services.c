@@ -179,11 +179,10 @@ void service_record_stop(struct supervised_service *service, struct loop *loop)
 
 void service_log(const struct services *services, const struct supervised_service *service, const char *text)
 {
-    struct buffer line = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer line = {0};
 
     buffer_printf(&line, "%s %s", service->name, text);
     log_event(services->log, EVENT_NOTE, .word = "service", .text = line.data);
-    buffer_fini(&line);
 }
 
 void services_detach_supervisor(struct loop *loop, const struct client *client)

@@ -115,19 +115,18 @@ LOG_HOT_PATH static void log_redacted_request(const struct client *client, const
 
 static void log_request(const struct client *client, const struct bytes *argv, size_t argc)
 {
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
 
     if (!log_is_enabled(client->node->log))
         return;
     log_redacted_request(client, redact_for_log(client->node->log, argv, argc, &arena), argc);
-    arena_fini(&arena);
 }
 
 void session_log_unread(struct log *log, const char *node, const char *label, bool is_refused,
                         struct bytes requests)
 {
     struct resp reader = {0};
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
     const struct bytes *argv;
     size_t argc;
 
@@ -135,7 +134,6 @@ void session_log_unread(struct log *log, const char *node, const char *label, bo
     if (resp_next_request(&reader, &argv, &argc) == RESP_REQUEST)
         log_event(log, EVENT_UNREAD, .node = node, .from = label, .is_refused = is_refused,
                   .argv = redact_for_log(log, argv, argc, &arena), .argc = argc);
-    arena_fini(&arena);
     resp_fini(&reader);
 }
 
@@ -148,7 +146,7 @@ LOG_HOT_PATH static void log_redacted_reply(const struct client *client, struct 
 static void log_reply(const struct session *session, struct bytes reply, bool is_injected)
 {
     const struct client *client = &session->client;
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
 
     if (client->label == NULL) /* logging is disabled, or this is a control session */
         return;
@@ -156,7 +154,6 @@ static void log_reply(const struct session *session, struct bytes reply, bool is
         reply = redact_reply(&client->node->log->passwords, reply, &arena);
 
     log_redacted_reply(client, reply, is_injected);
-    arena_fini(&arena);
 }
 
 /* Adds the result of the current request to its log event, unless the request remains blocked. `reply` is the

@@ -36,11 +36,11 @@ struct control {
 };
 
 /* Like reply_error, but escapes control and invisible characters, because errors quote the user's words. */
-static void __attribute__((format(printf, 2, 3)))
-reply_printable_error(struct buffer *out, const char *format, ...)
+[[gnu::format(printf, 2, 3)]]
+static void reply_printable_error(struct buffer *out, const char *format, ...)
 {
-    struct buffer line = {0};
-    struct buffer escaped = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer line = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer escaped = {0};
     va_list args;
 
     va_start(args, format);
@@ -49,8 +49,6 @@ reply_printable_error(struct buffer *out, const char *format, ...)
 
     text_add_printable(&escaped, buffer_bytes(&line));
     reply_error_bytes(out, buffer_bytes(&escaped));
-    buffer_fini(&escaped);
-    buffer_fini(&line);
 }
 
 /* ---- Blocking requests ---- */
@@ -78,11 +76,10 @@ static void reply_with_step_outcome(struct buffer *out, int rc, const struct ste
         return;
     }
     if (rc != 0) {
-        struct buffer failure = {0};
+        [[gnu::cleanup(buffer_fini)]] struct buffer failure = {0};
 
         step_print_failure(outcome, &failure);
         reply_printable_error(out, "FAILED %s", failure.data);
-        buffer_fini(&failure);
         return;
     }
 
@@ -202,7 +199,7 @@ static struct mockd_step *parse_steps(const struct args *args)
 /* Implements `save FILE`, which saves the recording and replies with the file's full path. */
 static bool cmd_save(struct control *control, struct client *client, struct args *args)
 {
-    struct buffer path_or_error = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer path_or_error = {0};
     const char *path;
     bool is_saved;
 
@@ -218,7 +215,6 @@ static bool cmd_save(struct control *control, struct client *client, struct args
     else
         args_fail(args, "%s", path_or_error.data);
 
-    buffer_fini(&path_or_error);
     return is_saved;
 }
 
@@ -584,7 +580,7 @@ static bool check_no_lookalikes(const struct args *args)
 static void dispatch_request(struct control *control, struct client *client, const struct bytes *argv,
                              size_t argc)
 {
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
     struct step_outcome outcome = {0};
     struct args args = {.nodes = mockd_node_count(control->cluster), .outcome = &outcome};
     const char **words;
@@ -602,17 +598,14 @@ static void dispatch_request(struct control *control, struct client *client, con
 
     args.argc = (int)argc;
     args.argv = words;
-    if (fixture_answer_query(&args, &client->out)) {
-        arena_fini(&arena);
+    if (fixture_answer_query(&args, &client->out))
         return;
-    }
 
     /* These functions leave their error message in `outcome`. */
     bool is_valid = argc == 1 ? args_split(&args, words[0], &arena) : check_no_lookalikes(&args);
 
     if (!is_valid || !dispatch_command(control, client, &args))
         reply_printable_error(&client->out, "ERR %s", outcome.message);
-    arena_fini(&arena);
 }
 
 enum { RESP2 = 2, RESP3 = 3 };

@@ -62,23 +62,19 @@ static size_t get_size_before_password(struct bytes line, struct arena *arena)
 
 size_t fixture_get_shown_size(int nodes, struct bytes line)
 {
-    struct arena arena = {0};
-    size_t size = is_safe_to_show(nodes, line, &arena) ? line.size : get_size_before_password(line, &arena);
-
-    arena_fini(&arena);
-    return size;
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
+    return is_safe_to_show(nodes, line, &arena) ? line.size : get_size_before_password(line, &arena);
 }
 
 static void reply_with_shown_step(int nodes, struct bytes line, struct buffer *out)
 {
     struct bytes shown = {line.data, fixture_get_shown_size(nodes, line)};
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     buffer_add_bytes(&text, shown);
     if (shown.size < line.size)
         buffer_add_text(&text, " ...");
     reply_bulk(out, buffer_bytes(&text));
-    buffer_fini(&text);
 }
 
 /* ---- Comparing cluster options ---- */
@@ -186,7 +182,7 @@ bool fixture_must_skip(const struct mockd_options *wanted, const char *sweep_opt
     struct mockd_options provided = fixture_defaults;
     struct step_outcome outcome;
     struct args args = {.outcome = &outcome};
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
 
     if (args_split(&args, sweep_options, &arena))
         parse_options(&args, &provided, &arena); /* the sweep's mockd has accepted them */
@@ -197,7 +193,6 @@ bool fixture_must_skip(const struct mockd_options *wanted, const char *sweep_opt
 
     if (!is_same)
         buffer_printf(reason, "requires a different cluster; run scn sweep --cluster '%s'", wanted_text.data);
-    arena_fini(&arena);
     return !is_same;
 }
 
@@ -238,7 +233,7 @@ static bool reply_with_skip_reason(struct args *args, struct buffer *out, struct
     const char *sweep_options = args_next(args);
     struct mockd_options wanted;
     struct args steps;
-    struct buffer reason = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer reason = {0};
 
     if (!enter_new_request(args, arena))
         return false;
@@ -257,15 +252,14 @@ static bool reply_with_skip_reason(struct args *args, struct buffer *out, struct
         reply_text(out, reason.data);
     else
         reply_nil(out);
-    buffer_fini(&reason);
     return true;
 }
 
 bool fixture_answer_query(const struct args *words, struct buffer *out)
 {
     struct args args = *words;
-    struct arena arena = {0};
-    struct buffer error = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer error = {0};
     bool is_valid = true;
 
     if (args.argc < 2)
@@ -284,7 +278,5 @@ bool fixture_answer_query(const struct args *words, struct buffer *out)
         text_add_printable(&error, bytes_of(args.outcome->message));
         reply_error(out, "ERR %s", error.data);
     }
-    buffer_fini(&error);
-    arena_fini(&arena);
     return true;
 }

@@ -82,7 +82,7 @@ static bool parse_optional_number(struct args *args, uint64_t *number)
 bool query_log(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     uint64_t count = UINT64_MAX;
-    struct buffer lines = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer lines = {0};
     size_t retained = log_count_recent(&cluster->log);
 
     if (!parse_optional_number(args, &count))
@@ -96,7 +96,6 @@ bool query_log(struct mockd *cluster, struct buffer *out, struct args *args)
 
     log_print(&cluster->log, count < retained ? (size_t)count : retained, '\n', &lines);
     reply_lines(out, buffer_bytes(&lines));
-    buffer_fini(&lines);
     return true;
 }
 
@@ -108,8 +107,8 @@ bool query_why(struct mockd *cluster, struct buffer *out, struct args *args)
     bool as_events = args_consume_keyword(args, "events");
     bool lists_all = !as_events && args_consume_keyword(args, "all");
     struct bytes id = bytes_of(""); /* an empty ID selects all jobs */
-    struct diagnosis_list diagnoses = {0};
-    struct buffer lines = {0};
+    [[gnu::cleanup(diagnosis_list_fini)]] struct diagnosis_list diagnoses = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer lines = {0};
 
     if (!as_events && !lists_all && args_peek(args) != NULL)
         id = bytes_of(args_next(args));
@@ -130,22 +129,19 @@ bool query_why(struct mockd *cluster, struct buffer *out, struct args *args)
 
     diagnosis_list_print(&diagnoses, as_events ? DIAGNOSIS_FORMAT_LOG : DIAGNOSIS_FORMAT_QUERY, &lines);
     reply_lines(out, buffer_bytes(&lines));
-    buffer_fini(&lines);
-    diagnosis_list_fini(&diagnoses);
     return true;
 }
 
 /* Replies with the IDs that the transcript calls $job1, $job2 and so on. */
 static bool reply_with_job_ids(struct mockd *cluster, struct buffer *out, struct args *args)
 {
-    struct buffer ids = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer ids = {0};
 
     if (!args_expect_end(args))
         return false;
 
     recording_write_job_ids(cluster, &ids);
     reply_lines(out, buffer_bytes(&ids));
-    buffer_fini(&ids);
     return true;
 }
 
@@ -153,8 +149,8 @@ static bool reply_with_job_ids(struct mockd *cluster, struct buffer *out, struct
 bool query_transcript(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     uint64_t count = UINT64_MAX;
-    struct buffer text = {0};
-    struct buffer excerpt = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer excerpt = {0};
     size_t request_count;
 
     if (args_consume_keyword(args, "jobs"))
@@ -169,8 +165,6 @@ bool query_transcript(struct mockd *cluster, struct buffer *out, struct args *ar
 
     transcript_write_excerpt(buffer_bytes(&text), count, &excerpt);
     reply_lines(out, buffer_bytes(&excerpt));
-    buffer_fini(&excerpt);
-    buffer_fini(&text);
     return true;
 }
 
@@ -260,7 +254,7 @@ bool query_first_skip(struct mockd *cluster, struct buffer *out, struct args *ar
 bool query_report(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     bool has_test_failed = args_consume_keyword(args, "failed");
-    struct buffer report = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer report = {0};
 
     if (!args_expect_end(args))
         return false;
@@ -269,7 +263,6 @@ bool query_report(struct mockd *cluster, struct buffer *out, struct args *args)
 
     failure_report_write(cluster, &report);
     reply_lines(out, buffer_bytes(&report));
-    buffer_fini(&report);
     return true;
 }
 

@@ -4,6 +4,7 @@
 #include "mockd/base/lang/redaction.h"
 #include "mockd/base/reply.h"
 #include "mockd/harness/steps/supervision.h"
+#include "mockd/model/command/client.h"
 
 #include <limits.h>
 
@@ -133,7 +134,7 @@ static bool handle_report(struct mockd *cluster, struct client *client, const ch
 
 bool supervise_run_command(struct mockd *cluster, struct client *client, struct args *args)
 {
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
     const char *name;
     bool is_valid;
 
@@ -146,6 +147,5 @@ bool supervise_run_command(struct mockd *cluster, struct client *client, struct 
         is_valid = handle_report(cluster, client, name, args);
 
     args->arena = NULL;
-    arena_fini(&arena);
     return is_valid;
 }

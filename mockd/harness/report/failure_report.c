@@ -52,7 +52,7 @@ static uint64_t append_first_diagnoses(const struct diagnosis_list *diagnoses, e
                                        size_t count, enum unrequested_jobs unrequested_jobs,
                                        struct buffer *out)
 {
-    struct table shown_queues = {0};
+    [[gnu::cleanup(table_fini)]] struct table shown_queues = {0};
     size_t shown = 0;
     uint64_t omitted = 0;
 
@@ -75,7 +75,6 @@ static uint64_t append_first_diagnoses(const struct diagnosis_list *diagnoses, e
             omitted += 1 + diagnosis->merged_count;
         }
     }
-    table_fini(&shown_queues);
     return omitted;
 }
 
@@ -190,9 +189,9 @@ static void shorten_long_lines(struct bytes lines, struct buffer *out)
 
 static void append_transcript(struct mockd *cluster, struct buffer *out)
 {
-    struct buffer full = {0};
-    struct buffer excerpt = {0};
-    struct buffer shown = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer full = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer excerpt = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer shown = {0};
     size_t omitted_polls = recording_write_without_polls(cluster, &full);
 
     transcript_write_excerpt(buffer_bytes(&full), TRANSCRIPT_LINES, &excerpt);
@@ -204,10 +203,6 @@ static void append_transcript(struct mockd *cluster, struct buffer *out)
     if (omitted_polls > 0)
         buffer_printf(out, "# Repeated polls omitted: %zu\n", omitted_polls);
     buffer_add_bytes(out, buffer_bytes(&shown));
-
-    buffer_fini(&shown);
-    buffer_fini(&excerpt);
-    buffer_fini(&full);
 }
 
 /* ---- Events ---- */
@@ -282,9 +277,9 @@ static void append_section(const struct mockd *cluster, const struct buffer *dia
 
 void failure_report_write(struct mockd *cluster, struct buffer *out)
 {
-    struct diagnosis_list list = {0};
-    struct buffer diagnoses = {0};
-    struct buffer notes = {0};
+    [[gnu::cleanup(diagnosis_list_fini)]] struct diagnosis_list list = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer diagnoses = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer notes = {0};
 
     collect_diagnoses(cluster, WHY_LIST_IDLE_WORKERS, &list);
 
@@ -307,10 +302,6 @@ void failure_report_write(struct mockd *cluster, struct buffer *out)
     buffer_add_char(out, '\n');
     append_section(cluster, &notes, out);
     append_latest_events(&cluster->log, EVENTS_MAX, is_routine_beside_transcript, '\n', out);
-
-    buffer_fini(&notes);
-    buffer_fini(&diagnoses);
-    diagnosis_list_fini(&list);
 }
 
 /* ---- The summary ---- */
@@ -415,9 +406,9 @@ static void truncate_long_lines(struct bytes lines, struct buffer *out)
 
 void failure_summary_write(const struct mockd *cluster, struct buffer *out)
 {
-    struct buffer lines = {0};
-    struct buffer names = {0};
-    struct diagnosis_list diagnoses = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer lines = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer names = {0};
+    [[gnu::cleanup(diagnosis_list_fini)]] struct diagnosis_list diagnoses = {0};
 
     assert(log_is_enabled(&cluster->log));
 
@@ -446,23 +437,16 @@ void failure_summary_write(const struct mockd *cluster, struct buffer *out)
 
     append_client_names(cluster, out->data, &names);
     truncate_long_lines(buffer_bytes(&names), out);
-
-    diagnosis_list_fini(&diagnoses);
-    buffer_fini(&names);
-    buffer_fini(&lines);
 }
 
 void failure_notes_write(const struct mockd *cluster, struct buffer *out)
 {
-    struct diagnosis_list notes = {0};
-    struct buffer shown = {0};
+    [[gnu::cleanup(diagnosis_list_fini)]] struct diagnosis_list notes = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer shown = {0};
     uint64_t omitted;
 
     why_explain_failures(cluster, &notes);
     omitted = append_first_diagnoses(&notes, DIAGNOSIS_NOTE, DIAGNOSES_MAX, LIST_UNREQUESTED_JOBS, &shown);
     append_omitted(omitted, "note", &shown);
     truncate_long_lines(buffer_bytes(&shown), out);
-
-    buffer_fini(&shown);
-    diagnosis_list_fini(&notes);
 }

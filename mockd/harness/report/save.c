@@ -7,6 +7,7 @@
 #include "mockd/base/lang/passwords.h"
 #include "mockd/base/lang/value.h"
 #include "mockd/base/printable.h"
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/ledger/ledger.h"
 #include "mockd/harness/cluster/recording/recording.h"
 #include "mockd/harness/conn/client_fault.h"
@@ -21,7 +22,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TIMEOUT_US 60000000 /* scn's default reply timeout */
+#define TIMEOUT_US MINUTE_US /* scn's default reply timeout */
 
 /* What the connections with the same label share. */
 struct label {
@@ -562,7 +563,7 @@ static size_t write_scenario(struct mockd *cluster, struct buffer *out, struct b
 {
     struct recording *recording = cluster->recording;
     struct writer writer = {.cluster = cluster, .recording = recording, .now_us = recording->start_us};
-    struct buffer cluster_step = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer cluster_step = {0};
 
     /* The node IDs are known from the start, as $A.id and so on. */
     for (int i = 0; i < mockd_node_count(cluster); i++)
@@ -581,7 +582,6 @@ static size_t write_scenario(struct mockd *cluster, struct buffer *out, struct b
         buffer_add_bytes(job_ids, buffer_bytes(&writer.ids.job_ids));
 
     recording_drop_pending_input(recording);
-    buffer_fini(&cluster_step);
     save_ids_fini(&writer.ids);
     arena_fini(&writer.arena);
     table_fini(&writer.labels);
@@ -599,11 +599,10 @@ size_t recording_write_scenario(struct mockd *cluster, struct buffer *out)
 
 void recording_write_job_ids(struct mockd *cluster, struct buffer *out)
 {
-    struct buffer scenario = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer scenario = {0};
 
     select_events(cluster);
     write_scenario(cluster, &scenario, out);
-    buffer_fini(&scenario);
 }
 
 size_t recording_write_without_polls(struct mockd *cluster, struct buffer *out)
@@ -637,13 +636,10 @@ void transcript_write_excerpt(struct bytes transcript, uint64_t count, struct bu
 
 char *mockd_transcript(struct mockd *cluster)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     recording_write_scenario(cluster, &text);
 
     /* The caller frees the result, so libc has to allocate it; see net/meter_heap.c. */
-    char *copy = abort_if_null(strdup(text.data));
-
-    buffer_fini(&text);
-    return copy;
+    return abort_if_null(strdup(text.data));
 }

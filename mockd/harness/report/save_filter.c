@@ -151,7 +151,7 @@ static bool add_poll(struct table *polls, const struct recorded_event *request,
 {
     const struct bytes *args = request->words;
     size_t arg_count = request->word_count;
-    struct buffer key = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer key = {0};
 
     /* Only the queues of a GETJOB count, because a worker may compute a new TIMEOUT for each poll. */
     if (save_is_command(request, "getjob", NULL))
@@ -161,10 +161,7 @@ static bool add_poll(struct table *polls, const struct recorded_event *request,
     reply_bulk_array(&key, args, arg_count);
     buffer_add(&key, reply->data, reply->size);
 
-    bool is_new = table_add_key(polls, buffer_bytes(&key));
-
-    buffer_fini(&key);
-    return is_new;
+    return table_add_key(polls, buffer_bytes(&key));
 }
 
 size_t save_filter_repeated_polls(const struct recording *recording)

@@ -84,7 +84,8 @@ static inline struct args *args_unget(struct args *args)
 }
 
 /* Reports a printf-style error for the next argument and returns false. */
-bool args_fail(const struct args *args, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+bool args_fail(const struct args *args, const char *format, ...);
 
 /* ---- Nodes and links ---- */
 

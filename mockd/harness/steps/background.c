@@ -2,6 +2,7 @@
 #include "mockd/harness/steps/background.h"
 
 #include "mockd/base/reply.h"
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/ledger/ledger.h"
 #include "mockd/harness/conn/memory_conn.h"
 #include "mockd/harness/steps/step.h"
@@ -14,7 +15,6 @@
 #include <sys/param.h>
 
 enum {
-    SECOND_US = 1000000,
     DEFAULT_PAUSE_US = 1000,
     DEFAULT_TIMEOUT_US = SECOND_US,
     RETRY_US = 100000, /* delay before retrying after an unusable reply or a connection failure */
@@ -317,7 +317,7 @@ static bool connect_client(struct background_client *client)
 /* Sends the next request, connecting first if necessary. If that fails, postpones the request. */
 static void send_request(struct background_client *client)
 {
-    struct buffer request = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer request = {0};
 
     if (client->conn == NULL && !connect_client(client)) {
         delay_next_request(client, RETRY_US);
@@ -335,7 +335,6 @@ static void send_request(struct background_client *client)
     client->is_waiting = true;
     write_request(client, &request);
     mockd_send(client->conn, request.data, request.size);
-    buffer_fini(&request);
 }
 
 /* Runs the client: handles any reply, then stops, sends the next request or sleeps until that is due. */
@@ -461,7 +460,7 @@ uint64_t background_count_promised_jobs(const struct mockd *cluster, const struc
 void background_describe_wait(const struct background_client *client, struct step_outcome *outcome)
 {
     const struct client_config *config = &client->config;
-    struct buffer progress = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer progress = {0};
 
     if (config->is_consumer)
         buffer_printf(&progress, "received %" PRIu64 " of %" PRIu64 " jobs", client->count, config->count);
@@ -476,7 +475,6 @@ void background_describe_wait(const struct background_client *client, struct ste
     else
         step_set_actual(outcome, "still waiting for %s, which is down; it has %s",
                         mockd_node_name(client->cluster, config->node), progress.data);
-    buffer_fini(&progress);
 }
 
 bool background_has_consumer(const struct mockd *cluster, struct bytes queue)
@@ -683,7 +681,7 @@ static bool parse_option(struct args *args, struct client_config *config, struct
 bool step_parse_background(struct args *args, struct mockd_step *step)
 {
     struct client_config *config = step_alloc_data(step, sizeof(*config));
-    struct buffer options = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer options = {0};
 
     config->is_consumer = strcmp(step->kind->name, "consume") == 0;
     config->acks = true;
@@ -698,10 +696,8 @@ bool step_parse_background(struct args *args, struct mockd_step *step)
         return false;
 
     while (args_peek(args) != NULL) {
-        if (!parse_option(args, config, &options)) {
-            buffer_fini(&options);
+        if (!parse_option(args, config, &options))
             return false;
-        }
     }
     config->options = arena_move_buffer(args->arena, &options).data;
 

@@ -10,7 +10,7 @@ int step_parse_script(int nodes, const char *script, struct mockd_step **steps, 
 {
     struct mockd_step **tail = steps;
     struct bytes rest = bytes_of(script);
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
     int rc = 0;
 
     *steps = NULL;
@@ -35,7 +35,6 @@ int step_parse_script(int nodes, const char *script, struct mockd_step **steps, 
         tail = &step->next;
     }
 
-    arena_fini(&arena);
     return rc;
 }
 
@@ -44,8 +43,8 @@ static void print_failure(const char *script, int rc, const struct step_outcome 
 {
     struct bytes rest = bytes_of(script);
     struct bytes step_text = rest;
-    struct buffer message = {0};
-    struct arena arena = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer message = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
     struct vars passwords = {0};
     bool has_several_lines;
 
@@ -67,9 +66,7 @@ static void print_failure(const char *script, int rc, const struct step_outcome 
         buffer_add_text(&message, outcome->message);
 
     text_printf(stderr, "mockd: %s\n", message.data);
-    buffer_fini(&message);
     vars_fini(&passwords);
-    arena_fini(&arena);
 }
 
 void step_report_outcome(const char *script, int rc, const struct step_outcome *outcome,

@@ -3,6 +3,7 @@
 #include "mockd/harness/steps/step.h"
 
 #include "mockd/base/lang/redaction.h"
+#include "mockd/base/time_units.h"
 #include "mockd/base/utf8.h"
 #include "mockd/harness/cluster/auto_clock/auto_clock.h"
 #include "mockd/harness/cluster/recording/recording.h"
@@ -14,8 +15,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#define MINUTE_US (60 * INT64_C(1000000))
 
 static const struct step_kind kinds[] = {
     /* clang-format off */
@@ -151,7 +150,7 @@ void step_append_actual(struct step_outcome *outcome, const char *format, ...)
 
 void step_add_remedy(struct step_outcome *outcome, const char *format, ...)
 {
-    struct buffer remedy = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer remedy = {0};
     va_list args;
 
     if (outcome->remedy[0] != '\0')
@@ -161,7 +160,6 @@ void step_add_remedy(struct step_outcome *outcome, const char *format, ...)
     va_end(args);
 
     snprintf(outcome->remedy, sizeof(outcome->remedy), "%s", remedy.data);
-    buffer_fini(&remedy);
 }
 
 void step_print_failure(const struct step_outcome *outcome, struct buffer *out)
@@ -224,7 +222,7 @@ const char *step_join_args(const struct args *args, struct arena *arena)
 static const struct step_kind *parse_check_kind(struct args *args)
 {
     static const char prefix[] = "check ";
-    struct buffer expected = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer expected = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
         const char *check;
@@ -233,15 +231,12 @@ static const struct step_kind *parse_check_kind(struct args *args)
             continue;
 
         check = kinds[i].name + strlen(prefix);
-        if (args_consume_keyword(args, check)) {
-            buffer_fini(&expected);
+        if (args_consume_keyword(args, check))
             return &kinds[i];
-        }
         buffer_printf(&expected, "%s %s", expected.size == 0 ? "one of" : ",", check);
     }
 
     args_fail_expected(args, expected.data);
-    buffer_fini(&expected);
     return NULL;
 }
 
@@ -345,11 +340,8 @@ struct mockd_step *mockd_step_new(int nodes, int argc, const char *const *argv, 
 struct mockd_step *step_parse_line(int nodes, const char *line, struct step_outcome *outcome)
 {
     struct args args = {.nodes = nodes, .outcome = outcome};
-    struct arena arena = {0};
-    struct mockd_step *step = args_split(&args, line, &arena) ? step_new(&args) : NULL;
-
-    arena_fini(&arena);
-    return step;
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
+    return args_split(&args, line, &arena) ? step_new(&args) : NULL;
 }
 
 struct mockd_step *mockd_step_parse(const struct mockd *cluster, const char *line,
@@ -413,14 +405,11 @@ static struct recorded_event *record_step(struct mockd *cluster, const struct mo
         return recording_add_step(cluster->recording, step->text);
 
     /* A plain `restart` would return a loaded node. */
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     buffer_printf(&text, "after 0ms %s", step->text);
 
-    struct recorded_event *recorded = recording_add_step(cluster->recording, text.data);
-
-    buffer_fini(&text);
-    return recorded;
+    return recording_add_step(cluster->recording, text.data);
 }
 
 /* Completes the event that record_step returned, given the step's final result `rc`. */

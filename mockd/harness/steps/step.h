@@ -186,27 +186,27 @@ void step_report_outcome(const char *script, int rc, const struct step_outcome *
 bool step_is_cluster_action(const char *name);
 
 /* Stores the reason for a failure in outcome->message and returns `rc`, which must be an error. */
-int step_fail(struct step_outcome *outcome, int rc, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+[[gnu::format(printf, 3, 4)]]
+int step_fail(struct step_outcome *outcome, int rc, const char *format, ...);
 
 /* Sets the output of a step that succeeds, such as the count that `hits` returns. */
-void step_set_output(struct step_outcome *outcome, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+void step_set_output(struct step_outcome *outcome, const char *format, ...);
 
 /* Returns a copy of a step's text in `arena`, without its passwords, and adds them to `passwords`. */
 const char *step_redact(struct vars *passwords, struct bytes line, struct arena *arena);
 
 /* These functions describe an unmet condition, which a failed step reports as "expected X, got Y". */
-void step_set_expected(struct step_outcome *outcome, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-void step_set_actual(struct step_outcome *outcome, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-void step_append_actual(struct step_outcome *outcome, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+void step_set_expected(struct step_outcome *outcome, const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+void step_set_actual(struct step_outcome *outcome, const char *format, ...);
+[[gnu::format(printf, 2, 3)]]
+void step_append_actual(struct step_outcome *outcome, const char *format, ...);
 
 /* Adds a sentence to the remedy of a failure. */
-void step_add_remedy(struct step_outcome *outcome, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+void step_add_remedy(struct step_outcome *outcome, const char *format, ...);
 
 /* Appends the message of a step that has failed. Any remedy comes first, because readers and test runners
  * drop the end of a long line. */

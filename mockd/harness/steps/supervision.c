@@ -119,7 +119,7 @@ static void append_suffix(char *text, size_t size, struct bytes suffix)
 
 void supervision_explain_failure(const struct mockd *cluster, struct step_outcome *outcome)
 {
-    struct buffer exits = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer exits = {0};
 
     LIST_FOR_EACH (const struct supervised_service, service, &cluster->services.list, in_list) {
         if (service->own_exit_count == 0)
@@ -132,5 +132,4 @@ void supervision_explain_failure(const struct mockd *cluster, struct step_outcom
         append_suffix(outcome->actual, sizeof(outcome->actual), buffer_bytes(&exits));
     else
         append_suffix(outcome->message, sizeof(outcome->message), buffer_bytes(&exits));
-    buffer_fini(&exits);
 }

@@ -5,8 +5,6 @@
 /* Answers questions about a client that the log cannot. A frozen node does not notice that a client has left,
  * and a request behind a blocked one is not logged until the node reads it. */
 
-#include <stdbool.h>
-
 struct client;
 struct mockd;
 

@@ -49,7 +49,7 @@ void explain_evicted_job(const struct job_events *events, const struct ledger_jo
                          enum diagnosis_kind outcome, struct diagnosis_list *out)
 {
     const struct job_event_group *logged = map_get(&events->groups, job_id_bytes(&job->id));
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     if (events->is_complete || !has_outcome(job, logged, outcome))
         return;
@@ -71,7 +71,6 @@ void explain_evicted_job(const struct job_events *events, const struct ledger_jo
                                                 .subject = job_id_bytes(&job->id),
                                                 .queue = buffer_bytes(&job->queue->name),
                                                 .text = buffer_bytes(&text)});
-    buffer_fini(&text);
 }
 
 void explain_pruned_jobs(const struct ledger *ledger, struct diagnosis_list *out)
@@ -80,7 +79,7 @@ void explain_pruned_jobs(const struct ledger *ledger, struct diagnosis_list *out
     uint64_t duplicates = ledger->findings[FINDING_DUPLICATE];
     uint64_t recorded_lost = 0;
     uint64_t recorded_redeliveries = 0;
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     if (ledger_has_all_records(ledger))
         return;
@@ -103,5 +102,4 @@ void explain_pruned_jobs(const struct ledger *ledger, struct diagnosis_list *out
                   " and duplicates=%" PRIu64,
                   lost, duplicates);
     diagnosis_list_add_note(out, "mockd", &text, NULL);
-    buffer_fini(&text);
 }

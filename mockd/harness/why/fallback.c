@@ -247,8 +247,8 @@ static const struct log_event *find_tail(const struct job_history *history, cons
                                          const struct log_event *end)
 {
     const struct log_event *tail = end;
-    struct buffer seen = {0};
-    struct buffer entry = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer seen = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer entry = {0};
     int count = 0;
 
     while (tail > begin && count < TAIL_ENTRIES) {
@@ -257,8 +257,6 @@ static const struct log_event *find_tail(const struct job_history *history, cons
             count++;
     }
 
-    buffer_fini(&seen);
-    buffer_fini(&entry);
     return tail;
 }
 
@@ -279,8 +277,8 @@ static void print_timeline(const struct job_history *history, const struct log_e
     int64_t start_us = get_start_us(history, begin);
     const struct log_event *tail = find_tail(history, begin, end);
     const struct log_event *event = begin;
-    struct buffer seen = {0};
-    struct buffer entry = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer seen = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer entry = {0};
     int count = 0;
 
     while (event < end) {
@@ -297,9 +295,6 @@ static void print_timeline(const struct job_history *history, const struct log_e
             event++;
         }
     }
-
-    buffer_fini(&seen);
-    buffer_fini(&entry);
 }
 
 /* ---- Entry points ---- */

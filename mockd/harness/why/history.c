@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/harness/why/history.h"
 
+#include "mockd/base/time_units.h"
 #include "mockd/model/node/job_id.h"
 
 #include <assert.h>
@@ -57,13 +58,10 @@ static void print_address(const struct log_event *event, struct buffer *out)
 
 bool history_is_cited(const struct job_history *history, const struct log_event *event)
 {
-    struct buffer address = {0};
-    bool is_cited;
+    [[gnu::cleanup(buffer_fini)]] struct buffer address = {0};
 
     print_address(event, &address);
-    is_cited = bytes_list_contains(buffer_bytes(history->citations), ' ', address.data);
-    buffer_fini(&address);
-    return is_cited;
+    return bytes_list_contains(buffer_bytes(history->citations), ' ', address.data);
 }
 
 void history_cite(const struct job_history *history, const struct log_event *event)

@@ -2,6 +2,7 @@
 #ifndef MOCKD_HARNESS_WHY_HISTORY_H
 #define MOCKD_HARNESS_WHY_HISTORY_H
 
+#include "mockd/base/time_units.h"
 #include "mockd/harness/why/job_events.h"
 
 /* The events relevant to one job, and the outputs to which the rules write the diagnosis. */
@@ -18,8 +19,6 @@ struct job_history {
     const char **advice;                  /* set by history_set_advice; NULL if the caller needs no advice */
     bool *has_given_up;                   /* set by history_give_up; NULL for a note, which has no fallback */
 };
-
-#define SECOND_US INT64_C(1000000)
 
 enum { JITTER_US = 250000 }; /* maximum deviation of a retry timer, in either direction */
 
@@ -46,8 +45,8 @@ void history_give_up(const struct job_history *history);
 /* Discards the text and the citations that have been written so far. */
 void history_clear(const struct job_history *history);
 
-void history_printf(const struct job_history *history, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
+[[gnu::format(printf, 2, 3)]]
+void history_printf(const struct job_history *history, const char *format, ...);
 
 /* Adds the timestamp of `event` to history->citations, which selects the events shown in the HTML report's
  * diagram. TIME+2 denotes the third event logged at TIME. Does nothing if `event` is NULL. */

@@ -85,7 +85,7 @@ static void add_shared_events(const struct job_events *events, const struct job_
                               struct buffer *pointers)
 {
     struct job_span span = {.own = sort_events(pointers)};
-    struct buffer shared = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer shared = {0};
 
     span.enqueue = find_first_enqueue(events, span.own);
     if (job->record != NULL && job->record->state == LEDGER_LOST)
@@ -93,7 +93,6 @@ static void add_shared_events(const struct job_events *events, const struct job_
 
     shared_events_select(&events->shared, &span, &shared);
     buffer_add_bytes(pointers, buffer_bytes(&shared));
-    buffer_fini(&shared);
 }
 
 const struct log_event *job_events_collect(const struct job_events *events, const struct job_event_group *job,

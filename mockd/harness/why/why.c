@@ -100,12 +100,12 @@ static void strip_client_name(const char *text, const char *client, struct buffe
 static void explain_redeliveries(const struct job_history *history)
 {
     const struct log_event *prev = history_find(history, ANY_DELIVERY);
-    struct buffer text = {0};
-    struct buffer citations = {0};
-    struct buffer key = {0};
-    struct buffer printed_keys = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer citations = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer key = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer printed_keys = {0};
     struct job_history draft = *history;
-    struct table courses = {0};
+    [[gnu::cleanup(table_fini)]] struct table courses = {0};
     int causes = 0;
 
     /* Write each cause to scratch buffers first, because repeated causes are recognized by their text. */
@@ -150,12 +150,6 @@ static void explain_redeliveries(const struct job_history *history)
         }
         prev = cur;
     }
-
-    buffer_fini(&text);
-    buffer_fini(&citations);
-    buffer_fini(&key);
-    buffer_fini(&printed_keys);
-    table_fini(&courses);
 }
 
 static void explain_removal(const struct job_history *history)
@@ -257,7 +251,7 @@ static void append_result(const struct job_history *history, enum diagnosis_kind
 {
     const char *advice = *history->advice;
     bool is_never_requested = advice != NULL && strcmp(advice, "never-requested") == 0;
-    struct buffer faults = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer faults = {0};
 
     print_cited_faults(history, &faults);
 
@@ -274,16 +268,15 @@ static void append_result(const struct job_history *history, enum diagnosis_kind
 
     if (diagnosis.text.size > 0)
         diagnosis_list_add(out, &diagnosis);
-    buffer_fini(&faults);
 }
 
 /* Collects a job's history and appends the diagnosis for `outcome`, if any, to `out`. */
 static void append_diagnosis(const struct job_events *events, const struct job_event_group *job,
                              enum diagnosis_kind outcome, bool include_held, struct diagnosis_list *out)
 {
-    struct buffer collected = {0};
-    struct buffer text = {0};
-    struct buffer citations = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer collected = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer citations = {0};
     const char *advice = NULL;
     bool has_given_up = false;
     struct job_history history = {
@@ -303,10 +296,6 @@ static void append_diagnosis(const struct job_events *events, const struct job_e
     explain_outcome(&history, outcome, include_held);
     apply_fallback(&history, outcome);
     append_result(&history, outcome, out);
-
-    buffer_fini(&citations);
-    buffer_fini(&text);
-    buffer_fini(&collected);
 }
 
 /* ---- Entry points ---- */

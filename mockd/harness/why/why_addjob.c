@@ -127,15 +127,12 @@ static struct bytes get_logged_part(struct bytes argument)
 /* Adds a job to the set. Returns false if one with the same queue and body was already there. */
 static bool job_set_add(struct table *set, struct bytes queue, struct bytes body)
 {
-    struct buffer key = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer key = {0};
 
     buffer_add_quoted(&key, get_logged_part(queue), SIZE_MAX); /* the quotes separate it from the body */
     buffer_add_bytes(&key, get_logged_part(body));
 
-    bool is_new = table_add_key(set, buffer_bytes(&key));
-
-    buffer_fini(&key);
-    return is_new;
+    return table_add_key(set, buffer_bytes(&key));
 }
 
 /* Returns true if the node rejected an ADDJOB because of the request itself or a limit that a client set. A
@@ -164,7 +161,7 @@ struct unadded_jobs {
 static struct unadded_jobs find_unadded_jobs(const struct job_history *history, const struct ledger *ledger)
 {
     struct unadded_jobs unadded = {0};
-    struct table seen = {0};
+    [[gnu::cleanup(table_fini)]] struct table seen = {0};
 
     LIST_FOR_EACH (const struct ledger_job, job, &ledger->jobs, in_list) {
         if (job->state != LEDGER_NOT_ADDED)
@@ -192,7 +189,6 @@ static struct unadded_jobs find_unadded_jobs(const struct job_history *history, 
         unadded.count++;
     }
 
-    table_fini(&seen);
     return unadded;
 }
 
@@ -234,8 +230,8 @@ static bool has_all_bodies(const struct ledger *ledger)
 
 void why_explain_unadded_jobs(const struct mockd *cluster, struct diagnosis_list *out)
 {
-    struct buffer text = {0};
-    struct buffer citations = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer citations = {0};
     const struct job_history history = history_of_log(&cluster->log, &text, &citations);
     struct unadded_jobs unadded;
 
@@ -249,6 +245,4 @@ void why_explain_unadded_jobs(const struct mockd *cluster, struct diagnosis_list
 
     note_unadded_jobs(&history, unadded, mockd_now_us(cluster));
     diagnosis_list_add_note(out, unadded.addjob->from, &text, &citations);
-    buffer_fini(&text);
-    buffer_fini(&citations);
 }

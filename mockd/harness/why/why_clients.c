@@ -57,7 +57,7 @@ static bool has_requests_behind_getjob(const struct client *client)
 static void note_blocked_getjob(const struct mockd *cluster, const struct client *client,
                                 struct diagnosis_list *out)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     /* A frozen node still has the GETJOB of a client that has timed out and left. */
     if (client->job_waiter.wait_count == 0 || why_client_has_disconnected(client))
@@ -69,14 +69,13 @@ static void note_blocked_getjob(const struct mockd *cluster, const struct client
     if (client_is_overdue(client))
         buffer_add_text(&text, "; its timeout is late, " LATE_TIMEOUT_CAUSE);
     diagnosis_list_add_note(out, client->label, &text, NULL);
-    buffer_fini(&text);
 }
 
 /* Writes a note if the node is frozen and has requests to read. A client that times out opens another
  * connection, so all connections share one note, which names the first. */
 static void note_frozen_node(const struct node *node, struct diagnosis_list *out)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
     const char *first_label = NULL;
     int count = 0;
 
@@ -95,7 +94,6 @@ static void note_frozen_node(const struct node *node, struct diagnosis_list *out
     if (count > 1)
         buffer_printf(&text, " (%d connections have unread requests)", count);
     diagnosis_list_add_note(out, first_label, &text, NULL);
-    buffer_fini(&text);
 }
 
 static bool is_idle_worker(const struct mockd *cluster, const struct client *client)

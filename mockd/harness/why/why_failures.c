@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/harness/why/why_failures.h"
 
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/cluster.h"
 #include "mockd/harness/cluster/missing_replicas.h"
 #include "mockd/harness/why/client_state.h"
@@ -16,7 +17,7 @@
 
 /* A node goes on rejecting requests until it has reconnected to a peer that has recovered. Those requests
  * still count toward the peer's outage. */
-enum { RECONNECT_US = 1000000 };
+enum { RECONNECT_US = SECOND_US };
 
 /* The last EVENT_PEER of one node about one peer, or the last EVENT_NODE that started one node's outage. */
 struct node_state {
@@ -360,7 +361,7 @@ static void collect_failures(const struct mockd *cluster, struct table *failures
                              const struct job_history *history)
 {
     struct node_states states = {.node_count = cluster->log.port_count};
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     for (const struct log_event *event = history->events; event < history->end; event++) {
         update_node_states(&states, event);
@@ -375,7 +376,6 @@ static void collect_failures(const struct mockd *cluster, struct table *failures
     if (failures->count > 0)
         qsort(failures->values, failures->count, sizeof(*failures->values), compare_recency);
 
-    buffer_fini(&text);
     arena_fini(&states.arena);
 }
 
@@ -512,11 +512,11 @@ static void note_failure(const struct job_history *history, const struct failure
 
 void why_explain_failures(const struct mockd *cluster, struct diagnosis_list *out)
 {
-    struct buffer text = {0};
-    struct buffer citations = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer citations = {0};
     const struct job_history history = history_of_log(&cluster->log, &text, &citations);
     int64_t now_us = mockd_now_us(cluster);
-    struct table failures = {0};
+    [[gnu::cleanup(table_fini)]] struct table failures = {0};
     int lost_replies = 0;
 
     collect_failures(cluster, &failures, &history);
@@ -539,10 +539,6 @@ void why_explain_failures(const struct mockd *cluster, struct diagnosis_list *ou
 
     for (const struct log_event *event = history.events; event < history.end; event++)
         why_note_resent_job(&history, event, now_us, &lost_replies, out);
-
-    table_fini(&failures);
-    buffer_fini(&text);
-    buffer_fini(&citations);
 }
 
 /* ---- Rejected requests that hold up a job ---- */
@@ -558,12 +554,11 @@ static bool has_argument(const struct log_event *request, struct bytes argument)
 
 void why_print_failed_request(const struct log *log, const struct log_event *request, struct buffer *out)
 {
-    struct buffer citations = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer citations = {0};
     const struct job_history history = history_of_log(log, out, &citations);
 
     history_printf(&history, "%s sent %s, but ", request->from, request->word);
     history_print_unexecuted_request(&history, request);
-    buffer_fini(&citations);
 }
 
 static bool has_job_id(const struct log_event *request)

@@ -30,8 +30,8 @@ void why_explain_kills(const struct mockd *cluster, struct diagnosis_list *out)
     if (list_is_empty(&cluster->services.list))
         return;
 
-    struct buffer text = {0};
-    struct buffer citations = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer citations = {0};
     const struct job_history history = history_of_log(&cluster->log, &text, &citations);
 
     LIST_FOR_EACH (const struct supervised_service, service, &cluster->services.list, in_list) {
@@ -46,7 +46,4 @@ void why_explain_kills(const struct mockd *cluster, struct diagnosis_list *out)
         if (event->kind == EVENT_HIT && strcmp(event->word, "execute-then kill") == 0)
             note_kill(cluster, &history, event, out);
     }
-
-    buffer_fini(&text);
-    buffer_fini(&citations);
 }

@@ -29,7 +29,7 @@ enum { NAME_SIZE_MAX = 110 }; /* two such names, a number and an extension fit i
 static struct table used_names;
 static pthread_mutex_t used_names_mutex = PTHREAD_MUTEX_INITIALIZER;
 
-__attribute__((destructor)) static void free_used_names(void)
+[[gnu::destructor]] static void free_used_names(void)
 {
     table_fini(&used_names);
 }
@@ -65,10 +65,9 @@ static void choose_name(const char *test_name, struct buffer *name)
 
 void mockd_internal_reserve_failure_files(const char *test_name)
 {
-    struct buffer name = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer name = {0};
 
     choose_name(test_name, &name);
-    buffer_fini(&name);
 }
 
 /* ---- Saving and printing ---- */
@@ -83,7 +82,7 @@ struct failure {
 /* Creates the directory, and sets the absolute paths of both files. Returns an error message or NULL. */
 static const char *prepare_paths(struct failure *failure, const char *test_name)
 {
-    struct buffer name = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer name = {0};
     char *directory;
 
     if (mkdir(DIRECTORY, 0777) != 0 && errno != EEXIST)
@@ -95,7 +94,6 @@ static const char *prepare_paths(struct failure *failure, const char *test_name)
     choose_name(test_name, &name);
     buffer_printf(&failure->report_path, "%s/%s.txt", directory, name.data);
     buffer_printf(&failure->scenario_path, "%s/%s.scn", directory, name.data);
-    buffer_fini(&name);
     free(directory);
     return NULL;
 }
@@ -103,8 +101,8 @@ static const char *prepare_paths(struct failure *failure, const char *test_name)
 /* Writes the summary, and saves both files. Returns an error message or NULL. */
 static const char *save_failure(struct mockd *cluster, const char *test_name, struct failure *failure)
 {
-    struct buffer scenario = {0};
-    struct buffer details = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer scenario = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer details = {0};
     const char *error;
 
     if (!log_is_enabled(&cluster->log))
@@ -122,21 +120,18 @@ static const char *save_failure(struct mockd *cluster, const char *test_name, st
     if (error == NULL)
         error = output_replace(failure->report_path.data, buffer_bytes(&details));
 
-    buffer_fini(&details);
-    buffer_fini(&scenario);
     return error;
 }
 
 static void print_summary(const struct failure *failure)
 {
-    struct buffer command = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer command = {0};
 
     mockd_print_real_variable(&command);
     buffer_add_text(&command, "scn run --html report.html ");
     buffer_add_shell_word(&command, failure->scenario_path.data);
     text_printf(stderr, "%sdetails: %s\nscenario: %s\ndiagram: %s\n", failure->summary.data,
                 failure->report_path.data, failure->scenario_path.data, command.data);
-    buffer_fini(&command);
 }
 
 /* Returns true if the log proves that no client sent a request. The recording cannot tell, because it omits
@@ -163,13 +158,12 @@ static bool has_no_requests(const struct log *log)
 static void print_own_exits(const struct services *services)
 {
     LIST_FOR_EACH (const struct supervised_service, service, &services->list, in_list) {
-        struct buffer line = {0};
+        [[gnu::cleanup(buffer_fini)]] struct buffer line = {0};
 
         if (service->own_exit_count == 0)
             continue;
         service_print_own_exits(service, &line);
         text_printf(stderr, "%s\n", line.data);
-        buffer_fini(&line);
     }
 }
 

@@ -28,7 +28,7 @@ static void end_child_silently(int signal_number)
     _exit(0);
 }
 
-static _Noreturn void fail_in_child(void (*fail_test)(const char *message), int output_fd)
+[[noreturn]] static void fail_in_child(void (*fail_test)(const char *message), int output_fd)
 {
     static char *variables[] = {"CMOCKA_TEST_ABORT=1", NULL};
 

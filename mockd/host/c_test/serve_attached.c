@@ -63,12 +63,11 @@ int attached_run_steps(struct mockd_server *server, const struct mockd_step *ste
     int rc = 0;
 
     for (const struct mockd_step *step = steps; step != NULL && rc == 0; step = step->next) {
-        struct arena arena = {0};
+        [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
         struct value reply = query(server, step->text, &arena);
 
         *outcome = (struct step_outcome){.line = step->line};
         rc = convert_step_reply(&reply, outcome);
-        arena_fini(&arena);
     }
     return rc;
 }
@@ -94,7 +93,7 @@ void attached_send_command(struct mockd_server *server, int node, struct bytes r
     static const char *const failures[] = {
         [RESP_CLIENT_TIMEOUT] = "nothing", [RESP_CLIENT_CLOSED] = "closed", [RESP_CLIENT_RESET] = "reset"};
     struct resp_client client;
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
     struct value reply;
 
     if (resp_client_connect(&client, server->attachment->helper_ports[node]) != 0) {
@@ -111,13 +110,12 @@ void attached_send_command(struct mockd_server *server, int node, struct bytes r
     else
         buffer_add_text(out, failures[status]);
     resp_client_close(&client);
-    arena_fini(&arena);
 }
 
 int64_t attached_count_outstanding(struct mockd_server *server, const char *queue, const char *body)
 {
-    struct buffer line = {0};
-    struct arena arena = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer line = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
 
     buffer_add_text(&line, "outstanding ");
     string_print(bytes_of(queue), &line);
@@ -128,19 +126,16 @@ int64_t attached_count_outstanding(struct mockd_server *server, const char *queu
 
     struct value reply = query(server, line.data, &arena);
 
-    buffer_fini(&line);
-    arena_fini(&arena);
     return reply.kind == VALUE_INTEGER ? reply.integer : MOCKD_RESET;
 }
 
 void attached_write_report(struct mockd_server *server, struct buffer *out)
 {
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
     struct value lines = query(server, "report", &arena);
 
     for (size_t i = 0; i < lines.count; i++)
         buffer_printf(out, "%.*s\n", BYTES_ARG(lines.items[i].text));
-    arena_fini(&arena);
 }
 
 /* ---- Attaching ---- */
@@ -184,7 +179,7 @@ struct mockd_server *mockd_internal_attach(char *error, size_t error_size)
     const char *colon = strrchr(address, ':');
     bool needs_real = real != NULL && real[0] != '\0';
     struct mockd_server *server = serve_allocate();
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
 
     server->attachment = xcalloc(1, sizeof(*server->attachment));
     server->control_port = (int)strtol(colon != NULL ? colon + 1 : address, NULL, 10);
@@ -204,6 +199,5 @@ struct mockd_server *mockd_internal_attach(char *error, size_t error_size)
         server = NULL;
     }
 
-    arena_fini(&arena);
     return server;
 }

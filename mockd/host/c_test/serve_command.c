@@ -3,6 +3,7 @@
 #include "mockd/base/lang/value.h"
 #include "mockd/base/printable.h"
 #include "mockd/base/reply.h"
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/cluster.h"
 #include "mockd/harness/conn/loop.h"
 #include "mockd/harness/steps/step.h"
@@ -14,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { REPLY_TIMEOUT_US = 60000000 };
+enum { REPLY_TIMEOUT_US = MINUTE_US };
 
 struct pending_reply {
     struct mockd_conn *conn;
@@ -38,7 +39,7 @@ static bool receive_reply(void *ctx)
 
 static void print_reply(const struct pending_reply *reply, struct buffer *out)
 {
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
     struct value value;
 
     if (value_parse(buffer_bytes(&reply->received), &arena, &value) > 0)
@@ -47,7 +48,6 @@ static void print_reply(const struct pending_reply *reply, struct buffer *out)
         buffer_add_text(out, "nothing");
     else
         buffer_add_text(out, reply->status == MOCKD_RESET ? "reset" : "closed");
-    arena_fini(&arena);
 }
 
 /* A call of mockd_server_command. */

@@ -47,7 +47,7 @@ static void write_report(void *report, struct mockd *cluster)
 
 char *mockd_server_report(struct mockd_server *server)
 {
-    struct buffer report = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer report = {0};
 
     if (server->attachment != NULL)
         attached_write_report(server, &report);
@@ -55,10 +55,7 @@ char *mockd_server_report(struct mockd_server *server)
         mockd_server_call(server, write_report, &report);
 
     /* The caller frees the result, so libc has to allocate it; see meter_heap.c. */
-    char *copy = report.data != NULL ? strdup(report.data) : NULL;
-
-    buffer_fini(&report);
-    return copy;
+    return report.data != NULL ? strdup(report.data) : NULL;
 }
 
 int mockd_server_port(const struct mockd_server *server, int node)

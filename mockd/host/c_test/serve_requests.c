@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Runs a test's steps and calls on a served cluster, on the server thread or in the program's event loop. */
+#include "mockd/base/time_units.h"
 #include "mockd/harness/conn/loop.h"
 #include "mockd/harness/steps/background.h"
 #include "mockd/harness/steps/checks/drain.h"
@@ -18,6 +19,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -498,10 +500,13 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
     if (server->cluster->log.in_callback)
         return MOCKD_INVALID;
 
-    int64_t deadline_us = limit_us < INT64_MAX - started_at_us ? started_at_us + limit_us : INT64_MAX;
+    int64_t deadline_us;
+
+    if (ckd_add(&deadline_us, started_at_us, limit_us))
+        deadline_us = INT64_MAX;
 
     timer = abort_if_null(evtimer_new(base, on_timeout, NULL));
-    event_add(timer, &(struct timeval){.tv_sec = limit_us / 1000000, .tv_usec = limit_us % 1000000});
+    event_add(timer, &(struct timeval){.tv_sec = limit_us / SECOND_US, .tv_usec = limit_us % SECOND_US});
 
     server->run_depth++;
     while (!is_done(done, ctx)) {

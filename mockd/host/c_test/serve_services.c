@@ -164,7 +164,7 @@ int mockd_server_start_service(struct mockd_server *server, const struct mockd_s
 {
     struct port_request request = {.server = server, .error = "cannot start a service from a callback"};
     struct buffer failure = {0};
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
 
     if (server->options.base != NULL) {
         snprintf(error, error_size, "a service runs in real time, so it requires a server thread");
@@ -178,7 +178,6 @@ int mockd_server_start_service(struct mockd_server *server, const struct mockd_s
     else
         start_supervisor(server, build_command(service, server->control_port, &arena), &failure);
 
-    arena_fini(&arena);
     return return_failures(&failure, error, error_size);
 }
 
@@ -191,12 +190,11 @@ int mockd_internal_stop_services(struct mockd_server *server, char *error, size_
         kill(server->supervisors[i].pid, SIGTERM);
 
     for (size_t i = 0; i < server->supervisor_count; i++) {
-        struct buffer result = {0};
+        [[gnu::cleanup(buffer_fini)]] struct buffer result = {0};
 
         finish_supervisor(&server->supervisors[i], &result);
         if (!bytes_equal_text(buffer_bytes(&result), "stopped\n"))
             buffer_add_bytes(&failures, buffer_bytes(&result));
-        buffer_fini(&result);
     }
 
     free(server->supervisors);

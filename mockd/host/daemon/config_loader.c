@@ -37,7 +37,7 @@ static bool include_file(struct config_loader *loader, const struct directive *d
     }
 
     const char *path = directive->values[0];
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
     int rc = cli_read_file(path, &text);
     bool is_valid;
 
@@ -48,7 +48,6 @@ static bool include_file(struct config_loader *loader, const struct directive *d
         is_valid = fail_with_path(error, "read", path, rc);
     loader->depth--;
 
-    buffer_fini(&text);
     return is_valid;
 }
 
@@ -197,12 +196,11 @@ static bool load_lines(struct config_loader *loader, const char *name, struct by
 
 bool config_load_file(struct config_loader *loader, const char *name, struct bytes text)
 {
-    struct buffer error = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer error = {0};
     bool is_valid = load_lines(loader, name, text, &error);
 
     if (!is_valid)
         print_error("%s", error.data);
-    buffer_fini(&error);
     return is_valid;
 }
 
@@ -214,7 +212,7 @@ static bool is_bind_list(const struct directive *directive)
 
 bool config_load_options(struct config_loader *loader, struct bytes lines)
 {
-    struct buffer error = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer error = {0};
     bool is_valid = true;
 
     while (is_valid && lines.size > 0) {
@@ -232,6 +230,5 @@ bool config_load_options(struct config_loader *loader, struct bytes lines)
 
     if (!is_valid)
         print_error("command line: %s", error.data);
-    buffer_fini(&error);
     return is_valid;
 }

@@ -2,6 +2,7 @@
 /* Entry point of mockd and disque-server. Parses the options, daemonizes if requested, reports readiness and
  * serves the cluster. */
 #include "mockd/base/printable.h"
+#include "mockd/base/time_units.h"
 #include "mockd/harness/conn/loop.h"
 #include "mockd/host/daemon/disque_server.h"
 #include "mockd/host/daemon/instance.h"
@@ -62,15 +63,15 @@ static bool open_log(struct daemon *daemon)
 }
 
 /* Writes a line to the disque-server log. `level` is '#' for a warning or '*' for a notice. */
-static __attribute__((format(printf, 3, 4))) void write_log(const struct daemon *daemon, char level,
-                                                            const char *format, ...)
+[[gnu::format(printf, 3, 4)]]
+static void write_log(const struct daemon *daemon, char level, const char *format, ...)
 {
     int64_t now_us = mockd_now_us(daemon->instance.cluster);
-    time_t now_s = now_us / 1000000;
+    time_t now_s = now_us / SECOND_US;
     int milliseconds = (int)(now_us / 1000 % 1000);
     char timestamp[64];
     struct tm date;
-    struct buffer message = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer message = {0};
     va_list args;
 
     if (daemon->log == NULL)
@@ -84,7 +85,6 @@ static __attribute__((format(printf, 3, 4))) void write_log(const struct daemon 
     va_end(args);
     text_printf(daemon->log, "%s\n", message.data);
     fflush(daemon->log);
-    buffer_fini(&message);
 }
 
 /* ---- Startup ---- */
@@ -267,11 +267,10 @@ static bool report_ready(struct daemon *daemon)
     bool written = true;
 
     if (daemon->server == NULL || fd >= 0) {
-        struct buffer line = {0};
+        [[gnu::cleanup(buffer_fini)]] struct buffer line = {0};
 
         instance_describe(&daemon->instance, &line);
         written = host_file_write(fd >= 0 ? fd : STDOUT_FILENO, buffer_bytes(&line)) == 0;
-        buffer_fini(&line);
     }
     if (fd > STDERR_FILENO) /* the reader may be waiting for EOF */
         close(fd);

@@ -75,12 +75,11 @@ static bool convert_args(struct disque_server *server, struct settings *settings
 static bool load_args(struct disque_server *server, struct settings *settings, char **args)
 {
     struct config_loader loader = {.config = &server->arg_settings, .is_server = true};
-    struct buffer lines = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer lines = {0};
     bool is_valid = convert_args(server, settings, args, &lines);
 
     if (is_valid)
         is_valid = config_load_options(&loader, buffer_bytes(&lines));
-    buffer_fini(&lines);
     return is_valid;
 }
 

@@ -48,7 +48,7 @@ static bool make_directory(const char *path)
 /* Loads a node's file. `name` is relative to `directory` unless it is an absolute path. */
 static bool load_file(struct disk *disk, enum disk_file file, const char *directory, const char *name)
 {
-    struct buffer path = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer path = {0};
     int error;
 
     if (name[0] != '/')
@@ -57,7 +57,6 @@ static bool load_file(struct disk *disk, enum disk_file file, const char *direct
     error = host_file_load(disk, file, path.data);
     if (error != 0)
         print_file_error(path.data, error);
-    buffer_fini(&path);
     return error == 0;
 }
 

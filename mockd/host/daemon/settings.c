@@ -12,14 +12,13 @@
 
 bool print_error(const char *format, ...)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
     va_list args;
 
     va_start(args, format);
     buffer_vprintf(&text, format, args);
     va_end(args);
     text_printf(stderr, "mockd: %s\n", text.data);
-    buffer_fini(&text);
     return false;
 }
 

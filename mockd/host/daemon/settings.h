@@ -34,7 +34,8 @@ struct settings {
 };
 
 /* Prints an error to stderr with the prefix "mockd: ". Always returns false. */
-bool print_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[gnu::format(printf, 1, 2)]]
+bool print_error(const char *format, ...);
 
 void settings_init(struct settings *settings);
 

@@ -51,7 +51,7 @@ static void read_signals(struct supervisor *supervisor)
 /* Handles what mockd sends. Returns true after a reply, or false once nothing arrives for `timeout_ms`. */
 static bool read_control_port(struct supervisor *supervisor, int timeout_ms)
 {
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
     bool has_reply = false;
 
     while (!has_reply) {
@@ -85,7 +85,6 @@ static bool read_control_port(struct supervisor *supervisor, int timeout_ms)
         else
             has_reply = true;
     }
-    arena_fini(&arena);
     return has_reply;
 }
 
@@ -106,9 +105,10 @@ void supervisor_report(struct supervisor *supervisor, const char *event, const c
 }
 
 /* Adds "service NAME" and this text to the cluster's event log. */
-[[gnu::format(printf, 2, 3)]] static void log_text(struct supervisor *supervisor, const char *format, ...)
+[[gnu::format(printf, 2, 3)]]
+static void log_text(struct supervisor *supervisor, const char *format, ...)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
     va_list args;
 
     va_start(args, format);
@@ -116,7 +116,6 @@ void supervisor_report(struct supervisor *supervisor, const char *event, const c
     va_end(args);
 
     supervisor_report(supervisor, "log", text.data);
-    buffer_fini(&text);
 }
 
 /* ---- Exit statuses ---- */

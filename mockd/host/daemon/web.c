@@ -47,32 +47,30 @@ static void send_page(void *instance, struct http_response *response, struct byt
 static void send_state(void *ctx, struct http_response *response, struct bytes body)
 {
     const struct instance *instance = ctx;
-    struct buffer json = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer json = {0};
 
     web_state_print(instance->cluster, &json);
     http_response_write(response, buffer_bytes(&json));
     http_response_end(response);
-    buffer_fini(&json);
 }
 
 /* Writes text in the format of the event log, preceded by the facts about the jobs that it names. */
 static void write_with_job_facts(struct http_response *response, const struct mockd *cluster,
                                  struct bytes text)
 {
-    struct buffer facts = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer facts = {0};
 
     log_facts_print_jobs(cluster->ledger->job_index, text, &facts);
     http_response_write(response, buffer_bytes(&facts));
     http_response_write(response, text);
-    buffer_fini(&facts);
 }
 
 static void send_diagnoses(void *ctx, struct http_response *response, struct bytes body)
 {
     const struct instance *instance = ctx;
-    struct diagnosis_list diagnoses = {0};
-    struct buffer clients = {0};
-    struct buffer lines = {0};
+    [[gnu::cleanup(diagnosis_list_fini)]] struct diagnosis_list diagnoses = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer clients = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer lines = {0};
 
     why_explain_kills(instance->cluster, &diagnoses);
     why_explain_lost_and_duplicate_jobs(instance->cluster, &diagnoses);
@@ -81,10 +79,6 @@ static void send_diagnoses(void *ctx, struct http_response *response, struct byt
     http_response_write(response, buffer_bytes(&clients));
     write_with_job_facts(response, instance->cluster, buffer_bytes(&lines));
     http_response_end(response);
-
-    buffer_fini(&clients);
-    buffer_fini(&lines);
-    diagnosis_list_fini(&diagnoses);
 }
 
 static void viewer_free(void *ctx)
@@ -97,11 +91,10 @@ static void viewer_free(void *ctx)
 
 static void write_recent_events(struct http_response *response, const struct mockd *cluster)
 {
-    struct buffer lines = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer lines = {0};
 
     log_facts_print_excerpt(cluster, CLUSTER_EVENTS_MAX, &lines);
     write_with_job_facts(response, cluster, buffer_bytes(&lines));
-    buffer_fini(&lines);
 }
 
 /* Sends the most recent events and subscribes the client to future ones. */
@@ -158,7 +151,7 @@ static void backlog_add(struct web_backlog *backlog, struct bytes lines)
 void web_publish(struct instance *instance, const char *event)
 {
     const struct ledger *ledger = instance->cluster->ledger;
-    struct buffer lines = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer lines = {0};
 
     /* A cluster logs its first event before it has a ledger or any viewers. */
     if (ledger == NULL)
@@ -174,7 +167,6 @@ void web_publish(struct instance *instance, const char *event)
         backlog_add(instance->backlog, buffer_bytes(&lines));
     LIST_FOR_EACH_SAFE (struct viewer, viewer, &instance->viewers, in_list)
         http_response_write(viewer->response, buffer_bytes(&lines));
-    buffer_fini(&lines);
 }
 
 void web_end_events(struct instance *instance)
@@ -205,7 +197,7 @@ static void web_step_free(void *ctx)
 static int64_t web_step_run(struct task *task)
 {
     struct web_step *step = container_of(task, struct web_step, task);
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
     char bytes[4096];
     ssize_t size;
 
@@ -225,7 +217,6 @@ static int64_t web_step_run(struct task *task)
     http_response_write(step->response, buffer_bytes(&text));
     http_response_end(step->response);
 
-    buffer_fini(&text);
     web_step_free(step);
     return TASK_DONE;
 }

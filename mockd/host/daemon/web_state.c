@@ -30,11 +30,10 @@ static void print_text_member(struct buffer *out, const char *name, struct bytes
 
 static void print_queue_member(struct buffer *out, const char *name, struct bytes queue)
 {
-    struct buffer quoted = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer quoted = {0};
 
     log_facts_print_queue(queue, &quoted);
     print_text_member(out, name, buffer_bytes(&quoted));
-    buffer_fini(&quoted);
 }
 
 /* ---- Nodes ---- */

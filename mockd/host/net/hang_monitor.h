@@ -16,7 +16,6 @@
  * Call these functions on the thread that runs the cluster. The monitor need not have been started. */
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* The fields are private to hang_monitor.c, and start at zero. */

@@ -2,6 +2,7 @@
 #include "mockd/host/net/host.h"
 
 #include "mockd/base/bytes.h"
+#include "mockd/base/time_units.h"
 #include "mockd/harness/conn/loop.h"
 #include "mockd/host/net/meter.h"
 #include "mockd/host/net/precise_timer.h"
@@ -17,7 +18,7 @@ enum {
     SPINS_MAX = 8, /* maximum number of consecutive busy-waits before sockets are polled again */
 };
 
-#define WAIT_MAX_US (3600 * INT64_C(1000000))
+#define WAIT_MAX_US HOUR_US
 
 struct host {
     struct loop_host in_loop;
@@ -158,7 +159,8 @@ static void on_work_timer(evutil_socket_t fd, short what, void *ctx)
     if (wait_us > 0 && host->wakeup != NULL)
         precise_timer_fire_by(host->wakeup, now_us + wait_us);
     else
-        event_add(host->work, &(struct timeval){.tv_sec = wait_us / 1000000, .tv_usec = wait_us % 1000000});
+        event_add(host->work,
+                  &(struct timeval){.tv_sec = wait_us / SECOND_US, .tv_usec = wait_us % SECOND_US});
 }
 
 /* Schedules host->work for the next iteration of the event loop. Unlike event_active, this still lets the

@@ -218,14 +218,13 @@ static bool reject_connection(int listening_fd, int error)
     int fd = accept4(listening_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
     if (fd >= 0) {
-        struct buffer reply = {0};
+        [[gnu::cleanup(buffer_fini)]] struct buffer reply = {0};
 
         buffer_add_text(&reply, "-ERR mockd ");
         describe_accept_error(error, &reply);
         buffer_add_text(&reply, "\r\n");
         send(fd, reply.data, reply.size, MSG_NOSIGNAL);
         close(fd);
-        buffer_fini(&reply);
     }
     listener_reserve_descriptor();
     return fd >= 0;

@@ -2,7 +2,6 @@
 #ifndef MOCKD_HOST_NET_LISTENER_H
 #define MOCKD_HOST_NET_LISTENER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct evconnlistener;

@@ -22,8 +22,8 @@
 static const char *_Atomic report_path;
 static const struct mockd *_Atomic latest_cluster;
 static _Atomic pid_t serving_pid;
-static _Thread_local bool is_paused;
-static _Thread_local unsigned resumes;
+static thread_local bool is_paused;
+static thread_local unsigned resumes;
 
 void meter_init(void)
 {
@@ -43,17 +43,17 @@ unsigned meter_count_resumes(void)
 /* ---- Counting ---- */
 
 /* The asm statements keep the compiler from removing the calls, and from merging the functions. */
-__attribute__((noinline)) void mockd_internal_charge_system_call(void)
+[[gnu::noinline]] void mockd_internal_charge_system_call(void)
 {
     __asm__ volatile("nop");
 }
 
-__attribute__((noinline)) void mockd_internal_charge_clock_read(void)
+[[gnu::noinline]] void mockd_internal_charge_clock_read(void)
 {
     __asm__ volatile("nop; nop");
 }
 
-__attribute__((noinline)) void mockd_internal_charge_time_call(void)
+[[gnu::noinline]] void mockd_internal_charge_time_call(void)
 {
     __asm__ volatile("nop; nop; nop");
 }
@@ -135,7 +135,7 @@ void meter_end_serving(const struct mockd *cluster)
         latest_cluster = NULL;
 }
 
-__attribute__((destructor)) static void end_serving_at_exit(void)
+[[gnu::destructor]] static void end_serving_at_exit(void)
 {
     meter_end_serving(latest_cluster);
 }

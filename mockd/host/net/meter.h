@@ -11,8 +11,6 @@
  * - metered_loop.h keeps the cluster's iterations out of the program's event loop, and meter_heap.c keeps its
  *   allocations out of the program's heap. */
 
-#include <stdbool.h>
-
 struct mockd;
 
 enum meter_charge {
@@ -24,12 +22,12 @@ enum meter_charge {
 
 /* Pauses the count until the end of the enclosing block. If it is paused already, nothing is charged. */
 #define METER_PAUSE(charge)                                                                                  \
-    __attribute__((cleanup(meter_end_pause), unused)) const bool meter_has_paused =                          \
+    [[gnu::cleanup(meter_end_pause), maybe_unused]] const bool meter_has_paused =                            \
         mockd_internal_meter_pause(charge)
 
 /* Resumes the count until the end of the enclosing block. */
 #define METER_RESUME()                                                                                       \
-    __attribute__((cleanup(meter_end_resume), unused)) const bool meter_has_resumed =                        \
+    [[gnu::cleanup(meter_end_resume), maybe_unused]] const bool meter_has_resumed =                          \
         mockd_internal_meter_resume()
 
 /* Call this only to serve a cluster, because scn expects no pauses in any other program. */

@@ -7,7 +7,6 @@
 #include "mockd/host/net/meter.h"
 
 #include <pthread.h>
-#include <stdalign.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -37,7 +36,7 @@ struct block {
 
 static char *_Atomic heap; /* NULL unless it is in use */
 static _Atomic uint64_t used_bytes;
-static _Thread_local struct block *free_lists[ORDER_MAX + 1];
+static thread_local struct block *free_lists[ORDER_MAX + 1];
 
 static void reserve_heap(void)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/host/net/node_ports.h"
 
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/cluster.h"
 #include "mockd/harness/conn/loop.h"
 #include "mockd/harness/conn/session.h"
@@ -295,7 +296,7 @@ static bool check_pin_has_ended(struct node_ports *ports, const struct process *
     if (process->pinned_until_real_us == 0 || left_us <= 0)
         return true;
 
-    struct timeval left = {.tv_sec = left_us / 1000000, .tv_usec = left_us % 1000000};
+    struct timeval left = {.tv_sec = left_us / SECOND_US, .tv_usec = left_us % SECOND_US};
 
     if (ports->pin_timer == NULL)
         ports->pin_timer = abort_if_null(evtimer_new(host_get_event_base(ports->loop), on_pin_timer, ports));

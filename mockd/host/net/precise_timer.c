@@ -2,6 +2,7 @@
 #include "mockd/host/net/precise_timer.h"
 
 #include "mockd/base/bytes.h"
+#include "mockd/base/time_units.h"
 #include "mockd/host/net/meter.h"
 
 #include <event2/event.h>
@@ -57,7 +58,7 @@ void precise_timer_free(struct precise_timer *timer)
 void precise_timer_fire_by(struct precise_timer *timer, int64_t at_us)
 {
     const struct itimerspec time = {
-        .it_value = {.tv_sec = at_us / 1000000, .tv_nsec = at_us % 1000000 * 1000}};
+        .it_value = {.tv_sec = at_us / SECOND_US, .tv_nsec = at_us % SECOND_US * 1000}};
 
     if (at_us >= timer->at_us)
         return;

@@ -11,8 +11,6 @@
  * - at the end of the loop's pass, so before a task runs or time passes;
  * - before any connection closes, or sends a reply outside a batch, so that neither overtakes it. */
 
-#include <stdbool.h>
-
 struct loop;
 struct node;
 struct session;

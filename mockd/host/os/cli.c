@@ -122,7 +122,7 @@ int cli_parse(const struct cli *cli, void *values, char **args, FILE *errors)
 void cli_print_options(const struct cli *cli, FILE *out)
 {
     enum { HELP_COLUMN = 28 };
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     for (const struct cli_option *option = cli->options; option->name != NULL; option++) {
         size_t line_start = text.size;
@@ -136,7 +136,6 @@ void cli_print_options(const struct cli *cli, FILE *out)
         buffer_add_char(&text, '\n');
     }
     fputs(text.data, out);
-    buffer_fini(&text);
 }
 
 int cli_read_file(const char *path, struct buffer *text)

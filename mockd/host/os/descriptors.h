@@ -6,7 +6,6 @@
  * inline because both libmockd and libmockd-clock use them. */
 
 #include <dirent.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/host/os/host_time.h"
 
+#include "mockd/base/time_units.h"
+
 #include <time.h>
 
 static int64_t read_clock_us(clockid_t id)
@@ -8,7 +10,7 @@ static int64_t read_clock_us(clockid_t id)
     struct timespec now;
 
     clock_gettime(id, &now);
-    return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
+    return (int64_t)now.tv_sec * SECOND_US + now.tv_nsec / 1000;
 }
 
 int64_t host_monotonic_us(void)

@@ -4,7 +4,6 @@
 
 /* Starts, inspects and kills trees of processes. */
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <sys/types.h>
 

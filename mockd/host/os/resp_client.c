@@ -52,11 +52,10 @@ void resp_client_send(struct resp_client *client, struct bytes request)
 
 void resp_client_send_line(struct resp_client *client, struct bytes line)
 {
-    struct buffer request = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer request = {0};
 
     reply_bulk_array(&request, &line, 1);
     resp_client_send(client, buffer_bytes(&request));
-    buffer_fini(&request);
 }
 
 enum resp_client_status resp_client_read(struct resp_client *client, int timeout_ms, struct arena *arena,

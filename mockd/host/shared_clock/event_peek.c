@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/host/shared_clock/event_peek.h"
 
+#include "mockd/base/time_units.h"
+
 #include <event2/event.h>
 #include <event2/event_struct.h>
+#include <stdckdint.h>
 
 enum { STOP_WALK = -1 };
 
@@ -22,19 +25,18 @@ static int track_earliest_timer(const struct event_base *base, const struct even
     int flags = event->ev_evcallback.evcb_flags;
     bool is_pending = (flags & EVLIST_TIMEOUT) != 0;
     bool is_due = (flags & EVLIST_ACTIVE) != 0 && (event->ev_res & EV_TIMEOUT) != 0;
-    int64_t at_us;
+    int64_t at_us = 0;
 
     if (!is_pending && !is_due)
-        return 0;
-
-    /* A timer this distant never fires, and its time would overflow in microseconds. */
-    if (!is_due && event->ev_timeout.tv_sec >= INT64_MAX / 1000000)
         return 0;
 
     /* tv_usec can exceed a second, because libevent does not normalize it. In a common timeout, it also holds
      * flags, which make the timer look later than it is. That is harmless, because libevent schedules an
      * ordinary timer for the earliest common timeout, and this function visits that timer too. */
-    at_us = is_due ? 0 : (int64_t)event->ev_timeout.tv_sec * 1000000 + event->ev_timeout.tv_usec;
+    if (!is_due && (ckd_mul(&at_us, event->ev_timeout.tv_sec, SECOND_US) ||
+                    ckd_add(&at_us, at_us, event->ev_timeout.tv_usec)))
+        return 0; /* a timer this distant never fires */
+
     if (at_us < *next_us)
         *next_us = at_us;
     return is_past_descriptors(event) ? STOP_WALK : 0;

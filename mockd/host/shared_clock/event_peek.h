@@ -5,7 +5,6 @@
 /* The questions about events that libevent's public API cannot answer. Only this module may look inside
  * struct event, and it never writes there. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct event;

@@ -5,6 +5,9 @@
 #include "mockd/host/os/process_tree.h"
 
 #include <fcntl.h>
+#include <linux/netlink.h>
+#include <linux/sock_diag.h>
+#include <linux/unix_diag.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,51 +22,31 @@ enum { PATH_SIZE = 64, POLLED_MAX = 64, SELECT_SETS = 3 };
 
 /* ---- Unix sockets ---- */
 
-/* From sock_diag(7). The kernel's headers are not available in a build with musl. */
-enum {
-    NETLINK_SOCK_DIAG = 4,
-    SOCK_DIAG_BY_FAMILY = 20,
-    NLM_F_REQUEST = 1,
-    UDIAG_SHOW_PEER = 4,
-    UNIX_DIAG_PEER = 2
-};
-
-struct netlink_header {
-    uint32_t size;
-    uint16_t type;
-    uint16_t flags;
-    uint32_t unused[2];
-};
-
-struct peer_request {
-    struct netlink_header header;
-    uint8_t family;
-    uint8_t unused[7];
-    uint32_t inode;
-    uint32_t show;
-    uint32_t cookie[2];
-};
-
-struct peer_reply {
-    struct netlink_header header;
-    uint8_t unused[16];
-    uint16_t attribute_size;
-    uint16_t attribute_type;
-    uint32_t peer;
-};
-
 /* Finds the inode of a Unix socket's peer, which is 0 until the connection has been accepted. Returns false
  * if the socket is not connected, or the kernel does not say. */
 static bool find_peer(ino_t inode, ino_t *peer)
 {
-    const struct peer_request request = {
-        .header = {.size = sizeof(request), .type = SOCK_DIAG_BY_FAMILY, .flags = NLM_F_REQUEST},
-        .family = AF_UNIX,
-        .inode = (uint32_t)inode,
-        .show = UDIAG_SHOW_PEER,
-        .cookie = {UINT32_MAX, UINT32_MAX}, /* matches any socket */
+    const struct {
+        struct nlmsghdr header;
+        struct unix_diag_req query;
+    } request = {
+        .header = {.nlmsg_len = sizeof(request),
+                   .nlmsg_type = SOCK_DIAG_BY_FAMILY,
+                   .nlmsg_flags = NLM_F_REQUEST},
+        .query =
+            {
+                .sdiag_family = AF_UNIX,
+                .udiag_ino = (uint32_t)inode,
+                .udiag_show = UDIAG_SHOW_PEER,
+                .udiag_cookie = {UINT32_MAX, UINT32_MAX}, /* matches any socket */
+            },
     };
-    struct peer_reply reply = {0};
+    struct {
+        struct nlmsghdr header;
+        struct unix_diag_msg socket;
+        struct nlattr attribute;
+        uint32_t peer;
+    } reply = {0};
     int fd = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
 
     if (fd < 0)
@@ -73,7 +56,7 @@ static bool find_peer(ino_t inode, ino_t *peer)
     close(fd);
 
     *peer = reply.peer;
-    return reply.header.type == SOCK_DIAG_BY_FAMILY && reply.attribute_type == UNIX_DIAG_PEER;
+    return reply.header.nlmsg_type == SOCK_DIAG_BY_FAMILY && reply.attribute.nla_type == UNIX_DIAG_PEER;
 }
 
 static bool has_foreign_peer(const struct blocked_call *call, ino_t inode)

@@ -2,6 +2,7 @@
 #include "mockd/host/shared_clock/metered_loop.h"
 
 #include "mockd/base/bytes.h"
+#include "mockd/base/time_units.h"
 #include "mockd/host/net/meter.h"
 #include "mockd/host/os/host_time.h"
 #include "mockd/host/shared_clock/event_peek.h"
@@ -12,10 +13,10 @@
 #include <poll.h>
 
 /* A test that runs the event loop itself may be watching the cluster, without any event of its own. */
-#define AWAIT_MAX_US (60 * INT64_C(1000000))
+#define AWAIT_MAX_US MINUTE_US
 
 /* True while metered_loop_run_once runs the event loop, whose caller then needs every iteration to return. */
-static _Thread_local bool is_in_run_once;
+static thread_local bool is_in_run_once;
 
 static bool is_edge_triggered(const struct event *event, void *ctx)
 {

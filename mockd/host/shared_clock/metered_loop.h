@@ -8,7 +8,6 @@
  * cluster, and those iterations would be charged to the program. The cluster therefore runs without the event
  * base, as in a blocking call, until one of the base's events is ready. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct event_base;

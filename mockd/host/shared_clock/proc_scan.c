@@ -15,7 +15,8 @@ enum { PATH_SIZE = 64, TEXT_SIZE = 8192 };
 /* ---- Files ---- */
 
 /* Reads the start of a file as a string. Returns false if that fails, as it does once a process has ended. */
-__attribute__((format(printf, 2, 3))) static bool read_text(char text[TEXT_SIZE], const char *format, ...)
+[[gnu::format(printf, 2, 3)]]
+static bool read_text(char text[TEXT_SIZE], const char *format, ...)
 {
     char path[PATH_SIZE];
     va_list args;

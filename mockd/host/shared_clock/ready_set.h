@@ -5,7 +5,6 @@
 /* A set of sockets, of which one system call finds those that are ready, however many are idle. They are
  * reported in the order in which they were added, so that a run does not depend on the kernel's order. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/host/shared_clock/real_waits.h"
 
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/cluster.h"
 #include "mockd/host/net/hang_monitor.h"
 #include "mockd/host/shared_clock/virtual_time.h"
@@ -16,7 +17,7 @@ enum {
 };
 
 /* Equal to the hang monitor's limit, so that a wait fails equally soon with or without a timeout. */
-int64_t real_waits_limit_us = 10 * 1000000;
+int64_t real_waits_limit_us = 10 * SECOND_US;
 
 #define REMEDY "use a server thread (.server_thread = true with cmocka)"
 

@@ -17,8 +17,6 @@
 
 #include "mockd/host/shared_clock/proc_scan.h"
 
-#include <stdbool.h>
-
 struct watchdog;
 
 /* The fields are private to real_waits.c. */

@@ -8,7 +8,6 @@
  * In production, no callback runs after event_base_loopbreak or event_base_loopexit, so from then on we run
  * only the cluster, until the test has run the loop itself. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct log;

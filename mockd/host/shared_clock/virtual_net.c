@@ -57,7 +57,7 @@ struct pair {
 };
 
 /* This must be global because connect(2) takes no context argument. */
-static _Thread_local struct virtual_net *thread_net;
+static thread_local struct virtual_net *thread_net;
 
 /* A forked child inherits thread_net, but nothing runs its copy of the cluster. */
 static bool is_cluster_on_this_thread(void)

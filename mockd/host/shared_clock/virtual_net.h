@@ -16,7 +16,6 @@
  * The event base does not run while the program is in a blocking call, so libmockd-clock then calls
  * mockd_internal_block, which serves the nodes' ends by itself. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct node_ports;
@@ -57,17 +56,17 @@ enum virtual_net_answer {
 /* Returns how the cluster would answer a connection to `port` of the loopback address of `family`.
  *
  * This function is exported only so that libmockd-clock can call it, and is not part of the API. */
-__attribute__((visibility("default"))) enum virtual_net_answer mockd_internal_get_connect_answer(int family,
-                                                                                                 int port);
+[[gnu::visibility("default")]] enum virtual_net_answer mockd_internal_get_connect_answer(int family,
+                                                                                         int port);
 
 /* Connects `fd` to a node whose answer is VIRTUAL_NET_ACCEPTED. `fd` then refers to a Unix socket with the
  * same file flags. Returns the port that CLIENT LIST shows for the connection, or -1 with errno set if the
  * socket pair could not be created. Exported only for libmockd-clock. */
-__attribute__((visibility("default"))) int mockd_internal_connect(int fd, int family, int port);
+[[gnu::visibility("default")]] int mockd_internal_connect(int fd, int family, int port);
 
 /* Returns false unless a node of this thread's cluster has closed a connection whose socket pair still
  * accepts a write, as TCP would. Exported only for libmockd-clock. */
-__attribute__((visibility("default"))) bool mockd_internal_has_half_closed_pair(void);
+[[gnu::visibility("default")]] bool mockd_internal_has_half_closed_pair(void);
 
 /* What could end a blocking call, apart from the cluster and the call's timeout; see real_waits.h. */
 enum blocking_awaits {
@@ -92,6 +91,6 @@ struct blocking_call {
  * if the watchdog gives up.
  *
  * Like mockd_internal_connect, this function is exported only for libmockd-clock. */
-__attribute__((visibility("default"))) bool mockd_internal_block(const struct blocking_call *call);
+[[gnu::visibility("default")]] bool mockd_internal_block(const struct blocking_call *call);
 
 #endif

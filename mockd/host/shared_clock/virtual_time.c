@@ -65,14 +65,13 @@ void virtual_time_flush_loopback(const struct virtual_time *time)
  * summary. This notice is for the loops that the watchdog does not stop, so the program may be correct. */
 static void report_stall(const struct mockd *cluster)
 {
-    struct buffer notice = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer notice = {0};
 
     buffer_add_text(&notice,
                     "mockd: virtual time is advancing slowly because the event loop has stayed busy; "
                     "if the program retries or polls in a tight loop, add a delay\n");
     failure_notes_write(cluster, &notice);
     fputs(notice.data, stderr);
-    buffer_fini(&notice);
 }
 
 void virtual_time_count_busy(struct virtual_time *time)

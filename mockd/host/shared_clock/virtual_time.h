@@ -10,7 +10,6 @@
 
 #include "mockd/host/net/hang_monitor.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct event;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/host/shared_clock/watchdog.h"
 
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/cluster.h"
 #include "mockd/harness/cluster/ledger/ledger.h"
 #include "mockd/harness/conn/loop.h"
@@ -13,7 +14,7 @@ enum { SPINS_MAX = 50000 };
 
 /* This is twelve times Disque's default RETRY. A day of polling would take many seconds, and would push the
  * start of the test out of the event log and the saved scenario. */
-#define BLOCKED_MAX_US (3600 * INT64_C(1000000))
+#define BLOCKED_MAX_US HOUR_US
 
 static bool is_enabled(const struct watchdog *watchdog)
 {

@@ -13,7 +13,6 @@
  *
  * hang_monitor.h covers a program that does not let the cluster run at all. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct mockd;

@@ -3,6 +3,7 @@
 #include "mockd/model/command/client.h"
 
 #include "mockd/base/reply.h"
+#include "mockd/base/time_units.h"
 #include "mockd/model/command/client_timer.h"
 
 #include <assert.h>
@@ -168,9 +169,9 @@ void client_feed_monitors(const struct client *client, const struct bytes *argv,
 {
     struct node *node = client->node;
     int64_t now_us = node_now_us(node);
-    struct buffer line = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer line = {0};
 
-    buffer_printf(&line, "%" PRId64 ".%06" PRId64 " [%s]", now_us / 1000000, now_us % 1000000,
+    buffer_printf(&line, "%" PRId64 ".%06" PRId64 " [%s]", now_us / SECOND_US, now_us % SECOND_US,
                   client->address);
     for (size_t i = 0; i < argc; i++) {
         buffer_add_text(&line, " ");
@@ -183,7 +184,6 @@ void client_feed_monitors(const struct client *client, const struct bytes *argv,
         reply_status_bytes(&other->out, buffer_bytes(&line));
         other->on_wake(other);
     }
-    buffer_fini(&line);
 }
 
 #ifndef NDEBUG

@@ -36,14 +36,13 @@ static void append_client_info(struct buffer *text, const struct client *client)
 
 static void client_list(struct client *client, const struct bytes *argv, size_t argc)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     AGE_LIST_FOR_EACH (struct client, other, &client->node->clients, by_age) {
         if (!other->is_killed)
             append_client_info(&text, other);
     }
     reply_bulk(&client->out, buffer_bytes(&text));
-    buffer_fini(&text);
 }
 
 bool client_is_valid_name(struct bytes name)

@@ -36,12 +36,11 @@ static void cluster_nodes(struct client *client, const struct bytes *argv, size_
 {
     const struct node *node = client->node;
     struct peer **peers = list_peers(node);
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     for (size_t i = 0; i < node->known_count; i++)
         nodes_conf_write(&text, peers[i], peer_announced_address(peers[i]));
     reply_bulk(&client->out, buffer_bytes(&text));
-    buffer_fini(&text);
     free(peers);
 }
 
@@ -69,7 +68,7 @@ static void cluster_meet(struct client *client, const struct bytes *argv, size_t
 static void cluster_info(struct client *client, const struct bytes *argv, size_t argc)
 {
     const struct node *node = client->node;
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     buffer_printf(&text, "cluster_state:ok\r\n");
     buffer_printf(&text, "cluster_known_nodes:%zu\r\n", node->known_count);
@@ -78,7 +77,6 @@ static void cluster_info(struct client *client, const struct bytes *argv, size_t
     buffer_printf(&text, "cluster_stats_messages_sent:%" PRIu64 "\r\n", node->messages_sent);
     buffer_printf(&text, "cluster_stats_messages_received:%" PRIu64 "\r\n", node->messages_received);
     reply_bulk(&client->out, buffer_bytes(&text));
-    buffer_fini(&text);
 }
 
 /* Implements CLUSTER LEAVING, which reports the leaving flag or, given an argument, sets it (§11.2). */

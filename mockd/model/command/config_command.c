@@ -12,8 +12,8 @@
 static void config_get(struct client *client, const struct bytes *argv, size_t argc)
 {
     const struct config *config = &client->node->config;
-    struct buffer pattern = {0};
-    struct buffer value = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer pattern = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer value = {0};
     size_t start = client->out.size;
 
     /* fnmatch needs a NUL-terminated pattern. */
@@ -27,9 +27,6 @@ static void config_get(struct client *client, const struct bytes *argv, size_t a
         reply_add_bytes_field(&client->out, config_parameter_name(name), buffer_bytes(&value));
     }
     reply_wrap_in_array(&client->out, start);
-
-    buffer_fini(&pattern);
-    buffer_fini(&value);
 }
 
 static void handle_config_set(struct client *client, const struct bytes *argv, size_t argc)

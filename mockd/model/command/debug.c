@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The DEBUG command (§2.4). */
 #include "mockd/base/reply.h"
+#include "mockd/base/time_units.h"
 #include "mockd/model/command/handlers.h"
 
 #include <stdio.h>
@@ -41,7 +42,7 @@ static void debug_sleep(struct client *client, const struct bytes *argv, size_t 
     /* The timer is not in the node's group, so it keeps running while the node is suspended. */
     node_stop(node);
     node->sleep_timer = (struct timer){.fire = on_sleep_expired};
-    node->wake_at_us = clock_now_us(node->clock) + (int64_t)(seconds * 1000000);
+    node->wake_at_us = clock_now_us(node->clock) + (int64_t)(seconds * SECOND_US);
     clock_arm(node->clock, &node->sleep_timer, node->wake_at_us);
 }
 

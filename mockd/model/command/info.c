@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The INFO command (§3.2). */
 #include "mockd/base/reply.h"
+#include "mockd/base/time_units.h"
 #include "mockd/model/command/handlers.h"
 
 #include <inttypes.h>
@@ -21,7 +22,7 @@ static const char *get_config_path(const struct disk *disk)
 /* Appends the Server section. Build and host details are hardcoded to keep the reply deterministic. */
 static void info_server(struct buffer *text, const struct node *node)
 {
-    int64_t uptime_s = (node_now_us(node) - node->start_at_us) / 1000000;
+    int64_t uptime_s = (node_now_us(node) - node->start_at_us) / SECOND_US;
 
     buffer_add_text(text, "disque_version:1.0-rc1\r\ndisque_git_sha1:00000000\r\ndisque_git_dirty:0\r\n"
                           "disque_build_id:0000000000000000\r\nos:mockd\r\narch_bits:64\r\n"
@@ -81,7 +82,7 @@ static void info_persistence(struct buffer *text, const struct node *node)
         [AOF_OFF] = "off", [AOF_WAIT_REWRITE] = "wait-rewrite", [AOF_ON] = "on"};
     const struct aof *aof = &node->aof;
     const struct aof_rewrite *rewrite = &aof->rewrite;
-    int64_t elapsed_s = (clock_now_us(node->clock) - rewrite->started_at_us) / 1000000;
+    int64_t elapsed_s = (clock_now_us(node->clock) - rewrite->started_at_us) / SECOND_US;
 
     buffer_printf(text, "loading:%d\r\naof_enabled:%d\r\n", aof_is_loading(aof), aof->state != AOF_OFF);
     buffer_printf(text, "aof_state:%s\r\n", state_names[aof->state]);
@@ -137,7 +138,7 @@ void cmd_info(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct bytes section = argc > 1 ? argv[1] : bytes_of("default");
     bool is_all = bytes_equal_text_nocase(section, "all") || bytes_equal_text_nocase(section, "default");
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     if (argc > 2) {
         reply_error(&client->out, ERROR_SYNTAX);
@@ -152,5 +153,4 @@ void cmd_info(struct client *client, const struct bytes *argv, size_t argc)
     }
 
     reply_bulk(&client->out, buffer_bytes(&text));
-    buffer_fini(&text);
 }

@@ -33,16 +33,13 @@ struct scan {
  * C libraries differ on whether strtoull sets EINVAL for input without digits. */
 static bool parse_cursor(struct bytes arg, uint64_t *cursor)
 {
-    struct buffer text = {0};
-    bool is_number;
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
     char *end;
 
     buffer_printf(&text, "%.*s", BYTES_ARG(arg));
     errno = 0;
     *cursor = strtoull(text.data, &end, 10);
-    is_number = errno != ERANGE && *end == '\0' && !isspace((unsigned char)text.data[0]);
-    buffer_fini(&text);
-    return is_number;
+    return errno != ERANGE && *end == '\0' && !isspace((unsigned char)text.data[0]);
 }
 
 /* Returns the field that stores the named integer option, or NULL if the command has no such option. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* The PING, AUTH, TIME, SHUTDOWN, BGREWRITEAOF and MONITOR commands (§2.2). */
 #include "mockd/base/reply.h"
+#include "mockd/base/time_units.h"
 #include "mockd/model/command/handlers.h"
 
 void cmd_ping(struct client *client, const struct bytes *argv, size_t argc)
@@ -34,8 +35,8 @@ void cmd_time(struct client *client, const struct bytes *argv, size_t argc)
     int64_t now_us = node_now_us(client->node);
 
     reply_array(&client->out, 2);
-    reply_bulk_integer(&client->out, now_us / 1000000);
-    reply_bulk_integer(&client->out, now_us % 1000000);
+    reply_bulk_integer(&client->out, now_us / SECOND_US);
+    reply_bulk_integer(&client->out, now_us % SECOND_US);
 }
 
 void cmd_shutdown(struct client *client, const struct bytes *argv, size_t argc)

@@ -2,6 +2,7 @@
 #include "mockd/model/node/aof.h"
 
 #include "mockd/base/reply.h"
+#include "mockd/base/time_units.h"
 #include "mockd/model/node/node.h"
 #include "mockd/model/node/replication.h"
 #include "mockd/model/node/wire.h"
@@ -12,7 +13,7 @@
 enum { REWRITE_MARGIN_BYTES = 64 << 20 };
 
 /* Disque's rewriting process exits once no command has been logged for 20 ms, or after a second (§12.1). */
-enum { REWRITE_QUIET_US = 20000, REWRITE_MAX_US = 1000000 };
+enum { REWRITE_QUIET_US = 20000, REWRITE_MAX_US = SECOND_US };
 
 /* Typical durations of a background fsync, and of loading a backlog. */
 enum { FSYNC_US = 10000, LOADING_US = 300000 };
@@ -21,12 +22,11 @@ static const char write_error[] = "its append-only file cannot be written";
 
 static void write_loadjob(struct buffer *file, const struct job *job)
 {
-    struct buffer record = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer record = {0};
 
     assert(job->state == JOB_ACTIVE || job->state == JOB_QUEUED);
     wire_write_job(&record, job, job->etime_s);
     reply_bulk_array(file, (struct bytes[]){bytes_of("LOADJOB"), buffer_bytes(&record)}, 2);
-    buffer_fini(&record);
 }
 
 static void write_deljob(struct buffer *file, const struct job *job)
@@ -105,7 +105,7 @@ static void on_rewrite_timer(struct timer *timer)
 
     rewrite->has_ended = true;
     rewrite->has_failed = !install_new_file(node);
-    rewrite->duration_s = (clock_now_us(node->clock) - rewrite->started_at_us) / 1000000;
+    rewrite->duration_s = (clock_now_us(node->clock) - rewrite->started_at_us) / SECOND_US;
 
     /* Like Disque, keep trying until the AOF is enabled. */
     if (node->aof.state == AOF_WAIT_REWRITE)

@@ -2,6 +2,7 @@
 #include "mockd/model/node/config.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 
 /* Maximum node timeout, chosen so that twice its value in microseconds fits in an int64_t. */
 #define NODE_TIMEOUT_MAX_MS (INT64_MAX / 4000)
@@ -182,7 +183,7 @@ static bool parse_size(struct bytes text, int64_t *bytes)
         return false;
 
     unit = config_get_unit(bytes_skip_prefix(text, digits));
-    return unit > 0 && !__builtin_mul_overflow(*bytes, unit, bytes);
+    return unit > 0 && !ckd_mul(bytes, *bytes, unit);
 }
 
 /* Parses the value of a non-string parameter. Returns false if the value is malformed or out of range. */

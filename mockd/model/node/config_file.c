@@ -10,7 +10,8 @@
 
 enum { SHOWN_SIZE_MAX = 60 };
 
-__attribute__((format(printf, 2, 3))) static bool fail(struct buffer *error, const char *format, ...)
+[[gnu::format(printf, 2, 3)]]
+static bool fail(struct buffer *error, const char *format, ...)
 {
     va_list args;
 
@@ -376,7 +377,7 @@ void config_file_create(struct disk *disk, const char *lines)
 static void add_setting(const struct config *config, enum config_name name, const struct directive *old,
                         struct buffer *out)
 {
-    struct buffer value = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer value = {0};
 
     if (name == CONFIG_REQUIREPASS && !config->needs_password)
         return;
@@ -394,14 +395,13 @@ static void add_setting(const struct config *config, enum config_name name, cons
     else
         buffer_add_bytes(out, buffer_bytes(&value));
     buffer_add_char(out, '\n');
-    buffer_fini(&value);
 }
 
 int config_file_save(const struct config *config, struct disk *disk)
 {
     struct bytes old_text = disk_get_contents(disk, DISK_CONFIG);
     bool is_written[CONFIG_COUNT] = {false};
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     assert(disk_file_exists(disk, DISK_CONFIG));
 
@@ -430,6 +430,5 @@ int config_file_save(const struct config *config, struct disk *disk)
 
     if (rc == 0)
         config_merge(&disk->settings, config);
-    buffer_fini(&text);
     return rc;
 }

@@ -16,7 +16,7 @@ struct imports {
     struct source {
         size_t index; /* index into node->peers */
         int64_t last_at_s;
-    } * sources;
+    } *sources;
     size_t source_count;
     int64_t broadcast_at_ms; /* time of the last NEEDJOBS broadcast */
     int64_t request_at_ms;   /* time of the last NEEDJOBS sent to known sources */

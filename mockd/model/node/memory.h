@@ -2,7 +2,6 @@
 #ifndef MOCKD_MODEL_NODE_MEMORY_H
 #define MOCKD_MODEL_NODE_MEMORY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct node;

@@ -165,9 +165,9 @@ static bool is_about_job(const struct message *message)
 }
 
 /* Logs a message together with the job, node or queue that it refers to. `from` and `to` are bus indexes. */
-__attribute__((noinline)) static void log_any_message(struct log *log, enum log_event_kind kind,
-                                                      const struct bus *bus, int from, int to,
-                                                      const struct message *message)
+[[gnu::noinline]] static void log_any_message(struct log *log, enum log_event_kind kind,
+                                              const struct bus *bus, int from, int to,
+                                              const struct message *message)
 {
     log_event(log, kind, .node = bus_node_name(bus, to), .from = bus_node_name(bus, from),
               .word = message_name(message->type), .job = is_about_job(message) ? message->job_id.text : NULL,

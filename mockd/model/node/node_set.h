@@ -2,7 +2,6 @@
 #ifndef MOCKD_MODEL_NODE_NODE_SET_H
 #define MOCKD_MODEL_NODE_NODE_SET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

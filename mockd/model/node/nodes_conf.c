@@ -65,8 +65,7 @@ void nodes_conf_write(struct buffer *text, const struct peer *peer, const struct
 
 int nodes_conf_save(struct node *node)
 {
-    struct buffer text = {0};
-    int rc;
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     /* Disque does not save the file when it starts to suspect a peer, so a restart forgets that (§7.2). */
     for (size_t i = 0; i < node->known_count; i++) {
@@ -76,9 +75,7 @@ int nodes_conf_save(struct node *node)
     if (node->run > 0)
         buffer_printf(&text, VARS RUN "%" PRIu64 "\n", node->run);
 
-    rc = disk_replace_file(node->disk, DISK_NODES_CONF, buffer_bytes(&text));
-    buffer_fini(&text);
-    return rc;
+    return disk_replace_file(node->disk, DISK_NODES_CONF, buffer_bytes(&text));
 }
 
 /* A line of the form "ID HOST:PORT FLAGS PING-SENT PONG-RECEIVED LINK" (§7.2). */

@@ -397,9 +397,8 @@ const char *queue_pause_state_name(unsigned pause)
 
 void queue_handle_pause_message(struct node *node, struct peer *sender, const struct message *message)
 {
-    struct buffer by = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer by = {0};
 
     buffer_printf(&by, "a BCAST from %s", bus_node_name(node->bus, sender->address.bus_index));
     queue_pause(node, buffer_bytes(&message->data), message->number & PAUSED_ALL, by.data);
-    buffer_fini(&by);
 }

@@ -74,9 +74,9 @@ static inline uint64_t encode_or_decode_big_endian(struct wire *wire, size_t siz
 
 /* Encode or decode `variable` as a big-endian or little-endian integer of `size` bytes. */
 #define BIG(wire, size, variable)                                                                            \
-    ((variable) = (__typeof__(variable))encode_or_decode_big_endian(wire, size, (uint64_t)(variable)))
+    ((variable) = (typeof(variable))encode_or_decode_big_endian(wire, size, (uint64_t)(variable)))
 #define LITTLE(wire, size, variable)                                                                         \
-    ((variable) = (__typeof__(variable))encode_or_decode_little_endian(wire, size, (uint64_t)(variable)))
+    ((variable) = (typeof(variable))encode_or_decode_little_endian(wire, size, (uint64_t)(variable)))
 
 /* ---- Jobs ---- */
 

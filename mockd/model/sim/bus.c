@@ -322,7 +322,7 @@ static void merge_second_copy(const struct list_node *copies, enum bus_repeat re
 static void limit_copies(struct bus_message *message)
 {
     struct multimap *repeats = &message->bus->repeats;
-    struct buffer key = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer key = {0};
 
     if (message->get_repeat_key == NULL)
         return;
@@ -335,7 +335,6 @@ static void limit_copies(struct bus_message *message)
     multimap_add(repeats, buffer_bytes(&key), &message->by_repeat_key);
     if (multimap_count(repeats, buffer_bytes(&key)) >= 3)
         merge_second_copy(multimap_find(repeats, buffer_bytes(&key)), repeat);
-    buffer_fini(&key);
 }
 
 void bus_send(struct connection *connection, struct bus_message *message, bool is_reverse)
@@ -569,7 +568,7 @@ int bus_find_or_add_node(struct bus *bus, const char *host, int port)
 int bus_find_or_add_remote_node(struct bus *bus, const char *host, int port)
 {
     int new_index = bus->node_count + bus->remote_count;
-    struct buffer name = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer name = {0};
 
     for (int i = bus->node_count; i < new_index; i++)
         if (bus->nodes[i].port == port && strcmp(bus->nodes[i].host, host) == 0)
@@ -582,7 +581,6 @@ int bus_find_or_add_remote_node(struct bus *bus, const char *host, int port)
     init_node(bus, new_index, name.data, xmemdup(host, strlen(host) + 1));
     bus->nodes[new_index].port = port;
     bus->remote_count++;
-    buffer_fini(&name);
     return new_index;
 }
 

@@ -195,7 +195,7 @@ static void add_distant(struct clock *clock, struct timer *timer)
     clock->distant_from_us = MIN(clock->distant_from_us, timer->at_us);
 }
 
-__attribute__((noinline)) static void sort_distant_timers(struct clock *clock)
+[[gnu::noinline]] static void sort_distant_timers(struct clock *clock)
 {
     if (clock->distant != NULL)
         heap_insert_tree(&clock->timers, meld_siblings(clock->distant));
@@ -258,7 +258,7 @@ int64_t clock_next_deadline_us(struct clock *clock)
     return first != NULL ? first->at_us : CLOCK_NEVER;
 }
 
-__attribute__((noinline)) static size_t fire_due_timers(struct clock *clock)
+[[gnu::noinline]] static size_t fire_due_timers(struct clock *clock)
 {
     uint64_t last_order = clock->armed;
     size_t fired = 0;

@@ -338,7 +338,7 @@ static const char *format_latest_event(struct log *log)
 }
 
 /* Formats the latest event for those who need its line at once. */
-__attribute__((noinline)) static void publish_latest_event(struct log *log)
+[[gnu::noinline]] static void publish_latest_event(struct log *log)
 {
     const char *line = format_latest_event(log);
 
@@ -354,7 +354,7 @@ __attribute__((noinline)) static void publish_latest_event(struct log *log)
 }
 
 /* Discards the older half of the log. The newer half takes its place, and a new half begins. */
-__attribute__((noinline)) static void discard_older_half(struct log *log)
+[[gnu::noinline]] static void discard_older_half(struct log *log)
 {
     /* A busy half leaves no room for earlier history, so a busy cluster never pays for archiving. */
     bool is_busy = log->newer.events.count > log->newer.poll_count * BUSY_EVENTS_PER_POLL;

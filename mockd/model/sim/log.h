@@ -234,7 +234,7 @@ void log_pop_cause(struct log *log);
 
 /* Marks a function that logs an event for every job. With link-time optimization, it gets its own copy of
  * the code that stores the event, without the parts for the fields that it leaves empty. */
-#define LOG_HOT_PATH __attribute__((flatten))
+#define LOG_HOT_PATH [[gnu::flatten]]
 
 /* Logs an EVENT_WARNING, which `why` repeats as a note. The text gives the cause and then the remedy. */
 #define log_warning(log, name, ...) log_event(log, EVENT_WARNING, .node = name, .from = name, __VA_ARGS__)

@@ -2,6 +2,7 @@
 #include "mockd/model/sim/log_format.h"
 
 #include "mockd/base/node_name.h"
+#include "mockd/base/time_units.h"
 #include "mockd/base/utf8.h"
 #include "mockd/model/sim/log.h"
 
@@ -332,9 +333,9 @@ void log_print_event(const struct log_event *event, struct buffer *out)
     const char *end;
 
     assert(event->at_us >= 0);
-    print_number(out, (uint64_t)event->at_us / 1000000, 1);
+    print_number(out, (uint64_t)event->at_us / SECOND_US, 1);
     buffer_add_char(out, '.');
-    print_number(out, (uint64_t)event->at_us % 1000000, 6);
+    print_number(out, (uint64_t)event->at_us % SECOND_US, 6);
     buffer_add_char(out, ' ');
     start = out->size;
     print_event_text(event, out);

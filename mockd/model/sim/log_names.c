@@ -46,7 +46,7 @@ void log_names_end(struct log *log, struct log_naming *naming)
 
 void log_names_set(struct log *log, struct log_naming *naming, const char *label, struct bytes name)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     /* A connection that was opened while the log was disabled has no label. */
     if (!log_is_enabled(log) || label == NULL)
@@ -69,7 +69,6 @@ void log_names_set(struct log *log, struct log_naming *naming, const char *label
     };
     list_append(log_names_get_list(log), &entry->in_list);
     naming->current = entry;
-    buffer_fini(&text);
 }
 
 static void free_name(struct log_name *entry)

@@ -8,7 +8,6 @@
 
 #include "mockd/base/list.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct bytes;

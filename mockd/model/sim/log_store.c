@@ -72,7 +72,7 @@ void log_store_fini(struct log_store *store)
 
 /* ---- Writing ---- */
 
-__attribute__((noinline)) static void add_chunk(struct log_store *store, size_t capacity)
+[[gnu::noinline]] static void add_chunk(struct log_store *store, size_t capacity)
 {
     struct log_chunk *chunk = xmalloc(sizeof(*chunk) + capacity);
 

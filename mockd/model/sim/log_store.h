@@ -16,10 +16,7 @@ struct log_word {
     uint8_t size; /* including the NUL */
 };
 
-#define LOG_WORD(literal)                                                                                    \
-    {                                                                                                        \
-        literal, sizeof(literal)                                                                             \
-    }
+#define LOG_WORD(literal) {literal, sizeof(literal)}
 
 /* The few fields of the events that make up most of a log: a message about a job, or a job's change of state.
  * They mean the same as in struct log_event, and give the same record. */

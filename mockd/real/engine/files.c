@@ -14,8 +14,8 @@ static const char *const file_names[DISK_FILE_COUNT] = {
 /* The cluster's options have the syntax of CONFIG SET, so a value may need quotes in a file. */
 static void write_first_config(struct disk *disk)
 {
-    struct buffer text = {0};
-    struct buffer value = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer value = {0};
 
     for (enum config_name name = 0; name < CONFIG_COUNT; name++) {
         bool is_removed_password = name == CONFIG_REQUIREPASS && !disk->settings.needs_password;
@@ -31,8 +31,6 @@ static void write_first_config(struct disk *disk)
     }
 
     disk_replace_file(disk, DISK_CONFIG, buffer_bytes(&text));
-    buffer_fini(&value);
-    buffer_fini(&text);
 }
 
 /* Gives the node the ID that it has in the model, and tells it about the others if the cluster is joined. */
@@ -40,7 +38,7 @@ static void write_first_nodes_conf(struct node *node)
 {
     const struct real_settings *settings = node->engine_settings;
     int own_index = node->self->address.bus_index;
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     for (int i = 0; i < node->bus->node_count; i++) {
         bool is_joined = settings->is_joined && node->bus->node_count > 1;
@@ -53,7 +51,6 @@ static void write_first_nodes_conf(struct node *node)
     }
 
     disk_replace_file(node->disk, DISK_NODES_CONF, buffer_bytes(&text));
-    buffer_fini(&text);
 }
 
 struct real_process *files_spawn(struct real_node *real, struct buffer *error)
@@ -113,11 +110,10 @@ void files_save_to_disk(struct real_node *real)
     struct node *node = real->node;
 
     for (enum disk_file file = 0; file < DISK_FILE_COUNT; file++) {
-        struct buffer contents = {0};
+        [[gnu::cleanup(buffer_fini)]] struct buffer contents = {0};
 
         if (real->host->read_file(real->process, file_names[file], &contents))
             disk_replace_file(node->disk, file, buffer_bytes(&contents));
-        buffer_fini(&contents);
     }
 
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age)
@@ -162,7 +158,7 @@ static struct bytes get_last_lines(struct bytes text)
 
 void files_append_log_end(const struct real_host *host, struct real_process *process, struct buffer *out)
 {
-    struct buffer log = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer log = {0};
 
     host->read_file(process, REAL_LOG_FILE, &log);
 
@@ -174,5 +170,4 @@ void files_append_log_end(const struct real_host *host, struct real_process *pro
         if (line.size > 0)
             buffer_printf(out, "\n  %.*s", BYTES_ARG(line));
     }
-    buffer_fini(&log);
 }

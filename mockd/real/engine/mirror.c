@@ -288,7 +288,7 @@ static void apply_removal(struct node *node, const struct removal *removal)
 static void update_pause(const struct real_node *real, struct queue *queue, unsigned pause)
 {
     const struct turn_cause *cause = &real->cause;
-    struct buffer by = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer by = {0};
 
     if (pause == queue->pause)
         return;
@@ -298,7 +298,6 @@ static void update_pause(const struct real_node *real, struct queue *queue, unsi
     else if (cause->client != NULL && cause->client->label != NULL)
         buffer_add_text(&by, cause->client->label);
     queue_set_pause_state(queue, pause, by.data);
-    buffer_fini(&by);
 }
 
 /* Fetches the oldest jobs, which Disque has exported in reply to NEEDJOBS. */

@@ -211,7 +211,7 @@ void peers_translate_hello(const struct node *node, struct bytes reply, struct b
 
 void peers_translate_cluster_nodes(const struct node *node, struct bytes reply, struct buffer *out)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
     struct token lines = {0};
 
     token_parse(&reply, &lines);
@@ -229,5 +229,4 @@ void peers_translate_cluster_nodes(const struct node *node, struct bytes reply, 
     }
 
     reply_bulk(out, buffer_bytes(&text));
-    buffer_fini(&text);
 }

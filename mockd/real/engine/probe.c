@@ -79,7 +79,7 @@ static bool is_refused(const struct probe *probe)
 /* This comes first, because an executable that ignores the library would open real ports if it were run. */
 static bool check_version(struct probe *probe, struct buffer *version)
 {
-    struct buffer log = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer log = {0};
 
     if (!start_probe(probe, &(struct real_launch){.arguments = {"--version"}}))
         return false;
@@ -96,7 +96,6 @@ static bool check_version(struct probe *probe, struct buffer *version)
     struct bytes lines = buffer_bytes(&log);
 
     buffer_add_escaped(version, bytes_next_token(&lines, '\n'));
-    buffer_fini(&log);
     return true;
 }
 

@@ -68,7 +68,7 @@ void real_notice_death(struct node *node)
 
 static void on_exit_status(struct real_node *real, int64_t status)
 {
-    struct buffer what = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer what = {0};
 
     if (status == 0) {
         real->has_ended = true;
@@ -78,7 +78,6 @@ static void on_exit_status(struct real_node *real, int64_t status)
 
     buffer_printf(&what, "exited with status %" PRId64, status);
     report_death(real, buffer_bytes(&what));
-    buffer_fini(&what);
 }
 
 static void on_sleep_expired(struct timer *timer)

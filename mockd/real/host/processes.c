@@ -70,14 +70,11 @@ static bool write_all(int fd, struct bytes bytes)
 
 static int open_file(const struct real_process *process, const char *name, int flags)
 {
-    struct buffer path = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer path = {0};
 
     buffer_printf(&path, "%s/%s", process->directory.data, name);
 
-    int fd = (int)syscall(SYS_openat, AT_FDCWD, path.data, flags | O_CLOEXEC, 0600);
-
-    buffer_fini(&path);
-    return fd;
+    return (int)syscall(SYS_openat, AT_FDCWD, path.data, flags | O_CLOEXEC, 0600);
 }
 
 static bool write_files(const struct real_process *process, const struct real_launch *launch)
@@ -179,7 +176,7 @@ static int start_child(const struct process_host *host, const struct real_launch
 {
     const char *argv[REAL_ARGUMENTS_MAX + 2] = {"disque-server"};
     const char *parent = getenv("TMPDIR");
-    struct buffer directory = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer directory = {0};
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
     sigset_t no_signals;
@@ -221,7 +218,6 @@ static int start_child(const struct process_host *host, const struct real_launch
 
     posix_spawnattr_destroy(&attributes);
     posix_spawn_file_actions_destroy(&actions);
-    buffer_fini(&directory);
     return rc;
 }
 
@@ -265,7 +261,7 @@ static void explain_missing_library(int errors_fd, struct buffer *error)
  * before it was killed. Returns false and appends the reason to `error` on failure. */
 static bool receive_directory(struct real_process *process, int errors_fd, struct buffer *error)
 {
-    struct buffer frame = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer frame = {0};
     struct record record;
     bool has_answered = frame_receive(process->output, &frame);
     struct bytes records = buffer_bytes(&frame);
@@ -277,7 +273,6 @@ static bool receive_directory(struct real_process *process, int errors_fd, struc
     else
         buffer_add_bytes(error, record.data);
 
-    buffer_fini(&frame);
     return process->directory.size > 0;
 }
 

@@ -6,7 +6,6 @@
  * offsets of five fields. Its structs are otherwise opaque. engine/probe.c verifies this knowledge before any
  * node runs. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef int disque_timer_fn(void *loop, long long id, void *ctx); /* returns its next delay in milliseconds */

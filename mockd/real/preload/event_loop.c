@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/real/preload/event_loop.h"
 
+#include "mockd/base/time_units.h"
 #include "mockd/real/preload/disque.h"
 #include "mockd/real/preload/observer.h"
 #include "mockd/real/preload/override.h"
@@ -137,7 +138,7 @@ OVERRIDE(int, nanosleep, (const struct timespec *duration, struct timespec *rema
     if (seconds < 0 || duration->tv_nsec < 0)
         return -1;
 
-    int64_t duration_us = seconds * 1000000 + duration->tv_nsec / 1000;
+    int64_t duration_us = seconds * SECOND_US + duration->tv_nsec / 1000;
 
     if (duration_us > 0)
         turn_yield(YIELD_SLEEP, duration_us);

@@ -11,6 +11,6 @@
 const char *lifetime_begin(void);
 
 /* Does the same as that thread. */
-_Noreturn void lifetime_await_end(void);
+[[noreturn]] void lifetime_await_end(void);
 
 #endif

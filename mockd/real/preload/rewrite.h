@@ -5,7 +5,6 @@
 /* Disque's background work: the child process that rewrites the append-only file, and the threads that sync
  * and close files. It runs in real time, so it has to finish within the turn that started it. */
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/epoll.h>
 #include <sys/types.h>

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Replaces what would make two runs of Disque differ: the time, random numbers, the process ID, the working
  * directory, resource usage and the contents of new memory. */
+#include "mockd/base/time_units.h"
 #include "mockd/model/sim/rng.h"
 #include "mockd/real/preload/disque.h"
 #include "mockd/real/preload/event_loop.h"
@@ -24,13 +25,13 @@ OVERRIDE(int, gettimeofday, (struct timeval * now, void *zone))
 {
     int64_t now_us = event_loop_now_us();
 
-    *now = (struct timeval){.tv_sec = now_us / 1000000, .tv_usec = now_us % 1000000};
+    *now = (struct timeval){.tv_sec = now_us / SECOND_US, .tv_usec = now_us % SECOND_US};
     return 0;
 }
 
-OVERRIDE(time_t, time, (time_t * now))
+OVERRIDE(time_t, time, (time_t *now))
 {
-    time_t now_s = event_loop_now_us() / 1000000;
+    time_t now_s = event_loop_now_us() / SECOND_US;
 
     if (now != NULL)
         *now = now_s;

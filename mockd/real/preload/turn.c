@@ -95,7 +95,7 @@ void turn_refuse(const char *format, ...)
 }
 
 /* Runs before the executable's own code, so a program that is refused never starts. */
-__attribute__((constructor)) static void begin_first_turn(void)
+[[gnu::constructor]] static void begin_first_turn(void)
 {
     const char *directory = lifetime_begin();
 

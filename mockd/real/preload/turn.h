@@ -26,6 +26,6 @@ void turn_add(struct record record);
 void turn_yield(enum record_type type, int64_t value);
 
 /* Tells the engine why the executable cannot run in lockstep, and waits to be ended. */
-_Noreturn void turn_refuse(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[noreturn]] void turn_refuse(const char *format, ...) [[gnu::format(printf, 1, 2)]];
 
 #endif

@@ -33,7 +33,7 @@ struct run {
     struct event {
         int key;
         int64_t at_us;
-    } * events;
+    } *events;
     size_t oldest; /* index of the first event that has not expired */
     size_t end;
     int64_t counts[KEYS_MAX];

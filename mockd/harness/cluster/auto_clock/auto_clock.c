@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/harness/cluster/auto_clock/auto_clock.h"
 
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/auto_clock/holds.h"
 #include "mockd/harness/cluster/cluster.h"
 #include "mockd/harness/cluster/ledger/ledger.h"
@@ -9,21 +10,19 @@
 
 #include <stdlib.h>
 
-#define HOUR_US (3600 * INT64_C(1000000))
-
 /* A skip leaves a queued job this long to live, so that a slow worker does not miss it. */
-#define TTL_MARGIN_US (600 * INT64_C(1000000))
+#define TTL_MARGIN_US (10 * MINUTE_US)
 
 enum {
     POLL_US = 10000, /* real time between checks while the clock may not skip */
 
     /* With only a short idle timeout, such as a sweep's, every handler would seem to have failed. */
-    QUIET_PERIOD_MIN_US = 1000000,
+    QUIET_PERIOD_MIN_US = SECOND_US,
 
     /* has_pending_reply may visit every job, so its result is reused until a client acts or one of these
      * times has passed. */
-    RESCAN_US = 60000000,
-    RESCAN_REAL_US = 1000000, /* to notice changes such as the restart of a node */
+    RESCAN_US = MINUTE_US,
+    RESCAN_REAL_US = SECOND_US, /* to notice changes such as the restart of a node */
 };
 
 struct auto_clock {

@@ -18,7 +18,6 @@
 
 #include "mockd/model/node/event.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hold;

@@ -348,7 +348,7 @@ struct recorded_event *recording_add_step(struct recording *recording, const cha
 /* Appends a line for each parameter that differs from its default and that CONFIG SET accepts. */
 static void append_non_default_config(const struct config *config, struct buffer *lines)
 {
-    struct buffer value = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer value = {0};
 
     for (enum config_name name = 0; name < CONFIG_FIRST_FIXED; name++) {
         if (config_is_default(config, name))
@@ -357,7 +357,6 @@ static void append_non_default_config(const struct config *config, struct buffer
         config_format(config, name, &value);
         config_add_line(lines, bytes_of(config_parameter_name(name)), buffer_bytes(&value));
     }
-    buffer_fini(&value);
 }
 
 struct recording *recording_new(struct mockd *cluster, const char *config)

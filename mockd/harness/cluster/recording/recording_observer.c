@@ -94,7 +94,7 @@ static size_t record_unread_requests(struct recording *recording, struct recorde
                                      bool is_provisional)
 {
     struct resp reader = {0};
-    struct buffer words = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer words = {0};
     const struct bytes *argv;
     size_t argc;
     size_t count = 0;
@@ -111,7 +111,6 @@ static size_t record_unread_requests(struct recording *recording, struct recorde
         count++;
     }
 
-    buffer_fini(&words);
     resp_fini(&reader);
     return count;
 }
@@ -186,7 +185,7 @@ static void add_waiting_request(struct recording *recording, struct session *ses
 {
     struct recorded_conn *conn = find_or_create_conn(recording, session);
     const struct command *command = command_find(argv[0]);
-    struct buffer words = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer words = {0};
 
     conn->waiting_requests++;
     if (command == NULL)
@@ -197,7 +196,6 @@ static void add_waiting_request(struct recording *recording, struct session *ses
         recording->first_waiting_at = recording->count;
     reply_bulk_array(&words, argv, argc);
     recording_add_event(recording, conn, RECORDED_WAITING, buffer_bytes(&words));
-    buffer_fini(&words);
 }
 
 void recording_add_waiting_requests(struct recording *recording, struct session *session)
@@ -244,7 +242,7 @@ static void record_request(struct recording *recording, struct recorded_conn *co
                            size_t argc)
 {
     struct bytes encoded = resp_get_encoded_request(&conn->session->reader);
-    struct buffer words = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer words = {0};
 
     if (encoded.size > 0) {
         record_client_input(recording, conn, RECORDED_REQUEST, encoded);
@@ -253,7 +251,6 @@ static void record_request(struct recording *recording, struct recorded_conn *co
 
     reply_bulk_array(&words, argv, argc);
     record_client_input(recording, conn, RECORDED_REQUEST, buffer_bytes(&words));
-    buffer_fini(&words);
 }
 
 static void set_job_queue(struct recording *recording, struct recorded_event *request,

@@ -88,7 +88,7 @@ static void print_resends(const struct resends *resends, struct buffer *out)
 static void report_finding(const struct ledger *ledger, int finding, const struct range *allowed,
                            struct step_outcome *outcome)
 {
-    struct buffer actual = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer actual = {0};
 
     buffer_printf(&actual, "%" PRIu64, count_finding(ledger, finding));
     if (ledger->findings[finding] > 0)
@@ -98,14 +98,13 @@ static void report_finding(const struct ledger *ledger, int finding, const struc
 
     expect_finding(finding, allowed, outcome);
     step_set_actual(outcome, "%s", actual.data);
-    buffer_fini(&actual);
 }
 
 /* Sets the step's output to a summary such as "5 added, 5 delivered, duplicates=1". */
 static void summarize_ledger(const struct ledger *ledger, struct step_outcome *outcome)
 {
     const struct ledger_totals *totals = &ledger->totals;
-    struct buffer summary = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer summary = {0};
 
     buffer_printf(&summary, "%" PRIu64 " added, %" PRIu64 " delivered", totals->id_returned,
                   totals->reached_client);
@@ -119,7 +118,6 @@ static void summarize_ledger(const struct ledger *ledger, struct step_outcome *o
         print_resends(&ledger->resends, &summary);
 
     step_set_output(outcome, "%s", summary.data);
-    buffer_fini(&summary);
 }
 
 /* Returns true if the job was delivered, and acknowledged by `at_us`, but can be delivered again. */
@@ -263,7 +261,7 @@ static const struct diagnosis *select_diagnosis(const struct diagnosis_list *dia
 int step_run_check_why(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     const struct why_check *check = step->data;
-    struct diagnosis_list diagnoses = {0};
+    [[gnu::cleanup(diagnosis_list_fini)]] struct diagnosis_list diagnoses = {0};
     bool is_equal;
 
     if (!log_is_enabled(&cluster->log))
@@ -291,7 +289,6 @@ int step_run_check_why(struct mockd *cluster, struct mockd_step *step, struct st
         step_set_actual(outcome, "%s %s: %s", kind, check->job, actual->text.data);
     }
 
-    diagnosis_list_fini(&diagnoses);
     return is_equal ? 0 : MOCKD_FAILED;
 }
 

@@ -121,7 +121,7 @@ int drain_check_history(const struct mockd *cluster, const struct mockd_step *st
 {
     for (size_t i = 0; i < step->queues.count; i++) {
         struct bytes queue = table_get_key(step->queues.values[i]);
-        struct buffer name = {0};
+        [[gnu::cleanup(buffer_fini)]] struct buffer name = {0};
 
         if (ledger_has_full_history(cluster->ledger, queue))
             continue;
@@ -132,7 +132,6 @@ int drain_check_history(const struct mockd *cluster, const struct mockd_step *st
                         "none that are certain, because the cluster has had more than %zu queues; "
                         "name no queue, or start over with `new`",
                         cluster->ledger->tallies_max);
-        buffer_fini(&name);
         return MOCKD_FAILED;
     }
     return 0;
@@ -143,7 +142,7 @@ int drain_check_jobs_were_added(const struct mockd *cluster, const struct mockd_
 {
     for (size_t i = 0; i < step->queues.count; i++) {
         struct bytes queue = table_get_key(step->queues.values[i]);
-        struct buffer name = {0};
+        [[gnu::cleanup(buffer_fini)]] struct buffer name = {0};
 
         if (has_added_job(cluster->ledger, queue))
             continue;
@@ -154,7 +153,6 @@ int drain_check_jobs_were_added(const struct mockd *cluster, const struct mockd_
         step_add_remedy(outcome,
                         "If queue %s may stay empty, omit it, or give `drain` the count with `added=N`.",
                         name.data);
-        buffer_fini(&name);
         return MOCKD_FAILED;
     }
 
@@ -267,7 +265,7 @@ void drain_print_job(const struct ledger_job *job, struct buffer *out)
 /* Appends the job's diagnosis, if it has one. Returns true if that explains the job's current state. */
 static bool print_diagnosis(const struct mockd *cluster, const struct job_id *id, struct buffer *out)
 {
-    struct diagnosis_list diagnoses = {0};
+    [[gnu::cleanup(diagnosis_list_fini)]] struct diagnosis_list diagnoses = {0};
 
     why_explain_job(cluster, job_id_bytes(id), &diagnoses);
     if (diagnoses.count == 0)
@@ -281,7 +279,6 @@ static bool print_diagnosis(const struct mockd *cluster, const struct job_id *id
         buffer_add_text(out, "; earlier redelivery");
     buffer_printf(out, ": %s", latest->text.data);
 
-    diagnosis_list_fini(&diagnoses);
     return !is_about_past;
 }
 
@@ -311,8 +308,8 @@ static void print_attempts(const struct ledger_job *job, struct buffer *out)
 static void print_job_status(const struct mockd *cluster, const struct ledger_job *job, struct buffer *out)
 {
     bool is_only_in_files = job->copies_in_files > 0 && job->copies_in_files == job->copies;
-    struct buffer diagnosis = {0};
-    struct buffer status = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer diagnosis = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer status = {0};
     bool is_explained = print_diagnosis(cluster, &job->id, &diagnosis);
 
     if (is_only_in_files && !is_explained) {
@@ -333,9 +330,6 @@ static void print_job_status(const struct mockd *cluster, const struct ledger_jo
     if (status.size > 0)
         buffer_printf(out, " (%s)", status.data);
     buffer_add_bytes(out, buffer_bytes(&diagnosis));
-
-    buffer_fini(&status);
-    buffer_fini(&diagnosis);
 }
 
 /* Describes the first job in a state, if any, as in "D-1 in queue mail (expired): DIAGNOSIS". */
@@ -361,7 +355,7 @@ static void print_first_job(const struct mockd *cluster, const struct mockd_step
 static void print_queue_counts(const struct ledger *ledger, const struct mockd_step *step,
                                enum ledger_state state, struct buffer *out)
 {
-    struct buffer counts = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer counts = {0};
     int listed = 0;
 
     LIST_FOR_EACH (const struct ledger_queue, queue, &ledger->queues, in_list) {
@@ -382,7 +376,6 @@ static void print_queue_counts(const struct ledger *ledger, const struct mockd_s
 
     if (listed > 1)
         buffer_printf(out, " (%s)", counts.data);
-    buffer_fini(&counts);
 }
 
 /* Sets the actual value to the number of jobs in a state, followed by the obstacle that keeps them there or,
@@ -391,8 +384,8 @@ static void report_jobs(const struct mockd *cluster, const struct mockd_step *st
                         uint64_t count, struct step_outcome *outcome)
 {
     bool awaits_program = state == LEDGER_OUTSTANDING && step_has_live_clients(step);
-    struct buffer obstacle = {0};
-    struct buffer actual = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer obstacle = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer actual = {0};
     bool has_obstacle = false;
 
     if (awaits_program)
@@ -412,8 +405,6 @@ static void report_jobs(const struct mockd *cluster, const struct mockd_step *st
         print_malformed_ack(&cluster->log, &actual);
 
     step_set_actual(outcome, "%s", actual.data);
-    buffer_fini(&actual);
-    buffer_fini(&obstacle);
 }
 
 /* Sets the expected value to a number or a range, followed by `text`. */
@@ -445,7 +436,7 @@ int drain_fail_losses(const struct mockd *cluster, const struct mockd_step *step
 static void report_empty_queues(const struct mockd *cluster, const struct mockd_step *step,
                                 struct step_outcome *outcome)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     for (size_t i = 0; i < step->queues.count; i++) {
         struct bytes queue = table_get_key(step->queues.values[i]);
@@ -457,7 +448,6 @@ static void report_empty_queues(const struct mockd *cluster, const struct mockd_
     }
 
     step_append_actual(outcome, "%.*s", BYTES_ARG(buffer_bytes(&text)));
-    buffer_fini(&text);
 }
 
 /* Describes why the queues are not drained. Excess lost jobs take precedence over a wrong number of added
@@ -605,7 +595,7 @@ static void diagnose_unsettled_replica(const struct mockd *cluster, const struct
                                        struct step_outcome *outcome)
 {
     const struct job *replica = drain_find_unsettled_replica(cluster, step);
-    struct buffer diagnosis = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer diagnosis = {0};
 
     if (replica == NULL)
         return;
@@ -615,7 +605,6 @@ static void diagnose_unsettled_replica(const struct mockd *cluster, const struct
         print_missed_ack(cluster, replica, &diagnosis);
 
     step_append_actual(outcome, "%.*s", BYTES_ARG(buffer_bytes(&diagnosis)));
-    buffer_fini(&diagnosis);
 }
 
 void drain_explain_unsettled_jobs(const struct mockd *cluster, const struct mockd_step *step,

@@ -3,6 +3,7 @@
  * happened to one job, whereas this file describes where the real time went, which depends on the automatic
  * clock. */
 #include "mockd/base/lang/words.h"
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/auto_clock/auto_clock.h"
 #include "mockd/harness/cluster/auto_clock/holds.h"
 #include "mockd/harness/cluster/ledger/ledger.h"
@@ -21,9 +22,9 @@
 #define ALLOW_MORE_TIME "allow more time with `within`."
 
 enum {
-    OTHER_QUEUES_MAX = 3,   /* maximum number of queues listed after the obstacle */
-    RECENT_US = 10000000,   /* real time for which a delivery counts as recent */
-    LONG_HOLD_US = 1000000, /* a shorter hold does not explain a timeout if the job is being retried */
+    OTHER_QUEUES_MAX = 3,     /* maximum number of queues listed after the obstacle */
+    RECENT_US = 10000000,     /* real time for which a delivery counts as recent */
+    LONG_HOLD_US = SECOND_US, /* a shorter hold does not explain a timeout if the job is being retried */
 };
 
 /* ---- Finding the job to blame ---- */
@@ -211,7 +212,7 @@ static bool awaits_failover(const struct mockd *cluster, const struct ledger_job
 /* Rounds up, so that a time that remains is never shown as 0. */
 static int64_t to_seconds(int64_t duration_us)
 {
-    return (duration_us + 999999) / 1000000;
+    return (duration_us + SECOND_US - 1) / SECOND_US;
 }
 
 static void print_progress(const struct ledger_queue *queue, int64_t window_us, struct buffer *out)
@@ -230,7 +231,7 @@ static void print_other_queues(const struct mockd *cluster, const struct mockd_s
                                const struct ledger_queue *explained,
                                const struct ledger_queue *also_explained, struct buffer *out)
 {
-    struct table listed = {0};
+    [[gnu::cleanup(table_fini)]] struct table listed = {0};
 
     LIST_FOR_EACH (const struct ledger_job, job, &cluster->ledger->jobs, in_list) {
         if (job->state != LEDGER_OUTSTANDING || !drain_is_blocked_by(cluster, step, job))
@@ -247,7 +248,6 @@ static void print_other_queues(const struct mockd *cluster, const struct mockd_s
         buffer_add_text(out, listed.count == 1 ? "; also outstanding: " : ", ");
         drain_print_job(job, out);
     }
-    table_fini(&listed);
 }
 
 static const char *describe_holder(const struct mockd *cluster, const struct ledger_job *job)

@@ -190,7 +190,7 @@ static void add_step_key(const struct expect_step *expected, struct buffer *key)
 static uint64_t count_forbidden_requests(struct mockd *cluster, const struct expect_step *expected)
 {
     struct recording *recording = cluster->recording;
-    struct buffer key = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer key = {0};
 
     add_step_key(expected, &key);
 
@@ -201,7 +201,6 @@ static uint64_t count_forbidden_requests(struct mockd *cluster, const struct exp
         *checked_count = recording->count;
 
     free(matches.events);
-    buffer_fini(&key);
     return matches.count;
 }
 
@@ -346,7 +345,7 @@ static const struct recorded_event *find_first_match(struct mockd *cluster,
 static void report_request(const struct mockd *cluster, uint64_t count, const char *label,
                            const struct recorded_event *request, struct step_outcome *outcome)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     if (request == NULL)
         return;
@@ -358,7 +357,6 @@ static void report_request(const struct mockd *cluster, uint64_t count, const ch
     step_set_actual(outcome, "x%" PRIu64 "; %s: %s>%.*s%s", count, label,
                     mockd_node_name(cluster, request->conn->node), BYTES_ARG(shown),
                     shown.size < text.size ? "..." : "");
-    buffer_fini(&text);
 }
 
 /* Checks that the recording still has every request that might match. Returns 0 or an error. */

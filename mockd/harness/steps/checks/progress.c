@@ -2,6 +2,7 @@
 #include "mockd/harness/steps/checks/progress.h"
 
 #include "mockd/base/lang/words.h"
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/auto_clock/auto_clock.h"
 #include "mockd/harness/cluster/ledger/ledger.h"
 #include "mockd/harness/conn/loop.h"
@@ -11,10 +12,6 @@
 #include "mockd/harness/steps/step.h"
 
 #include <sys/param.h>
-
-#define SECOND_US INT64_C(1000000)
-#define MINUTE_US (60 * SECOND_US)
-#define DAY_US    (24 * 60 * MINUTE_US)
 
 #define REAL_LIMIT_US     MINUTE_US
 #define REAL_EXTRA_MAX_US (5 * MINUTE_US)  /* what skips and timed faults may add to it */
@@ -318,7 +315,7 @@ static void blame_endless_work(const struct mockd *cluster, const struct mockd_s
                                struct step_outcome *outcome)
 {
     const struct ledger_job *job = job_wait_find(cluster, step).job;
-    struct buffer queue = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer queue = {0};
 
     /* The waits may instead be timed faults, or one job whose RETRY a worker keeps postponing. */
     if (job == NULL || !step->progress.stall.has_handled_jobs)
@@ -326,7 +323,6 @@ static void blame_endless_work(const struct mockd *cluster, const struct mockd_s
 
     word_print(buffer_bytes(&job->queue->name), &queue);
     step_add_remedy(outcome, "Check why jobs keep coming in queue %s.", queue.data);
-    buffer_fini(&queue);
 }
 
 static void report_limit(const struct mockd *cluster, const struct progress *progress,

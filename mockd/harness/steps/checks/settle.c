@@ -2,6 +2,7 @@
 /* The `settle` step, which ends all node and link faults and then waits until the cluster is quiescent. */
 #include "mockd/base/duration.h"
 #include "mockd/base/lang/words.h"
+#include "mockd/base/time_units.h"
 #include "mockd/base/utf8.h"
 #include "mockd/harness/cluster/ledger/ledger.h"
 #include "mockd/harness/cluster/node_action.h"
@@ -16,13 +17,11 @@
 
 #include <stdio.h>
 
-enum { SECOND_US = 1000000 };
-
 /* ---- Quiescence checks ---- */
 
 /* Describes an unmet condition in `outcome`, with the actual state in printf style. Returns false. */
-static __attribute__((format(printf, 3, 4))) bool fail_check(struct step_outcome *outcome,
-                                                             const char *expected, const char *format, ...)
+[[gnu::format(printf, 3, 4)]]
+static bool fail_check(struct step_outcome *outcome, const char *expected, const char *format, ...)
 {
     va_list args;
 
@@ -176,14 +175,13 @@ static bool check_drained(const struct mockd *cluster, const struct mockd_step *
         struct bytes id = job_id_bytes(&job->id);
         const char *state = job_state_name((enum job_state)job->state);
         const char *node = job_node(job)->name;
-        struct buffer name = {0};
+        [[gnu::cleanup(buffer_fini)]] struct buffer name = {0};
 
         if (job->is_dummy) /* has no queue */
             return fail_check(outcome, expected, "%.*s is %s on %s", BYTES_ARG(id), state, node);
 
         word_print(job_queue_name(job), &name);
         fail_check(outcome, expected, "%.*s in queue %s is %s on %s", BYTES_ARG(id), name.data, state, node);
-        buffer_fini(&name);
         return false;
     }
 
@@ -195,14 +193,13 @@ static bool check_drained(const struct mockd *cluster, const struct mockd_step *
         /* All jobs in a message belong to the same queue. */
         const struct message *message = container_of(in_flight, struct message, base);
         struct bytes queue = wire_peek_job_queue(buffer_bytes(&message->data));
-        struct buffer name = {0};
+        [[gnu::cleanup(buffer_fini)]] struct buffer name = {0};
 
         if (!step_selects_queue(step, queue))
             continue;
 
         word_print(queue, &name);
         fail_check(outcome, expected, "a job in queue %s is in flight between nodes", name.data);
-        buffer_fini(&name);
         return false;
     }
 

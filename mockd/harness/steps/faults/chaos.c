@@ -85,8 +85,8 @@ static void format_partition_step(const struct mockd *cluster, struct rng *rng, 
 {
     int first_left = pick_random_node(cluster, rng);
     int first_right = pick_other_random_node(cluster, rng, first_left);
-    struct buffer left = {0};
-    struct buffer right = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer left = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer right = {0};
 
     buffer_add_text(&left, mockd_node_name(cluster, first_left));
     buffer_add_text(&right, mockd_node_name(cluster, first_right));
@@ -101,8 +101,6 @@ static void format_partition_step(const struct mockd *cluster, struct rng *rng, 
     }
 
     buffer_printf(step, "partition chaos-%u = %s | %s", number, left.data, right.data);
-    buffer_fini(&left);
-    buffer_fini(&right);
 }
 
 /* Generates a `link` step that makes a random link slow and lossy. */
@@ -275,15 +273,12 @@ static bool inject_node_fault(struct mockd *cluster, struct chaos *chaos, const 
 static bool inject_link_fault(struct mockd *cluster, struct chaos *chaos, const struct chaos_kind *kind,
                               struct chaos_fault *fault)
 {
-    struct buffer line = {0};
-    bool is_injected;
+    [[gnu::cleanup(buffer_fini)]] struct buffer line = {0};
 
     kind->format(cluster, &chaos->rng, chaos->count, &line);
     snprintf(fault->undo, sizeof(fault->undo), "cancel chaos-%u", chaos->count);
 
-    is_injected = run_line(cluster, line.data);
-    buffer_fini(&line);
-    return is_injected;
+    return run_line(cluster, line.data);
 }
 
 /* Tries to inject a fault of the given kind, and remembers to clear it a random duration after `at_us`. */

@@ -266,14 +266,11 @@ static void schedule_action_step(void *cluster, const char *line, bool must_succ
 static bool parse_step_on_node(struct args *args, const char *line, int node)
 {
     char name[NODE_NAME_SIZE];
-    struct buffer expanded = {0};
-    bool is_valid;
+    [[gnu::cleanup(buffer_fini)]] struct buffer expanded = {0};
 
     node_name_format(node, name);
     client_fault_expand_step(line, name, &expanded);
-    is_valid = step_parse_deferred(args, expanded.data);
-    buffer_fini(&expanded);
-    return is_valid;
+    return step_parse_deferred(args, expanded.data);
 }
 
 /* Accepts a step that is valid on at least one node. For example, `hold here->A` is valid on all but A. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Steps that act on nodes, such as `crash A`. */
 #include "mockd/base/duration.h"
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/node_action.h"
 #include "mockd/harness/conn/loop.h"
 #include "mockd/harness/steps/deferred_steps.h"

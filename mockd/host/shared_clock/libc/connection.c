@@ -15,7 +15,7 @@
 enum { CAPACITY_MIN = 16 };
 
 /* Per-thread state. It must be global because the libc functions take no context argument. */
-static _Thread_local struct {
+static thread_local struct {
     struct connection *connections;
     size_t count;
     size_t capacity;

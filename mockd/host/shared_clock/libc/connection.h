@@ -6,7 +6,6 @@
  * record of what the program would observe if that were a TCP socket. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/socket.h>
 #include <sys/types.h>

@@ -17,7 +17,6 @@
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/select.h>
@@ -34,7 +33,7 @@
 enum { BASE_MONOTONIC = 2 };
 
 /* Per-thread virtual clock state. It must be global because the libc functions take no context argument. */
-static _Thread_local struct {
+static thread_local struct {
     int64_t now_us;  /* virtual time; 0 selects the real clocks */
     pid_t pid;       /* the process that started virtual time, unlike a forked child */
     bool has_warned; /* true once warn_about_skipping has printed its notice */

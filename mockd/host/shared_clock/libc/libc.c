@@ -32,7 +32,7 @@ static void *look_up(const char *symbol)
 }
 
 /* dlsym must not be called from a signal handler, where a program may make its first write. */
-__attribute__((constructor)) static void look_up_all(void)
+[[gnu::constructor]] static void look_up_all(void)
 {
     for (int i = 0; i < LIBC_FUNCTION_COUNT; i++)
         addresses[i] = look_up(symbols[i]);

@@ -50,7 +50,7 @@
 
 enum libc_function { LIBC_FUNCTIONS(LIBC_ENUMERATOR, LIBC_ENUMERATOR) LIBC_FUNCTION_COUNT };
 
-#define LIBC(name) ((__typeof__(&(name)))libc_find(LIBC_##name))
+#define LIBC(name) ((typeof(&(name)))libc_find(LIBC_##name))
 
 /* Returns the address of a function, or aborts if libc is linked statically. Safe in a signal handler. */
 void *libc_find(enum libc_function function);

@@ -5,13 +5,12 @@
 #include "mockd/host/shared_clock/libc/libc.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <sys/random.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 /* Per-thread state. It must be global because the libc functions take no context argument. */
-static _Thread_local struct {
+static thread_local struct {
     bool is_started;
     uint64_t value;
     uint64_t forks;

@@ -4,7 +4,6 @@
 
 /* Reads and writes a connection as if it were a TCP socket, and runs the cluster instead of blocking. */
 
-#include <stdbool.h>
 #include <sys/socket.h>
 #include <sys/types.h>
 

@@ -22,7 +22,7 @@ static const struct {
 };
 
 /* Few programs set SO_RCVLOWAT, and this spares the others a system call in each read and poll. */
-static _Thread_local bool uses_low_water_mark;
+static thread_local bool uses_low_water_mark;
 
 static int get_in_kernel(int fd, int level, int name, void *value, socklen_t *size)
 {

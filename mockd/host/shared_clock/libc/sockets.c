@@ -32,7 +32,7 @@ enum { REFUSAL_WAIT_S = 5 };    /* long enough for two SYN retransmissions */
 enum { UNREACHABLE_TTL = 255 }; /* exceeds the TTL of any packet on the loopback interface */
 
 /* This must be global because the libc functions take no context argument. */
-static _Thread_local bool is_started;
+static thread_local bool is_started;
 
 void clock_sockets_start(void)
 {

@@ -7,8 +7,6 @@
  * look like TCP sockets, and run the cluster while a read or write blocks. All other descriptors are passed
  * on to the kernel. */
 
-#include <stdbool.h>
-
 /* Starts intercepting the calling thread's socket calls. */
 void clock_sockets_start(void);
 

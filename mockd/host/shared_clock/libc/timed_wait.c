@@ -8,6 +8,7 @@
 #include "mockd/host/shared_clock/virtual_net.h"
 
 #include <errno.h>
+#include <linux/futex.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdarg.h>
@@ -19,11 +20,8 @@
 
 enum { REAL_POLL_US = 1000 };
 
-/* From linux/futex.h, which musl does not provide. */
-enum { FUTEX_WAIT = 0, FUTEX_WAIT_BITSET = 9, FUTEX_PRIVATE_FLAG = 128, FUTEX_CLOCK_REALTIME = 256 };
-
 /* This must be global because the libc functions take no context argument. */
-static _Thread_local bool is_in_virtual_time;
+static thread_local bool is_in_virtual_time;
 
 void clock_timed_waits_set_virtual(bool is_virtual)
 {

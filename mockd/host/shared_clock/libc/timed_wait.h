@@ -6,8 +6,6 @@
  * deadlines the kernel would compare with real time. In virtual time, such a wait runs the cluster, and keeps
  * trying the operation until it succeeds or the deadline passes. */
 
-#include <stdbool.h>
-
 /* Selects virtual or real time for the calling thread's waits. */
 void clock_timed_waits_set_virtual(bool is_virtual);
 

@@ -2,7 +2,8 @@
 #ifndef MOCKD_HOST_SHARED_CLOCK_LIBC_TIMESPEC_H
 #define MOCKD_HOST_SHARED_CLOCK_LIBC_TIMESPEC_H
 
-#include <stdbool.h>
+#include "mockd/base/time_units.h"
+
 #include <stdint.h>
 #include <time.h>
 
@@ -13,7 +14,7 @@ static inline bool timespec_has_valid_fraction(const struct timespec *time)
 
 static inline struct timespec timespec_from_us(int64_t us)
 {
-    return (struct timespec){.tv_sec = (time_t)(us / 1000000), .tv_nsec = (long)(us % 1000000) * 1000};
+    return (struct timespec){.tv_sec = (time_t)(us / SECOND_US), .tv_nsec = (long)(us % SECOND_US) * 1000};
 }
 
 /* Rounds up, so that no wait ends early. Limits the result to over 60 years, so that it cannot overflow. */
@@ -21,7 +22,7 @@ static inline int64_t timespec_to_us(const struct timespec *time)
 {
     int64_t seconds = time->tv_sec < INT32_MAX ? time->tv_sec : INT32_MAX;
 
-    return seconds < 0 ? 0 : seconds * 1000000 + (time->tv_nsec + 999) / 1000;
+    return seconds < 0 ? 0 : seconds * SECOND_US + (time->tv_nsec + 999) / 1000;
 }
 
 /* Reads the calling thread's monotonic clock, which may be virtual. */

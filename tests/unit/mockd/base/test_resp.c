@@ -2,10 +2,7 @@
 #include "mockd/base/resp.h"
 #include "tests/support/test.h"
 
-#define BYTES(literal)                                                                                       \
-    {                                                                                                        \
-        literal, sizeof(literal) - 1                                                                         \
-    }
+#define BYTES(literal) {literal, sizeof(literal) - 1}
 
 #define INCOMPLETE        ""
 #define UNBALANCED_QUOTES "!ERR Protocol error: unbalanced quotes in request"

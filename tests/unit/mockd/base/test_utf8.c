@@ -44,7 +44,7 @@ TEST_NO_FIXTURE(invisible_characters_are_escaped)
     } rows[] = {
         {"é\u00a0", "é\\xc2\\xa0"},                           /* non-breaking space */
         {"é\u00ad", "é\\xc2\\xad"},                           /* soft hyphen */
-        {"😀\u200b", "😀\\xe2\\x80\\x8b"},                      /* zero-width space */
+        {"😀\u200b", "😀\\xe2\\x80\\x8b"},                    /* zero-width space */
         {"é\u2028", "é\\xe2\\x80\\xa8"},                      /* line separator */
         {"\u202eé\u202c", "\\xe2\\x80\\xaeé\\xe2\\x80\\xac"}, /* right-to-left override */
         {"\ufeffé", "\\xef\\xbb\\xbfé"},                      /* byte order mark */
@@ -79,8 +79,7 @@ TEST_NO_FIXTURE(ascii_quoting_escapes_visible_text_too)
 
 TEST_NO_FIXTURE(character_is_kept_whole_or_left_out)
 {
-    static const char *const rows[] = {"é",    "日",    "😀", "e\u0301", "👍🏽", "1\ufe0f\u20e3",
-                                       FAMILY, SCOTLAND};
+    static const char *const rows[] = {"é", "日", "😀", "e\u0301", "👍🏽", "1\ufe0f\u20e3", FAMILY, SCOTLAND};
 
     FOR_EACH_ROW (i, rows) {
         struct bytes text = bytes_of(formatted("<%s>", rows[i]));

@@ -472,10 +472,10 @@ static void observe_output(void *ctx, struct session *session, struct bytes outp
 
 static void observe_change(void *ctx, struct session *session, enum session_change change)
 {
-    static const char *const names[] = {
-        [SESSION_OPENED] = "opened",   [SESSION_DEFERRED] = "deferred", [SESSION_READ] = "read",
-        [SESSION_MATCHED] = "matched", [SESSION_FAULTED] = "faulted",   [SESSION_SENT] = "sent",
-        [SESSION_CLOSED] = "closed"};
+    static const char *const names[] = {[SESSION_OPENED] = "opened",   [SESSION_DEFERRED] = "deferred",
+                                        [SESSION_READ] = "read",       [SESSION_MATCHED] = "matched",
+                                        [SESSION_FAULTED] = "faulted", [SESSION_SENT] = "sent",
+                                        [SESSION_CLOSED] = "closed"};
     struct fixture *f = ctx;
     bool completes_output = f->last_observed[0] == '<' && session->sent >= session->client.out.size;
 

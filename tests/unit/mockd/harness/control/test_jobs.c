@@ -3,7 +3,7 @@
 #include "mockd/base/lang/value.h"
 #include "mockd/harness/cluster/ledger/ledger.h"
 #include "mockd/harness/control/control.h"
-#include "mockd/harness/report/failure_report.h"
+#include "mockd/harness/control/queries.h"
 #include "mockd/harness/steps/step.h"
 #include "mockd/model/node/node.h"
 #include "mockd/model/node/replication.h"

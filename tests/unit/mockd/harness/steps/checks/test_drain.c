@@ -4,7 +4,7 @@
 
 #include "tests/support/control_fixture.h"
 
-#define assert_skipped_about(f, us) assert_in_range(get_skipped_us(f), (us)-SECONDS, (us) + SECONDS)
+#define assert_skipped_about(f, us) assert_in_range(get_skipped_us(f), (us) - SECONDS, (us) + SECONDS)
 
 /* Adds a job whose expiry ends a wrong skip, so that the test fails rather than hangs. */
 static void prevent_endless_skip(struct conn *client)

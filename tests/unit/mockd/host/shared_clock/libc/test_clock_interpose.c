@@ -643,7 +643,7 @@ struct clock_results {
 
 static void *read_clocks_without_kernel(void *ctx)
 {
-    int (*read_libc_clock)(clockid_t id, struct timespec * now) = dlsym(RTLD_NEXT, "clock_gettime");
+    int (*read_libc_clock)(clockid_t id, struct timespec *now) = dlsym(RTLD_NEXT, "clock_gettime");
     struct clock_results *results = ctx;
     struct timespec now;
 

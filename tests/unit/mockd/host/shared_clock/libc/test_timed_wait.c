@@ -61,7 +61,7 @@ static struct timespec to_timespec(int64_t us)
 
 static const struct timespec *deadline(clockid_t id, int64_t timeout_us)
 {
-    static _Thread_local struct timespec time;
+    static thread_local struct timespec time;
 
     time = to_timespec(now_us(id) + timeout_us);
     return &time;
