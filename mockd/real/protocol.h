@@ -28,7 +28,7 @@ enum { REAL_INPUT_FD = 3, REAL_OUTPUT_FD, REAL_LIBRARY_FD };
 /* The address of every node, as far as Disque knows. */
 #define REAL_NODE_HOST "127.0.0.1"
 
-/* The size of the fields with which a serialized job starts; see docs/reference/bus-protocol.md. */
+/* The size of the fields with which a serialized job starts; see docs/internals/bus-protocol.md. */
 enum { REAL_JOB_FIELDS_SIZE = 68 };
 
 enum record_type {

@@ -8,7 +8,7 @@ struct listener;
 struct loop;
 
 /* TCP cluster bus connections to remote nodes, which run in other mockd processes or are real Disque servers.
- * Each node listens on its client port + BUS_PORT_OFFSET (docs/reference/bus-protocol.md, §1). */
+ * Each node listens on its client port + BUS_PORT_OFFSET (docs/internals/bus-protocol.md, §1). */
 struct remote_links {
     struct loop *loop;
     struct bus_transport transport; /* bus transport, reusable when the cluster is replaced */

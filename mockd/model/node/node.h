@@ -12,7 +12,7 @@
 #include "mockd/model/node/peer.h"
 #include "mockd/model/sim/log.h"
 
-/* The state of a Disque node. References such as §6.3 and S-31 point to docs/reference/disque.md. */
+/* The state of a Disque node. References such as §6.3 and S-31 point to docs/internals/disque.md. */
 
 enum { SENDER_CACHE_SIZE = 8 };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Fields appear in the same order as in docs/reference/bus-protocol.md. Each layout is defined once, by a
+/* Fields appear in the same order as in docs/internals/bus-protocol.md. Each layout is defined once, by a
  * function that both encodes and decodes it. The exception is the variable-length part of a job, which is
  * encoded by wire_write_job and decoded by parse_job. */
 #include "mockd/model/node/wire.h"

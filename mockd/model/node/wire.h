@@ -5,7 +5,7 @@
 #include "mockd/model/node/message.h"
 
 /* Encodes and decodes messages in Disque's cluster bus wire format, which is specified in
- * docs/reference/bus-protocol.md. */
+ * docs/internals/bus-protocol.md. */
 
 enum {
     WIRE_START_SIZE = 8,

@@ -259,7 +259,7 @@ static void print_message_event(const struct log_event *event, struct buffer *ou
     }
 }
 
-/* Appends the part of an event's line that follows the timestamp. See docs/reference/event-log.md. */
+/* Appends the part of an event's line that follows the timestamp. See docs/reference/reports.md. */
 static void print_event_text(const struct log_event *event, struct buffer *out)
 {
     switch (event->kind) {

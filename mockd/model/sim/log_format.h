@@ -4,7 +4,7 @@
 
 #include "mockd/base/bytes.h"
 
-/* Converts log events to text, in the format of docs/reference/event-log.md. */
+/* Converts log events to text, in the format of docs/reference/reports.md. */
 
 struct log;
 struct log_event;

@@ -14,7 +14,7 @@ enum {
     JOB_WAKE_TIME_OFFSET = 112,
 };
 
-enum { NODE_FLAG_LEAVING = 128 }; /* as in a message header; see docs/reference/bus-protocol.md */
+enum { NODE_FLAG_LEAVING = 128 }; /* as in a message header; see docs/internals/bus-protocol.md */
 
 struct disque disque;
 

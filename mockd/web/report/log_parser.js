@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Parses the text of an event log into a Log. See docs/reference/event-log.md for the grammar.
+/* Parses the text of an event log into a Log. See docs/reference/reports.md for the grammar.
  *
  * A line consists of a timestamp, a subject such as "A", "A.worker" or "A->B", and a detail. The subject
  * selects the function that parses the detail and fills in the LogEvent. A log may be truncated anywhere, so

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /* The entry point of the report and the web UI. Loads runs, and shows either their list or one of them.
  *
+ * A RunView (run_view.js) shows a run. log_parser.js turns its log into the model in log.js, and filters.js
+ * chooses the events to show. layout.js assigns them to rows, and columns.js places the nodes and clients. As
+ * the user scrolls, chart.js has pane.js draw the rows near the viewport, with shapes from diagram.js and
+ * sentences from explain.js.
+ *
  * A run in a report has a path, and every other field is optional:
  *
  *     {path, title, source,     the scenario's file name, first comment and full text

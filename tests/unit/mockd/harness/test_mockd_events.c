@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests the event log, as the on_event callback receives it. See docs/reference/event-log.md. */
+/* Tests the event log, as the on_event callback receives it. See docs/reference/reports.md. */
 #include "mockd/base/bytes.h"
 #include "mockd/harness.h"
 #include "tests/support/cluster.h"

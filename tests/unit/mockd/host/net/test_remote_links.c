@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Tests the cluster bus port, which accepts connections from nodes in other processes
- * (docs/reference/bus-protocol.md). The tests run in virtual time and act as the remote peer. */
+ * (docs/internals/bus-protocol.md). The tests run in virtual time and act as the remote peer. */
 #include "mockd/clock.h"
 #include "mockd/harness/cluster/cluster.h"
 #include "mockd/harness/conn/loop.h"
@@ -393,7 +393,7 @@ static void peer_accept(struct fixture *f, struct remote_peer *peer)
     assert_receives(f, peer->from_node, PING, NODE_A);
 }
 
-/* Returns a peer that has joined the single-node cluster (docs/reference/bus-protocol.md, §2). */
+/* Returns a peer that has joined the single-node cluster (docs/internals/bus-protocol.md, §2). */
 static struct remote_peer peer_join(struct fixture *f)
 {
     struct remote_peer peer = peer_listen();

@@ -178,7 +178,7 @@ static void assert_rejected_with_changed_byte(struct fixture *f, struct bytes ao
 
 TEST(rejects_job_with_corrupt_length, struct fixture *f)
 {
-    /* The layout of a serialized job is specified in docs/reference/bus-protocol.md. */
+    /* The layout of a serialized job is specified in docs/internals/bus-protocol.md. */
     enum { LENGTH_SIZE = 4, FIXED_FIELDS_SIZE = 68 };
     const size_t job_length_at = 0;
     const size_t queue_length_at = LENGTH_SIZE + FIXED_FIELDS_SIZE;

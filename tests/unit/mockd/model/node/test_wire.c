@@ -369,7 +369,7 @@ TEST_NO_FIXTURE(truncated_or_padded_message_is_ignored)
 TEST_NO_FIXTURE(message_with_corrupt_field_is_ignored)
 {
     /* Numeric fields in the first message of a recording. The offsets are those in
-     * docs/reference/bus-protocol.md. */
+     * docs/internals/bus-protocol.md. */
     static const struct {
         const char *recording;
         size_t offset;

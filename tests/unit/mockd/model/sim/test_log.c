@@ -45,7 +45,7 @@ static void tear_down(void **state)
 
 #define JOB_ID "D-01234567890123456789012345678901234567"
 
-/* Logs one event, and asserts that `expected` follows the timestamp. See docs/reference/event-log.md. */
+/* Logs one event, and asserts that `expected` follows the timestamp. See docs/reference/reports.md. */
 #define assert_event_line(f, expected, ...)                                                                  \
     do {                                                                                                     \
         buffer_fini(&(f)->lines);                                                                            \
