@@ -3,6 +3,7 @@
 
 Fetches and acknowledges JOBS jobs. If COUNT is 1, the client also counts their origins.
 """
+
 import functools
 import os
 import sys

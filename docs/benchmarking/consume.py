@@ -11,6 +11,7 @@ B None
 B None
 B None
 """
+
 import bisect
 import collections
 import os

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Controls headless Chromium through the DevTools protocol over a pipe, using only the standard library."""
+
 import atexit
 import base64
 import contextlib

@@ -4,6 +4,7 @@
 docs/images/NAME.svg is the diagram exported from the HTML report for scenarios/TOPIC/NAME.scn.
 sweep.png is a screenshot of a sweep report.
 """
+
 import pathlib
 import re
 import subprocess

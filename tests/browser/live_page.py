@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """The base classes for tests of the web UI. Takes the path of mockd from the command line."""
+
 import http.client
 import json
 import signal

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Tests that a report does not guess what its log lacks. Usage: test_log_facts.py SCN"""
+
 import os
 import subprocess
 import sys

@@ -3,6 +3,7 @@
 
 Usage: test_report.py SCN, from the source root.
 """
+
 import itertools
 import json
 import unittest
@@ -211,11 +212,9 @@ class SearchTest(ReportTest):
 
     def test_long_log_is_searched_without_blocking_input(self):
         self.show_log(*(f'A.1 > "QLEN" "q{i}"' for i in range(25_000)))  # more than SEARCH_BATCH_EVENTS
-        rows_after_input = self.browser.run(
-            f"""{query(SEARCH)}.value = "QLEN q24999";
+        rows_after_input = self.browser.run(f"""{query(SEARCH)}.value = "QLEN q24999";
             {query(SEARCH)}.dispatchEvent(new Event("input"));
-            probes.countRows()"""
-        )
+            probes.countRows()""")
 
         self.assertEqual(rows_after_input, 25_000)
         self.browser.wait("probes.countRows() === 1")

@@ -3,6 +3,7 @@
 
 Usage: test_report_facts.py SCN, from the source root.
 """
+
 import subprocess
 import unittest
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Tests non-ASCII text on the pages in a real browser. Usage: test_text.py SCN, from the source root."""
+
 import json
 import os
 import re

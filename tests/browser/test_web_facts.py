@@ -3,6 +3,7 @@
 
 Usage: test_web_facts.py MOCKD
 """
+
 import signal
 import socket
 import subprocess

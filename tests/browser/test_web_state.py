@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 """Tests that the web UI shows what the cluster knows. Usage: test_web_state.py MOCKD"""
+
 import json
 import unittest
 
@@ -243,11 +244,9 @@ class ButtonTest(StateTest):
     def test_double_click_starts_one_fault(self):
         self.start()
         for root, label in ((NODE_C, "Isolate"), (".links", "Hold"), (".links", "Drop")):
-            self.browser.run(
-                f"""for (const button of document.querySelectorAll("{root} button")) {{
+            self.browser.run(f"""for (const button of document.querySelectorAll("{root} button")) {{
                     if (button.textContent === "{label}") {{ button.click(); button.click(); }}
-                }}"""
-            )
+                }}""")
             self.wait_for_text("#steps output", "already in effect")
 
         self.assertEqual(self.list_faults(), ["link *->* loss=100%", "hold *->*", "partition C | A B"])

@@ -291,8 +291,7 @@ def test_program_run_by_build_is_untested(program):
 
 
 def test_only_branches_of_assertions_are_excluded(program):
-    write_project(
-        """#include <assert.h>
+    write_project("""#include <assert.h>
         #define IF_STRICT(n) if (strict > n)
         int strict, size = 1;
         int run(void)
@@ -304,8 +303,7 @@ def test_only_branches_of_assertions_are_excluded(program):
             assert(size); IF_STRICT(0) size++;
             return 0;
         }
-        """
-    )
+        """)
 
     # The last assertion shares its line, so it adds two branches to those of the two conditions.
     assert_total(program(SCRIPT).passes(""), "branches", 3, 6)

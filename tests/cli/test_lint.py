@@ -1,5 +1,6 @@
-"""Tests that `scripts/lint --new` finds defects in the new files of a miniature source archive."""
+"""Tests `scripts/lint` on a miniature source archive: the checks of new files, and the choice of Black."""
 
+import os
 import shutil
 import subprocess
 from dataclasses import dataclass
@@ -265,3 +266,51 @@ def test_go_outside_module_may_import_redigo(lint):
     write_file(GO.source, 'package src\n\nimport "github.com/gomodule/redigo/redis"\n\nvar conn redis.Conn\n')
 
     lint.passes("--new")
+
+
+def write_program(path, commands):
+    write_file(path, f"#!/bin/sh\n{commands}\n")
+    Path(path).chmod(0o755)
+
+
+def write_black(path, version):
+    write_program(path, f"echo black, {version}")
+
+
+class TestBlack:
+    @pytest.fixture(autouse=True)
+    def stub_tools(self, monkeypatch):
+        for tool in "npx", "gofmt":
+            write_program(f"bin/{tool}", "true")
+        write_program("bin/clang-format-22", "echo version 22.1")
+        write_black("bin/black", "23.1.0")
+        write_black("download/black", "26.5.1")
+        write_program(
+            "bin/micromamba",
+            """
+            until [ "$1" = --prefix ]; do shift; done
+            install -D download/black "$2/bin/black" && echo >>downloads
+            """,
+        )
+        write_file("src/a.py", "count = 1\n")
+        write_file("src/a.js", "let count;\n")
+        write_file("src/a.go", "package src\n")
+        monkeypatch.setenv("PATH", os.path.abspath("bin"), prepend=":")
+        monkeypatch.delenv("INSTALL_DEPS", raising=False)
+
+    def test_old_version_is_replaced_by_one_download(self, lint):
+        assert "black, 26.5.1" in lint.passes("--format")
+        assert "black, 26.5.1" in lint.passes("--format")
+        assert Path("downloads").read_text() == "\n"
+
+    def test_right_version_on_path_is_used(self, lint):
+        write_black("bin/black", "26.1.0")
+
+        assert "black, 26.1.0" in lint.passes("--format")
+        assert not Path("downloads").exists()
+
+    def test_download_can_be_declined(self, lint, monkeypatch):
+        monkeypatch.setenv("INSTALL_DEPS", "no")
+
+        assert "Install black=26" in lint.passes("--format")
+        assert not Path("downloads").exists()

@@ -53,8 +53,7 @@ def test_timeline_gives_reason_for_crash(scn):
 
 
 def test_immediate_acknowledgment_names_its_remedy(scn):
-    Path("crash.scn").write_text(
-        """\
+    Path("crash.scn").write_text("""\
 # An ACKJOB that precedes the reply to ADDJOB.
 cluster 2
 freeze B
@@ -65,8 +64,7 @@ A> JSCAN 0
 A> ACKJOB $job
 thaw B
 wait 1s
-"""
-    )
+""")
     assert "read its reply before you acknowledge the job" in scn.fails("run crash.scn")
 
 

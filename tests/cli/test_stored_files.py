@@ -420,8 +420,7 @@ def test_configured_port_applies(start_node):
 @pytest.fixture
 def producer():
     """The command for the program that the list was made for. It never retries, and keeps one replica."""
-    Path("producer").write_text(
-        """
+    Path("producer").write_text("""
         # Time out only if a reply is withheld, so that a busy machine does not fail the other runs.
         [[ $SCN_FAULT == *hang* || $SCN_FAULT == *reply-late* ]] && TMOUT=2
         exec {node}<>"/dev/tcp/127.0.0.1/$1" || exit
@@ -429,8 +428,7 @@ def producer():
         read -r -u $node reply && [[ $reply == +D-* ]] || exit
         echo PING >&$node
         read -r -u $node || true
-        """
-    )
+        """)
     return "bash producer {port}"
 
 

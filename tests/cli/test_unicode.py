@@ -138,28 +138,24 @@ def test_recording_preserves_every_byte(scn, ports):
 
 
 def test_monitor_escapes_as_disque_does(scn):
-    write(
-        r"""
+    write(r"""
         cluster 1
         A.monitor> MONITOR
         A> QLEN café
         A.monitor<
           / "QLEN" "caf\\xc3\\xa9"$/
-        """
-    )
+        """)
     scn.passes("run t.scn")
 
 
 @pytest.mark.parametrize("password", ["sécret-😀", "sécret\u00a0x"])
 def test_password_is_redacted_in_failure(scn, password):
-    write(
-        f"""
+    write(f"""
         cluster 1 config.requirepass="{password}"
         A> AUTH "{password}"
         A> CONFIG GET requirepass
           []
-        """
-    )
+        """)
     output = scn.fails("run --html t.html --log t.log t.scn")
 
     for text in (output, Path("t.html").read_text("utf-8"), Path("t.log").read_text("utf-8")):
@@ -181,9 +177,9 @@ def test_page_and_mockd_have_same_invisible_characters():
     table = re.search(r"invisible\[\] = \{(.*?)\n\};", (mockd / "base/utf8.c").read_text("utf-8"), re.DOTALL)[
         1
     ]
-    copy = re.search(r"INVISIBLE_RANGES = \[(.*?)\]", (mockd / "web/report/text.js").read_text("utf-8"), re.DOTALL)[
-        1
-    ]
+    copy = re.search(
+        r"INVISIBLE_RANGES = \[(.*?)\]", (mockd / "web/report/text.js").read_text("utf-8"), re.DOTALL
+    )[1]
 
     ranges = re.findall(r"0x0*(\w+), 0x0*(\w+)", table.replace("UINT32_MAX", hex(sys.maxunicode)))
 

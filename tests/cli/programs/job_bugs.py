@@ -12,6 +12,7 @@ usage: job_bugs.py PORT MODE [EXTRA], where EXTRA is a number of additional jobs
     polling        like retry-0, but first poll the empty queue, more often in a run with a fault
     replicate-1    use REPLICATE 1, so that a crash at ACKJOB destroys a job that has been processed
 """
+
 import os
 import socket
 import sys

@@ -8,6 +8,7 @@ usage: pipeline.py PORT MODE [SUFFIX], where SUFFIX is appended to the name of t
     resend           resend a failed request
     fragile-COMMAND  like resend, but exit if the second stage's GETJOB or ACKJOB fails
 """
+
 import socket
 import sys
 import time
