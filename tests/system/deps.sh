@@ -1,6 +1,7 @@
 #!/bin/sh
-# Checks that scripts/deps lists missing packages before running sudo, installs nothing if INSTALL_DEPS=no, and rejects an
-# old CMake. Also checks that `make test` asks it for the tools that the coverage tests need.
+# Checks that scripts/deps lists missing packages before running sudo, installs nothing if INSTALL_DEPS=no, shows apt's
+# output only if it fails, and rejects an old CMake. Also checks that `make test` asks it for the tools that the coverage
+# tests need.
 set -eu
 deps=$PWD/scripts/deps
 required_cmake=$(sed -n 's/^cmake_minimum_required(VERSION \(.*\))$/\1/p' CMakeLists.txt)
@@ -29,6 +30,18 @@ INSTALL_DEPS=no "$deps" absent-package >output 2>&1
 grep -q absent-package output
 [ "$(grep -c 'PASSWORD PROMPT' output)" -eq 0 ]
 
+stub sudo 'exec "$@"'
+stub apt-get 'echo APT OUTPUT; echo APT WARNING >&2'
+INSTALL_DEPS=yes "$deps" absent-package >output 2>&1
+grep -q absent-package output
+[ "$(wc -l <output)" -eq 1 ]
+
+stub apt-get 'echo APT OUTPUT; echo APT ERROR >&2; exit 100'
+if INSTALL_DEPS=yes "$deps" absent-package >output 2>&1; then exit 1; fi
+grep -q 'APT OUTPUT' output
+grep -q 'APT ERROR' output
+
+export INSTALL_DEPS=no
 for version in 3.31.6 4.3.1; do
     stub cmake "echo cmake version $version"
     if "$deps" >output 2>&1; then exit 1; fi
