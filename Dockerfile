@@ -5,7 +5,7 @@ FROM condaforge/miniforge3 AS toolchain
 COPY scripts/toolchain /
 RUN /toolchain /opt/toolchain
 
-FROM debian:bookworm AS source
+FROM debian:trixie AS source
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates git make python3
 COPY --from=toolchain /opt/toolchain /opt/toolchain
 ENV PATH=/opt/toolchain/bin:$PATH

@@ -5,7 +5,7 @@ runs:
   steps:
     - run: test -e /etc/ssl/certs/ca-certificates.crt || { apt-get update && apt-get install --yes ca-certificates; }
       shell: bash
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
         generate-run-shell: false
