@@ -6,6 +6,7 @@ Usage: test_report_facts.py SCN, from the source root.
 
 import subprocess
 import unittest
+from pathlib import Path
 
 from test_page import JOB, PARTITION, REQUEUE, SCN
 from test_report import FileTest
@@ -95,6 +96,27 @@ class FailureTest(FactsTest):
 
         self.assertEqual(self.text(".mark"), "The run ended because line 4 failed")
 
+    def test_failed_after_step_is_blamed_on_its_line_and_instant(self):
+        self.open_scenario("cluster 2", "after 1s restart B", "wait 2s", "A> PING\n  +PONG")
+
+        self.assertIn("after 1s restart B", self.text(".scenario .failed"))
+        self.assertIn("B is up", self.text(".failure .reason"))
+        self.assertEqual(self.text(".mark"), "Line 2 failed here")
+        self.assertAlmostEqual(self.browser.box(".mark").top, self.browser.box(".row.selected").bottom)
+        self.assertEqual(self.selected_event(), "Failed: restart B")
+
+    def test_failure_in_repeat_names_its_iteration(self):
+        self.open_scenario("cluster 1", "repeat 5", "A> ADDJOB q x 0 MAXLEN 2\n  $job", "end")
+
+        self.assertIn("iteration 3 of 5", self.text(".failure .notes"))
+
+    def test_list_calls_one_worker_of_several_an_example(self):
+        fetches = [f"A> ADDJOB q x 0 RETRY 1\nA.{name}> GETJOB FROM q" for name in ("one", "two")]
+        steps = ["cluster 1", *fetches, "wait 3s", "A> GETJOB COUNT 2 FROM q", "A> PING\n  +PANG"]
+        self.open_report(self.write_scenario(*steps), REQUEUE)
+
+        self.assertIn('2 jobs in queue "q" were redelivered, for example: A.one', self.text(".list"))
+
     def test_replies_are_visible_on_small_screen(self):
         self.browser.set_viewport(1366, 650)
         scenario = self.write_scenario(
@@ -133,6 +155,17 @@ class FailureTest(FactsTest):
         self.open_scenario("cluster 1", "A> CLIENT SETNAME alice", "A.mailer> CLIENT SETNAME bob")
 
         self.assertEqual(self.texts(".client-name"), ["alice", "bob (A.mailer)"])
+
+
+class ServerTest(FactsTest):
+    def test_spawned_run_is_labeled_in_list_and_summary(self):
+        server = Path(SCN).with_name("disque-server")
+        first = self.write_scenario("cluster 1", "A> PING\n  +PONG").rename(self.directory / "first.scn")
+        self.open_report("--allow-mockd", "--spawn", server, first, self.write_scenario(first.read_text()))
+        self.assertEqual(self.texts(".list .tag"), ["real Disque (--spawn)"] * 2)
+
+        self.go_to_run(1)
+        self.assertIn("real Disque", self.text(".facts"))
 
 
 class LinkTest(FactsTest):
@@ -319,6 +352,15 @@ class KeyboardTest(FactsTest):
         self.wait_for_element(".chart")
 
         self.assertEqual(self.browser.run("document.activeElement.className"), "chart")
+
+    def test_focus_ring_is_drawn_over_chart(self):
+        ring = "getComputedStyle(document.querySelector('.scene'), '::after').borderTopWidth"
+        self.open_report(REQUEUE)
+        self.focus(".picture .find")
+        self.assertEqual(self.browser.run(ring), "0px")
+
+        self.focus(".chart")
+        self.assertEqual(self.browser.run(ring), "2px")
 
     def test_job_buttons_keep_focus(self):
         self.open_report(REQUEUE)

@@ -326,6 +326,14 @@ class StatusTest(FactsTest):
         self.browser.probe("append", "2000000000.000000 cluster 3 on real Disque server v=1.0-rc1\n")
         self.wait_for_text("h1", "Live cluster on real Disque")
 
+    def test_empty_search_admits_dropped_events_and_suggests_no_filter(self):
+        self.start_and_flood("crash C")
+        self.set_value(".picture .find", "went down")
+        self.wait_for_text(".note", "No events match")
+
+        self.assertIn("a search cannot find", self.text(".note"))
+        self.assertNotIn("Filter by", self.text(".note"))
+
     def test_nodes_without_panel_are_counted(self):
         self.start("--clock", "manual")
         self.send_step("new 52")

@@ -115,6 +115,9 @@ function isEquivalentMessage(a, b) {
     return a.text === b.text && hasSameRoute && hasSameFate;
 }
 
+/* A marker that refers to earlier events stays with them, above any idle period that follows. */
+const followsEvent = (mark) => mark.events !== undefined;
+
 /* The vertical positions of one log's events. `timesUs` (see alignTimes), `isRow` and `tops` are indexed by
  * event, and the extra entry in `tops` is the bottom of the diagram. */
 class Placement {
@@ -170,7 +173,7 @@ class Placement {
         let y = top;
 
         while (this.nextUs() === us) {
-            if (this.log.marks.some((mark) => mark.index === this.next)) {
+            if (this.log.marks.some((mark) => mark.index === this.next && !followsEvent(mark))) {
                 y += ROW;
             }
             this.tops[this.next] = y;
@@ -179,6 +182,9 @@ class Placement {
                 y += this.rowHeight;
             }
             this.next++;
+            if (this.log.marks.some((mark) => mark.index === this.next && followsEvent(mark))) {
+                y += ROW;
+            }
         }
         return y;
     }
@@ -204,8 +210,13 @@ class Placement {
         return this.rows.slice(this.rowAt(top), this.rowAt(bottom) + 1);
     }
 
-    /* A marker has its own row above its event, unless it follows the last event. */
-    markTop({ index }) {
+    /* A marker has its own row, unless it only marks the end of the log. */
+    markTop(mark) {
+        const { index } = mark;
+
+        if (followsEvent(mark)) {
+            return this.tops[index - 1] + this.rowHeight;
+        }
         return index < this.log.events.length ? this.tops[index] - ROW : this.tops[index];
     }
 }

@@ -114,14 +114,13 @@ const drawTag = (text) => element("span", { className: "tag" }, text);
 
 /* Returns what sets a run apart from a single one on the mock. */
 function listTags(run) {
-    const isSpawned = run.cluster_us !== undefined && run.log === undefined;
     const tags = [];
 
     if (REAL_CLUSTER_LINE.test(run.log ?? "")) {
         tags.push("real Disque");
     }
-    if (isSpawned) {
-        tags.push("real cluster (--spawn)");
+    if (isSpawned(run)) {
+        tags.push(SPAWNED_LABEL);
     }
     if (run.seedCount !== undefined) {
         tags.push(describeSeeds(run));
@@ -147,24 +146,31 @@ const compareNotesLast = (a, b) => Number(isNote(a)) - Number(isNote(b));
 /* Returns a sentence for each of the first few different diagnoses. Parsing every log in a report would be
  * slow, so this reads only the `why` lines and cannot refer to jobs by number. */
 function summarizeDiagnoses(logText) {
-    const sentences = new Map();
     const diagnoses = [...logText.matchAll(WHY_LINES)].map(
         (line) => DIAGNOSIS.exec(line.groups.detail)?.groups,
     );
+    const causes = Map.groupBy(diagnoses.filter(Boolean).sort(compareNotesLast), diagnosisKey);
+    const sentences = [...causes.values()].slice(0, DIAGNOSES_PER_RUN_MAX).map(summarizeCause);
 
-    for (const diagnosis of diagnoses.filter(Boolean).sort(compareNotesLast)) {
-        if (sentences.has(diagnosisKey(diagnosis))) {
-            continue;
-        }
-        if (sentences.size === DIAGNOSES_PER_RUN_MAX) {
-            return [...sentences.values(), "Open the scenario for more diagnoses."];
-        }
-        const { kind, subject, queue, text } = diagnosis;
-        const heading = kind === "note" ? subject : `A job${inQueue(queue)} was ${VERDICTS[kind]}`;
-
-        sentences.set(diagnosisKey(diagnosis), `${heading}: ${text}.`);
+    if (causes.size > DIAGNOSES_PER_RUN_MAX) {
+        sentences.push("Open the scenario for more diagnoses.");
     }
-    return [...sentences.values()];
+    return sentences;
+}
+
+/* The first diagnosis represents the others with its cause. */
+function summarizeCause(diagnoses) {
+    const { kind, subject, queue, text } = diagnoses[0];
+
+    if (kind === "note") {
+        return `${subject}: ${text}.`;
+    }
+    if (diagnoses.length === 1) {
+        return `A job${inQueue(queue)} was ${VERDICTS[kind]}: ${text}.`;
+    }
+    const example = diagnoses.every((each) => each.text === text) ? "" : ", for example";
+
+    return `${diagnoses.length} jobs${inQueue(queue)} were ${VERDICTS[kind]}${example}: ${text}.`;
 }
 
 /* Returns a summary such as "3 scenarios, 1 failed, 2 passed". */

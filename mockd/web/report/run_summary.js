@@ -11,7 +11,9 @@ const RESULT_LABELS = {
 
 const LISTED_SEEDS_MAX = 100;
 const INVALID_LINE = "(This line has the error. The report omits it and what follows.)";
+const SPAWNED_LABEL = "real Disque (--spawn)";
 
+const isSpawned = (run) => run.cluster_us !== undefined && run.log === undefined;
 const runName = (run) => run.title || run.path || "";
 const formatClusterTime = (us) => formatDuration(Math.round(us / MILLISECOND_US) * MILLISECOND_US);
 
@@ -68,6 +70,9 @@ function listFacts(run, log) {
     }
     if (log.realServer !== undefined) {
         facts.push(`ran in lockstep on ${log.realServer}`);
+    }
+    if (isSpawned(run)) {
+        facts.push(`ran on ${SPAWNED_LABEL}`);
     }
     return facts;
 }

@@ -91,7 +91,7 @@ function listOmissions({ chart, log, run, comparison }) {
     if (omittedCount > 0) {
         sentences.push(`The page lacks ${count(omittedCount, "earlier event")}, which a search cannot find.`);
     }
-    if (hiddenBarCount > 0) {
+    if (hiddenBarCount > 0 && rowCount > 0) {
         sentences.push(`Not enough room for ${count(hiddenBarCount, "job bar")}.`);
         sentences.push("Filter by job or queue to see more.");
     }
