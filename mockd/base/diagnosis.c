@@ -131,6 +131,8 @@ static void merge_same_causes(struct diagnosis_list *list)
 
             if (*first != NULL) {
                 (*first)->merged_count++;
+                if (!bytes_equal((*first)->text, list->items[i].text))
+                    (*first)->is_example = true;
                 continue;
             }
             *first = &list->items[kept];
@@ -201,7 +203,7 @@ void diagnosis_print(const struct diagnosis *diagnosis, enum diagnosis_format fo
         buffer_add_text(out, kinds[diagnosis->kind].past_predicate);
     if (diagnosis->merged_count > 0)
         buffer_printf(out, " " COUNT_PREFIX "%zu such jobs)", diagnosis->merged_count + 1);
-    buffer_printf(out, ": %.*s", BYTES_ARG(diagnosis->text));
+    buffer_printf(out, ": %s%.*s", diagnosis->is_example ? "for example, " : "", BYTES_ARG(diagnosis->text));
 
     if (format == DIAGNOSIS_FORMAT_LOG)
         print_citations(diagnosis, out);

@@ -26,6 +26,7 @@ struct diagnosis {
     struct bytes citations; /* the supporting events, as written by history_cite */
     struct bytes faults;    /* identifies the faults and outages among those events */
     size_t merged_count; /* number of further diagnoses that this one stands for; see diagnosis_list_merge */
+    bool is_example;     /* true if the text of one of those has other names or numbers */
     bool is_incidental;  /* true for a note about the past, which need not have affected anything since */
     const char *advice;  /* a string constant (see history_set_advice), or NULL */
     bool

@@ -133,24 +133,29 @@ class TestBlamedLine:
 
 class TestOneDiagnosisForEachCause:
     def test_jobs_with_one_cause_are_counted(self, scn):
-        write_scenario(
-            """
+        write_scenario("""
             cluster 3
             produce A queue=mail count=40 replicate=1
             wait 1m
             crash A
             A> PING
-            """
-        )
+            """)
 
         output = flatten(scn.fails("run test.scn"))
 
         assert output.count("was lost") == 1
-        assert "first of 40 such jobs" in output
+        assert "first of 40 such jobs): the only replica" in output
+
+    def test_drain_gives_its_diagnosis_once(self, scn):
+        write_scenario("cluster 2", "A> ADDJOB mail x 0 REPLICATE 1", "crash A", "drain")
+
+        output = flatten(scn.fails("run test.scn"))
+
+        assert output.count("the only replica was on A") == 1
+        assert "in queue mail (discarded) why: " in output
 
     def test_sweep_counts_jobs_on_different_nodes(self, scn):
-        Path("client.sh").write_text(
-            r"""
+        Path("client.sh").write_text(r"""
             for node in ${DISQUE_NODES//,/ }; do
                 exec 3<>"/dev/tcp/${node/://}"
                 printf 'ADDJOB q x 0 REPLICATE 1\r\n' >&3
@@ -158,13 +163,12 @@ class TestOneDiagnosisForEachCause:
             done
             printf 'QLEN q\r\n' >&3
             read -r -u 3
-            """
-        )
+            """)
 
         output = scn.fails("sweep --cluster 3 --fault 'fault any on QLEN : close' -- bash client.sh")
 
         assert output.count("was left over") == 1
-        assert "first of 3 such jobs" in output
+        assert "first of 3 such jobs): for example, " in output
 
     def test_other_fault_is_another_cause(self, control):
         for node in "AB":
