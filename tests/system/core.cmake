@@ -3,8 +3,17 @@
 set(pure "abort|calloc|free|malloc|realloc|qsort|str[a-z]+|mem[a-z]+|v?snprintf|reg(comp|error|exec|free)|\
 inet_(ntop|pton)|fnmatch|fprintf|fwrite|stderr|__[a-z0-9_]+|_GLOBAL_OFFSET_TABLE_|__popcountdi2|mockd_[a-z_]+")
 
-execute_process(COMMAND ${NM} --undefined-only ${LIBRARY} OUTPUT_VARIABLE undefined COMMAND_ERROR_IS_FATAL ANY)
-execute_process(COMMAND ${NM} --defined-only ${LIBRARY} OUTPUT_VARIABLE defined COMMAND_ERROR_IS_FATAL ANY)
+include(${SOURCE}/tests/support/run.cmake)
+
+set(dir ${BINARY}/only_mockd)
+file(GLOB_RECURSE objects ${dir}/mockd/CMakeFiles/mockd.dir/*.o)
+list(FILTER objects INCLUDE REGEX "/mockd\\.dir/(base/|model/|real/protocol|real/engine/|harness/)")
+set(library ${dir}/libcore.a)
+file(REMOVE ${library})
+run("cannot archive the core" ${AR} qcs ${library} ${objects})
+
+execute_process(COMMAND ${NM} --undefined-only ${library} OUTPUT_VARIABLE undefined COMMAND_ERROR_IS_FATAL ANY)
+execute_process(COMMAND ${NM} --defined-only ${library} OUTPUT_VARIABLE defined COMMAND_ERROR_IS_FATAL ANY)
 string(REGEX MATCHALL " U [^\n]+" symbols "${undefined}")
 list(REMOVE_DUPLICATES symbols)
 list(LENGTH symbols count)
@@ -25,7 +34,10 @@ foreach(symbol ${symbols})
     endif()
 endforeach()
 
-execute_process(COMMAND ${PROGRAM} OUTPUT_VARIABLE output COMMAND_ERROR_IS_FATAL ANY)
+separate_arguments(cc UNIX_COMMAND $ENV{CC})
+run("the core needs more than libc" ${cc} -std=gnu23 -I${SOURCE} -I${SOURCE}/mockd/include -o ${dir}/core
+    ${SOURCE}/tests/system/outside/core.c ${library} -nodefaultlibs -lc -lgcc)
+run("the program failed" ${dir}/core)
 if(NOT output MATCHES "hello")
     message(SEND_ERROR "the program did not receive its job: ${output}")
 endif()
