@@ -12,7 +12,7 @@ struct interval {
 
 /* Ends a message about a range that is too wide for a verdict. */
 #define INTERVAL_EXACT_ADVICE                                                                                \
-    "For an exact figure, handle the jobs on one thread, with blocking calls or on the shared clock (see "   \
+    "For an exact figure, handle the jobs on one thread, with blocking calls or in virtual time (see "       \
     "docs/benchmarking.md)"
 
 enum limit_verdict { LIMIT_MET, LIMIT_EXCEEDED, LIMIT_TOO_CLOSE };
