@@ -129,13 +129,13 @@ bool ack_job_fast(struct node *node, const struct job_id *id)
 
     /* The holders of an unknown job are also unknown, so tell every node (§5.4). */
     if (job == NULL) {
-        message_broadcast(node, message_new_for_job(node->bus, MSG_DELJOB, id, 0, 0));
+        message_broadcast(node, message_new_for_job(node->bus, MSG_DELJOB, id, MSG_ANNOUNCEMENT, 0));
         return false;
     }
 
     /* If the job is still being replicated, node_drop_job sends the DELJOB. */
     if (job->state != JOB_WAIT_REPL)
-        message_send_to_holders(job, MSG_DELJOB, 0);
+        message_send_to_holders(job, MSG_DELJOB, MSG_ANNOUNCEMENT);
     node_drop_job(job, GONE_FASTACK);
     return true;
 }

@@ -269,7 +269,7 @@ void node_drop_job(struct job *job, enum node_event reason)
         queue_remove(job);
     } else if (job->state == JOB_WAIT_REPL) {
         job_emit_event(job, REPLICATION_ABORTED);
-        message_send_to_holders(job, MSG_DELJOB, 0);
+        message_send_to_holders(job, MSG_DELJOB, reason == GONE_FASTACK ? MSG_ANNOUNCEMENT : 0);
         job_notify_waiter(job, false);
     }
 

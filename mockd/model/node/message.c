@@ -114,6 +114,7 @@ struct message *message_new_for_queue(enum message_type type, struct bytes queue
 
     assert(type == MSG_NEEDJOBS || type == MSG_PAUSE);
     buffer_add_bytes(&message->data, queue);
+    message->flags = type == MSG_PAUSE ? MSG_ANNOUNCEMENT : 0;
     message->number = number;
     return message;
 }
@@ -229,19 +230,9 @@ static enum bus_repeat get_repeat_key(const struct bus_message *base, struct buf
     return message->type == MSG_REPLJOB ? BUS_REPEAT_REDUNDANT : BUS_REPEAT_TIMED;
 }
 
-static bool is_announcement(const struct message *message, const struct log *log)
-{
-    if (message->type != MSG_DELJOB)
-        return message->type == MSG_PAUSE;
-
-    /* A node also sends DELJOB to clean up after ACKJOB or a failed ADDJOB, and the message is the same. */
-    return log->cause_count > 0 &&
-           bytes_equal_text_nocase(bytes_of(log->causes[log->cause_count - 1].by), "FASTACK");
-}
-
 void message_prepare(struct node *node, int to, struct message *message)
 {
-    message->base.is_announcement = is_announcement(message, node->log);
+    message->base.is_announcement = (message->flags & MSG_ANNOUNCEMENT) != 0;
     message->base.payload_bytes = message->data.size;
     message->base.get_repeat_key = get_repeat_key;
     log_outgoing_message(node->log, node->bus, node->self->address.bus_index, to, message);

@@ -38,6 +38,9 @@ enum message_flag {
     MSG_NOREPLY = 1,    /* REPLJOB: do not reply with GOTJOB */
     MSG_INCR_NACKS = 2, /* QUEUED: increment the job's NACK count */
     MSG_INCR_DELIV = 4, /* QUEUED: increment the job's redelivery count */
+
+    /* PAUSE, DELJOB: see bus_message.is_announcement. It is outside the byte that goes on the wire. */
+    MSG_ANNOUNCEMENT = 0x100,
 };
 
 /* A node's status as seen by the sender of the gossip. The values match Disque's. */

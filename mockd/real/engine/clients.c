@@ -2,7 +2,6 @@
 #include "mockd/real/engine/clients.h"
 
 #include "mockd/base/reply.h"
-#include "mockd/model/command/command.h"
 #include "mockd/model/command/getjob.h"
 #include "mockd/real/engine/mirror.h"
 #include "mockd/real/engine/replies.h"
@@ -58,20 +57,13 @@ static void stop_waiting(struct client *client)
     real_client_of(client)->is_unanswered = false;
 }
 
-/* Returns true if the request is one that Disque itself blocks, unlike DEBUG SLEEP. */
-static bool is_blocked_in_disque(const struct client *client)
+void clients_cancel_request(struct client *client)
 {
-    return client_is_blocked(client) && strcmp(client->command->name, "debug") != 0;
-}
-
-static void cancel_request(struct client *client)
-{
-    struct real_node *real = real_node_of(client->node);
-
-    if (is_blocked_in_disque(client))
-        turn_add_input(real, (struct record){INPUT_CANCEL, .socket = get_socket(client)});
+    /* DEBUG SLEEP blocks the whole process, so Disque has no blocked client to release. */
+    if (client_is_blocked(client) && strcmp(client->command->name, "debug") != 0)
+        turn_add_input(real_node_of(client->node),
+                       (struct record){INPUT_CANCEL, .socket = get_socket(client)});
     stop_waiting(client);
-    turn_run(real, (struct turn_cause){0});
 }
 
 static void block_getjob(struct real_node *real, struct client *client)
@@ -92,7 +84,6 @@ static void block_getjob(struct real_node *real, struct client *client)
 
 void clients_block_if_unanswered(struct real_node *real)
 {
-    static const struct wait_kind real_wait = {.cancel = cancel_request};
     struct client *client = real->cause.client;
 
     if (client == NULL || !real_client_of(client)->is_unanswered)
@@ -103,10 +94,10 @@ void clients_block_if_unanswered(struct real_node *real)
         block_getjob(real, client);
     else if (!turn_is_for_command(real, "addjob") && !turn_is_for_command(real, "debug"))
         return;
-    client->wait = &real_wait;
+    client->wait = real->wait_kind;
 }
 
-void clients_offer_jobs(struct real_node *real, struct queue *queue)
+void clients_offer_jobs(struct queue *queue)
 {
     size_t job_count = queue_can_fetch(queue) ? queue->jobs.count : 0;
 
@@ -128,7 +119,7 @@ void clients_offer_jobs(struct real_node *real, struct queue *queue)
 
 /* ---- Connections ---- */
 
-void clients_connect(struct client *client)
+void clients_add(struct client *client)
 {
     struct real_node *real = real_node_of(client->node);
     struct real_client *state = xcalloc(1, sizeof(*state));
@@ -160,15 +151,13 @@ void clients_announce(struct real_node *real)
     }
 }
 
-void clients_disconnect(struct client *client)
+void clients_remove(struct client *client)
 {
     struct real_node *real = real_node_of(client->node);
     struct real_client *state = real_client_of(client);
 
     /* Unblock the client first, or a timer that is due could serve it when no session is left. */
-    if (is_blocked_in_disque(client))
-        turn_add_input(real, (struct record){INPUT_CANCEL, .socket = state->socket});
-    stop_waiting(client);
+    clients_cancel_request(client);
     client->wait = NULL;
 
     clients_announce(real);
@@ -176,11 +165,6 @@ void clients_disconnect(struct client *client)
     map_remove(&real->clients, state);
     buffer_fini(&state->output);
     free(state);
-    turn_run(real, (struct turn_cause){0});
-
-    /* The process is frozen or has ended, so it has not reported this. */
-    if (client->job != NULL)
-        mirror_drop_job(client->job, GONE_REPL_TIMEOUT);
 }
 
 /* ---- Requests ---- */
@@ -222,6 +206,24 @@ static bool is_fetch_intercepted(struct client *client, const struct bytes *argv
     return false;
 }
 
+bool clients_admit_request(struct client *client, const struct bytes *argv, size_t argc)
+{
+    if (real_client_of(client)->is_closed || is_fetch_intercepted(client, argv, argc))
+        return false;
+
+    /* The port is mockd's, so it keeps mockd's protection against web pages. */
+    if (command_looks_like_http(argv[0])) {
+        client->is_closing = true;
+        return false;
+    }
+    if (cannot_run_in_lockstep(argv, argc)) {
+        reply_error(&client->out, "ERR '%.*s %.*s' cannot run in lockstep (MOCKD_REAL)", BYTES_ARG(argv[0]),
+                    BYTES_ARG(argv[1]));
+        return false;
+    }
+    return true;
+}
+
 /* Offers Disque the random field of the model's next job ID. mirror.c consumes it once the job exists. */
 static void offer_job_id(struct real_node *real)
 {
@@ -248,59 +250,23 @@ static void add_missing_auth(struct client *client, struct buffer *request)
     state->hides_next_reply = true;
 }
 
-void clients_run_command(struct client *client, const struct bytes *argv, size_t argc)
+void clients_add_request(struct client *client, const struct bytes *argv, size_t argc)
 {
     struct real_node *real = real_node_of(client->node);
-    struct buffer request = {0};
-
-    turn_catch_up(real);
-    client->command = command_find_and_count_call(client, argv[0]);
-    if (real_client_of(client)->is_closed || is_fetch_intercepted(client, argv, argc))
-        return;
-
-    /* The port is mockd's, so it keeps mockd's protection against web pages. */
-    if (command_looks_like_http(argv[0])) {
-        client->is_closing = true;
-        return;
-    }
-    if (cannot_run_in_lockstep(argv, argc)) {
-        reply_error(&client->out, "ERR '%.*s %.*s' cannot run in lockstep (MOCKD_REAL)", BYTES_ARG(argv[0]),
-                    BYTES_ARG(argv[1]));
-        return;
-    }
+    struct real_client *state = real_client_of(client);
+    [[gnu::cleanup(buffer_fini)]] struct buffer request = {0};
 
     if (bytes_equal_text_nocase(argv[0], "auth"))
-        real_client_of(client)->has_sent_auth = true;
+        state->has_sent_auth = true;
     add_missing_auth(client, &request);
     reply_bulk_array(&request, argv, argc);
-    turn_add_input(real, (struct record){INPUT_DATA, get_socket(client), .data = buffer_bytes(&request)});
-    buffer_fini(&request);
+    turn_add_input(real, (struct record){INPUT_DATA, state->socket, .data = buffer_bytes(&request)});
+    state->is_unanswered = true;
+
     if (bytes_equal_text_nocase(argv[0], "addjob"))
         offer_job_id(real);
-    if (bytes_equal_text_nocase(argv[0], "cluster"))
+    else if (bytes_equal_text_nocase(argv[0], "cluster"))
         turn_add_input(real, (struct record){.type = INPUT_ASK_PEERS});
-
-    real_client_of(client)->is_unanswered = true;
-    turn_run(real, (struct turn_cause){.client = client, .argv = argv, .argc = argc});
-}
-
-void clients_note_executed_command(struct real_node *real)
-{
-    const struct turn_cause *cause = &real->cause;
-    struct job_id id;
-
-    if (!turn_is_for_command(real, "ackjob") && !turn_is_for_command(real, "fastack"))
-        return;
-
-    /* One malformed ID makes Disque reject the whole request (§4). */
-    for (size_t i = 1; i < cause->argc; i++) {
-        if (!job_id_parse(cause->argv[i], &id))
-            return;
-    }
-    for (size_t i = 1; i < cause->argc; i++) {
-        job_id_parse(cause->argv[i], &id);
-        node_event(real->node, ACKED_BY_CLIENT, &id);
-    }
 }
 
 /* ---- Replies ---- */

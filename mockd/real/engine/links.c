@@ -77,7 +77,7 @@ static void log_lost_link(const struct link *link)
               .word = "lost");
 }
 
-static void on_channel_lost(struct channel *channel)
+struct real_node *links_note_loss(struct channel *channel)
 {
     struct link *link = container_of(channel, struct link, channel);
     struct real_node *real = link->real;
@@ -89,7 +89,7 @@ static void on_channel_lost(struct channel *channel)
 
     turn_add_input(real, (struct record){INPUT_CLOSE, .socket = link->socket});
     turn_add_input(real, (struct record){.type = INPUT_ASK_PEERS});
-    turn_run(real, (struct turn_cause){0});
+    return real;
 }
 
 static void open_link(struct real_node *real, const struct record *record)
@@ -103,7 +103,7 @@ static void open_link(struct real_node *real, const struct record *record)
     link->socket = record->socket;
     link->to = links_resolve_address(node->bus, host, (int)record->value - BUS_PORT_OFFSET);
     link->opened_at_ms = node_now_ms(node);
-    link->channel.on_lost = on_channel_lost;
+    link->channel.on_lost = real->on_link_lost;
     list_prepend(&real->links, &link->in_links);
     bus_open(node->bus, &link->channel, node->self->address.bus_index, link->to);
 }
@@ -138,9 +138,12 @@ void links_close_all(struct real_node *real)
 static void send_on_link(const struct link *link, struct message *message)
 {
     struct node *node = link->real->node;
+    bool is_fastack = message->type == MSG_DELJOB && turn_is_for_command(link->real, "fastack");
 
     if (message->type == MSG_REPLJOB || message->type == MSG_YOURJOBS)
         mirror_note_sent_jobs(link->real, message, link->to);
+    if (message->type == MSG_PAUSE || is_fastack)
+        message->flags |= MSG_ANNOUNCEMENT;
 
     if (!bus_is_open(&link->channel)) {
         message->base.free(&message->base);
@@ -255,86 +258,17 @@ static struct socket_id get_receiving_socket(struct real_node *real, const struc
     return socket;
 }
 
-/* Notes the sender of a GOTJOB. Returns false if the producer has closed its connection, which Disque would
- * have noticed in the time that a real network takes. */
-static bool note_confirmation(struct node *node, const struct peer *sender, const struct message *message)
-{
-    struct job *job = message->type == MSG_GOTJOB ? node_find_job(node, &message->job_id) : NULL;
-
-    if (job == NULL || job->state != JOB_WAIT_REPL || job->replication_waiter == NULL)
-        return true;
-
-    bool is_last = node_set_size(&job->nodes_confirmed) + 1 == job->repl;
-
-    if (is_last && job->replication_waiter->poll_disconnect(job->replication_waiter))
-        return false;
-    node_set_add(&job->nodes_confirmed, sender->index);
-    return true;
-}
-
-/* Notes the sender of a GOTACK, to which Disque sends no further SETACK. */
-static void note_ack_confirmation(struct node *node, const struct peer *sender, const struct message *message)
-{
-    struct job *job = message->type == MSG_GOTACK ? node_find_job(node, &message->job_id) : NULL;
-
-    if (job != NULL && job->state == JOB_ACKED)
-        node_set_add(&job->nodes_confirmed, sender->index);
-}
-
-static void pass_to_disque(struct real_node *real, const struct message *message)
+void links_add_message(struct real_node *real, const struct message *message)
 {
     /* The bus may have merged copies of the message. Only for QUEUED does their number matter. */
     uint32_t copies = message->type == MSG_QUEUED ? 1 + message->base.merged_count : 1;
     struct socket_id socket = get_receiving_socket(real, &message->base);
-    struct buffer data = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer data = {0};
 
     for (uint32_t i = 0; i < copies; i++)
         wire_write_message(&data, message);
     turn_add_input(real, (struct record){INPUT_DATA, socket, .data = buffer_bytes(&data)});
-    buffer_fini(&data);
 
     if (message_is_heartbeat(message) || message->type == MSG_FAIL)
         turn_add_input(real, (struct record){.type = INPUT_ASK_PEERS});
-    turn_run(real, (struct turn_cause){.message = message});
-}
-
-static void handle_message(struct real_node *real, const struct message *message)
-{
-    struct node *node = real->node;
-    const struct peer *sender = peer_find_established(node, message->sender.text);
-
-    /* Disque ignores such a message, but counts it. */
-    if (sender == NULL && !message_is_heartbeat(message)) {
-        bus_log_message(&message->base, "lost", "unknown");
-        pass_to_disque(real, message);
-        return;
-    }
-
-    message_log_arrival(message, node->log);
-    if (sender != NULL && !note_confirmation(node, sender, message))
-        return;
-    if (sender != NULL)
-        note_ack_confirmation(node, sender, message);
-
-    log_begin_cause(node->log, "", message_name(message->type), message->base.number);
-    pass_to_disque(real, message);
-    log_end_cause(node->log);
-}
-
-void links_deliver(void *receiver, struct bus_message *base)
-{
-    struct real_node *real = real_node_of(receiver);
-    const struct message *message = container_of(base, struct message, base);
-
-    /* The turn that is due would serve clients in the middle of the run. */
-    if (!real->is_reading_link)
-        turn_catch_up(real);
-
-    if (message->type == MSG_IGNORED)
-        bus_log_message(base, "lost", "unreadable");
-    else if (base->is_reverse && base->connection->channel == NULL) /* a timer has just closed the link */
-        bus_log_message(base, "lost", "closed");
-    else
-        handle_message(real, message);
-    base->free(base);
 }

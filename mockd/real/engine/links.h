@@ -17,8 +17,11 @@ void links_apply_record(struct real_node *real, const struct record *record);
  * OUTPUT_JOB_GONE of `step`, logs the notifications of an acknowledgment that it has dropped. */
 void links_log_dropped_acks(const struct real_node *real, enum real_step step, const struct record *record);
 
-/* The engine's bus_deliver_fn. */
-void links_deliver(void *receiver, struct bus_message *base);
+/* Adds a message that has arrived to the input of the next turn. */
+void links_add_message(struct real_node *real, const struct message *message);
+
+/* Adds the loss of a link's channel to the input of the next turn. Returns the node that had the link. */
+struct real_node *links_note_loss(struct channel *channel);
 
 /* Makes peer->channel show the connection that Disque has to the peer, if any. The link remains its owner. */
 void links_show_connection(const struct real_node *real, struct peer *peer);

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/real/engine/mirror.h"
 
-#include "mockd/model/command/client.h"
 #include "mockd/model/node/wire.h"
-#include "mockd/real/engine/clients.h"
 
 #include <assert.h>
 
@@ -188,11 +186,6 @@ static void add_job(struct real_node *real, enum real_step step, const struct re
 
 /* ---- Jobs that are gone ---- */
 
-static void schedule_removal(struct real_node *real, struct removal removal)
-{
-    buffer_add(&real->removals, &removal, sizeof(removal));
-}
-
 void mirror_add_handed_off_job(struct real_node *real, struct job *job)
 {
     job->state = JOB_ACTIVE;
@@ -243,32 +236,6 @@ static enum node_event get_gone_event_for_message(const struct real_node *real, 
     return GONE_ACKED; /* SETACK or GOTACK */
 }
 
-static void remove_job(struct real_node *real, enum real_step step, struct bytes id)
-{
-    struct node *node = real->node;
-    struct job *job = map_get(&node->jobs, id);
-
-    if (job == NULL)
-        return;
-
-    if (step == REAL_STEP_COMMAND) {
-        schedule_removal(real, (struct removal){job->id, get_gone_event_for_command(real), NULL});
-    } else if (step == REAL_STEP_MESSAGE) {
-        schedule_removal(real, (struct removal){job->id, get_gone_event_for_message(real, job), NULL});
-    } else if (step == REAL_STEP_JOB_TIMERS && job->etime_s <= node_now_s(node)) {
-        schedule_removal(real, (struct removal){job->id, GONE_TTL, "TTL"});
-    } else if (step == REAL_STEP_JOB_TIMERS) {
-        schedule_removal(real, (struct removal){job->id, GONE_ACKED, "GC"});
-    } else if (job->state == JOB_WAIT_REPL) {
-        schedule_removal(real, (struct removal){job->id, GONE_REPL_TIMEOUT, NULL});
-    } else {
-        /* This cannot wait, because the command that follows may create a dummy ACK with the same ID. */
-        log_begin_cause(node->log, "", "maxmemory", 0);
-        mirror_drop_job(job, GONE_EVICTED);
-        log_end_cause(node->log);
-    }
-}
-
 static void apply_removal(struct node *node, const struct removal *removal)
 {
     struct job *job = node_find_job(node, &removal->id);
@@ -281,6 +248,34 @@ static void apply_removal(struct node *node, const struct removal *removal)
     mirror_drop_job(job, removal->reason);
     if (removal->cause != NULL)
         log_end_cause(node->log);
+}
+
+static void remove_job(struct real_node *real, enum real_step step, struct bytes id)
+{
+    struct node *node = real->node;
+    struct job *job = map_get(&node->jobs, id);
+
+    if (job == NULL)
+        return;
+
+    struct removal removal = {.id = job->id};
+
+    if (step == REAL_STEP_COMMAND) {
+        removal.reason = get_gone_event_for_command(real);
+    } else if (step == REAL_STEP_MESSAGE) {
+        removal.reason = get_gone_event_for_message(real, job);
+    } else if (step == REAL_STEP_JOB_TIMERS && job->etime_s <= node_now_s(node)) {
+        removal = (struct removal){job->id, GONE_TTL, "TTL"};
+    } else if (step == REAL_STEP_JOB_TIMERS) {
+        removal = (struct removal){job->id, GONE_ACKED, "GC"};
+    } else if (job->state == JOB_WAIT_REPL) {
+        removal.reason = GONE_REPL_TIMEOUT;
+    } else {
+        /* This cannot wait, because the command that follows may create a dummy ACK with the same ID. */
+        apply_removal(node, &(struct removal){job->id, GONE_EVICTED, "maxmemory"});
+        return;
+    }
+    buffer_add(&real->removals, &removal, sizeof(removal));
 }
 
 /* ---- Queues and status ---- */
@@ -317,15 +312,6 @@ static void export_jobs(const struct real_node *real, struct queue *queue, size_
                      message_new_for_job(real->node->bus, MSG_YOURJOBS, &last->id, 0, 0));
 }
 
-static void update_length(struct real_node *real, enum real_step step, struct queue *queue, size_t length)
-{
-    if (step == REAL_STEP_MESSAGE && turn_is_for_message(real, MSG_NEEDJOBS))
-        export_jobs(real, queue, length);
-
-    if (length > 0 && real_step_can_queue_jobs(step))
-        clients_offer_jobs(real, queue);
-}
-
 void mirror_note_jobs_in_file(struct node *node)
 {
     AGE_LIST_FOR_EACH (struct job, job, &node->jobs_by_age, by_age) {
@@ -348,6 +334,25 @@ static void update_aof_state(struct node *node, struct bytes name)
 
 /* ---- Records ---- */
 
+static void note_acks_by_client(const struct real_node *real)
+{
+    const struct turn_cause *cause = &real->cause;
+    struct job_id id;
+
+    if (!turn_is_for_command(real, "ackjob") && !turn_is_for_command(real, "fastack"))
+        return;
+
+    /* One malformed ID makes Disque reject the whole request (§4). */
+    for (size_t i = 1; i < cause->argc; i++) {
+        if (!job_id_parse(cause->argv[i], &id))
+            return;
+    }
+    for (size_t i = 1; i < cause->argc; i++) {
+        job_id_parse(cause->argv[i], &id);
+        node_event(real->node, ACKED_BY_CLIENT, &id);
+    }
+}
+
 void mirror_apply_record(struct real_node *real, enum real_step step, const struct record *record)
 {
     struct node *node = real->node;
@@ -355,7 +360,7 @@ void mirror_apply_record(struct real_node *real, enum real_step step, const stru
     switch (record->type) {
     case OUTPUT_STEP:
         if (step == REAL_STEP_COMMAND)
-            clients_note_executed_command(real);
+            note_acks_by_client(real);
         break;
     case OUTPUT_NEW_JOB:
         add_job(real, step, record);
@@ -370,7 +375,8 @@ void mirror_apply_record(struct real_node *real, enum real_step step, const stru
         update_pause(real, mirror_get_queue(node, record->data), (unsigned)record->value & PAUSED_ALL);
         break;
     case OUTPUT_QUEUE_LENGTH:
-        update_length(real, step, queue_find(node, record->data), (size_t)record->value);
+        if (step == REAL_STEP_MESSAGE && turn_is_for_message(real, MSG_NEEDJOBS))
+            export_jobs(real, queue_find(node, record->data), (size_t)record->value);
         break;
     case OUTPUT_MEMORY_LEVEL:
         node->memory_level = record->value < MEMORY_FULL ? (enum memory_level)record->value : MEMORY_FULL;
@@ -430,6 +436,8 @@ void mirror_end_turn(struct real_node *real, struct bytes records)
             queue_delete(queue);
     }
 }
+
+/* ---- Messages ---- */
 
 static void note_holder(struct job *job, int bus_index)
 {

@@ -219,12 +219,11 @@ static bool check_layout(struct probe *probe)
 bool probe_executable(const struct real_host *host, struct buffer *version, struct buffer *error)
 {
     struct probe first = {.host = host, .error = error};
-    struct probe second = first;
-    bool is_usable = check_version(&first, version);
+    [[gnu::cleanup(end_probe)]] struct probe second = first;
+    bool has_loaded = check_version(&first, version);
 
     end_probe(&first);
-    if (is_usable)
-        is_usable = check_layout(&second);
-    end_probe(&second);
-    return is_usable;
+    if (!has_loaded)
+        return false;
+    return check_layout(&second);
 }

@@ -2,8 +2,10 @@
 #ifndef MOCKD_REAL_ENGINE_REAL_NODE_H
 #define MOCKD_REAL_ENGINE_REAL_NODE_H
 
-/* The state of the real engine for one node, and the turns that update it. Private to this directory. */
+/* The state of the real engine for one node. Private to this directory, in which each file calls only those
+ * before it: files, probe, mirror, links, peers, replies, clients, turn and engine. */
 
+#include "mockd/model/command/command.h"
 #include "mockd/model/node/message.h"
 #include "mockd/model/node/node.h"
 #include "mockd/real/engine/engine.h"
@@ -22,7 +24,11 @@ struct real_node {
     const struct real_host *host;
     struct real_process *process; /* NULL if it could not be started, or has been ended */
     bool has_ended;               /* true once the process can take no more turns */
-    struct timer wake_timer;      /* fires when Disque needs a turn */
+
+    /* Only engine.c starts turns, so it supplies these callbacks for the other files to register. */
+    struct timer wake_timer;                       /* fires when Disque needs a turn */
+    const struct wait_kind *wait_kind;             /* for a client that Disque has not answered */
+    void (*on_link_lost)(struct channel *channel); /* for the channel of each link */
 
     struct buffer input;  /* records for the next turn */
     struct buffer output; /* records of the current turn */
@@ -48,21 +54,30 @@ static inline struct real_node *real_node_of(const struct node *node)
 }
 
 /* Returns true if the turn was started for the command with this lowercase name. */
-bool turn_is_for_command(const struct real_node *real, const char *name);
+static inline bool turn_is_for_command(const struct real_node *real, const char *name)
+{
+    const struct client *client = real->cause.client;
 
-bool turn_is_for_message(const struct real_node *real, enum message_type type);
+    return client != NULL && client->command != NULL && strcmp(client->command->name, name) == 0;
+}
+
+static inline bool turn_is_for_message(const struct real_node *real, enum message_type type)
+{
+    return real->cause.message != NULL && real->cause.message->type == type;
+}
 
 /* Adds a record to the input of the next turn. */
-void turn_add_input(struct real_node *real, struct record record);
-
-/* Gives the process a turn, and applies its output. If the node is frozen or already has its turn, the input
- * waits for the next one. */
-void turn_run(struct real_node *real, struct turn_cause cause);
-
-/* Runs Disque's timers if they are due, so that the next turn has only the effects of its own input. */
-void turn_catch_up(struct real_node *real);
+static inline void turn_add_input(struct real_node *real, struct record record)
+{
+    if (!real->has_ended)
+        record_write(&real->input, record);
+}
 
 /* Makes Disque have a turn at the current time, or when the node thaws. */
-void turn_schedule(struct real_node *real);
+static inline void turn_schedule(struct real_node *real)
+{
+    if (!real->has_ended)
+        clock_arm(real->node->clock, &real->wake_timer, clock_now_us(real->node->clock));
+}
 
 #endif

@@ -2,7 +2,6 @@
 #include "mockd/real/engine/replies.h"
 
 #include "mockd/base/reply.h"
-#include "mockd/model/command/command.h"
 #include "mockd/real/engine/mirror.h"
 #include "mockd/real/engine/peers.h"
 

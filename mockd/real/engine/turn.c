@@ -1,38 +1,13 @@
 /* SPDX-License-Identifier: MIT */
-#include "mockd/model/command/command.h"
+#include "mockd/real/engine/turn.h"
+
 #include "mockd/real/engine/clients.h"
-#include "mockd/real/engine/engine.h"
 #include "mockd/real/engine/files.h"
 #include "mockd/real/engine/links.h"
 #include "mockd/real/engine/mirror.h"
 #include "mockd/real/engine/peers.h"
-#include "mockd/real/engine/real_node.h"
 
 #include <inttypes.h>
-
-bool turn_is_for_command(const struct real_node *real, const char *name)
-{
-    const struct client *client = real->cause.client;
-
-    return client != NULL && client->command != NULL && strcmp(client->command->name, name) == 0;
-}
-
-bool turn_is_for_message(const struct real_node *real, enum message_type type)
-{
-    return real->cause.message != NULL && real->cause.message->type == type;
-}
-
-void turn_add_input(struct real_node *real, struct record record)
-{
-    if (!real->has_ended)
-        record_write(&real->input, record);
-}
-
-void turn_schedule(struct real_node *real)
-{
-    if (!real->has_ended)
-        clock_arm(real->node->clock, &real->wake_timer, clock_now_us(real->node->clock));
-}
 
 /* Returns true if the turn reads part of the input that Disque reads in one pass: messages that arrived
  * together, or whatever arrived while the node was frozen. */
@@ -49,12 +24,11 @@ static bool is_in_backlog(const struct real_node *real)
 static void report_death(struct real_node *real, struct bytes what)
 {
     struct node *node = real->node;
-    struct buffer report = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer report = {0};
 
     buffer_printf(&report, "real Disque on node %s %.*s; its log ends with:", node->name, BYTES_ARG(what));
     files_append_log_end(real->host, real->process, &report);
     node->on_death(node->ctx, report.data);
-    buffer_fini(&report);
     real->has_ended = true;
 }
 
@@ -64,20 +38,6 @@ void real_notice_death(struct node *node)
 
     if (!real->has_ended && !real->is_in_turn && real->host->has_died(real->process))
         report_death(real, bytes_of("crashed"));
-}
-
-static void on_exit_status(struct real_node *real, int64_t status)
-{
-    [[gnu::cleanup(buffer_fini)]] struct buffer what = {0};
-
-    if (status == 0) {
-        real->has_ended = true;
-        node_exit(real->node, NULL);
-        return;
-    }
-
-    buffer_printf(&what, "exited with status %" PRId64, status);
-    report_death(real, buffer_bytes(&what));
 }
 
 static void on_sleep_expired(struct timer *timer)
@@ -101,7 +61,7 @@ static void begin_sleep(struct real_node *real, int64_t duration_us)
 static void apply_yield(struct real_node *real, const struct record *yield)
 {
     struct node *node = real->node;
-    struct buffer what = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer what = {0};
 
     switch (yield->type) {
     case YIELD_IDLE:
@@ -114,12 +74,17 @@ static void apply_yield(struct real_node *real, const struct record *yield)
         begin_sleep(real, yield->value);
         break;
     case YIELD_EXIT:
-        on_exit_status(real, yield->value);
+        if (yield->value == 0) {
+            real->has_ended = true;
+            node_exit(node, NULL);
+        } else {
+            buffer_printf(&what, "exited with status %" PRId64, yield->value);
+            report_death(real, buffer_bytes(&what));
+        }
         break;
     default:
         buffer_printf(&what, "cannot continue: %.*s", BYTES_ARG(yield->data));
         report_death(real, buffer_bytes(&what));
-        buffer_fini(&what);
     }
 }
 
@@ -127,7 +92,7 @@ static void apply_yield(struct real_node *real, const struct record *yield)
 
 /* Sends the input, and applies the changes of jobs and queues in the answer. Returns false if the process has
  * died, and otherwise stores its YIELD_* record. */
-static bool exchange_frames(struct real_node *real, struct record *last, bool *has_checked_peers)
+static bool exchange_frames(struct real_node *real, struct record *last)
 {
     size_t start = real->output.size;
     enum real_step step = REAL_STEP_OTHER;
@@ -150,19 +115,20 @@ static bool exchange_frames(struct real_node *real, struct record *last, bool *h
          record_read(&rest, last);) {
         if (last->type == OUTPUT_STEP)
             step = (enum real_step)last->value;
-        if (step == REAL_STEP_CLUSTER_TICK)
-            *has_checked_peers = true;
         mirror_apply_record(real, step, last);
+        if (last->type == OUTPUT_QUEUE_LENGTH && last->value > 0 && real_step_can_queue_jobs(step))
+            clients_offer_jobs(queue_find(real->node, last->data));
     }
     return true;
 }
 
 /* Applies the rest of the output. Messages and replies need the jobs that they contain, so removals come
  * last, although Disque frees a job before it writes them. */
-static void apply_output(struct real_node *real, bool has_checked_peers)
+static void apply_output(struct real_node *real)
 {
     const struct bytes output = buffer_bytes(&real->output);
     enum real_step step = REAL_STEP_OTHER;
+    bool has_checked_peers = false;
     struct record record;
 
     for (struct bytes rest = output; record_read(&rest, &record);) {
@@ -179,6 +145,9 @@ static void apply_output(struct real_node *real, bool has_checked_peers)
             links_apply_record(real, &record);
         else if (record.type == OUTPUT_PEERS)
             peers_update(real, record.data);
+
+        if (step == REAL_STEP_CLUSTER_TICK)
+            has_checked_peers = true;
     }
     if (has_checked_peers)
         real->node->is_reachable_stale = false;
@@ -196,7 +165,6 @@ static void apply_output(struct real_node *real, bool has_checked_peers)
 void turn_run(struct real_node *real, struct turn_cause cause)
 {
     struct record yield = {0};
-    bool has_checked_peers = false;
     bool is_alive;
 
     /* The input that is added during a turn answers its YIELD_OFFER. */
@@ -215,10 +183,10 @@ void turn_run(struct real_node *real, struct turn_cause cause)
     clients_announce(real);
 
     do {
-        is_alive = exchange_frames(real, &yield, &has_checked_peers);
+        is_alive = exchange_frames(real, &yield);
     } while (is_alive && yield.type == YIELD_OFFER);
 
-    apply_output(real, has_checked_peers);
+    apply_output(real);
     if (is_alive)
         apply_yield(real, &yield);
     else
