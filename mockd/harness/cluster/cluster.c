@@ -34,18 +34,12 @@ enum {
 
 #define HOST "127.0.0.1"
 
-static int64_t get_default_link_delay_us(const struct mockd_options *options, bool is_served)
+static void set_default_link_delay(struct mockd_options *options, bool is_served)
 {
     if (!is_served)
-        return LINK_DELAY_US;
-    if (options->clock == MOCKD_CLOCK_MANUAL)
-        return 0; /* a delay would never elapse */
-    return options->clock == MOCKD_CLOCK_WALL ? LINK_DELAY_WALL : LINK_DELAY_AUTO;
-}
-
-static bool is_live_link_delay(int64_t link_delay_us)
-{
-    return link_delay_us == LINK_DELAY_WALL || link_delay_us == LINK_DELAY_AUTO;
+        options->link_delay_us = LINK_DELAY_US;
+    else if (options->clock != MOCKD_CLOCK_MANUAL) /* on that clock, a delay would never elapse */
+        options->internal_latency_clock = options->clock;
 }
 
 /* Returns a copy of `params`, which may be NULL, with defaults in place of the zero fields. `is_served` is
@@ -64,9 +58,9 @@ static struct mockd_options apply_default_options(const struct mockd_options *pa
         options.base_port = BASE_PORT;
 
     /* Since 0 selects the default delay, a negative value is the way to ask for none. */
-    if (options.link_delay_us == 0)
-        options.link_delay_us = get_default_link_delay_us(&options, is_served);
-    else if (options.link_delay_us < 0 && !is_live_link_delay(options.link_delay_us))
+    if (options.link_delay_us == 0 && options.internal_latency_clock == MOCKD_CLOCK_DEFAULT)
+        set_default_link_delay(&options, is_served);
+    else if (options.link_delay_us < 0)
         options.link_delay_us = 0;
     return options;
 }
@@ -162,21 +156,21 @@ static void start_nodes(struct mockd *cluster, struct disk *disks)
 }
 
 /* Makes the other nodes lag behind, as real ones do, without slowing down each replicated ADDJOB. */
-static void set_live_link_delay(struct bus *bus, int64_t link_delay_us)
+static void set_live_link_delay(struct bus *bus, enum mockd_clock clock)
 {
     bus->delay_us = LINK_DELAY_US;
     bus->urgent_kinds = 1u << MSG_REPLJOB | 1u << MSG_GOTJOB;
 
     /* The automatic clock would round any delay up to 1 ms. */
-    bus->urgent_delay_us = link_delay_us == LINK_DELAY_WALL ? LOOPBACK_DELAY_US : 0;
+    bus->urgent_delay_us = clock == MOCKD_CLOCK_WALL ? LOOPBACK_DELAY_US : 0;
 }
 
 static void init_bus(struct mockd *cluster, const struct cluster_options *params)
 {
     cluster->bus =
         bus_new(cluster->clock, cluster->options.nodes, cluster->options.link_delay_us, params->transport);
-    if (is_live_link_delay(cluster->options.link_delay_us))
-        set_live_link_delay(cluster->bus, cluster->options.link_delay_us);
+    if (cluster->options.internal_latency_clock != MOCKD_CLOCK_DEFAULT)
+        set_live_link_delay(cluster->bus, cluster->options.internal_latency_clock);
     cluster->bus->is_alias = params->is_local_host;
     cluster->bus->alias_ctx = params->local_host_ctx;
     cluster->bus->log = &cluster->log;

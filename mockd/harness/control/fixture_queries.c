@@ -18,7 +18,7 @@ static bool is_safe_to_show(int nodes, struct bytes line, struct arena *arena)
 {
     struct step_outcome outcome;
     struct args rest = {.nodes = nodes, .outcome = &outcome};
-    struct redaction redaction;
+    [[gnu::cleanup(redaction_fini)]] struct redaction redaction;
     bool is_safe = args_split(&rest, arena_copy(arena, line).data, arena);
 
     redaction_init(&redaction, &(struct vars){0});
@@ -34,7 +34,6 @@ static bool is_safe_to_show(int nodes, struct bytes line, struct arena *arena)
         is_safe = step != NULL && redaction.marks.count == 0;
         mockd_step_free(step);
     }
-    redaction_fini(&redaction);
     return is_safe;
 }
 
@@ -91,14 +90,10 @@ static void load_config(const struct mockd_options *options, struct config *conf
 
 static struct bytes get_password(const struct mockd_options *options, struct arena *arena)
 {
-    struct config config;
+    [[gnu::cleanup(config_fini)]] struct config config;
 
     load_config(options, &config);
-
-    struct bytes password = arena_copy(arena, config_get_text(&config, CONFIG_REQUIREPASS));
-
-    config_fini(&config);
-    return password;
+    return arena_copy(arena, config_get_text(&config, CONFIG_REQUIREPASS));
 }
 
 static void print_duration_option(const char *name, int64_t duration_us, struct buffer *out)
@@ -111,7 +106,7 @@ static void print_duration_option(const char *name, int64_t duration_us, struct 
 
 static void print_config_options(const struct mockd_options *options, struct buffer *out)
 {
-    struct config config;
+    [[gnu::cleanup(config_fini)]] struct config config;
 
     load_config(options, &config);
     for (enum config_name name = 0; name < CONFIG_FIRST_FIXED; name++) {
@@ -124,7 +119,6 @@ static void print_config_options(const struct mockd_options *options, struct buf
         else
             config_format(&config, name, out);
     }
-    config_fini(&config);
 }
 
 /* Returns the options in the syntax of `scn sweep --cluster`. Options that mean the same get the same text,
@@ -146,9 +140,9 @@ static struct bytes format_options(const struct mockd_options *options, struct a
     if (options->clock != MOCKD_CLOCK_AUTO)
         buffer_printf(&text, " clock=%s", options->clock == MOCKD_CLOCK_WALL ? "wall" : "manual");
 
-    if (options->link_delay_us == LINK_DELAY_WALL)
+    if (options->internal_latency_clock == MOCKD_CLOCK_WALL)
         buffer_add_text(&text, " link_delay=wall");
-    else if (options->link_delay_us == LINK_DELAY_AUTO)
+    else if (options->internal_latency_clock == MOCKD_CLOCK_AUTO)
         buffer_add_text(&text, " link_delay=auto");
     else
         print_duration_option("link_delay", options->link_delay_us, &text);
@@ -198,8 +192,9 @@ bool fixture_must_skip(const struct mockd_options *wanted, const char *sweep_opt
 
 /* ---- Queries ---- */
 
-/* Moves the cursor to the options of the `new` request that it is at. */
-static bool enter_new_request(struct args *args, struct arena *arena)
+/* Parses a `new` request. Leaves `args` at its options, and `steps` at the words after `then`. */
+static bool parse_new_request(struct args *args, struct mockd_options *options, struct args *steps,
+                              struct arena *arena)
 {
     *args = args_get_rest(args);
     if (args->argc == 1 && !args_split(args, args->argv[0], arena))
@@ -207,18 +202,16 @@ static bool enter_new_request(struct args *args, struct arena *arena)
     if (!args_consume_keyword(args, "new"))
         return args_fail(args, "expected a new request");
     args_consume_keyword(args, "fresh-ports");
-    return true;
+    args_split_at(args, "then", steps);
+    return parse_options(args, options, arena);
 }
 
 static bool reply_with_password(struct args *args, struct buffer *out, struct arena *arena)
 {
-    struct mockd_options options;
+    struct mockd_options options = {0};
     struct args steps;
 
-    if (!enter_new_request(args, arena))
-        return false;
-    args_split_at(args, "then", &steps);
-    if (!parse_options(args, &options, arena))
+    if (!parse_new_request(args, &options, &steps, arena))
         return false;
 
     if (args_peek(args) == NULL)
@@ -231,14 +224,11 @@ static bool reply_with_password(struct args *args, struct buffer *out, struct ar
 static bool reply_with_skip_reason(struct args *args, struct buffer *out, struct arena *arena)
 {
     const char *sweep_options = args_next(args);
-    struct mockd_options wanted;
+    struct mockd_options wanted = {0};
     struct args steps;
     [[gnu::cleanup(buffer_fini)]] struct buffer reason = {0};
 
-    if (!enter_new_request(args, arena))
-        return false;
-    args_split_at(args, "then", &steps);
-    if (!parse_options(args, &wanted, arena))
+    if (!parse_new_request(args, &wanted, &steps, arena))
         return false;
 
     /* The sweep creates the cluster, so these steps would never run. */

@@ -496,10 +496,8 @@ static void add_cluster_step(struct writer *writer, struct buffer *out)
     if (options->no_join)
         buffer_add_text(out, " joined=no");
     buffer_add_text(out, " link_delay=");
-    if (options->link_delay_us == LINK_DELAY_WALL)
-        buffer_add_text(out, "wall");
-    else if (options->link_delay_us == LINK_DELAY_AUTO)
-        buffer_add_text(out, "auto");
+    if (options->internal_latency_clock != MOCKD_CLOCK_DEFAULT)
+        buffer_add_text(out, options->internal_latency_clock == MOCKD_CLOCK_WALL ? "wall" : "auto");
     else
         duration_print(options->link_delay_us, out);
 

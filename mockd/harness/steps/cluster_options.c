@@ -38,14 +38,14 @@ static bool parse_duration_option(struct args *args, int64_t *duration_us)
     return true;
 }
 
-static bool parse_link_delay(struct args *args, int64_t *link_delay_us)
+static bool parse_link_delay(struct args *args, struct mockd_options *options)
 {
     if (args_consume_keyword(args, "wall"))
-        *link_delay_us = LINK_DELAY_WALL;
+        options->internal_latency_clock = MOCKD_CLOCK_WALL;
     else if (args_consume_keyword(args, "auto"))
-        *link_delay_us = LINK_DELAY_AUTO;
+        options->internal_latency_clock = MOCKD_CLOCK_AUTO;
     else
-        return parse_duration_option(args, link_delay_us);
+        return parse_duration_option(args, &options->link_delay_us);
     return true;
 }
 
@@ -128,7 +128,7 @@ static bool parse_option(struct args *args, struct mockd_options *options, struc
     if (args_consume_key(args, "clock"))
         return parse_clock(args, &options->clock);
     if (args_consume_key(args, "link_delay"))
-        return parse_link_delay(args, &options->link_delay_us);
+        return parse_link_delay(args, options);
     if (args_consume_key(args, "handler_timeout"))
         return parse_duration_option(args, &options->handler_timeout_us);
     if (args_consume_key(args, "idle_timeout"))
