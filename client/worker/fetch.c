@@ -124,8 +124,12 @@ static void start_visit(struct disq_worker *worker, const struct visit_lead *lea
 
 void disq_fetch_start(struct disq_worker *worker)
 {
-    const struct visit_lead *lead = disq_visits_find_lead(&worker->visits, worker->client);
+    const struct visit_lead *lead = NULL;
 
+    if (worker->visits.lead_count > 0) {
+        disq_visits_remove_unusable_leads(&worker->visits, worker->client);
+        lead = disq_visits_find_lead(&worker->visits, worker->client);
+    }
     if (lead != NULL && disq_visits_is_turn(&worker->visits, lead)) {
         start_visit(worker, lead);
         return;

@@ -2,6 +2,7 @@
 #include "client/worker/queue_checks.h"
 #include "client/dispatch/conn_manager.h"
 #include "client/dispatch/handshake.h"
+#include "client/state/origins.h"
 #include "client/state/pool.h"
 #include "client/worker/warnings.h"
 
@@ -99,8 +100,17 @@ static void dial_node(struct disq_worker *worker, struct disq_node *node)
 
 void disq_queue_checks_send(struct disq_worker *worker)
 {
+    struct disq *client = worker->client;
+
+    worker->visits.check_at_us = client->now_us + DISQ_CHECK_INTERVAL_US;
+
+    /* During a search, the client's connections and its view of the cluster are about to change. */
+    if (disq_get_read_node(client) == NULL || client->discovery.is_active)
+        return;
+    disq_visits_note_health(client);
+
     struct disq_node *nodes[DISQ_NODES_PER_CHECK];
-    size_t count = disq_visits_plan_check(&worker->visits, worker->client, nodes);
+    size_t count = disq_visits_choose_nodes(&worker->visits, client, nodes);
 
     for (size_t i = 0; i < count; i++) {
         if (nodes[i]->conn == NULL)

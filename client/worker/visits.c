@@ -4,8 +4,6 @@
 #include "client/state/origins.h"
 #include "client/state/pool.h"
 
-#define CHECK_INTERVAL_US INT64_C(1000000)
-
 /* A node that returns may queue jobs that are already done. Its peers repeat their acknowledgments at
  * intervals of up to three minutes (§9). */
 #define UNHEALTHY_SKIP_US INT64_C(200000000)
@@ -25,7 +23,7 @@ void disq_visits_init(struct visits *visits, const char *const *queues, size_t q
     visits->queues = queues;
     visits->queue_count = queue_count;
     visits->is_strict_priority = is_strict_priority;
-    visits->check_at_us = now_us + CHECK_INTERVAL_US;
+    visits->check_at_us = now_us + DISQ_CHECK_INTERVAL_US;
     visits->own_job_at_us = now_us;
 }
 
@@ -84,28 +82,25 @@ static struct disq_node *find_next_candidate(const struct disq *client, uint64_t
 int64_t disq_visits_get_check_time(const struct visits *visits, int64_t started_at_us, int64_t timeout_us)
 {
     /* Any GETJOB may be ended by a job, so a worker that skipped its first second might never check. */
-    if (visits->check_at_us <= started_at_us + CHECK_INTERVAL_US)
+    if (visits->check_at_us <= started_at_us + DISQ_CHECK_INTERVAL_US)
         return visits->check_at_us;
-    return disq_max(visits->check_at_us, started_at_us + timeout_us - CHECK_INTERVAL_US);
+    return disq_max(visits->check_at_us, started_at_us + timeout_us - DISQ_CHECK_INTERVAL_US);
 }
 
-size_t disq_visits_plan_check(struct visits *visits, struct disq *client,
-                              struct disq_node *nodes[DISQ_NODES_PER_CHECK])
+void disq_visits_note_health(struct disq *client)
 {
-    size_t count = 0;
-
-    visits->check_at_us = client->now_us + CHECK_INTERVAL_US;
-
-    /* During a search, the client's connections and its view of the cluster are about to change. */
-    if (disq_get_read_node(client) == NULL || client->discovery.is_active)
-        return 0;
-
     for (struct disq_node *node = client->nodes; node != NULL; node = node->next) {
         if (node->is_listed && !disq_node_is_healthy(node))
             node->visits.skip_until_us = client->now_us + UNHEALTHY_SKIP_US;
         if (!is_candidate(client, node))
             node->visits.dial_count = 0;
     }
+}
+
+size_t disq_visits_choose_nodes(struct visits *visits, const struct disq *client,
+                                struct disq_node *nodes[DISQ_NODES_PER_CHECK])
+{
+    size_t count = 0;
 
     while (count < DISQ_NODES_PER_CHECK) {
         struct disq_node *node = find_next_candidate(client, visits->checked_serial);
@@ -148,7 +143,7 @@ void disq_visits_on_check_result(struct visits *visits, const struct disq_node *
 
 /* ---- Visiting ---- */
 
-static void remove_unusable_leads(struct visits *visits, const struct disq *client)
+void disq_visits_remove_unusable_leads(struct visits *visits, const struct disq *client)
 {
     for (size_t i = visits->lead_count; i > 0; i--) {
         struct visit_lead *lead = &visits->leads[i - 1];
@@ -160,13 +155,9 @@ static void remove_unusable_leads(struct visits *visits, const struct disq *clie
     }
 }
 
-const struct visit_lead *disq_visits_find_lead(struct visits *visits, const struct disq *client)
+const struct visit_lead *disq_visits_find_lead(const struct visits *visits, const struct disq *client)
 {
     const struct visit_lead *best = NULL;
-
-    if (visits->lead_count == 0)
-        return NULL;
-    remove_unusable_leads(visits, client);
 
     for (size_t i = 0; i < visits->lead_count; i++) {
         const struct visit_lead *lead = &visits->leads[i];

@@ -19,7 +19,7 @@
 
 #include "client/worker/batch_limit.h"
 
-enum { DISQ_NODES_PER_CHECK = 2, DISQ_LEADS_MAX = 64 };
+enum { DISQ_NODES_PER_CHECK = 2, DISQ_LEADS_MAX = 64, DISQ_CHECK_INTERVAL_US = 1000000 };
 
 /* A queue that had jobs on another node. */
 struct visit_lead {
@@ -56,16 +56,22 @@ void disq_visits_init(struct visits *visits, const char *const *queues, size_t q
 /* Returns the time of the next check during a GETJOB with the given start and timeout. */
 int64_t disq_visits_get_check_time(const struct visits *visits, int64_t started_at_us, int64_t timeout_us);
 
-/* Schedules the next check. Stores the nodes for this one in `nodes`, and returns their number. */
-size_t disq_visits_plan_check(struct visits *visits, struct disq *client,
-                              struct disq_node *nodes[DISQ_NODES_PER_CHECK]);
+/* Starts or extends the time for which each unhealthy node is skipped. */
+void disq_visits_note_health(struct disq *client);
+
+/* Stores the next nodes to check in `nodes`, and returns their number. */
+size_t disq_visits_choose_nodes(struct visits *visits, const struct disq *client,
+                                struct disq_node *nodes[DISQ_NODES_PER_CHECK]);
 
 /* Records the state of a queue on `node`. */
 void disq_visits_on_check_result(struct visits *visits, const struct disq_node *node, size_t queue,
                                  const struct disq_qstat_result *qstat);
 
+/* Removes the leads on nodes that are disconnected or skipped. This must precede disq_visits_find_lead. */
+void disq_visits_remove_unusable_leads(struct visits *visits, const struct disq *client);
+
 /* Returns the lead to visit next, or NULL if there is none. It is valid until `visits` changes. */
-const struct visit_lead *disq_visits_find_lead(struct visits *visits, const struct disq *client);
+const struct visit_lead *disq_visits_find_lead(const struct visits *visits, const struct disq *client);
 
 /* Returns true if the next GETJOB should go to `lead` instead of the reading node. */
 bool disq_visits_is_turn(const struct visits *visits, const struct visit_lead *lead);
