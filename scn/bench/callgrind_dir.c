@@ -91,13 +91,6 @@ static bool is_trace(struct bytes line)
            find_after(line, "--> ").data != NULL;
 }
 
-static void parse_log_line(struct callgrind_dir *dir, struct bytes line)
-{
-    dir->kernel_clock_reads += count_kernel_clock_reads(line);
-    if (!is_trace(line) && bytes_trim(line).size > 0)
-        buffer_printf(&dir->messages, "%.*s\n", BYTES_ARG(line));
-}
-
 /* Reads only once, which empties the pipe, so that a busy command cannot keep scn from its other work. */
 static void read_log(struct callgrind_dir *dir)
 {
@@ -110,10 +103,14 @@ static void read_log(struct callgrind_dir *dir)
 
     struct bytes rest = buffer_bytes(unparsed);
 
-    while (memchr(rest.data, '\n', rest.size) != NULL)
-        parse_log_line(dir, bytes_next_token(&rest, '\n'));
-    memmove(unparsed->data, rest.data, rest.size);
-    unparsed->size = rest.size;
+    while (memchr(rest.data, '\n', rest.size) != NULL) {
+        struct bytes line = bytes_next_token(&rest, '\n');
+
+        dir->kernel_clock_reads += count_kernel_clock_reads(line);
+        if (!is_trace(line) && bytes_trim(line).size > 0)
+            buffer_printf(&dir->messages, "%.*s\n", BYTES_ARG(line));
+    }
+    buffer_consume(unparsed, unparsed->size - rest.size);
 }
 
 /* After exec, callgrind starts again at PID.1. It takes far longer than a poll interval to get that far. If

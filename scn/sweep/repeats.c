@@ -105,15 +105,25 @@ static int compare_jobs(const void *a, const void *b)
     return compare_numbers(one->redeliveries_before, two->redeliveries_before);
 }
 
-/* The jobs have one queue and body, and are in order of time. */
-static void excuse_equal_jobs(struct added_job *jobs, size_t count)
+/* Returns the number of leading jobs that have the queue and body of the first. */
+static size_t count_equal_jobs(const struct added_job *jobs, size_t count)
+{
+    size_t equal = 1;
+
+    while (equal < count && jobs[equal].queue == jobs->queue && jobs[equal].body_hash == jobs->body_hash)
+        equal++;
+    return equal;
+}
+
+/* Excuses one repeat of the first job for each redelivery between the two. */
+static void excuse_repeats(struct added_job *jobs, size_t count)
 {
     /* The first job is never surplus, although its body may differ from those of the baseline. */
-    int64_t surplus = (int64_t)count - MAX(jobs[0].baseline_count, 1);
-    int64_t excused = 0;
+    size_t expected = (size_t)MAX(jobs[0].baseline_count, 1);
+    size_t excused = 0;
 
-    for (size_t i = 1; i < count && excused < surplus; i++) {
-        int64_t redeliveries = (int64_t)(jobs[i].redeliveries_before - jobs[0].redeliveries_before);
+    for (size_t i = 1; i < count && expected + excused < count; i++) {
+        uint64_t redeliveries = jobs[i].redeliveries_before - jobs[0].redeliveries_before;
 
         if (redeliveries > excused) {
             jobs[i].is_excused = true;
@@ -124,17 +134,13 @@ static void excuse_equal_jobs(struct added_job *jobs, size_t count)
 
 void repeats_excuse_jobs(struct added_job *jobs, size_t count)
 {
-    if (count == 0)
-        return;
+    if (count > 0)
+        qsort(jobs, count, sizeof(*jobs), compare_jobs);
 
-    qsort(jobs, count, sizeof(*jobs), compare_jobs);
+    for (size_t first = 0; first < count;) {
+        size_t equal = count_equal_jobs(&jobs[first], count - first);
 
-    size_t first = 0;
-
-    for (size_t i = 1; i <= count; i++) {
-        if (i < count && jobs[i].queue == jobs[first].queue && jobs[i].body_hash == jobs[first].body_hash)
-            continue;
-        excuse_equal_jobs(&jobs[first], i - first);
-        first = i;
+        excuse_repeats(&jobs[first], equal);
+        first += equal;
     }
 }

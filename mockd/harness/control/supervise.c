@@ -76,12 +76,11 @@ static void on_ended(struct mockd *cluster, struct supervised_service *service, 
  * but only we know the passwords, so return the redacted text. */
 static void on_failed(struct mockd *cluster, struct supervised_service *service, const char *text)
 {
-    struct redaction redaction;
+    [[gnu::cleanup(redaction_fini)]] struct redaction redaction;
 
     redaction_init(&redaction, &cluster->log.passwords);
     service->failure.size = 0;
     buffer_add_bytes(&service->failure, redaction_apply(&redaction, bytes_of(text), &redaction.arena));
-    redaction_fini(&redaction);
     reply_bulk(&service->supervisor->out, buffer_bytes(&service->failure));
 }
 

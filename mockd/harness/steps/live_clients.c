@@ -220,8 +220,6 @@ static enum time_mode get_time_mode(const struct mockd *cluster)
 
 int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    int rc;
-
     if (step->time_mode == TIME_SIMULATED) {
         step->time_mode = get_time_mode(cluster);
         step->started_real_us = cluster->loop->real_us;
@@ -248,7 +246,8 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
         return MOCKD_AGAIN;
     }
 
-    rc = mockd_step_run(cluster, step, outcome);
+    int rc = mockd_step_run(cluster, step, outcome);
+
     step->timer_at_us = outcome->again_at_us;
     step->polled_from_us = mockd_now_us(cluster);
     step->seen_activity = cluster->loop->activity;

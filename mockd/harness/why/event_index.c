@@ -52,22 +52,18 @@ static struct job_event_group *find_or_create_job_group(struct job_events *event
     return job;
 }
 
-/* Returns true if the event ends a request or a message. */
-static bool ends_exchange(const struct log_event *event)
-{
-    if (event->kind == EVENT_CLIENT)
-        return is_one_of(event->word, DISCONNECTS);
-    return event->kind == EVENT_REPLY || event->kind == EVENT_ARRIVED;
-}
-
-/* Returns the event that ended the request or message, or NULL if it is still pending. */
-static const struct log_event *find_end_of_exchange(const struct job_event_group *part)
+/* Returns true if no event has ended the request or message yet. */
+static bool is_pending(const struct job_event_group *part)
 {
     for (size_t i = 0; i < part->event_count; i++) {
-        if (ends_exchange(part->events[i]))
-            return part->events[i];
+        const struct log_event *event = part->events[i];
+
+        if (event->kind == EVENT_REPLY || event->kind == EVENT_ARRIVED)
+            return false;
+        if (event->kind == EVENT_CLIENT && is_one_of(event->word, DISCONNECTS))
+            return false;
     }
-    return NULL;
+    return true;
 }
 
 /* Returns true if `part` is an unread GETJOB, and `getjob` shows that a node has since read that request or a
@@ -117,7 +113,7 @@ static void add_getjob(struct job_events *events, struct bytes queue, struct job
          * request that was read, so that a history has either both or neither. */
         if (is_superseded_by(part, request->events[0]))
             add_subgroup_to_job(events, request, part);
-        else if (find_end_of_exchange(part) == NULL)
+        else if (is_pending(part))
             group->parts[kept++] = part;
     }
     group->part_count = kept;

@@ -81,9 +81,17 @@ static const struct log_event *find_first_enqueue(const struct job_events *event
     return job_events_lower_bound(events, INT64_MAX);
 }
 
-static void add_shared_events(const struct job_events *events, const struct job_event_group *job,
-                              struct buffer *pointers)
+/* Returns the logged events of the job's history in log order, using `pointers` as storage. An event that
+ * belongs to several groups is repeated. */
+static struct event_list select_events(const struct job_events *events, const struct job_event_group *job,
+                                       struct buffer *pointers)
 {
+    add_group(pointers, job);
+    if (job->event_count > 0) {
+        add_group(pointers, table_find(&events->queues, job->events[0]->queue));
+        add_group(pointers, table_find(&events->pauses, job->events[0]->queue));
+    }
+
     struct job_span span = {.own = sort_events(pointers)};
     [[gnu::cleanup(buffer_fini)]] struct buffer shared = {0};
 
@@ -93,6 +101,7 @@ static void add_shared_events(const struct job_events *events, const struct job_
 
     shared_events_select(&events->shared, &span, &shared);
     buffer_add_bytes(pointers, buffer_bytes(&shared));
+    return sort_events(pointers);
 }
 
 const struct log_event *job_events_collect(const struct job_events *events, const struct job_event_group *job,
@@ -100,28 +109,17 @@ const struct log_event *job_events_collect(const struct job_events *events, cons
 {
     const struct log_event sentinel = {
         .at_us = events->now_us, .nth = INT_MAX, .node = "", .from = "", .word = "", .by = "", .text = ""};
-    struct buffer pointers = {0};
-    struct event_list list;
+    [[gnu::cleanup(buffer_fini)]] struct buffer pointers = {0};
+    struct event_list list = select_events(events, job, &pointers);
 
-    add_group(&pointers, job);
-    if (job->event_count > 0) {
-        struct bytes queue = job->events[0]->queue;
-
-        add_group(&pointers, table_find(&events->queues, queue));
-        add_group(&pointers, table_find(&events->pauses, queue));
-        add_evicted_pauses(events, queue, to);
-    }
-    add_shared_events(events, job, &pointers);
-
-    /* An event can belong to several of the groups, so skip repeats. */
-    list = sort_events(&pointers);
+    if (job->event_count > 0)
+        add_evicted_pauses(events, job->events[0]->queue, to);
     for (size_t i = 0; i < list.count; i++) {
         if (i == 0 || list.items[i] != list.items[i - 1])
             buffer_add(to, list.items[i], sizeof(struct log_event));
     }
-    buffer_fini(&pointers);
-
     buffer_add(to, &sentinel, sizeof(sentinel));
+
     *end = (const struct log_event *)(void *)(to->data + to->size) - 1;
     return (const struct log_event *)(void *)to->data;
 }

@@ -151,13 +151,14 @@ bool mockd_internal_skips_sweep(const struct mockd_options *options, const char 
 {
     const char *skip_path = getenv("SCN_SKIP_FILE");
     const char *sweep_options = getenv("MOCKD_CLUSTER_OPTIONS");
-    struct buffer reason = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer reason = {0};
 
     /* As in the other fixtures, a test without options runs on any cluster. */
-    bool has_options = fixture_must_skip(options, "", &reason);
+    if (!fixture_must_skip(options, "", &reason))
+        return false;
 
-    buffer_fini(&reason);
-    if (!has_options || !fixture_must_skip(options, sweep_options != NULL ? sweep_options : "", &reason))
+    reason.size = 0;
+    if (!fixture_must_skip(options, sweep_options != NULL ? sweep_options : "", &reason))
         return false;
 
     FILE *skips = skip_path != NULL ? fopen(skip_path, "ae") : NULL;
@@ -165,7 +166,6 @@ bool mockd_internal_skips_sweep(const struct mockd_options *options, const char 
     fprintf(skips != NULL ? skips : stderr, "%s %s\n", test_name, reason.data);
     if (skips != NULL)
         fclose(skips);
-    buffer_fini(&reason);
     return true;
 }
 
@@ -187,17 +187,16 @@ struct mockd_server *mockd_internal_attach(char *error, size_t error_size)
     struct value nodes = query(server, "nodes", &arena);
     struct value helper_ports = query(server, needs_real ? "attach real" : "attach", &arena);
 
-    if (helper_ports.kind == VALUE_ARRAY && helper_ports.count == nodes.count) {
-        server->options.cluster.nodes = (int)nodes.count;
-        for (size_t i = 0; i < nodes.count; i++) {
-            server->attachment->ports[i] = (int)value_get_field(&nodes.items[i], "port")->integer;
-            server->attachment->helper_ports[i] = (int)helper_ports.items[i].integer;
-        }
-    } else {
+    if (helper_ports.kind != VALUE_ARRAY || helper_ports.count != nodes.count) {
         snprintf(error, error_size, "attach: %.*s", BYTES_ARG(helper_ports.text));
         (void)!mockd_server_free(server);
-        server = NULL;
+        return NULL;
     }
 
+    server->options.cluster.nodes = (int)nodes.count;
+    for (size_t i = 0; i < nodes.count; i++) {
+        server->attachment->ports[i] = (int)value_get_field(&nodes.items[i], "port")->integer;
+        server->attachment->helper_ports[i] = (int)helper_ports.items[i].integer;
+    }
     return server;
 }

@@ -90,7 +90,7 @@ static bool read_control_port(struct supervisor *supervisor, int timeout_ms)
 
 void supervisor_report(struct supervisor *supervisor, const char *event, const char *argument)
 {
-    struct buffer line = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer line = {0};
 
     buffer_add_text(&line, "supervise ");
     word_print(bytes_of(supervisor->options.name), &line);
@@ -98,7 +98,6 @@ void supervisor_report(struct supervisor *supervisor, const char *event, const c
     if (argument != NULL)
         word_print(bytes_of(argument), &line);
     resp_client_send_line(&supervisor->control, buffer_bytes(&line));
-    buffer_fini(&line);
 
     while (!read_control_port(supervisor, REPLY_WAIT_MS) && !is_abandoned(supervisor))
         read_signals(supervisor);

@@ -188,23 +188,29 @@ static const struct supervised_service *find_enclosing_service(const struct serv
     return NULL;
 }
 
-/* Returns the service that has the client's socket open, or NULL. Tries the cheap places first. */
+/* Looks only in the likely places. Returns a thread that has the socket open, or 0 if it finds none. */
+static pid_t find_holder(struct recent_sockets *recent, uint32_t inode)
+{
+    pid_t holder = recent_sockets_find_holder(recent, inode);
+
+    if (holder != 0)
+        return holder;
+    if (recent_sockets_search_thread(recent, getppid(), inode))
+        return getppid();
+    return recent_sockets_search_thread(recent, getpid(), inode) ? getpid() : 0;
+}
+
+/* Returns the service that has the client's socket open, or NULL. */
 static const struct supervised_service *find_owner(struct loop *loop, uint32_t inode)
 {
     struct recent_sockets *recent = host_get_recent_sockets(loop);
-    pid_t holder = recent_sockets_find_holder(recent, inode);
+    pid_t holder = find_holder(recent, inode);
+
+    if (holder == 0)
+        return search_until_certain(loop->services, recent, inode);
 
     /* The test is our parent, or with a C fixture, this process. Neither can be part of a service. */
-    pid_t parent = getppid();
-    pid_t self = getpid();
-
-    if (holder == 0) {
-        if (recent_sockets_search_thread(recent, parent, inode) ||
-            recent_sockets_search_thread(recent, self, inode))
-            return NULL;
-        return search_until_certain(loop->services, recent, inode);
-    }
-    if (holder == parent || holder == self)
+    if (holder == getppid() || holder == getpid())
         return NULL;
 
     /* The holder's ID may have been reused, so its ancestors decide, unless one exits while we look. */

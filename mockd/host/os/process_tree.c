@@ -186,7 +186,6 @@ int process_tree_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pi
     posix_spawnattr_t attributes;
     sigset_t none;
     sigset_t all;
-    int error;
 
     /* The program must not inherit the signals that this process blocks or ignores. */
     sigemptyset(&none);
@@ -204,7 +203,7 @@ int process_tree_spawn(char *const *argv, int output_fd, int error_fd, pid_t *pi
         posix_spawn_file_actions_adddup2(&files, error_fd, STDERR_FILENO);
     }
 
-    error = posix_spawnp(pid, argv[0], &files, &attributes, argv, environ);
+    int error = posix_spawnp(pid, argv[0], &files, &attributes, argv, environ);
 
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&attributes);

@@ -8,7 +8,6 @@
 #include "mockd/real/host/keeper.h"
 #include "mockd/real/protocol.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>

@@ -5,7 +5,6 @@
 #include "mockd/real/engine/engine.h"
 #include "mockd/real/engine/probe.h"
 
-#include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
 
@@ -24,7 +23,7 @@ static pthread_mutex_t selections_mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct selection *selection_new(const char *name)
 {
     struct selection *selection = xcalloc(1, sizeof(*selection));
-    struct buffer reason = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer reason = {0};
 
     selection->name = xmemdup(name, strlen(name) + 1);
 
@@ -36,7 +35,6 @@ static struct selection *selection_new(const char *name)
 
     if (!probe_executable(&selection->hosts[REAL_CHILDREN].base, &selection->version, &reason))
         buffer_printf(&selection->error, "cannot use MOCKD_REAL=%s: %s", name, reason.data);
-    buffer_fini(&reason);
 
     for (enum real_parentage parentage = REAL_CHILDREN; parentage <= REAL_DETACHED; parentage++)
         selection->hosts[parentage].base.version = buffer_bytes(&selection->version).data;

@@ -57,10 +57,12 @@ static void close_inherited_descriptors(void)
     closedir(descriptors);
 }
 
-/* Enters the directory, and sends all output to the log in it. Returns false and sets errno on failure. */
-static bool enter_directory(void)
+/* Creates and enters the directory, and sends all output to its log. On failure, sets errno. */
+static bool create_directory(const char *template)
 {
-    if (syscall(SYS_chdir, directory) != 0)
+    /* Disque overwrites the environment with its process title, so the thread needs a copy. */
+    directory = mkdtemp(xmemdup(template, strlen(template) + 1));
+    if (directory == NULL || syscall(SYS_chdir, directory) != 0)
         return false;
 
     int log = (int)syscall(SYS_openat, AT_FDCWD, REAL_LOG_FILE, O_WRONLY | O_CREAT | O_APPEND, 0600);
@@ -80,20 +82,13 @@ const char *lifetime_begin(void)
 
     if (template == NULL)
         _exit(EXIT_FAILURE);
+
     close_inherited_descriptors();
-
-    /* Disque overwrites the environment with its process title, so the thread needs a copy. */
-    directory = mkdtemp(xmemdup(template, strlen(template) + 1));
-
-    int error = directory != NULL && enter_directory() ? 0 : errno;
-    int thread_error = pthread_create(&watcher, NULL, watch_input, NULL);
-
-    if (error == 0 && thread_error == 0)
-        return directory;
-
-    if (error != 0)
-        turn_refuse("cannot write to %s: %s", template, strerror(error));
-    turn_refuse("cannot start a thread in it");
+    if (!create_directory(template))
+        turn_refuse("cannot write to %s: %s", template, strerror(errno));
+    if (pthread_create(&watcher, NULL, watch_input, NULL) != 0)
+        turn_refuse("cannot start a thread in it");
+    return directory;
 }
 
 /* Stays alive after Disque has exited, so that the files are still removed if the host is killed now. */
