@@ -270,7 +270,7 @@ void transcript_print_excerpt(struct buffer *out, const struct value *transcript
 
 void transcript_name_jobs(struct buffer *text, const struct value *job_ids)
 {
-    struct table numbers = {0};
+    [[gnu::cleanup(table_fini)]] struct table numbers = {0};
     struct buffer named = {0};
 
     for (size_t i = 0; i < job_ids->count; i++) {
@@ -290,7 +290,6 @@ void transcript_name_jobs(struct buffer *text, const struct value *job_ids)
         rest = bytes_skip_prefix(rest, number != NULL ? JOB_ID_SIZE : 1);
     }
 
-    table_fini(&numbers);
     buffer_fini(text);
     *text = named;
 }

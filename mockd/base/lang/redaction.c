@@ -104,7 +104,7 @@ void redaction_mark_request(struct redaction *redaction, struct bytes request)
 
 void redaction_mark_resp(struct redaction *redaction, struct bytes source, struct bytes input)
 {
-    struct resp reader = {0};
+    [[gnu::cleanup(resp_fini)]] struct resp reader = {0};
     const struct bytes *argv;
     size_t argc;
     bool has_bare_auth = false; /* its password then looks like a request of its own */
@@ -122,7 +122,6 @@ void redaction_mark_resp(struct redaction *redaction, struct bytes source, struc
 
     if (is_invalid || (reader.argc > 0 && is_password_command(reader.argv[0])))
         redaction_mark(redaction, source, input);
-    resp_fini(&reader);
 }
 
 static void mark_url(struct redaction *redaction, struct bytes url)

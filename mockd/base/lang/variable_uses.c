@@ -50,7 +50,7 @@ bool variable_uses_contain(const struct variable_uses *uses, struct bytes name)
 static void add_to_group(struct variable_uses *uses, struct variable *variable)
 {
     struct bytes name = table_get_key(variable);
-    struct buffer digits = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer digits = {0};
 
     for (size_t i = 0; i < name.size; i++) {
         if (is_digit(name.data[i]))
@@ -59,7 +59,6 @@ static void add_to_group(struct variable_uses *uses, struct variable *variable)
 
     struct group *group = table_find_or_add(&uses->by_digits, buffer_bytes(&digits), sizeof(*group));
 
-    buffer_fini(&digits);
     variable->group = group;
     variable->next_in_group = group->first;
     group->first = variable;

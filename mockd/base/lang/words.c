@@ -533,16 +533,15 @@ static bool add_key(struct table *keys, const struct word *word, struct cursor *
 bool words_parse(struct words *words, struct cursor *cursor, bool allow_keys)
 {
     [[gnu::cleanup(table_fini)]] struct table keys = {0};
-    bool ok = true;
 
     cursor_skip_spaces(cursor);
-    while (ok && !cursor_is_at_end(cursor)) {
-        ok = words_parse_next(words, cursor, allow_keys);
-        if (ok)
-            ok = add_key(&keys, &words->list[words->count - 1], cursor);
+    while (!cursor_is_at_end(cursor)) {
+        if (!words_parse_next(words, cursor, allow_keys))
+            return false;
+        if (!add_key(&keys, &words->list[words->count - 1], cursor))
+            return false;
     }
-
-    return ok;
+    return true;
 }
 
 bool words_contain_nul(const struct words *words, const struct vars *vars)

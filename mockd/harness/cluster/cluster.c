@@ -252,12 +252,11 @@ const struct vars *mockd_passwords(const struct mockd *cluster)
 static void add_configured_passwords(struct log *log, struct bytes config)
 {
     while (config.size > 0) {
-        struct directive line;
+        [[gnu::cleanup(directive_fini)]] struct directive line;
 
         directive_parse(&line, bytes_next_token(&config, '\n'));
         if (line.joined.size > 0 && config_find(bytes_of(line.name)) == CONFIG_REQUIREPASS)
             password_add(&log->passwords, line.joined);
-        directive_fini(&line);
     }
 }
 

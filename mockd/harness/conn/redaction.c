@@ -39,7 +39,7 @@ const struct bytes *redact_request(struct vars *names, const struct bytes *argv,
 
 struct bytes redact_invalid_input(struct bytes input, struct arena *arena)
 {
-    struct resp reader = {0};
+    [[gnu::cleanup(resp_fini)]] struct resp reader = {0};
     struct buffer substitute = {0};
     const struct bytes *argv;
     size_t argc;
@@ -50,7 +50,6 @@ struct bytes redact_invalid_input(struct bytes input, struct arena *arena)
     resp_feed(&reader, input.data, input.size);
     if (resp_next_request(&reader, &argv, &argc) == RESP_ERROR)
         resp_add_minimal_invalid_input(&reader, &substitute);
-    resp_fini(&reader);
     return arena_move_buffer(arena, &substitute);
 }
 

@@ -201,7 +201,6 @@ static bool cmd_save(struct control *control, struct client *client, struct args
 {
     [[gnu::cleanup(buffer_fini)]] struct buffer path_or_error = {0};
     const char *path;
-    bool is_saved;
 
     if (args_peek(args) == NULL)
         return args_fail_expected(args, "a file name");
@@ -209,13 +208,11 @@ static bool cmd_save(struct control *control, struct client *client, struct args
     if (!args_expect_end(args))
         return false;
 
-    is_saved = control->host->save(control->host->ctx, path, &path_or_error);
-    if (is_saved)
-        reply_text(&client->out, path_or_error.data);
-    else
-        args_fail(args, "%s", path_or_error.data);
+    if (!control->host->save(control->host->ctx, path, &path_or_error))
+        return args_fail(args, "%s", path_or_error.data);
 
-    return is_saved;
+    reply_text(&client->out, path_or_error.data);
+    return true;
 }
 
 /* Implements `keep-requests`. Replies with 1 if the current cluster already keeps them, and otherwise 0. */
@@ -283,7 +280,7 @@ static bool cmd_extend_refusal(struct control *control, struct client *client, s
 {
     const struct node_action *refuse = node_action_find("refuse");
     struct mockd *cluster = control->cluster;
-    struct arena arena = {0};
+    [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
     int64_t extension_us;
     const char *step_text;
 
@@ -306,7 +303,6 @@ static bool cmd_extend_refusal(struct control *control, struct client *client, s
             step_postpone_undo(cluster, extension_us, refuse->undo, mockd_node_name(cluster, i));
     }
 
-    arena_fini(&arena);
     reply_status(&client->out, "OK");
     return true;
 }

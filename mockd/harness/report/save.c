@@ -502,7 +502,7 @@ static void add_cluster_step(struct writer *writer, struct buffer *out)
         duration_print(options->link_delay_us, out);
 
     while (config.size > 0) {
-        struct directive line;
+        [[gnu::cleanup(directive_fini)]] struct directive line;
 
         directive_parse(&line, bytes_next_token(&config, '\n'));
         if (line.name != NULL && config_find(bytes_of(line.name)) != CONFIG_REQUIREPASS) {
@@ -511,7 +511,6 @@ static void add_cluster_step(struct writer *writer, struct buffer *out)
         } else if (line.joined.size > 0) {
             buffer_printf(out, " config.requirepass=%s", password_add(&writer->passwords, line.joined));
         }
-        directive_fini(&line);
     }
 }
 

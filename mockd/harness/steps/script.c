@@ -11,7 +11,6 @@ int step_parse_script(int nodes, const char *script, struct mockd_step **steps, 
     struct mockd_step **tail = steps;
     struct bytes rest = bytes_of(script);
     [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
-    int rc = 0;
 
     *steps = NULL;
     *outcome = (struct step_outcome){0};
@@ -26,16 +25,14 @@ int step_parse_script(int nodes, const char *script, struct mockd_step **steps, 
         step = step_parse_line(nodes, arena_copy(&arena, text).data, outcome);
         if (step == NULL) {
             outcome->line = line;
-            rc = MOCKD_INVALID;
-            break;
+            return MOCKD_INVALID;
         }
 
         step->line = line;
         *tail = step;
         tail = &step->next;
     }
-
-    return rc;
+    return 0;
 }
 
 /* Prints a message such as "mockd: line 2: failed step: crash A: A is down" to stderr. */
@@ -45,7 +42,7 @@ static void print_failure(const char *script, int rc, const struct step_outcome 
     struct bytes step_text = rest;
     [[gnu::cleanup(buffer_fini)]] struct buffer message = {0};
     [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
-    struct vars passwords = {0};
+    [[gnu::cleanup(vars_fini)]] struct vars passwords = {0};
     bool has_several_lines;
 
     for (int line = 1; line <= outcome->line; line++)
@@ -66,7 +63,6 @@ static void print_failure(const char *script, int rc, const struct step_outcome 
         buffer_add_text(&message, outcome->message);
 
     text_printf(stderr, "mockd: %s\n", message.data);
-    vars_fini(&passwords);
 }
 
 void step_report_outcome(const char *script, int rc, const struct step_outcome *outcome,

@@ -513,16 +513,16 @@ void mockd_step_mark_passwords(struct redaction *redaction, struct bytes line)
 
 const char *step_redact(struct vars *passwords, struct bytes line, struct arena *arena)
 {
-    struct redaction redaction;
+    [[gnu::cleanup(redaction_fini)]] struct redaction redaction;
 
     redaction_init(&redaction, passwords);
     mockd_step_mark_passwords(&redaction, line);
     password_add_all(passwords, &redaction.passwords);
 
     /* A recording replays any step that has no password of its own, so its text must not change. */
-    line = redaction.marks.count > 0 ? redaction_apply(&redaction, line, arena) : arena_copy(arena, line);
-    redaction_fini(&redaction);
-    return line.data;
+    if (redaction.marks.count == 0)
+        return arena_copy(arena, line).data;
+    return redaction_apply(&redaction, line, arena).data;
 }
 
 int step_run_with(struct mockd *cluster, struct mockd_step *step, step_run_fn *run,

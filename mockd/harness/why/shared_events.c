@@ -77,12 +77,11 @@ static void add_fault_event(struct shared_events *shared, const struct log_event
 
 static void add_node_change(struct shared_events *shared, const struct log_event *change)
 {
-    struct buffer key = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer key = {0};
     struct event_list *series;
 
     buffer_printf(&key, "%s %s", change->node, change->word);
     series = table_find_or_add(&shared->series, buffer_bytes(&key), sizeof(*series));
-    buffer_fini(&key);
 
     event_list_add(series, change, &shared->arena);
     event_list_add(&shared->node_changes, change, &shared->arena);

@@ -385,20 +385,18 @@ void why_explain_run(const struct mockd *cluster, struct diagnosis_list *out)
 
 static void log_diagnoses(struct mockd *cluster)
 {
-    struct diagnosis_list diagnoses = {0};
-    struct buffer lines = {0};
+    [[gnu::cleanup(diagnosis_list_fini)]] struct diagnosis_list diagnoses = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer lines = {0};
 
     /* Generate every diagnosis before logging any, because log_event invalidates pointers into the log. */
     why_explain_run(cluster, &diagnoses);
     diagnosis_list_print(&diagnoses, DIAGNOSIS_FORMAT_LOG, &lines);
-    diagnosis_list_fini(&diagnoses);
 
     for (char *rest = lines.data; rest != NULL && *rest != '\0';) {
         const char *line = strsep(&rest, "\n");
 
         log_event(&cluster->log, EVENT_NOTE, .word = "why", .text = line);
     }
-    buffer_fini(&lines);
 }
 
 void mockd_end_log(struct mockd *cluster)

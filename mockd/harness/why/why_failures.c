@@ -385,13 +385,12 @@ static void collect_failures(const struct mockd *cluster, struct table *failures
 static struct failure *find_retried_failure(const struct mockd *cluster, struct table *failures,
                                             const struct client *client)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
     struct failure *failure;
 
     /* Look up the failure that would be logged if the ADDJOB timed out now. */
     explain_missing_replicas(cluster, client->job, TENSE_PAST, &text);
     failure = table_find(failures, buffer_bytes(&text));
-    buffer_fini(&text);
 
     if (failure == NULL || failure->is_noted)
         return NULL;

@@ -216,7 +216,7 @@ bool config_load_options(struct config_loader *loader, struct bytes lines)
     bool is_valid = true;
 
     while (is_valid && lines.size > 0) {
-        struct directive directive;
+        [[gnu::cleanup(directive_fini)]] struct directive directive;
 
         is_valid = directive_parse(&directive, bytes_next_token(&lines, '\n'));
         if (!is_valid)
@@ -225,7 +225,6 @@ bool config_load_options(struct config_loader *loader, struct bytes lines)
             store_value(loader->config, &directive);
         else if (directive.name != NULL)
             is_valid = run_directive(loader, &directive, &error);
-        directive_fini(&directive);
     }
 
     if (!is_valid)

@@ -132,17 +132,14 @@ static bool load_node_directories(struct instance *instance)
 
     for (int i = 0; i < count; i++) {
         struct disk *disk = &instance->disks[i];
-        struct buffer directory = {0};
+        [[gnu::cleanup(buffer_fini)]] struct buffer directory = {0};
         char name[NODE_NAME_SIZE];
-        bool ok;
 
         node_name_format(i, name);
         buffer_printf(&directory, "%s", settings->directory);
         if (count > 1)
             buffer_printf(&directory, "/%s", name);
-        ok = load_node_directory(settings, disk, directory.data);
-        buffer_fini(&directory);
-        if (!ok)
+        if (!load_node_directory(settings, disk, directory.data))
             return false;
 
         if (disk_get_contents(disk, DISK_JOBS).size > 0)

@@ -226,7 +226,7 @@ static void run_step(void *ctx, struct http_response *response, struct bytes bod
 {
     struct instance *instance = ctx;
     struct web_step *step = xcalloc(1, sizeof(*step));
-    struct buffer request = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer request = {0};
 
     *step = (struct web_step){
         .task.run = web_step_run, .response = response, .conn = control_connect(instance->control)};
@@ -236,7 +236,6 @@ static void run_step(void *ctx, struct http_response *response, struct bytes bod
     /* Send the whole step to the control port as a single argument. */
     reply_bulk_array(&request, &body, 1);
     mockd_send(step->conn, request.data, request.size);
-    buffer_fini(&request);
 
     loop_start_task(instance->loop, &step->task);
 }

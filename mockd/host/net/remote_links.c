@@ -89,12 +89,11 @@ static void send_message(struct connection *connection, struct bus_message *base
 {
     struct remote_link *link = connection->link;
     const struct message *message = container_of(base, struct message, base);
-    struct buffer bytes = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer bytes = {0};
 
     message_log_arrival(message, link->bus->log);
     wire_write_message(&bytes, message);
     bufferevent_write(link->stream, bytes.data, bytes.size);
-    buffer_fini(&bytes);
     base->free(base);
 }
 

@@ -97,7 +97,7 @@ static int replace_file(struct disk_backend *backend, struct bytes bytes)
 {
     char *real_path = realpath(backend->path, NULL);
     const char *path = real_path != NULL ? real_path : backend->path;
-    struct buffer temp_path = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer temp_path = {0};
     int fd, rc;
 
     buffer_printf(&temp_path, "%s.mockd-tmp", path);
@@ -121,7 +121,6 @@ static int replace_file(struct disk_backend *backend, struct bytes bytes)
     backend->size = bytes.size;
 
 out:
-    buffer_fini(&temp_path);
     free(real_path);
     return rc;
 }

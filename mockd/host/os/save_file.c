@@ -10,13 +10,12 @@ static const struct output_kind recording = {.header_pattern = "^" SAVE_TITLE,
 
 int mockd_save(struct mockd *cluster, const char *path, char *error, size_t error_size)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
 
     recording_write_scenario(cluster, &text);
 
     const char *reason = output_write(path, &recording, buffer_bytes(&text));
 
-    buffer_fini(&text);
     if (reason == NULL)
         return 0;
     snprintf(error, error_size, "cannot save %s: %s", path, reason);

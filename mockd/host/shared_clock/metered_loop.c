@@ -48,8 +48,7 @@ static bool is_predictable(struct event_base *base)
 
 static bool is_any_descriptor_ready(struct event_base *base)
 {
-    struct buffer buffer = {0};
-    bool is_ready = false;
+    [[gnu::cleanup(buffer_fini)]] struct buffer buffer = {0};
 
     event_base_foreach_event(base, add_descriptor, &buffer);
 
@@ -59,10 +58,9 @@ static bool is_any_descriptor_ready(struct event_base *base)
     poll(entries, count, 0);
     for (size_t i = 0; i < count; i++) {
         if ((entries[i].revents & ~POLLNVAL) != 0) /* epoll forgets a descriptor that has been closed */
-            is_ready = true;
+            return true;
     }
-    buffer_fini(&buffer);
-    return is_ready;
+    return false;
 }
 
 /* Returns true if an iteration of the event loop would run a callback. */

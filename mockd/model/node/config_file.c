@@ -310,22 +310,20 @@ static bool apply_option(const struct directive *directive, struct config *confi
 
 bool config_apply_lines(struct config *config, struct bytes lines)
 {
-    bool is_valid = true;
+    while (lines.size > 0) {
+        [[gnu::cleanup(directive_fini)]] struct directive directive;
 
-    while (is_valid && lines.size > 0) {
-        struct directive directive;
-
-        is_valid = directive_parse(&directive, bytes_next_token(&lines, '\n'));
-        if (is_valid && directive.name != NULL)
-            is_valid = apply_option(&directive, config);
-        directive_fini(&directive);
+        if (!directive_parse(&directive, bytes_next_token(&lines, '\n')))
+            return false;
+        if (directive.name != NULL && !apply_option(&directive, config))
+            return false;
     }
-    return is_valid;
+    return true;
 }
 
 bool config_lines_are_valid(struct bytes lines)
 {
-    struct config config;
+    [[gnu::cleanup(config_fini)]] struct config config;
 
     config_init(&config);
 
@@ -335,7 +333,6 @@ bool config_lines_are_valid(struct bytes lines)
         if (!config_is_default(&config, name))
             is_valid = false;
     }
-    config_fini(&config);
     return is_valid;
 }
 
@@ -408,7 +405,7 @@ int config_file_save(const struct config *config, struct disk *disk)
     /* As in Disque, a setting replaces its first line, and comments and `include` stay where they are. */
     while (old_text.size > 0) {
         struct bytes line = bytes_next_token(&old_text, '\n');
-        struct directive old;
+        [[gnu::cleanup(directive_fini)]] struct directive old;
         bool is_setting = directive_parse(&old, line) && old.name != NULL;
         int name = is_setting ? config_find(bytes_of(old.name)) : -1;
 
@@ -418,7 +415,6 @@ int config_file_save(const struct config *config, struct disk *disk)
             add_setting(config, (enum config_name)name, &old, &text);
             is_written[name] = true;
         }
-        directive_fini(&old);
     }
 
     for (enum config_name name = 0; name < CONFIG_COUNT; name++) {

@@ -183,7 +183,7 @@ struct node_lines {
 /* Parses a whole file. The caller must free lines->list, even after an error. */
 static struct nodes_conf_error parse_file(struct bytes file, struct node_lines *lines)
 {
-    struct buffer text = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
     struct nodes_conf_error error = {0};
     size_t capacity = file.size / NODE_ID_SIZE + 1; /* every valid line contains an ID */
 
@@ -203,7 +203,6 @@ static struct nodes_conf_error parse_file(struct bytes file, struct node_lines *
         if (line->is_self)
             lines->self = line;
     }
-    buffer_fini(&text);
 
     if (error.message == NULL && lines->self == NULL)
         error.message = "no line has the flag myself; restore that line, or remove the file";

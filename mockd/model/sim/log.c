@@ -246,7 +246,7 @@ static struct old_event_survey survey_old_events(const struct log *log)
 {
     size_t count = log->archive.half.events.count + log->older.events.count;
     struct old_event_survey survey = {count, xcalloc(count, sizeof(bool)), xcalloc(count, sizeof(size_t))};
-    struct log_polls polls = {.is_idle = survey.is_idle};
+    [[gnu::cleanup(log_polls_fini)]] struct log_polls polls = {.is_idle = survey.is_idle};
     struct old_events old = {0};
 
     for (size_t i = 0; i < count; i++) {
@@ -257,7 +257,6 @@ static struct old_event_survey survey_old_events(const struct log *log)
         survey.sizes[i] = EVENT_BASE_SIZE + log_store_measure(&event);
     }
 
-    log_polls_fini(&polls);
     buffer_fini(&old.arguments);
     return survey;
 }

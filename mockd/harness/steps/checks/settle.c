@@ -316,7 +316,7 @@ bool step_parse_settle(struct args *args, struct mockd_step *step)
 /* Waits for a timed fault to end. Clearing it would spare the program the rest of the outage. */
 static int wait_for_fault(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
-    struct buffer remaining = {0};
+    [[gnu::cleanup(buffer_fini)]] struct buffer remaining = {0};
 
     if (step_wait(cluster, step, outcome) == MOCKD_AGAIN)
         return MOCKD_AGAIN;
@@ -327,7 +327,6 @@ static int wait_for_fault(struct mockd *cluster, struct mockd_step *step, struct
                    &remaining);
     step_set_expected(outcome, "`%s` to end", fault.text);
     step_set_actual(outcome, "%s of it left", remaining.data);
-    buffer_fini(&remaining);
 
     /* A connection fault such as `always : crash here for 1s` can start timed faults forever. */
     const char *ongoing = client_faults_find_ongoing(cluster->client_faults);
