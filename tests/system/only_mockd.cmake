@@ -1,6 +1,6 @@
 # Checks that mockd and disque-server can be built, installed and started with libevent as their only dependency.
 set(dir ${BINARY}/only_mockd)
-file(REMOVE_RECURSE ${dir}/prefix ${dir}/pkgconfig ${dir}/install_manifest.txt)
+file(REMOVE_RECURSE ${dir}) # core.cmake takes every object in it
 
 include(${SOURCE}/tests/support/run.cmake)
 
@@ -10,7 +10,7 @@ string(STRIP "${output}" found)
 file(COPY ${found}/libevent_core.pc ${found}/libevent_extra.pc DESTINATION ${dir}/pkgconfig)
 set(ENV{PKG_CONFIG_LIBDIR} ${dir}/pkgconfig)
 
-run("cannot configure" ${CMAKE_COMMAND} --fresh -S ${SOURCE} -B ${dir} -G Ninja -DMOCKD_SERVER_ONLY=ON)
+run("cannot configure" ${CMAKE_COMMAND} -S ${SOURCE} -B ${dir} -G Ninja -DMOCKD_SERVER_ONLY=ON)
 if(NOT EXISTS ${dir}/install_manifest.txt)
     message(SEND_ERROR "install_manifest.txt does not exist yet, so sudo cmake --install would create it as root")
 endif()

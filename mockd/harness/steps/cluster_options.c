@@ -40,6 +40,9 @@ static bool parse_duration_option(struct args *args, int64_t *duration_us)
 
 static bool parse_link_delay(struct args *args, struct mockd_options *options)
 {
+    options->link_delay_us = 0;
+    options->internal_latency_clock = MOCKD_CLOCK_DEFAULT;
+
     if (args_consume_keyword(args, "wall"))
         options->internal_latency_clock = MOCKD_CLOCK_WALL;
     else if (args_consume_keyword(args, "auto"))

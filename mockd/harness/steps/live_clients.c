@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Runs the steps of a served cluster, whose clients act in real time. Decides when a waiting step gives them
  * that time, and when it lets the clock skip ahead. */
+#include "mockd/base/time_units.h"
 #include "mockd/harness/cluster/auto_clock/auto_clock.h"
 #include "mockd/harness/conn/loop.h"
 #include "mockd/harness/steps/background.h"
@@ -12,9 +13,9 @@
 #include <sys/param.h>
 
 enum {
-    CLIENT_POLL_US = 10000,      /* polling interval while clients can act at any time */
-    IN_FLIGHT_US = 10000,        /* real time that `drain` allows for requests that were already sent */
-    REAL_WAIT_MAX_US = 10000000, /* maximum real time to wait for clients before advancing the clock */
+    CLIENT_POLL_US = 10000,            /* polling interval while clients can act at any time */
+    IN_FLIGHT_US = 10000,              /* real time that `drain` allows for requests that were already sent */
+    REAL_WAIT_MAX_US = 10 * SECOND_US, /* maximum real time to wait for clients before advancing the clock */
 };
 
 /* Returns how much real time `hits` or `expect` gives external clients to satisfy its condition. */

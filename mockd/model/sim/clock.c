@@ -2,6 +2,7 @@
 #include "mockd/model/sim/clock.h"
 
 #include "mockd/base/bytes.h"
+#include "mockd/base/time_units.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -11,7 +12,7 @@
 enum { IN_ORDER_AHEAD_MAX_US = 2000 };
 
 /* A host fires the quiet ticks without a break, and must still get to read its sockets. */
-#define QUIET_MAX_US INT64_C(10000000)
+#define QUIET_MAX_US (10 * SECOND_US)
 
 /* Timers beyond this are distant. It exceeds QUIET_MAX_US, or clock_next_event_us would sort them at once. */
 #define DISTANT_US (2 * QUIET_MAX_US)

@@ -22,9 +22,9 @@
 #define ALLOW_MORE_TIME "allow more time with `within`."
 
 enum {
-    OTHER_QUEUES_MAX = 3,     /* maximum number of queues listed after the obstacle */
-    RECENT_US = 10000000,     /* real time for which a delivery counts as recent */
-    LONG_HOLD_US = SECOND_US, /* a shorter hold does not explain a timeout if the job is being retried */
+    OTHER_QUEUES_MAX = 3,       /* maximum number of queues listed after the obstacle */
+    RECENT_US = 10 * SECOND_US, /* real time for which a delivery counts as recent */
+    LONG_HOLD_US = SECOND_US,   /* a shorter hold does not explain a timeout if the job is being retried */
 };
 
 /* ---- Finding the job to blame ---- */

@@ -144,6 +144,7 @@ static void assert_parses_to(const char *word, struct mockd_options options, str
     assert_int_equal(options.seed, expected.seed);
     assert_int_equal(options.clock, expected.clock);
     assert_int_equal(options.link_delay_us, expected.link_delay_us);
+    assert_int_equal(options.internal_latency_clock, expected.internal_latency_clock);
     assert_int_equal(options.idle_timeout_us, expected.idle_timeout_us);
     assert_int_equal(options.no_jitter, expected.no_jitter);
     assert_int_equal(options.no_join, expected.no_join);
