@@ -1,6 +1,6 @@
 # Checks that the core library uses only libc's memory, string and numeric functions. It must not open files or sockets,
 # start threads, or read the system's clock or random source. It may write to stderr to report mistakes in a test.
-set(pure "abort|calloc|free|malloc|realloc|qsort|str[a-z]+|mem[a-z]+|v?snprintf|reg(comp|error|exec|free)|\
+set(pure "abort|bsearch|calloc|free|malloc|realloc|qsort|str[a-z]+|mem[a-z]+|v?snprintf|reg(comp|error|exec|free)|\
 inet_(ntop|pton)|fnmatch|fprintf|fwrite|stderr|__[a-z0-9_]+|_GLOBAL_OFFSET_TABLE_|__popcountdi2|mockd_[a-z_]+")
 
 include(${SOURCE}/tests/support/run.cmake)
