@@ -38,12 +38,12 @@ static bool counts_real_time(const struct mockd_step *step)
         return false;
     case TIME_WALL:
         return !step->has_within; /* `within` is in the clock's time, which may run at any speed */
-    case TIME_AUTO:
-        return true;
     case TIME_MANUAL:
         return !step->needs_cluster_time; /* a verdict in its time must not depend on the machine */
+    case TIME_AUTO:
+        break;
     }
-    unreachable();
+    return true;
 }
 
 static bool counts_cluster_time(const struct mockd_step *step)
