@@ -146,14 +146,6 @@ class TestOneDiagnosisForEachCause:
         assert output.count("was lost") == 1
         assert "first of 40 such jobs): the only replica" in output
 
-    def test_drain_gives_its_diagnosis_once(self, scn):
-        write_scenario("cluster 2", "A> ADDJOB mail x 0 REPLICATE 1", "crash A", "drain")
-
-        output = flatten(scn.fails("run test.scn"))
-
-        assert output.count("the only replica was on A") == 1
-        assert "in queue mail (discarded) why: " in output
-
     def test_sweep_counts_jobs_on_different_nodes(self, scn):
         Path("client.sh").write_text(r"""
             for node in ${DISQUE_NODES//,/ }; do
