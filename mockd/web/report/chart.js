@@ -173,14 +173,15 @@ class Chart {
     onScroll() {
         const { scrollTop, scrollHeight, clientHeight } = this.root;
         const bottom = Math.min(scrollTop + clientHeight, this.layout.height);
+        const showsEnd = scrollTop + clientHeight >= scrollHeight - ROW;
 
-        /* When the viewport grows, the browser scrolls up to keep it filled, which is no request to follow. */
-        if (scrollTop !== this.expectedTop) {
-            const mayFollow = this.isAtEnd || scrollTop > this.expectedTop;
-
-            this.isAtEnd = mayFollow && scrollTop + clientHeight >= scrollHeight - ROW;
-            this.expectedTop = scrollTop;
+        /* The browser also scrolls by itself: up when the viewport grows, and down when it shrinks again. */
+        if (scrollTop > this.expectedTop) {
+            this.isAtEnd ||= showsEnd;
+        } else if (scrollTop < this.expectedTop) {
+            this.isAtEnd &&= showsEnd;
         }
+        this.expectedTop = scrollTop;
         this.strip.updateThumb();
         if (scrollTop < this.drawn.top || bottom > this.drawn.bottom) {
             this.scheduleDraw();
