@@ -1,5 +1,5 @@
 # Tests of the HTML reports and mockd's web UI in Chromium.
-find_program(CHROMIUM chromium)
+find_program(CHROMIUM NAMES chromium-headless-shell chromium)
 
 # Adds the tests in the files NAME.py that follow `program`, which is the target that they run.
 function(add_browser_tests program)

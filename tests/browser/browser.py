@@ -66,7 +66,7 @@ class Browser:
         command_read, command_write = os.pipe()
         response_read, response_write = os.pipe()
         arguments = [
-            shutil.which("chromium") or "chromium",
+            shutil.which("chromium-headless-shell") or "chromium",  # the former needs 40% less CPU time
             "--headless=new",
             "--remote-debugging-pipe",
             "--disable-gpu",
@@ -80,8 +80,8 @@ class Browser:
         if os.getuid() == 0:
             arguments.append("--no-sandbox")  # Chromium's sandbox does not support running as root
 
-        # Duplicate the pipes to descriptors 8 and 9 first, because either may already be using 3 or 4.
-        shell = f'exec 8<&{command_read} 9>&{response_write} && exec 3<&8 4>&9 8<&- 9>&- && exec "$0" "$@"'
+        # The second pipe has the higher descriptors, so the first redirection cannot overwrite it.
+        shell = f'exec "$0" "$@" 3<&{command_read} 4>&{response_write}'
         process = subprocess.Popen(
             ["bash", "-c", shell, *arguments],
             pass_fds=(command_read, response_write),

@@ -12,7 +12,6 @@ add_stand_in(stand_in)
 add_stand_in(stand_in_misplaced_loop MISPLACES_LOOP)
 add_stand_in(stand_in_failing FAILS_TO_START)
 
-include(CheckLinkerFlag)
 check_linker_flag(C -static MOCKD_HAS_STATIC_LIBC)
 if(MOCKD_HAS_STATIC_LIBC)
     add_stand_in(stand_in_static)
