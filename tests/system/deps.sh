@@ -30,6 +30,10 @@ INSTALL_DEPS=no "$deps" absent-package >output 2>&1
 grep -q absent-package output
 [ "$(grep -c 'PASSWORD PROMPT' output)" -eq 0 ]
 
+# Python would import any directory, such as this project's coverage/.
+mkdir absent
+INSTALL_DEPS=no "$deps" python3-absent 2>&1 | grep -q python3-absent
+
 stub sudo 'exec "$@"'
 stub apt-get 'echo APT OUTPUT; echo APT WARNING >&2'
 INSTALL_DEPS=yes "$deps" absent-package >output 2>&1
