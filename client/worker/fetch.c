@@ -200,11 +200,7 @@ static size_t choose_first_queue(const struct disq_worker *worker, const struct 
 /* Continues the hold on a job that has been delivered again, and frees that second delivery. */
 static void renew_job(struct disq_worker *worker, struct held *held, struct disq_job *redelivery)
 {
-    /* The reply to a pending WORKING would undo the renewal. Once the job has forgotten that call, a NACK
-     * can no longer prevent its resend. */
-    if (held->heartbeat != NULL)
-        held->heartbeat->is_superseded = true;
-    held->heartbeat = NULL;
+    held->heartbeat = NULL; /* its reply would undo the renewal */
 
     /* The heartbeats have not been reaching this node, whose retry timer started when it queued the job. */
     disq_deliveries_move(disq_job_get_delivery(held->job), disq_job_get_delivery(redelivery)->node);
@@ -230,13 +226,16 @@ static void hold_batch(struct disq_worker *worker, struct disq_job *jobs)
         job->next = NULL;
 
         if (earlier != NULL) {
-            /* A retry delay lasts only as long as its heartbeats, or the job could expire while it waits. */
-            bool ends_delay = disq_held_is_delayed(earlier) && earlier->heartbeat_at_us == DISQ_NEVER;
-
-            if (!ends_delay) {
+            /* The job is about to forget a pending WORKING, whose resend a NACK can then no longer prevent.
+             */
+            if (earlier->heartbeat != NULL)
+                earlier->heartbeat->is_superseded = true;
+            if (!disq_held_is_delayed(earlier)) {
                 renew_job(worker, earlier, job);
                 continue;
             }
+
+            /* Every delivery counts toward max_deliveries, so it ends a retry delay. */
             worker->counts.failed++;
             disq_worker_release_job(worker, earlier);
         }

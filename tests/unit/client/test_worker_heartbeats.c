@@ -94,15 +94,16 @@ CLUSTER_TEST(heartbeats_move_to_node_that_redelivered_job, struct worker_fixture
     assert_int_equal(f->handler.calls, 1);
 }
 
-CLUSTER_TEST(redelivery_does_not_shorten_delay_with_heartbeats, struct worker_fixture *f)
+CLUSTER_TEST(redelivery_ends_delay_despite_heartbeats, struct worker_fixture *f)
 {
     lose_heartbeats_to_b(f);
     f->handler = (struct handler){.calls_to_retry = 1, .retry_delay_s = 60};
     start_worker(f);
     run_until_handled(f, 2);
 
-    assert_true(f->retry_expiries > 0);
-    assert_in_range(elapsed_us(f), 60 * SECONDS, 63 * SECONDS);
+    /* B requeues the job after its RETRY of 10 s, and the worker finds it there within seconds. */
+    assert_int_equal(f->retry_expiries, 1);
+    assert_in_range(elapsed_us(f), 10 * SECONDS, 13 * SECONDS);
 }
 
 /* The retry timer starts when the job is queued, not when it is delivered. */
