@@ -470,11 +470,15 @@ void background_describe_wait(const struct background_client *client, struct ste
         buffer_printf(&progress, "sent %" PRIu64 " of %" PRIu64 " ADDJOBs", client->count, config->count);
 
     step_set_expected(outcome, "`%s` to finish", client->entry->text);
-    if (mockd_node_is_up(client->cluster, config->node))
+    if (mockd_node_is_up(client->cluster, config->node)) {
         step_set_actual(outcome, "%s; it has %s", client->entry->unfinished, progress.data);
-    else
-        step_set_actual(outcome, "still waiting for %s, which is down; it has %s",
-                        mockd_node_name(client->cluster, config->node), progress.data);
+        return;
+    }
+
+    step_set_actual(outcome, "still waiting for %s, which is down; it has %s",
+                    mockd_node_name(client->cluster, config->node), progress.data);
+    if (!config->is_consumer)
+        step_add_remedy(outcome, "End the outage in time with `for`, or add the jobs before the fault.");
 }
 
 bool background_has_consumer(const struct mockd *cluster, struct bytes queue)

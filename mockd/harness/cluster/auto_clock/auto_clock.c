@@ -311,18 +311,17 @@ struct skip_limit auto_clock_get_limit(struct auto_clock *auto_clock)
     return hold != NULL ? (struct skip_limit){.hold = hold} : get_limit_without_holds(auto_clock);
 }
 
-bool auto_clock_has_unlimited_hold(const struct auto_clock *auto_clock, int64_t added_by_us)
+int64_t auto_clock_get_oldest_hold_us(const struct auto_clock *auto_clock)
 {
     const struct mockd *cluster = auto_clock->cluster;
 
-    if (cluster->options.handler_timeout_us != 0)
-        return false;
+    if (list_is_empty(&auto_clock->holds.by_receipt))
+        return 0;
 
-    LIST_FOR_EACH (const struct hold, hold, &auto_clock->holds.by_receipt, by_receipt) {
-        if (ledger_find_open_job(cluster->ledger, &hold->id)->added_at_us <= added_by_us)
-            return true;
-    }
-    return false;
+    const struct hold *oldest = container_of(auto_clock->holds.by_receipt.next, struct hold, by_receipt);
+
+    /* The hold's own times start over at each WORKING. */
+    return cluster->loop->real_us - ledger_find_open_job(cluster->ledger, &oldest->id)->delivered_real_us;
 }
 
 bool auto_clock_give_up_on_holds(struct auto_clock *auto_clock, int64_t held_us)

@@ -13,20 +13,22 @@
 
 #include <sys/param.h>
 
-#define REAL_LIMIT_US     MINUTE_US
-#define REAL_EXTRA_MAX_US (5 * MINUTE_US)  /* what skips and timed faults may add to it */
-#define IDLE_LIMIT_US     (20 * MINUTE_US) /* four times the default RETRY */
-#define WAITS_LIMIT_US    (30 * DAY_US)
+#define STALL_MAX_US      (30 * DAY_US)
+#define IDLE_MAX_US       (20 * MINUTE_US) /* four times the default RETRY */
+#define FAULT_REAL_MAX_US (5 * MINUTE_US)
+#define LONG_HOLD_US      (10 * SECOND_US)
+
+/* Each heartbeat starts another wait for RETRY, so short waits would use up the count during one backoff. */
+#define WAIT_MIN_US (5 * MINUTE_US)
 
 /* Recognizing a wait takes a pass over the jobs, so it is sampled. The odd interval keeps the samples from
  * all falling on the instants at which a worker is between two polls. */
 #define SAMPLE_INTERVAL_US (MINUTE_US + 13000)
 
-#define LAST_SECONDS_US      (5 * SECOND_US)
-#define HOLD_MIN_US          (SECOND_US / 2) /* a quick handler may be about to end a younger hold */
-#define EXTRA_MINUTE_HOLD_US (10 * SECOND_US)
+#define LAST_SECONDS_US (5 * SECOND_US)
+#define HOLD_MIN_US     (SECOND_US / 2) /* a quick handler may be about to end a younger hold */
 
-enum { WAITS_MAX = 100, HANDLED_JOBS_MAX = 10000 };
+enum { WAITS_MAX = 200, HANDLED_JOBS_MAX = 10000 };
 
 /* ---- Whose time counts ---- */
 
@@ -62,112 +64,59 @@ static bool tracks_waits(const struct mockd_step *step)
     return step->time_mode != TIME_WALL && !step->has_within;
 }
 
-/* ---- Real time ---- */
+/* ---- Progress ---- */
 
-static double get_speed(const struct mockd *cluster, const struct mockd_step *step)
+static void start_stall(const struct mockd *cluster, struct progress *progress)
 {
-    return step->time_mode == TIME_WALL ? cluster->clock->speed : 1;
+    progress->stall = (struct stall){
+        .started_at_us = mockd_now_us(cluster),
+        .wait_ends_at_us = mockd_now_us(cluster),
+        .sample_at_us = mockd_now_us(cluster) + SAMPLE_INTERVAL_US,
+        .started_real_us = cluster->loop->real_us,
+    };
 }
 
-/* Returns the cluster time by which a timed fault must end in order to suspend the real-time limit. */
-static int64_t get_fault_horizon_us(const struct mockd *cluster, const struct mockd_step *step)
+static void start_limit(const struct mockd *cluster, struct mockd_step *step, struct progress_counts counts)
 {
-    int64_t allowed_us = step->progress.stall.started_real_us + REAL_EXTRA_MAX_US - cluster->loop->real_us;
-
-    if (step->time_mode == TIME_MANUAL)
-        return mockd_now_us(cluster); /* no fault ends by itself */
-    return mockd_now_us(cluster) + (int64_t)((double)allowed_us * get_speed(cluster, step));
+    step->progress = (struct progress){
+        .state = PROGRESS_WAITING,
+        .low = counts,
+        .started_at_us = mockd_now_us(cluster),
+        .cluster_time_counts_from_us = mockd_now_us(cluster),
+        .updated_real_us = cluster->loop->real_us,
+    };
+    start_stall(cluster, &step->progress);
+    step->real_deadline_us = cluster->loop->real_us + step->within_us; /* only `within` keeps it there */
 }
 
-/* Accounts for the real time since the previous update. */
-static void postpone_real_limit(const struct mockd *cluster, struct mockd_step *step)
+static bool is_in_first_minute(const struct mockd *cluster, const struct mockd_step *step)
+{
+    if (counts_real_time(step))
+        return cluster->loop->real_us - step->started_real_us < MINUTE_US;
+    return mockd_now_us(cluster) - step->progress.started_at_us < MINUTE_US;
+}
+
+/* In the first minute, any decrease is progress, because a job may add many others. After that, only a new
+ * low is, or a worker that adds each job again would never fail. */
+static void track_jobs(const struct mockd *cluster, struct mockd_step *step, struct progress_counts counts)
 {
     struct progress *progress = &step->progress;
-    struct stall *stall = &progress->stall;
-    int64_t elapsed_us = cluster->loop->real_us - progress->updated_real_us;
-    int64_t latest_us = stall->started_real_us + REAL_EXTRA_MAX_US;
+    bool has_progressed = counts.left < progress->low.left;
 
-    if (!counts_real_time(step))
-        stall->real_limit_starts_us += elapsed_us;
-    else if (progress->is_in_fault) /* the workers get a whole minute to recover */
-        stall->real_limit_starts_us = MIN(cluster->loop->real_us, latest_us);
-    else if (step->is_skipping)
-        stall->real_limit_starts_us = MIN(stall->real_limit_starts_us + elapsed_us, latest_us);
+    if (has_progressed)
+        start_stall(cluster, progress);
+
+    if (has_progressed || is_in_first_minute(cluster, step))
+        progress->low = counts;
+    else if (progress->is_in_fault) /* a correct worker may retry its whole backlog during an outage */
+        progress->low.handled = counts.handled;
 }
 
-static int64_t get_real_deadline_us(const struct mockd_step *step)
-{
-    const struct stall *stall = &step->progress.stall;
-
-    if (step->has_within)
-        return step->real_deadline_us;
-    return stall->real_limit_starts_us + REAL_LIMIT_US + (stall->has_extra_minute ? MINUTE_US : 0);
-}
-
-static bool is_out_of_real_time(const struct mockd *cluster, const struct mockd_step *step)
-{
-    return counts_real_time(step) && cluster->loop->real_us >= get_real_deadline_us(step);
-}
-
-/* Gives the retry of an abandoned job real time, where the step would otherwise fail. */
-static void allow_extra_minute(const struct mockd *cluster, struct mockd_step *step)
-{
-    if (step->time_mode != TIME_AUTO || !is_out_of_real_time(cluster, step))
-        return;
-
-    /* A worker that adds each job again always holds a new one, and needs no retry. */
-    if (auto_clock_has_unlimited_hold(cluster->auto_clock, mockd_now_us(cluster) - EXTRA_MINUTE_HOLD_US))
-        step->progress.stall.has_extra_minute = true;
-}
-
-int64_t progress_get_hold_limit_us(const struct mockd *cluster, const struct mockd_step *step)
-{
-    if (!step->has_within)
-        return step->progress.stall.has_extra_minute ? EXTRA_MINUTE_HOLD_US : CLOCK_NEVER;
-
-    int64_t remaining_us = get_real_deadline_us(step) - cluster->loop->real_us;
-
-    return remaining_us <= MIN(LAST_SECONDS_US, step->within_us / 4) ? HOLD_MIN_US : CLOCK_NEVER;
-}
-
-/* ---- Cluster time ---- */
+/* ---- Waits ---- */
 
 static int64_t get_idle_limit_us(const struct stall *stall)
 {
-    int64_t idle_from_us = stall->is_in_wait ? stall->wait_ends_at_us : stall->sampled_at_us;
-
-    return idle_from_us + IDLE_LIMIT_US - stall->idle_us;
-}
-
-static int64_t get_next_sample_us(const struct stall *stall)
-{
-    return MIN(stall->sampled_at_us + SAMPLE_INTERVAL_US, get_idle_limit_us(stall));
-}
-
-/* Returns the end of the current wait, or the present if there is none. */
-static int64_t find_wait_end_us(const struct mockd *cluster, struct mockd_step *step)
-{
-    struct stall *stall = &step->progress.stall;
-    int64_t fault_ends_at_us = timed_faults_find_longest(cluster, CLOCK_NEVER).ends_at_us;
-    bool have_jobs_changed = cluster->ledger->last_event_at_us >= stall->sampled_at_us;
-
-    if (have_jobs_changed || stall->jobs_wait_until_us <= mockd_now_us(cluster))
-        stall->jobs_wait_until_us = job_wait_find(cluster, step).ends_at_us;
-    return MAX(stall->jobs_wait_until_us, fault_ends_at_us);
-}
-
-static void count_wait(const struct mockd *cluster, struct mockd_step *step)
-{
-    struct progress *progress = &step->progress;
-
-    if (step->has_within)
-        return;
-
-    progress->stall.wait_count++;
-    if (progress->stall.wait_count > WAITS_MAX)
-        progress->state = PROGRESS_OUT_OF_WAITS;
-    else if (mockd_now_us(cluster) - progress->stall.started_at_us > WAITS_LIMIT_US)
-        progress->state = PROGRESS_OUT_OF_DAYS;
+    return stall->wait_ends_at_us + IDLE_MAX_US;
 }
 
 static void sample_waits(const struct mockd *cluster, struct mockd_step *step)
@@ -175,24 +124,24 @@ static void sample_waits(const struct mockd *cluster, struct mockd_step *step)
     struct stall *stall = &step->progress.stall;
     int64_t now_us = mockd_now_us(cluster);
 
-    if (!tracks_waits(step) || now_us < get_next_sample_us(stall))
+    if (!tracks_waits(step) || now_us < stall->sample_at_us)
         return;
 
-    int64_t ends_at_us = find_wait_end_us(cluster, step);
-    bool is_in_wait = ends_at_us > now_us;
+    int64_t fault_ends_at_us = timed_faults_find_longest(cluster, CLOCK_NEVER).ends_at_us;
+    int64_t jobs_wait_until_us = job_wait_find(cluster, step).ends_at_us;
+    int64_t ends_at_us = MAX(fault_ends_at_us, jobs_wait_until_us);
 
-    /* An interval is idle only if no wait touches it, so that sampling never shortens the limit. */
-    if (!is_in_wait && !stall->is_in_wait)
-        stall->idle_us = MIN(stall->idle_us + now_us - stall->sampled_at_us, IDLE_LIMIT_US);
-    stall->sampled_at_us = now_us;
-    stall->is_in_wait = is_in_wait;
-    if (!is_in_wait)
+    if (ends_at_us <= now_us) {
+        /* From the idle limit on, every attempt is a sample, so that a late wait lets the clock skip again.
+         */
+        stall->sample_at_us = MIN(now_us + SAMPLE_INTERVAL_US, get_idle_limit_us(stall));
         return;
+    }
 
-    /* A timer may fire a little early, so the next wait can begin before the expected end of this one. */
-    if (ends_at_us > stall->wait_ends_at_us)
-        count_wait(cluster, step);
-    stall->wait_ends_at_us = ends_at_us;
+    stall->wait_count++;
+    stall->wait_ends_at_us = MAX(ends_at_us, now_us + WAIT_MIN_US);
+    stall->sample_at_us =
+        MIN(stall->wait_ends_at_us + SAMPLE_INTERVAL_US, stall->started_at_us + STALL_MAX_US);
 }
 
 int64_t progress_get_cluster_limit_us(const struct mockd_step *step)
@@ -201,7 +150,7 @@ int64_t progress_get_cluster_limit_us(const struct mockd_step *step)
 
     if (step->has_within)
         return progress->cluster_time_counts_from_us + step->within_us;
-    return MAX(get_idle_limit_us(&progress->stall), progress->cluster_time_counts_from_us + IDLE_LIMIT_US);
+    return MAX(get_idle_limit_us(&progress->stall), progress->cluster_time_counts_from_us + IDLE_MAX_US);
 }
 
 bool progress_allows_skip(const struct mockd *cluster, const struct mockd_step *step)
@@ -209,104 +158,107 @@ bool progress_allows_skip(const struct mockd *cluster, const struct mockd_step *
     return counts_cluster_time(step) || mockd_now_us(cluster) < get_idle_limit_us(&step->progress.stall);
 }
 
-/* ---- Progress ---- */
+/* ---- Real time ---- */
 
-static void start_stall(const struct mockd *cluster, struct progress *progress)
+/* In real time, a fault that would outlast the five minutes gets none of them, so that the step fails soon.
+ */
+static bool is_in_timed_fault(const struct mockd *cluster, const struct mockd_step *step)
 {
-    progress->stall = (struct stall){
-        .started_at_us = mockd_now_us(cluster),
-        .sampled_at_us = mockd_now_us(cluster),
-        .started_real_us = cluster->loop->real_us,
-        .real_limit_starts_us = cluster->loop->real_us,
-    };
+    if (!counts_real_time(step))
+        return timed_faults_exist(cluster, CLOCK_NEVER);
+    if (step->time_mode == TIME_MANUAL)
+        return false; /* no fault ends by itself */
+
+    double speed = step->time_mode == TIME_WALL ? cluster->clock->speed : 1;
+    int64_t allowed_us = FAULT_REAL_MAX_US - step->progress.stall.fault_real_us;
+
+    return timed_faults_exist(cluster, mockd_now_us(cluster) + (int64_t)((double)allowed_us * speed));
 }
 
-static void start_limit(const struct mockd *cluster, struct mockd_step *step, struct progress_counts counts)
+/* Accounts for the real time since the previous update. */
+static void spend_real_time(const struct mockd *cluster, struct mockd_step *step)
 {
     struct progress *progress = &step->progress;
-    int64_t now_us = mockd_now_us(cluster);
+    int64_t elapsed_us = cluster->loop->real_us - progress->updated_real_us;
 
-    *progress = (struct progress){
-        .state = PROGRESS_WAITING,
-        .low = counts,
-        .cluster_time_counts_from_us = now_us,
-        .updated_real_us = cluster->loop->real_us,
-    };
-    start_stall(cluster, progress);
-    step->real_deadline_us = cluster->loop->real_us + step->within_us; /* only `within` keeps it there */
+    progress->updated_real_us = cluster->loop->real_us;
+    if (!counts_real_time(step) || step->is_skipping)
+        return;
 
-    /* An outage may keep the workers from starting. */
-    struct timed_fault outage = timed_faults_find_longest(cluster, get_fault_horizon_us(cluster, step));
-    int64_t outage_real_us = (int64_t)((double)(outage.ends_at_us - now_us) / get_speed(cluster, step));
-
-    progress->first_minute_ends_real_us = cluster->loop->real_us + outage_real_us + MINUTE_US;
-    progress->first_minute_ends_at_us =
-        timed_faults_find_longest(cluster, CLOCK_NEVER).ends_at_us + MINUTE_US;
+    if (progress->is_in_fault)
+        progress->stall.fault_real_us += elapsed_us;
+    else
+        progress->stall.spent_real_us += elapsed_us;
 }
 
-static bool is_in_first_minute(const struct mockd *cluster, const struct mockd_step *step)
+int64_t progress_get_hold_limit_us(const struct mockd *cluster, const struct mockd_step *step)
 {
-    if (counts_real_time(step))
-        return cluster->loop->real_us < step->progress.first_minute_ends_real_us;
-    return mockd_now_us(cluster) < step->progress.first_minute_ends_at_us;
+    if (!step->has_within)
+        return step->progress.stall.spent_real_us >= MINUTE_US ? LONG_HOLD_US : CLOCK_NEVER;
+
+    int64_t remaining_us = step->real_deadline_us - cluster->loop->real_us;
+
+    return remaining_us <= MIN(LAST_SECONDS_US, step->within_us / 4) ? HOLD_MIN_US : CLOCK_NEVER;
 }
 
-static void track_jobs(const struct mockd *cluster, struct mockd_step *step, struct progress_counts counts)
+/* ---- The limits ---- */
+
+static void move_deadlines(const struct mockd *cluster, struct mockd_step *step)
 {
-    struct progress *progress = &step->progress;
-    bool has_progressed = counts.left < progress->low.left;
-
-    if (has_progressed)
-        start_stall(cluster, progress);
-    else if (counts.handled > progress->low.handled)
-        progress->stall.has_handled_jobs = true;
-
-    int64_t horizon_us = counts_real_time(step) ? get_fault_horizon_us(cluster, step) : CLOCK_NEVER;
-
-    progress->is_in_fault = timed_faults_exist(cluster, horizon_us);
-    if (has_progressed || is_in_first_minute(cluster, step))
-        progress->low = counts;
-    else if (progress->is_in_fault)
-        progress->low.handled = counts.handled;
-    else if (!step->has_within && counts.handled >= progress->low.handled + HANDLED_JOBS_MAX)
-        progress->state = PROGRESS_OUT_OF_JOBS;
-}
-
-static void update_deadline(const struct mockd *cluster, struct mockd_step *step)
-{
-    struct progress *progress = &step->progress;
-    int64_t now_us = mockd_now_us(cluster);
-    int64_t sample_at_us = get_next_sample_us(&progress->stall);
+    const struct stall *stall = &step->progress.stall;
+    int64_t real_limit_us = stall->has_long_hold ? 2 * MINUTE_US : MINUTE_US;
 
     if (!counts_cluster_time(step))
-        progress->cluster_time_counts_from_us = now_us;
+        step->progress.cluster_time_counts_from_us = mockd_now_us(cluster);
     step->deadline_us = progress_get_cluster_limit_us(step);
-    step->real_deadline_us = get_real_deadline_us(step);
+    if (!step->has_within)
+        step->real_deadline_us = cluster->loop->real_us + real_limit_us - stall->spent_real_us;
+}
 
-    if (is_out_of_real_time(cluster, step))
-        progress->state = PROGRESS_OUT_OF_REAL_TIME;
-    else if (now_us >= step->deadline_us)
-        progress->state = PROGRESS_OUT_OF_CLUSTER_TIME;
+static enum progress_state check_limits(const struct mockd *cluster, const struct mockd_step *step,
+                                        uint64_t handled)
+{
+    const struct progress *progress = &step->progress;
 
-    /* The step is retried at its deadline at the latest, and the update then moves that. */
-    if (progress->state != PROGRESS_WAITING)
-        step->deadline_us = now_us;
-    else if (tracks_waits(step) && sample_at_us > now_us)
-        step->deadline_us = MIN(step->deadline_us, sample_at_us);
+    if (counts_real_time(step) && cluster->loop->real_us >= step->real_deadline_us)
+        return PROGRESS_OUT_OF_REAL_TIME;
+    if (mockd_now_us(cluster) >= step->deadline_us)
+        return PROGRESS_OUT_OF_CLUSTER_TIME;
+    if (step->has_within)
+        return PROGRESS_WAITING;
+
+    if (progress->stall.wait_count > WAITS_MAX)
+        return PROGRESS_OUT_OF_WAITS;
+    if (tracks_waits(step) && mockd_now_us(cluster) - progress->stall.started_at_us >= STALL_MAX_US)
+        return PROGRESS_OUT_OF_DAYS;
+    if (handled >= progress->low.handled + HANDLED_JOBS_MAX)
+        return PROGRESS_OUT_OF_JOBS;
+    return PROGRESS_WAITING;
 }
 
 void progress_update(const struct mockd *cluster, struct mockd_step *step, struct progress_counts counts)
 {
-    if (step->progress.state == PROGRESS_NOT_STARTED)
+    struct progress *progress = &step->progress;
+    int64_t now_us = mockd_now_us(cluster);
+
+    if (progress->state == PROGRESS_NOT_STARTED)
         start_limit(cluster, step, counts);
 
-    postpone_real_limit(cluster, step);
-    step->progress.updated_real_us = cluster->loop->real_us;
-
+    spend_real_time(cluster, step);
     track_jobs(cluster, step, counts);
     sample_waits(cluster, step);
-    allow_extra_minute(cluster, step);
-    update_deadline(cluster, step);
+    progress->is_in_fault = is_in_timed_fault(cluster, step);
+    if (step->time_mode == TIME_AUTO && auto_clock_get_oldest_hold_us(cluster->auto_clock) >= LONG_HOLD_US)
+        progress->stall.has_long_hold = true;
+
+    move_deadlines(cluster, step);
+    progress->state = check_limits(cluster, step, counts.handled);
+
+    /* The step is retried at its deadline at the latest, and the update then moves that. */
+    if (progress->state != PROGRESS_WAITING)
+        step->deadline_us = now_us;
+    else if (tracks_waits(step) && progress->stall.sample_at_us > now_us)
+        step->deadline_us = MIN(step->deadline_us, progress->stall.sample_at_us);
 }
 
 /* ---- Failures ---- */
@@ -315,10 +267,11 @@ static void blame_endless_work(const struct mockd *cluster, const struct mockd_s
                                struct step_outcome *outcome)
 {
     const struct ledger_job *job = job_wait_find(cluster, step).job;
+    int64_t halfway_us = (step->progress.stall.started_at_us + mockd_now_us(cluster)) / 2;
     [[gnu::cleanup(buffer_fini)]] struct buffer queue = {0};
 
-    /* The waits may instead be timed faults, or one job whose RETRY a worker keeps postponing. */
-    if (job == NULL || !step->progress.stall.has_handled_jobs)
+    /* The waits may instead be timed faults, or the retries of old jobs. */
+    if (job == NULL || job->added_at_us < halfway_us)
         return;
 
     word_print(buffer_bytes(&job->queue->name), &queue);
@@ -331,7 +284,7 @@ static void report_limit(const struct mockd *cluster, const struct progress *pro
     static const char *const limits[] = {
         [PROGRESS_OUT_OF_REAL_TIME] = "a minute",
         [PROGRESS_OUT_OF_CLUSTER_TIME] = "20 virtual minutes",
-        [PROGRESS_OUT_OF_WAITS] = "100 waits for a DELAY, RETRY or timed fault",
+        [PROGRESS_OUT_OF_WAITS] = "200 waits for a DELAY, RETRY or timed fault",
         [PROGRESS_OUT_OF_DAYS] = "30 virtual days",
         [PROGRESS_OUT_OF_JOBS] = "10,000 finished or redelivered jobs",
     };

@@ -2,18 +2,14 @@
 #ifndef MOCKD_HARNESS_STEPS_CHECKS_PROGRESS_H
 #define MOCKD_HARNESS_STEPS_CHECKS_PROGRESS_H
 
-/* The time limit of `drain` and `settle`, whose rules are in docs/reference/scenario-language.md.
+/* The time limit of `drain` and `settle`. `within` limits the whole step. Without it, the step fails after
+ * this much without progress:
  *
- * `within` limits the whole step. Without it, the step fails only for lack of progress, which means that no
- * fewer jobs are left. Each way to make none has its own limit:
+ * - 200 waits, 30 days or 10,000 handled jobs;
+ * - in virtual time, 20 minutes since a wait;
+ * - live, a real minute outside skips, plus up to five for timed faults, and one for a long hold.
  *
- * - Nothing happens: a minute of real time, or 20 minutes of cluster time outside waits. A wait is a timed
- *   fault (timed_faults.h), or a time in which every job only awaits its DELAY or RETRY (job_wait.h).
- * - Work never ends, but waits for a timer in each round: 100 waits, or 30 days.
- * - Work never ends, and never waits: 10,000 handled jobs.
- *
- * In the first minute, any decrease is progress, because a job may add many others. After that, only a new
- * low is, or a worker that adds each job again would never fail. */
+ * A wait is a timed fault (timed_faults.h), or every job awaiting its DELAY or RETRY (job_wait.h). */
 
 #include <stdint.h>
 
@@ -30,27 +26,24 @@ struct progress_counts {
 enum progress_state {
     PROGRESS_NOT_STARTED,
     PROGRESS_WAITING,
-    PROGRESS_OUT_OF_REAL_TIME,
-    PROGRESS_OUT_OF_CLUSTER_TIME,
     PROGRESS_OUT_OF_WAITS,
     PROGRESS_OUT_OF_DAYS,
     PROGRESS_OUT_OF_JOBS,
+    PROGRESS_OUT_OF_CLUSTER_TIME,
+    PROGRESS_OUT_OF_REAL_TIME,
 };
 
 /* The period since the latest progress. As in struct progress, times without `real` are cluster times. */
 struct stall {
     int64_t started_at_us;
-    int64_t started_real_us;
-    int64_t real_limit_starts_us; /* postponed by skips and timed faults */
-    bool has_extra_minute;        /* true once the first has run out while a job seemed abandoned */
-    bool has_handled_jobs;
-
-    int64_t sampled_at_us;
-    int64_t idle_us;            /* cluster time outside waits, up to the latest sample */
-    bool is_in_wait;            /* as of that sample */
-    int64_t wait_ends_at_us;    /* of the latest wait */
-    int64_t jobs_wait_until_us; /* the latest result of job_wait_find */
+    int64_t wait_ends_at_us; /* of the latest wait, or started_at_us before the first */
+    int64_t sample_at_us;    /* when to look for the next wait */
     int wait_count;
+
+    int64_t started_real_us;
+    int64_t spent_real_us; /* outside skips and timed faults */
+    int64_t fault_real_us; /* in timed faults */
+    bool has_long_hold;
 };
 
 /* Private to progress.c. */
@@ -59,11 +52,10 @@ struct progress {
     struct progress_counts low; /* the counts that the step has to improve on */
     struct stall stall;
 
-    int64_t first_minute_ends_at_us;
-    int64_t first_minute_ends_real_us;
+    int64_t started_at_us;
     int64_t cluster_time_counts_from_us; /* when the step last waited in real time alone */
     int64_t updated_real_us;
-    bool is_in_fault; /* true if a timed fault suspended the limit at the latest update */
+    bool is_in_fault; /* true if a timed fault suspended the limits at the latest update */
 };
 
 /* Moves the step's deadlines, so that step_wait fails once its limit is reached. Call this at the start of

@@ -436,6 +436,8 @@ static int wait_until_quiescent(struct mockd *cluster, struct mockd_step *step, 
 
     if (jobs_rc != 0)
         return jobs_rc;
+
+    step->flags &= ~(unsigned)IGNORES_TICKS; /* the cluster converges at its ticks */
     if (!check_converged(cluster, outcome) || !check_no_retransmissions(cluster, step, outcome))
         return step_wait(cluster, step, outcome);
 
@@ -485,6 +487,7 @@ int step_run_settle(struct mockd *cluster, struct mockd_step *step, struct step_
     drain_track_progress(cluster, step, 0 /* expected_added */);
     step->needs_program = drain_needs_worker(cluster, step);
     step->needs_cluster_time = true; /* unless the wait turns out to be for live clients */
+    step->flags |= IGNORES_TICKS;    /* until the jobs are done */
 
     int rc = end_faults(cluster, step, outcome);
 

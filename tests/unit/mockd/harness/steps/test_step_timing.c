@@ -524,11 +524,11 @@ struct drain_result {
     int retries;
 };
 
-static struct drain_result drain_delayed_job(bool retries_late)
+static struct drain_result drain_delayed_job(const char *line, bool retries_late)
 {
     struct mockd *cluster = create_cluster(&(struct mockd_options){.nodes = 3});
     struct step_outcome outcome;
-    struct mockd_step *drain = mockd_step_parse(cluster, "drain mail", &outcome);
+    struct mockd_step *drain = mockd_step_parse(cluster, line, &outcome);
     int retries = 0;
 
     run_passing_steps(cluster, LINES("produce A queue=mail delay=1m", "consume A queue=mail"));
@@ -547,13 +547,17 @@ static struct drain_result drain_delayed_job(bool retries_late)
     return (struct drain_result){get_elapsed_us(cluster), retries};
 }
 
-TEST_NO_FIXTURE(late_retries_end_drain_at_same_time_in_fewer_attempts)
+TEST_NO_FIXTURE(late_retries_end_step_at_same_time_in_fewer_attempts)
 {
-    struct drain_result prompt = drain_delayed_job(false);
-    struct drain_result late = drain_delayed_job(true);
+    static const char *const steps[] = {"drain mail", "settle mail"};
 
-    assert_int_equal(late.elapsed_us, prompt.elapsed_us);
-    assert_true(late.retries < prompt.retries / 2);
+    FOR_EACH_ROW (i, steps) {
+        struct drain_result prompt = drain_delayed_job(steps[i], false);
+        struct drain_result late = drain_delayed_job(steps[i], true);
+
+        assert_int_equal(late.elapsed_us, prompt.elapsed_us);
+        assert_true(late.retries < prompt.retries / 2);
+    }
 }
 
 RUN_TESTS

@@ -153,6 +153,12 @@ TEST(drain_waits_for_producer, struct fixture *f)
                      "still waiting for A, which is down");
 }
 
+TEST(producer_on_crashed_node_gets_remedy, struct fixture *f)
+{
+    start_new_cluster(f, LINES("produce A queue=q count=2 every=1h", "crash A"));
+    assert_contains(get_failure(f->cluster, "drain"), "with `for`, or add the jobs before the fault");
+}
+
 /* The producer sends ADDJOB after 0, 4 and 8 seconds. */
 TEST(drain_reports_progress_of_producer, struct fixture *f)
 {

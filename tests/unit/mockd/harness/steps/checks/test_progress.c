@@ -9,10 +9,11 @@
 #define REAL_LIMIT_US     (1 * MINUTES)
 #define VIRTUAL_LIMIT_US  (20 * MINUTES)
 #define HOLD_LIMIT_US     (10 * SECONDS) /* in the extra minute */
-#define SAMPLING_ERROR_US (2 * MINUTES)  /* by which a wait may prolong the virtual limit */
+#define WAIT_MIN_US       (5 * MINUTES)
+#define SAMPLING_ERROR_US (61 * SECONDS) /* by which the step may notice a wait late */
 #define MARGIN_US         (100 * MILLISECONDS)
 
-enum { WAITS_MAX = 100, HANDLED_JOBS_MAX = 10000 };
+enum { WAITS_MAX = 200, HANDLED_JOBS_MAX = 10000 };
 
 /* Options of a job whose RETRY no test reaches. */
 #define NEVER_RETRIED "REPLICATE 1 RETRY 7200"
@@ -200,6 +201,19 @@ TEST(redeliveries_are_limited_only_after_first_minute, struct fixture *f)
 
 /* ---- Timed faults in real time ---- */
 
+TEST(redeliveries_during_outage_are_not_limited, struct fixture *f)
+{
+    struct conn *worker = new_client(f, "A.w");
+
+    add_jobs(worker, 1);
+    send_line(f->control, "crash B for 2m then drain mail");
+    assert_step_blocks_for(f, 70 * SECONDS);
+    redeliver(worker, HANDLED_JOBS_MAX + 1);
+
+    finish_jobs(worker, 1, 1 * SECONDS);
+    assert_passes_now(f);
+}
+
 TEST_NO_FIXTURE(timed_fault_suspends_limit_only_if_it_ends_soon)
 {
     static const struct {
@@ -211,7 +225,8 @@ TEST_NO_FIXTURE(timed_fault_suspends_limit_only_if_it_ends_soon)
         {"crash B for 301s then drain mail", REAL_LIMIT_US},
         {"crash B for 301s then settle mail", REAL_LIMIT_US},
         {"crash B for 1h then refuse A for 70s then drain mail", 70 * SECONDS + REAL_LIMIT_US},
-        {"after 30s crash B for 70s then drain mail", 100 * SECONDS + REAL_LIMIT_US},
+        {"after 30s crash B for 70s then drain mail", 70 * SECONDS + REAL_LIMIT_US},
+        {"crash B for 200s then after 210s crash B for 200s then drain mail", 200 * SECONDS + REAL_LIMIT_US},
         {"crash B for 200s then after 10s restart B then drain mail", 10 * SECONDS + REAL_LIMIT_US},
         {"crash B for 70s then drain mail within 30s", 30 * SECONDS},
         {"crash B for 20s then settle mail within 30s", 30 * SECONDS},
@@ -312,7 +327,8 @@ TEST_WITH(recurring_fault_does_not_suspend_limit_forever, set_up_manual_clock, t
 {
     const char *script = "fault B on GETJOB always : crash here for 10s\nconsume B queue=mail\ndrain added=1";
 
-    assert_in_range(time_script_us(f, script, MOCKD_FAILED), VIRTUAL_LIMIT_US, 3 * HOURS);
+    assert_in_range(time_script_us(f, script, MOCKD_FAILED), VIRTUAL_LIMIT_US,
+                    (WAITS_MAX + 1) * (WAIT_MIN_US + SAMPLING_ERROR_US));
 }
 
 TEST_WITH(job_that_produce_promises_counts_as_left, set_up_manual_clock, tear_down, struct fixture *f)
@@ -376,27 +392,63 @@ TEST_WITH(within_includes_waits, set_up_manual_clock, tear_down, struct fixture 
     assert_int_equal(time_script_us(f, "consume A queue=mail\ndrain within 1h", MOCKD_FAILED), 1 * HOURS);
 }
 
-TEST_WITH(step_fails_after_100_waits, set_up_manual_clock, tear_down, struct fixture *f)
+/* A RETRY of two minutes is shorter than a wait. */
+TEST_WITH(step_fails_after_200_waits, set_up_manual_clock, tear_down, struct fixture *f)
 {
-    const int64_t retry_us = 2 * MINUTES;
     int64_t start_us = mockd_now_us(f->cluster);
 
     add_job_with(new_client(f, "A"), "mail", "REPLICATE 1 RETRY 120");
     assert_ok(f->control, "consume A queue=mail ack=no");
 
-    assert_matches(query_and_wait(f->control, "drain", MARGIN_US),
-                   "-FAILED *jobs keep coming in queue mail*in 100 waits*");
-    assert_in_range(mockd_now_us(f->cluster) - start_us, WAITS_MAX * retry_us, (WAITS_MAX + 1) * retry_us);
+    const char *failure = query_and_wait(f->control, "drain", MARGIN_US);
+
+    assert_contains(failure, "no progress in 200 waits");
+    assert_not_contains(failure, "keep coming");
+    assert_in_range(mockd_now_us(f->cluster) - start_us, WAITS_MAX * WAIT_MIN_US,
+                    (WAITS_MAX + 1) * (WAIT_MIN_US + SAMPLING_ERROR_US));
 }
 
-TEST_WITH(no_wait_starts_after_30_days, set_up_manual_clock, tear_down, struct fixture *f)
+/* After the step's first minute, each job adds the next, which is delayed for an hour. Returns the reply. */
+static const char *drain_hourly_rounds(struct fixture *f, int rounds)
 {
-    /* Nodes that are down make the days cheap. */
-    const char *script = "crash A B for 31d\nafter 31d crash A B for 1h\ndrain added=1";
+    struct conn *worker = new_client(f, "A.w");
+
+    add_jobs(worker, 2);
+    send_line(f->control, "drain mail");
+    finish_jobs(worker, 1, 55 * SECONDS);
+    assert_step_blocks_for(f, 6 * SECONDS);
+
+    for (int round = 0; round <= rounds && !has_reply(f->control); round++) {
+        const char *id = fetch_job(worker, "mail");
+
+        if (round < rounds)
+            add_job_with(worker, "mail", "REPLICATE 1 DELAY 3600");
+        apply_to_job(worker, "ACKJOB", id);
+        run_loop(f, MARGIN_US);
+    }
+    return receive_reply(f->control);
+}
+
+TEST(hourly_rounds_for_a_week_pass, struct fixture *f)
+{
+    assert_string_equal(drain_hourly_rounds(f, 7 * 24), "+OK");
+}
+
+TEST(endless_rounds_fail_because_jobs_keep_coming, struct fixture *f)
+{
+    assert_matches(drain_hourly_rounds(f, WAITS_MAX + 1),
+                   "-FAILED *jobs keep coming in queue mail*200 waits*");
+}
+
+TEST_WITH(step_fails_after_30_days, set_up_manual_clock, tear_down, struct fixture *f)
+{
+    int64_t start_us = mockd_now_us(f->cluster);
     struct mockd_outcome outcome;
 
-    assert_int_equal(mockd_step(f->cluster, script, &outcome), MOCKD_FAILED);
+    /* Nodes that are down make the days cheap. */
+    assert_int_equal(mockd_step(f->cluster, "crash A B for 31d\ndrain added=1", &outcome), MOCKD_FAILED);
     assert_contains(outcome.actual, "no progress in 30 virtual days");
+    assert_int_equal(mockd_now_us(f->cluster) - start_us, 30 * 24 * HOURS);
 }
 
 TEST(clock_stops_skipping_after_20_idle_minutes, struct fixture *f)
@@ -422,16 +474,20 @@ static void run_slowly_until_reply(struct conn *conn, int64_t each_us, int64_t l
     }
 }
 
-TEST(slow_skips_add_at_most_five_minutes, struct fixture *f)
+TEST(time_in_skip_does_not_count, struct fixture *f)
 {
+    struct conn *worker = new_client(f, "A.w");
+    const char *id = add_job_with(worker, "mail", "DELAY 80000");
     int64_t start_us = f->real_us;
 
-    add_job_with(new_client(f, "A"), "mail", "DELAY 80000");
+    send_blocking(worker, "GETJOB FROM mail");
     send_line(f->control, "drain mail");
-    run_slowly_until_reply(f->control, 1 * SECONDS, 7 * MINUTES);
+    run_slowly_until_reply(worker, 1 * MINUTES, 24 * HOURS);
+    assert_true(f->real_us - start_us > 7 * MINUTES);
 
-    assert_in_range(f->real_us - start_us, 6 * MINUTES, 6 * MINUTES + 5 * SECONDS);
-    assert_contains(receive_reply(f->control), "no progress in 6 minutes");
+    receive_reply(worker);
+    apply_to_job(worker, "ACKJOB", id);
+    assert_passes_now(f);
 }
 
 /* ---- The manual clock ---- */
@@ -598,6 +654,36 @@ TEST_WITH(handler_timeout_is_never_cut_short, set_up_handler_timeout, tear_down,
 
     run_failing_step(f, "drain mail", HANDLER_TIMEOUT_US - 1 * SECONDS);
     assert_no_skip(f);
+}
+
+TEST(long_hold_earns_extra_minute_with_handler_timeout, struct fixture *f)
+{
+    struct conn *worker = new_client(f, "A.w");
+
+    f->cluster->options.handler_timeout_us = 1 * MINUTES;
+    send_line(f->control, "drain mail");
+    run_loop(f, 1 * SECONDS);
+
+    const char *id = abandon_job(worker);
+
+    assert_skips_after(f, 1 * MINUTES);
+    assert_contains(receive_reply(worker), id);
+    apply_to_job(worker, "ACKJOB", id);
+    assert_passes_now(f);
+}
+
+TEST(heartbeats_do_not_shorten_long_hold, struct fixture *f)
+{
+    struct conn *worker = new_client(f, "A.w");
+    const char *id = hold_job(worker, "mail");
+
+    send_line(f->control, "drain mail");
+    for (int elapsed_s = 0; elapsed_s < 90; elapsed_s += 5) {
+        assert_step_blocks_for(f, 5 * SECONDS);
+        assert_query(worker, formatted("WORKING %s", id), "300");
+    }
+    apply_to_job(worker, "ACKJOB", id);
+    assert_passes_now(f);
 }
 
 TEST(hold_is_kept_if_skip_is_impossible, struct fixture *f)
