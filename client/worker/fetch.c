@@ -226,8 +226,7 @@ static void hold_batch(struct disq_worker *worker, struct disq_job *jobs)
         job->next = NULL;
 
         if (earlier != NULL) {
-            /* The job is about to forget a pending WORKING, whose resend a NACK can then no longer prevent.
-             */
+            /* Once the job has forgotten a pending WORKING, a NACK can no longer prevent its resend. */
             if (earlier->heartbeat != NULL)
                 earlier->heartbeat->is_superseded = true;
             if (!disq_held_is_delayed(earlier)) {

@@ -69,7 +69,7 @@ const struct hold *auto_clock_find_hold(const struct auto_clock *auto_clock, con
  *   because its worker may be busy with another queue, reconnecting or between polls. */
 struct skip_limit auto_clock_get_limit(struct auto_clock *auto_clock);
 
-/* Returns the real time since the job of the oldest hold was delivered, or 0 if there is no hold. */
+/* Returns the real time since delivery of the job whose hold was renewed longest ago, or 0 without holds. */
 int64_t auto_clock_get_oldest_hold_us(const struct auto_clock *auto_clock);
 
 /* Ends all holds for a step that would otherwise fail, and returns true, provided that:

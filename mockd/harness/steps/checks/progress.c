@@ -72,7 +72,6 @@ static void start_stall(const struct mockd *cluster, struct progress *progress)
         .started_at_us = mockd_now_us(cluster),
         .wait_ends_at_us = mockd_now_us(cluster),
         .sample_at_us = mockd_now_us(cluster) + SAMPLE_INTERVAL_US,
-        .started_real_us = cluster->loop->real_us,
     };
 }
 
@@ -132,8 +131,7 @@ static void sample_waits(const struct mockd *cluster, struct mockd_step *step)
     int64_t ends_at_us = MAX(fault_ends_at_us, jobs_wait_until_us);
 
     if (ends_at_us <= now_us) {
-        /* From the idle limit on, every attempt is a sample, so that a late wait lets the clock skip again.
-         */
+        /* Past the idle limit, every attempt is a sample, so that a late wait resumes the skips. */
         stall->sample_at_us = MIN(now_us + SAMPLE_INTERVAL_US, get_idle_limit_us(stall));
         return;
     }
@@ -160,8 +158,7 @@ bool progress_allows_skip(const struct mockd *cluster, const struct mockd_step *
 
 /* ---- Real time ---- */
 
-/* In real time, a fault that would outlast the five minutes gets none of them, so that the step fails soon.
- */
+/* In real time, a fault that would outlast the five minutes does not count, so the step fails sooner. */
 static bool is_in_timed_fault(const struct mockd *cluster, const struct mockd_step *step)
 {
     if (!counts_real_time(step))
@@ -278,8 +275,7 @@ static void blame_endless_work(const struct mockd *cluster, const struct mockd_s
     step_add_remedy(outcome, "Check why jobs keep coming in queue %s.", queue.data);
 }
 
-static void report_limit(const struct mockd *cluster, const struct progress *progress,
-                         struct step_outcome *outcome)
+static void report_limit(const struct progress *progress, struct step_outcome *outcome)
 {
     static const char *const limits[] = {
         [PROGRESS_OUT_OF_REAL_TIME] = "a minute",
@@ -288,7 +284,7 @@ static void report_limit(const struct mockd *cluster, const struct progress *pro
         [PROGRESS_OUT_OF_DAYS] = "30 virtual days",
         [PROGRESS_OUT_OF_JOBS] = "10,000 finished or redelivered jobs",
     };
-    int real_minutes = (int)((cluster->loop->real_us - progress->stall.started_real_us) / MINUTE_US);
+    int real_minutes = (int)((progress->stall.spent_real_us + progress->stall.fault_real_us) / MINUTE_US);
 
     if (progress->state == PROGRESS_OUT_OF_REAL_TIME && real_minutes > 1)
         step_append_actual(outcome, "; no progress in %d minutes", real_minutes);
@@ -303,7 +299,7 @@ void progress_explain_limit(const struct mockd *cluster, const struct mockd_step
     const struct progress *progress = &step->progress;
 
     if (progress->state != PROGRESS_WAITING && !step->has_within)
-        report_limit(cluster, progress, outcome);
+        report_limit(progress, outcome);
     if (progress->state == PROGRESS_OUT_OF_WAITS || progress->state == PROGRESS_OUT_OF_DAYS)
         blame_endless_work(cluster, step, outcome);
 

@@ -2,14 +2,13 @@
 #ifndef MOCKD_HARNESS_STEPS_CHECKS_PROGRESS_H
 #define MOCKD_HARNESS_STEPS_CHECKS_PROGRESS_H
 
-/* The time limit of `drain` and `settle`. `within` limits the whole step. Without it, the step fails after
- * this much without progress:
+/* The time limit of `drain` and `settle`. Progress is a new low in the jobs left, and a wait is a timed fault
+ * (timed_faults.h), or every job awaiting its DELAY or RETRY (job_wait.h). `within` limits the whole step.
+ * Without it, the step fails after this much without progress:
  *
- * - 200 waits, 30 days or 10,000 handled jobs;
+ * - 200 waits, 30 days, or 10,000 jobs handled outside timed faults;
  * - in virtual time, 20 minutes since a wait;
- * - live, a real minute outside skips, plus up to five for timed faults, and one for a long hold.
- *
- * A wait is a timed fault (timed_faults.h), or every job awaiting its DELAY or RETRY (job_wait.h). */
+ * - live, a real minute outside skips, plus up to five for timed faults, and one for a long hold. */
 
 #include <stdint.h>
 
@@ -40,7 +39,6 @@ struct stall {
     int64_t sample_at_us;    /* when to look for the next wait */
     int wait_count;
 
-    int64_t started_real_us;
     int64_t spent_real_us; /* outside skips and timed faults */
     int64_t fault_real_us; /* in timed faults */
     bool has_long_hold;

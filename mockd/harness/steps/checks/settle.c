@@ -403,6 +403,7 @@ static int wait_for_jobs(struct mockd *cluster, struct mockd_step *step, struct 
         return 0;
 
     if (has_time) {
+        step->flags |= IGNORES_TICKS;
         step->needs_cluster_time = !awaits_live_workers(cluster, step);
         return MOCKD_AGAIN;
     }
@@ -428,6 +429,7 @@ static int wait_until_quiescent(struct mockd *cluster, struct mockd_step *step, 
     /* Run the cheapest check first, because this step may be polled every millisecond. */
     unfinished = background_find_unfinished(cluster);
     if (unfinished != NULL) {
+        step->flags |= IGNORES_TICKS;
         background_describe_wait(unfinished, outcome);
         return step_wait(cluster, step, outcome);
     }
@@ -436,8 +438,6 @@ static int wait_until_quiescent(struct mockd *cluster, struct mockd_step *step, 
 
     if (jobs_rc != 0)
         return jobs_rc;
-
-    step->flags &= ~(unsigned)IGNORES_TICKS; /* the cluster converges at its ticks */
     if (!check_converged(cluster, outcome) || !check_no_retransmissions(cluster, step, outcome))
         return step_wait(cluster, step, outcome);
 
@@ -486,8 +486,8 @@ int step_run_settle(struct mockd *cluster, struct mockd_step *step, struct step_
 
     drain_track_progress(cluster, step, 0 /* expected_added */);
     step->needs_program = drain_needs_worker(cluster, step);
-    step->needs_cluster_time = true; /* unless the wait turns out to be for live clients */
-    step->flags |= IGNORES_TICKS;    /* until the jobs are done */
+    step->needs_cluster_time = true;         /* unless the wait turns out to be for live clients */
+    step->flags &= ~(unsigned)IGNORES_TICKS; /* unless it is for jobs */
 
     int rc = end_faults(cluster, step, outcome);
 

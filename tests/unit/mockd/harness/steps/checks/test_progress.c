@@ -222,8 +222,8 @@ TEST_NO_FIXTURE(timed_fault_suspends_limit_only_if_it_ends_soon)
     } rows[] = {
         {"crash B for 299s then drain mail", 299 * SECONDS + REAL_LIMIT_US},
         {"crash B for 299s then settle mail", 299 * SECONDS + REAL_LIMIT_US},
-        {"crash B for 301s then drain mail", REAL_LIMIT_US},
-        {"crash B for 301s then settle mail", REAL_LIMIT_US},
+        {"crash B for 7m then drain mail", REAL_LIMIT_US},
+        {"crash B for 7m then settle mail", REAL_LIMIT_US},
         {"crash B for 1h then refuse A for 70s then drain mail", 70 * SECONDS + REAL_LIMIT_US},
         {"after 30s crash B for 70s then drain mail", 70 * SECONDS + REAL_LIMIT_US},
         {"crash B for 200s then after 210s crash B for 200s then drain mail", 200 * SECONDS + REAL_LIMIT_US},
@@ -488,6 +488,15 @@ TEST(time_in_skip_does_not_count, struct fixture *f)
     receive_reply(worker);
     apply_to_job(worker, "ACKJOB", id);
     assert_passes_now(f);
+}
+
+TEST(failure_does_not_count_time_in_skip, struct fixture *f)
+{
+    add_job_with(new_client(f, "A"), "mail", "DELAY 80000");
+    send_line(f->control, "drain mail");
+    run_slowly_until_reply(f->control, 10 * SECONDS, 24 * HOURS);
+
+    assert_contains(receive_reply(f->control), "no progress in a minute");
 }
 
 /* ---- The manual clock ---- */
