@@ -408,8 +408,8 @@ TEST_WITH(step_fails_after_200_waits, set_up_manual_clock, tear_down, struct fix
                     (WAITS_MAX + 1) * (WAIT_MIN_US + SAMPLING_ERROR_US));
 }
 
-/* After the step's first minute, each job adds the next, which is delayed for an hour. Returns the reply. */
-static const char *drain_hourly_rounds(struct fixture *f, int rounds)
+/* After the step's first minute, each job adds the next, whose DELAY is a wait. Returns the reply. */
+static const char *drain_delayed_rounds(struct fixture *f, int rounds)
 {
     struct conn *worker = new_client(f, "A.w");
 
@@ -422,21 +422,21 @@ static const char *drain_hourly_rounds(struct fixture *f, int rounds)
         const char *id = fetch_job(worker, "mail");
 
         if (round < rounds)
-            add_job_with(worker, "mail", "REPLICATE 1 DELAY 3600");
+            add_job_with(worker, "mail", "REPLICATE 1 DELAY 600");
         apply_to_job(worker, "ACKJOB", id);
         run_loop(f, MARGIN_US);
     }
     return receive_reply(f->control);
 }
 
-TEST(hourly_rounds_for_a_week_pass, struct fixture *f)
+TEST(rounds_below_limit_of_waits_pass, struct fixture *f)
 {
-    assert_string_equal(drain_hourly_rounds(f, 7 * 24), "+OK");
+    assert_string_equal(drain_delayed_rounds(f, WAITS_MAX), "+OK");
 }
 
 TEST(endless_rounds_fail_because_jobs_keep_coming, struct fixture *f)
 {
-    assert_matches(drain_hourly_rounds(f, WAITS_MAX + 1),
+    assert_matches(drain_delayed_rounds(f, WAITS_MAX + 1),
                    "-FAILED *jobs keep coming in queue mail*200 waits*");
 }
 
