@@ -37,6 +37,55 @@ def control(program, scn):
     return send
 
 
+def encode_request(*words):
+    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+
+
+class TestSaveFailure:
+    """The fixtures send this command when a test fails."""
+
+    @pytest.fixture
+    def save(self, program, scn):
+        """A function that fails a test with the given name, in a cluster with one job. Returns the reply."""
+        mockd = program(scn.path.with_name("mockd")).start("--port 0 --control 0 --clock manual", stdout=-1)
+        port = json.loads(mockd.stdout.readline())["control"]
+
+        def send(name):
+            request = encode_request(b"save-failure", b"/tests/test_mail.py", name, b"1")
+            with socket.create_connection(("127.0.0.1", port), timeout=30) as connection:
+                connection.sendall(b"new then produce A queue=mail then wait 1s\r\n" + request + b"quit\r\n")
+                with connection.makefile(encoding="utf-8") as stream:
+                    return stream.read()
+
+        return send
+
+    @pytest.mark.parametrize(
+        "name, part",
+        [
+            (b"../../up", ".______up"),
+            (b"a\0b\n\xff", ".a_b__"),
+            ("größe".encode(), ".größe"),
+            (b"", ""),
+            (b"x" * 1000, "." + "x" * 110),
+        ],
+        ids=["path", "binary", "letters", "empty", "long"],
+    )
+    def test_name_may_contain_any_bytes(self, save, name, part):
+        reply = save(name)
+
+        [recording] = Path("mockd-failures").glob("*.scn")
+        assert re.fullmatch(rf"test_mail{part}\.[0-9a-f]{{8}}", recording.stem)
+        assert f"scenario: {recording.resolve()}\n" in reply
+
+    def test_whole_report_and_reason_are_returned_if_saving_fails(self, save):
+        Path("mockd-failures").touch()
+
+        reply = save(b"test")
+
+        assert "# Recorded by mockd" in reply
+        assert "cannot save the report in mockd-failures: Not a directory" in reply
+
+
 class TestReplay:
     def test_failed_test_fails_with_its_last_failed_step(self, scn, control):
         control("restart A", "produce A queue=mail", "drain within 0s", "report failed", "save test.scn")

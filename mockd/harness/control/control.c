@@ -671,12 +671,35 @@ static bool handle_redis_command(struct client *client, const struct bytes *argv
     return true;
 }
 
+/* Handles `save-failure FILE TEST KEY`, whose arguments may contain NUL, unlike those of other commands.
+ * Returns false for any other request. */
+static bool handle_save_failure(const struct control_host *host, struct client *client,
+                                const struct bytes *argv, size_t argc)
+{
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
+
+    if (argc != 4 || !bytes_equal_text_nocase(argv[0], "save-failure"))
+        return false;
+    if (host == NULL || host->save_failure == NULL)
+        return false;
+
+    host->save_failure(host->ctx, argv[1], argv[2], argv[3], &text);
+    reply_lines(&client->out, buffer_bytes(&text));
+    return true;
+}
+
 static void handle_request(void *ctx, struct client *client, const struct bytes *argv, size_t argc)
 {
-    if (command_looks_like_http(argv[0]))
+    struct control *control = ctx;
+
+    if (command_looks_like_http(argv[0])) {
         client->is_closing = true;
-    else if (!handle_redis_command(client, argv, argc))
-        dispatch_request(ctx, client, argv, argc);
+        return;
+    }
+    if (handle_redis_command(client, argv, argc))
+        return;
+    if (!handle_save_failure(control->host, client, argv, argc))
+        dispatch_request(control, client, argv, argc);
 }
 
 struct control *control_new(struct mockd *cluster, const struct mockd_options *defaults,

@@ -29,6 +29,12 @@ struct control_host {
     /* Returns the port on which the node with the given index serves the helper (the `attach` command). On
      * failure, writes a message to `error` and returns -1. */
     int (*open_helper_port)(void *ctx, int node, char error[CONTROL_ERROR_SIZE]);
+
+    /* Saves the files of a failed test (the `save-failure` command), and appends the text that its fixture
+     * prints. Their name comes from the path of the test's `file`, the `test`'s name, and a `key` that tells
+     * apart the clusters for which those are equal. Each may contain any bytes. This callback may be NULL. */
+    void (*save_failure)(void *ctx, struct bytes file, struct bytes test, struct bytes key,
+                         struct buffer *out);
 };
 
 /* Creates the handler. `cluster` and `host` are borrowed. `defaults` is copied, and serves both as the

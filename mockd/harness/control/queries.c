@@ -249,8 +249,7 @@ bool query_first_skip(struct mockd *cluster, struct buffer *out, struct args *ar
     return true;
 }
 
-/* Implements `report [failed]`. With `failed`, a fixture also tells the recording that its test has failed.
- */
+/* Implements `report [failed]`. `failed` also marks the recording as that of a failed test. */
 bool query_report(struct mockd *cluster, struct buffer *out, struct args *args)
 {
     bool has_test_failed = args_consume_keyword(args, "failed");

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
-/* The report that the fixtures print when a test fails. It has four sections: diagnoses, the transcript,
- * incidental notes and the latest events. Each is limited in length, however long the test was. C tests print
- * an even shorter summary, and save the report. */
+/* The report of a failed test. It has four sections: diagnoses, the transcript, incidental notes and the
+ * latest events. Each is limited in length, however long the test was. The fixtures print an even shorter
+ * summary, and save the report. */
 #include "mockd/harness/report/failure_report.h"
 
 #include "mockd/base/lang/passwords.h"
@@ -431,7 +431,13 @@ void failure_summary_write(const struct mockd *cluster, struct buffer *out)
     else if (cluster->recording->dropped_polls > 0)
         buffer_add_text(&lines, "the oldest idle polls are not in the scenario, so it may not replay\n");
     append_first_hits(&cluster->log, &lines);
+
+    /* Waiting for a job is normal, unless nothing else explains the failure: the test may be what waits. */
     collect_diagnoses(cluster, WHY_OMIT_IDLE_WORKERS, &diagnoses);
+    if (diagnosis_list_count_relevant(&diagnoses) == 0) {
+        diagnosis_list_fini(&diagnoses);
+        collect_diagnoses(cluster, WHY_LIST_IDLE_WORKERS, &diagnoses);
+    }
     append_diagnoses(&diagnoses, SUMMARY_JOBS_MAX, unrequested_jobs, &lines);
     truncate_long_lines(buffer_bytes(&lines), out);
 

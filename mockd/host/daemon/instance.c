@@ -11,6 +11,7 @@
 #include "mockd/host/net/host_options.h"
 #include "mockd/host/net/listener.h"
 #include "mockd/host/net/socket.h"
+#include "mockd/host/os/failed_test.h"
 #include "mockd/host/os/host_files.h"
 #include "mockd/host/os/host_time.h"
 #include "mockd/model/node/config_file.h"
@@ -464,6 +465,32 @@ static bool save_recording_to_path(void *ctx, const char *path, struct buffer *r
     return true;
 }
 
+/* Returns the name of a file without its directory and extensions. */
+static struct bytes get_stem(struct bytes path)
+{
+    struct bytes name = path;
+
+    while (path.size > 0)
+        name = bytes_next_token(&path, '/');
+    return bytes_next_token(&name, '.');
+}
+
+/* Implements the `save-failure` command. Parallel tests have separate daemons, which cannot count the uses of
+ * a name as a C test does, so the name ends with a hash of all that identifies the cluster. */
+static void save_failure(void *ctx, struct bytes file, struct bytes test, struct bytes key,
+                         struct buffer *out)
+{
+    const struct instance *instance = ctx;
+    const uint64_t hashes[] = {ledger_hash(file), ledger_hash(test), ledger_hash(key)};
+    uint32_t hash = (uint32_t)ledger_hash((struct bytes){(const char *)hashes, sizeof(hashes)});
+    [[gnu::cleanup(buffer_fini)]] struct buffer name = {0};
+
+    failed_test_add_name_part(get_stem(file), &name);
+    failed_test_add_name_part(test, &name);
+    buffer_printf(&name, "%s%08" PRIx32, name.size > 0 ? "." : "", hash);
+    failed_test_save(instance->cluster, name.data, out);
+}
+
 static int open_helper_port(void *ctx, int node, char error[CONTROL_ERROR_SIZE])
 {
     const struct instance *instance = ctx;
@@ -488,8 +515,8 @@ static bool start_control(struct instance *instance)
     if (!settings->control_enabled)
         return true;
 
-    instance->control_host =
-        (struct control_host){instance, replace_cluster, save_recording_to_path, open_helper_port};
+    instance->control_host = (struct control_host){instance, replace_cluster, save_recording_to_path,
+                                                   open_helper_port, save_failure};
     instance->control = control_new(instance->cluster, &options, &instance->control_host);
 
     if (settings->control_port >= 0) {

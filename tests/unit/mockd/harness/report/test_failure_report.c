@@ -295,6 +295,16 @@ TEST(summary_reports_that_no_job_was_added, struct mockd *cluster)
     assert_matches(get_summary(cluster), "no job*\n");
 }
 
+TEST(summary_lists_waiting_client_only_if_there_is_no_diagnosis, struct mockd *cluster)
+{
+    send_text(connect_client(cluster, "A.w"), "GETJOB FROM mail\r\n");
+    run_passing_steps(cluster, "wait 1s");
+    assert_contains(get_summary(cluster), "A.w: GETJOB is waiting");
+
+    run_passing_steps(cluster, LINES("produce A queue=sms ttl=1s", "wait 3s"));
+    assert_not_contains(get_summary(cluster), "A.w");
+}
+
 static void add_mail_and_expired_sms(struct mockd *cluster)
 {
     run_passing_steps(cluster,
