@@ -56,6 +56,14 @@ void sweep_find_passwords(struct sweep *sweep)
             password_add(&redaction->passwords, bytes_of(password));
     }
 
+    /* A password such as "disque" may equal the program or a path by chance. */
+    for (char *const *arg = sweep->argv + 1; *arg != NULL; arg++) {
+        struct bytes word = bytes_of(*arg);
+
+        if (vars_find(&redaction->passwords, word) != NULL && access(*arg, F_OK) != 0)
+            redaction_mark(redaction, word, word);
+    }
+
     /* The test's output repeats the paths in its command line. Any other argument may hold a password. */
     for (char *const *arg = sweep->argv; *arg != NULL; arg++) {
         if (has_marked_password(redaction, bytes_of(*arg)))

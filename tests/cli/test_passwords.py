@@ -211,6 +211,20 @@ class TestSweep:
         assert_redacted(output, "client.sh disque://:password1@host")
         assert_reports_redacted(output, "s.html", "s.md")
 
+    @pytest.mark.parametrize("option", ["", "--auth "])
+    def test_argument_that_equals_known_password(self, scn, monkeypatch, option):
+        monkeypatch.setenv("DISQUE_PASSWORD", PASSWORD)
+        output = scn.fails(f"sweep {self.REPORTS} --cluster 1 -- bash client.sh {option}{PASSWORD}")
+
+        assert_redacted(output, f'client.sh {option}"${{DISQUE_PASSWORD:?}}"')
+        assert_reports_redacted(output, "s.html", "s.md")
+
+    def test_program_that_equals_known_password_is_kept(self, scn, monkeypatch):
+        monkeypatch.setenv("DISQUE_PASSWORD", "bash")
+        output = scn.fails("sweep --only ADDJOB,closed --cluster 1 -- bash client.sh bash")
+
+        assert '-- bash client.sh "${DISQUE_PASSWORD:?}"\n' in output
+
     def test_password_in_environment(self, scn, monkeypatch):
         monkeypatch.setenv("DISQUE_PASSWORD", PASSWORD)
         output = scn.errors("sweep -- sh -c 'echo rejected $DISQUE_PASSWORD; false'")
