@@ -28,13 +28,18 @@ static const struct value *find_next_connection(const struct value *requests, in
     return first;
 }
 
-bool refusal_was_missed(const struct trial *trial, const struct value *requests, struct tcp_counters before)
+bool refusal_met_no_attempt(struct tcp_counters before)
 {
     struct tcp_counters after = tcp_counters_read();
-    bool has_counters = after.attempts != before.attempts;
+    bool has_counters = after.attempts > 0; /* scn itself has connected to mockd */
 
     /* Other processes share the counters, so these can prove a miss, but not the opposite. */
-    if (has_counters && after.failures == before.failures)
+    return has_counters && after.failures == before.failures;
+}
+
+bool refusal_was_missed(const struct trial *trial, const struct value *requests, struct tcp_counters before)
+{
+    if (refusal_met_no_attempt(before))
         return true;
 
     /* A script that waits for the port uses up the refusal, and closes its connection without a request.

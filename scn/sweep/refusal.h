@@ -9,8 +9,12 @@
 #include "scn/base/tcp_counters.h"
 #include "scn/sweep/plan.h"
 
+/* Returns true if no connection attempt has failed during a run that has just ended. `before` holds the
+ * counters from its start. */
+bool refusal_met_no_attempt(struct tcp_counters before);
+
 /* Returns true if the client did not meet the refusal that `trial` injected. `requests` is the run's reply to
- * `requests`, and `before` holds the counters from the start of the run, which must have just ended. */
+ * `requests`, and `before` is as above. */
 bool refusal_was_missed(const struct trial *trial, const struct value *requests, struct tcp_counters before);
 
 /* Returns true if the client went on without waiting for a refusing node. It may have failed over or never

@@ -19,6 +19,7 @@
  *
  *     address          the run's URL fragment, e.g. "#closed-at-ADDJOB-2"
  *     isAllowed        true if the failure is on the allow list
+ *     hasFailedEarly   true if the run failed before its fault triggered
  *     wasResent        true if the target request was resent
  *     group            the index of the first trial in this trial's failure group
  *     summary          the failure summary
@@ -37,6 +38,7 @@ const RESULTS = [
     { name: "cancelled", sign: "·" },
     { name: "missed", sign: "○" },
     { name: "known", sign: "≈" },
+    { name: "failed early", sign: "!", shortName: "early" },
     { name: "hung", sign: "∞" },
     { name: "failed", sign: "✗" },
     { name: "added twice", sign: "+", shortName: "twice" },
@@ -45,7 +47,13 @@ const RESULTS = [
 
 const find = (selector) => document.querySelector(selector);
 const capitalize = (text) => text[0].toUpperCase() + text.slice(1);
-const resultOf = (trial) => (trial.isAllowed ? "known" : trial.result);
+
+function resultOf(trial) {
+    if (trial.hasFailedEarly) {
+        return "failed early";
+    }
+    return trial.isAllowed ? "known" : trial.result;
+}
 
 function formatResult(name) {
     const { sign } = RESULTS.find((result) => result.name === name);
@@ -93,6 +101,11 @@ class Sweep {
         return this.trials.filter((trial) => trial.result === result);
     }
 
+    /* Returns why the run neither passed nor failed, or undefined if it did. */
+    meaningOf(trial) {
+        return this.data.results.find(({ name }) => name === trial.result).meaning;
+    }
+
     headline(trial) {
         if (trial.result === "passed") {
             return "The test passed";
@@ -100,8 +113,6 @@ class Sweep {
         if (trial.result === "hung") {
             return "The test hung";
         }
-        const result = this.data.results.find(({ name }) => name === trial.result);
-
-        return trial.summary ?? capitalize(result.meaning);
+        return trial.summary ?? capitalize(this.meaningOf(trial));
     }
 }

@@ -115,8 +115,8 @@ function showFailures(sweep) {
 }
 
 function drawFailure(sweep, { number, first, trials }) {
-    const outcome = `${formatResult(first.result)} in ${count(trials.length, "run")}`;
-    const badge = element("b", { className: `badge ${resultClass(first.result)}` }, number);
+    const outcome = `${formatResult(resultOf(first))} in ${count(trials.length, "run")}`;
+    const badge = element("b", { className: `badge ${resultClass(resultOf(first))}` }, number);
     const headline = element("span", { className: "headline" }, ...isolatePhrases(sweep.headline(first)));
     const points = element("span", { className: "points" }, `${outcome}: ${formatInjectionPoints(trials)}`);
 

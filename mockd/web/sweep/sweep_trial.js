@@ -5,7 +5,7 @@ const trialName = ({ fault, command, number }) => `${fault} at ${command} ${numb
 
 function drawTrial(sweep, trial) {
     const transcript = new TranscriptView(trial, sweep.faultOf(trial), sweep.data);
-    const cause = `${describeInjection(sweep, trial)}. ${describeReaction(trial, transcript.executions)}`;
+    const cause = `${describeInjection(sweep, trial)} ${describeReaction(trial, transcript.executions)}`;
     const parts = [
         drawResult(trial),
         element("h2", {}, ...isolatePhrases(sweep.headline(trial))),
@@ -37,8 +37,15 @@ function drawResult(trial) {
     return element("p", { className: `result ${resultClass(result)}` }, formatResult(result), facts);
 }
 
+/* A fault's description says what happened, so it is true only of a run that has met the fault. */
 function describeInjection(sweep, trial) {
-    const description = capitalize(sweep.faultOf(trial).description);
+    if (trial.hasFailedEarly) {
+        return "The run failed before its fault triggered.";
+    }
+    if (sweep.meaningOf(trial) !== undefined) {
+        return "";
+    }
+    const description = `${capitalize(sweep.faultOf(trial).description)}.`;
     const placeholder = new RegExp(sweep.data.target, "i");
 
     return description.replace(placeholder, (phrase) => trial.targetCommand ?? phrase);

@@ -213,7 +213,7 @@ const positionBefore = (index) => index - 0.5;
 
 class TranscriptView {
     /* `sweep` is the report's JSON data, which is documented in sweep.js. */
-    constructor({ transcript = "", wasResent }, fault, sweep) {
+    constructor({ transcript = "", wasResent, hasFailedEarly }, fault, sweep) {
         const { exchanges, omitted } = parseTranscript(transcript, sweep);
 
         if (wasResent) {
@@ -221,6 +221,7 @@ class TranscriptView {
         }
         this.fault = fault;
         this.wasResent = wasResent;
+        this.hasFailedEarly = hasFailedEarly;
         this.exchanges = exchanges;
         this.omitted = omitted;
         this.executions = markExecutions(exchanges, fault, wasResent);
@@ -268,7 +269,7 @@ class TranscriptView {
         let skipped = [];
 
         /* Without a target, the fault started before the first connection. */
-        if (this.fault.isBefore && !this.exchanges.some((each) => each.isHit)) {
+        if (this.fault.isBefore && !this.hasFailedEarly && !this.exchanges.some((each) => each.isHit)) {
             this.addFault(positionBefore(0));
         }
 
