@@ -264,6 +264,24 @@ class TestNotes:
         assert re.search("why: .* was rejected", output)
         assert "earlier:" not in output
 
+    @pytest.mark.parametrize(
+        "steps, has_note",
+        [
+            (["A.worker> ADDJOB receipts x 0"], True),
+            (["A.worker> GETJOB FROM mail"], False),
+            (["A.worker> PING", "A.worker> ADDJOB receipts x 0"], False),
+            (["A.worker close", "A.worker> ADDJOB receipts x 0"], False),
+        ],
+    )
+    def test_kill_at_request_after_acknowledgment(self, scn, steps, has_note):
+        work = ["A> ADDJOB mail x 0", "  $job", "A.worker> GETJOB FROM mail", "A.worker> ACKJOB $job"]
+        faults = [f"fault worker on {command} optional : kill" for command in ("ADDJOB", "GETJOB")]
+        write_scenario("cluster 1", "supervised worker started", *work, *faults, *steps, "  nothing")
+
+        output = flatten(scn.passes("run --steps test.scn"))
+
+        assert ("killed just after it acknowledged $job" in output) == has_note
+
     def test_lost_input_heads_later_failure(self, scn):
         write_scenario("cluster 1", r'A>> "PING\nPING\n"', "wait 1s", "A.other> QLEN mail", "  1")
         assert "why: A: a request lost its first byte" in flatten(scn.fails("run test.scn"))

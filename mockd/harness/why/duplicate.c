@@ -3,6 +3,7 @@
  * first notified of an ACKJOB or WORKING. The diagnosis explains why no notification arrived in time. */
 #include "mockd/harness/why/history_messages.h"
 #include "mockd/harness/why/history_requests.h"
+#include "mockd/harness/why/history_services.h"
 #include "mockd/harness/why/interference.h"
 #include "mockd/harness/why/rules.h"
 
@@ -38,6 +39,7 @@ enum duplicate_cause {
     CAUSE_ACK_DELETED,        /* DELJOB removed the only acknowledgment before any holder had returned */
     CAUSE_ACK_NOT_EXECUTED,
     CAUSE_REPLY_LOST,  /* the worker never received the first delivery */
+    CAUSE_KILL,        /* a fault killed the worker's process */
     CAUSE_ABANDONED,   /* the automatic clock stopped waiting for a job that nobody touched */
     CAUSE_OUTAGE,      /* the worker's node went down or froze */
     CAUSE_SLOW_WORKER, /* `culprit` is the worker's late acknowledgment, or NULL if none is known */
@@ -270,6 +272,12 @@ static struct duplicate_diagnosis diagnose_retry(const struct job_history *histo
 
     if (history_is_reply_lost(history, prev, redelivery->reply_deadline))
         return (struct duplicate_diagnosis){CAUSE_REPLY_LOST, NULL, !redelivery->was_queued_twice};
+
+    /* A kill ended the hold only if it preceded both the requeue and any acknowledgment. */
+    const struct log_event *kill = history_find_kill(history, prev, redelivery->first_requeue);
+
+    if (kill != NULL && (redelivery->ack == NULL || is_logged_after(redelivery->ack, kill)))
+        return (struct duplicate_diagnosis){CAUSE_KILL, kill, true};
 
     /* The clock also gives up on a job whose worker was cut off, but then the outage is the cause. */
     outage = find_decisive_outage(history, redelivery);
@@ -557,6 +565,10 @@ static void print_cause(const struct job_history *history, const struct redelive
     case CAUSE_REPLY_LOST:
         history_print_lost_reply(history, prev, redelivery->reply_deadline);
         break;
+    case CAUSE_KILL:
+        history_set_advice(history, "killed-before-ack");
+        history_print_kill(history, prev, culprit);
+        break;
     case CAUSE_ABANDONED:
         print_abandonment(history, redelivery, culprit);
         break;
@@ -591,5 +603,6 @@ void explain_duplicate(const struct job_history *history, const struct log_event
         history_printf(history, ", so %s requeued %s", requeuer, was_job_mentioned ? "it" : "the job");
     }
 
+    history_cite_restart(history, prev, cur);
     history_cite(history, redelivery.requeue);
 }

@@ -229,13 +229,44 @@ static void index_reply(struct job_events *events, const struct log_event *event
     }
 }
 
+static void add_service_event(struct job_events *events, struct bytes name, const struct log_event *event)
+{
+    if (name.size == 0)
+        return;
+
+    struct event_list *list = table_find_or_add(&events->services, name, sizeof(*list));
+
+    event_list_add(list, event, &events->arena);
+}
+
+/* Attaches "service NAME TEXT" and the step `supervised NAME ended` to their service. */
+static void index_note(struct job_events *events, const struct log_event *note)
+{
+    struct bytes text = bytes_of(note->text);
+    struct bytes first = bytes_next_word(&text);
+
+    if (is_one_of(note->word, "service")) {
+        add_service_event(events, first, note);
+    } else if (is_one_of(note->word, "step") && bytes_equal_text_nocase(first, "supervised")) {
+        struct bytes name = bytes_next_word(&text);
+
+        if (bytes_equal_text_nocase(bytes_next_word(&text), "ended"))
+            add_service_event(events, name, note);
+    }
+}
+
 void event_index_add(struct job_events *events, const struct log_event *event)
 {
     /* A client name can be reused once its connection has closed. */
     if (log_event_matches(event, &FILTER(EVENT_CLIENT, "connected")))
         create_group(events, &events->connections, bytes_of(event->from));
+    if (log_event_is_kill(event))
+        add_service_event(events, job_events_find_service(events, event), event);
 
     switch (event->kind) {
+    case EVENT_NOTE:
+        index_note(events, event);
+        break;
     case EVENT_JOB:
         index_state_change(events, event);
         break;

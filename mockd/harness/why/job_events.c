@@ -182,6 +182,7 @@ static void free_index(void *index)
     table_fini(&events->backlogs);
     map_fini(&events->connections);
     table_fini(&events->pauses);
+    table_fini(&events->services);
     shared_events_fini(&events->shared);
     free(events);
 }
@@ -284,6 +285,14 @@ bool job_events_has_start(const struct job_events *events, const struct job_even
     return false;
 }
 
+struct bytes job_events_find_service(const struct job_events *events, const struct log_event *event)
+{
+    const struct supervised_service *service =
+        services_find(&events->cluster->services, cluster_conn_name(event->from));
+
+    return bytes_of(service != NULL ? service->name : "");
+}
+
 bool job_events_is_never_requested(const struct job_events *events, struct bytes queue)
 {
     /* The log truncates a longer name, so no GETJOB would match it. */
@@ -319,13 +328,6 @@ const struct log_event *job_events_lower_bound(const struct job_events *events, 
             high = middle;
     }
     return events->first + low;
-}
-
-static bool is_logged_after(const struct log_event *event, const struct log_event *other)
-{
-    if (event->at_us != other->at_us)
-        return event->at_us > other->at_us;
-    return event->nth > other->nth;
 }
 
 bool job_events_has_executed_getjob(const struct job_events *events, struct bytes queue, const char *node,

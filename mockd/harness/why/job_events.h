@@ -61,6 +61,7 @@ struct job_events {
     struct list_node jobs;  /* job groups, in order of first appearance */
     struct table queues;    /* queue groups, in the order in which a GETJOB first named them */
     struct table pauses;    /* by queue name, a group of the EVENT_PAUSE events */
+    struct table services;  /* by service name, an event_list of its kills, ends and supervisor's reports */
     struct table backlogs;  /* by queue name, a group whose `previous_unfinished` is the last such job */
 
     /* The names of some of the queues, and one more if there are too many to list. */
@@ -90,6 +91,9 @@ bool job_events_is_held_longest(const struct job_events *events, const struct jo
 /* Returns the number of other jobs of the same queue that are held by the connection that holds `job`, or 0
  * if the log cannot tell. job_events_is_held_longest must be true. */
 size_t job_events_count_other_holds(const struct job_events *events, const struct job_event_group *job);
+
+/* Returns the name of the service to which the client of `event` belongs, or "" if there is none. */
+struct bytes job_events_find_service(const struct job_events *events, const struct log_event *event);
 
 /* Returns true if the log proves that no client has ever sent GETJOB for the queue. */
 bool job_events_is_never_requested(const struct job_events *events, struct bytes queue);

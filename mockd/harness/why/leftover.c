@@ -2,6 +2,7 @@
 /* Diagnoses the jobs that the ledger counts as outstanding. */
 #include "mockd/harness/why/history_messages.h"
 #include "mockd/harness/why/history_requests.h"
+#include "mockd/harness/why/history_services.h"
 #include "mockd/harness/why/interference.h"
 #include "mockd/harness/why/rules.h"
 
@@ -50,6 +51,14 @@ static void print_longest_hold(const struct job_history *history, const struct l
 static void print_missing_ack(const struct job_history *history, const struct log_event *delivery)
 {
     const struct log_event *ack = find_last_ack(history, delivery);
+    const struct log_event *kill = history_find_kill(history, delivery, history->end);
+
+    if (ack == NULL && kill != NULL) {
+        history_cite(history, delivery);
+        history_print_kill(history, delivery, kill);
+        history_printf(history, "; ");
+        return;
+    }
 
     if (ack == NULL) {
         history_report(history, delivery, "%s received the job but has not acknowledged it", delivery->from);

@@ -35,6 +35,20 @@ static inline bool is_same_client(const struct log_event *a, const struct log_ev
     return strcmp(a->from, b->from) == 0;
 }
 
+/* Unlike a comparison of pointers, this also works for events from different arrays. */
+static inline bool is_logged_after(const struct log_event *event, const struct log_event *other)
+{
+    if (event->at_us != other->at_us)
+        return event->at_us > other->at_us;
+    return event->nth > other->nth;
+}
+
+/* Returns true if a request triggered `kill` or `execute-then kill`. */
+static inline bool log_event_is_kill(const struct log_event *event)
+{
+    return event->kind == EVENT_HIT && is_one_of("kill", event->word);
+}
+
 /* Returns true if the request was executed, rather than left unread, intercepted by a fault or rejected. */
 static inline bool request_was_executed(const struct log_event *request)
 {

@@ -5,16 +5,42 @@
 #include "mockd/harness/why/history_requests.h"
 #include "mockd/harness/why/log_filter.h"
 
+static bool is_executed_ack(const struct log_event *request)
+{
+    return request_was_executed(request) && is_one_of(request->word, "ACKJOB FASTACK") && request->argc > 1;
+}
+
+/* Returns the request that `hit` killed or the one before it, if that is an acknowledgment, or else NULL. */
+static const struct log_event *find_ack_before_kill(const struct job_history *history,
+                                                    const struct log_event *hit)
+{
+    const struct log_event *request = history_find_request(history, hit, NULL);
+
+    /* A worker that asks for another job has finished the last one. */
+    if (request == NULL || is_one_of(request->word, "GETJOB"))
+        return NULL;
+    if (is_executed_ack(request))
+        return request;
+
+    const struct log_event *previous = history_find_request(history, request, NULL);
+
+    if (previous == NULL || !is_executed_ack(previous))
+        return NULL;
+
+    /* A later connection can have the same label. */
+    const struct log_filter reconnect = FILTER(EVENT_CLIENT, "connected", .from = hit->from);
+
+    return log_find_first(previous, request, reconnect) == NULL ? previous : NULL;
+}
+
 static void note_kill(const struct mockd *cluster, const struct job_history *history,
                       const struct log_event *hit, struct diagnosis_list *out)
 {
     const struct supervised_service *service =
         services_find(&cluster->services, cluster_conn_name(hit->from));
-    const struct log_event *request = history_find_request(history, hit, NULL);
+    const struct log_event *request = find_ack_before_kill(history, hit);
 
-    if (service == NULL || request == NULL || !request_was_executed(request))
-        return;
-    if (!is_one_of(request->word, "ACKJOB FASTACK") || request->argc < 2)
+    if (service == NULL || request == NULL)
         return;
 
     history_clear(history);
@@ -43,7 +69,7 @@ void why_explain_kills(const struct mockd *cluster, struct diagnosis_list *out)
     }
 
     for (const struct log_event *event = history.events; event < history.end; event++) {
-        if (event->kind == EVENT_HIT && strcmp(event->word, "execute-then kill") == 0)
+        if (log_event_is_kill(event))
             note_kill(cluster, &history, event, out);
     }
 }
