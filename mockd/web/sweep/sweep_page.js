@@ -38,7 +38,8 @@ class SweepPage {
     }
 
     findChosenTrial() {
-        return this.sweep.trials.find((trial) => trial.address === decodeURIComponent(location.hash));
+        /* Encode the address as the browser does. Decoding the fragment would fail at a stray "%". */
+        return this.sweep.trials.find((trial) => new URL(trial.address, location).hash === location.hash);
     }
 
     applyHash() {
