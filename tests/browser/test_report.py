@@ -291,6 +291,15 @@ class FileTest(ReportTest):
     def compare_with_log(self, path):
         self.choose_file(".compare-file", path)
 
+    def marked_rows(self):
+        """Returns the description below the mark of each pane."""
+        rows = []
+        for pane in (".pane:first-child", ".pane:last-child"):
+            mark_top = self.get(f"{pane} .mark.difference", "offsetTop")
+            placed = zip(self.texts(f"{pane} .row .what"), self.get_all(f"{pane} .row", "offsetTop"))
+            rows.append(next((text for text, top in placed if top >= mark_top), None))
+        return rows
+
 
 class OpenLogTest(FileTest):
     def open_bytes(self, contents):
@@ -437,15 +446,6 @@ class CompareTest(FileTest):
         """Compares two logs in which everything happens at once, and returns what the page says."""
         self.compare_logs(self.write_log("a", *left, pause_s=0), self.write_log("b", *right, pause_s=0))
         return self.text(".note")
-
-    def marked_rows(self):
-        """Returns the description below the mark of each pane."""
-        rows = []
-        for pane in (".pane:first-child", ".pane:last-child"):
-            mark_top = self.get(f"{pane} .mark.difference", "offsetTop")
-            placed = zip(self.texts(f"{pane} .row .what"), self.get_all(f"{pane} .row", "offsetTop"))
-            rows.append(next((text for text, top in placed if top >= mark_top), None))
-        return rows
 
     def test_report_is_accepted_like_log(self):
         other = self.open_report(PARTITION, REQUEUE).rename(self.directory / "ci.html")
@@ -619,9 +619,15 @@ class CompareTest(FileTest):
     def test_other_values_in_replies_diverge(self):
         request = 'A.1 > "QSTAT" "mail"'
 
-        for field in ("$3 len", "$11 import-rate"):
-            left, right = ([request, f"A.1 < *4 {field} :{value} $3 age :5"] for value in (1, 2))
-            self.assertIn("A.1 receives a different reply", self.compare_instants(left, right))
+        for field in ("len", "import-rate"):
+            left, right = ([request, f"A.1 < *4 $3 age :{n} ${len(field)} {field} :{n}"] for n in (1, 2))
+            self.assertIn(f'a different reply ("{field}" differs)', self.compare_instants(left, right))
+
+    def test_differing_line_of_info_is_named(self):
+        reply = r"A.1 < $44 # Server\x0d\x0auptime_in_seconds:{0}\x0d\x0ahz:{0}0\x0d\x0a"
+        left, right = (['A.1 > "INFO"', reply.format(n)] for n in (1, 2))
+
+        self.assertIn('"hz" differs', self.compare_instants(left, right))
 
     def test_divergence_is_found_despite_timing(self):
         self.compare_logs(

@@ -57,10 +57,67 @@ class VerdictTest(FactsTest):
             "identical", self.compare_scenarios(["cluster 3", *steps], ["cluster 3 seed=2", *steps])
         )
 
+    def test_id_of_failed_node_is_no_difference(self):
+        steps = ["A> ADDJOB q x 0 REPLICATE 3 RETRY 3600\n  $job", "crash C", "wait 30s", "A> SHOW $job"]
+        note = self.compare_scenarios(["cluster 3", *steps], ["cluster 3 seed=2", *steps])
+
+        self.assertIn("FAIL", self.browser.probe("getRun")["log"])
+        self.assertNotIn("diverge", note)
+
     def test_bodies_that_look_like_node_ids_diverge(self):
         self.assertIn(
             "diverge", self.compare_scenarios(self.add_and_fetch("a" * 40), self.add_and_fetch("b" * 40))
         )
+
+
+class FailedReplyTest(FactsTest):
+    @staticmethod
+    def show_after(wait, first_step="A> PING", expected_ttl=60):
+        """Returns a scenario whose SHOW fails unless the job's TTL, which was 60 s, is as expected."""
+        add = "A> ADDJOB q x 0 TTL 60\n  $job"
+        show = f'A> SHOW $job\n  {{"ttl": {expected_ttl}, ...}}'
+        return ["cluster 1", first_step, add, f"wait {wait}", show, "A> QLEN q"]
+
+    def test_timer_that_fails_one_run_is_marked_and_named(self):
+        passing, failing = self.show_after("1ms"), self.show_after("2s")
+        for left, right, side in ((passing, failing, "right"), (failing, passing, "left")):
+            note = self.compare_scenarios(left, right)
+
+            self.assertIn(f'fails only the {side} run (at ["ttl"]: expected 60, got 58)', note)
+            self.assertEqual([row.split(":")[0] for row in self.marked_rows()], ["A.1 received"] * 2)
+
+    def test_field_beyond_end_of_logged_reply_is_named(self):
+        cluster = "cluster 9 jitter=no"  # the IDs of nine nodes fill the logged part of SHOW's reply
+        remaining_ms = 5000 - 2 - 1  # RETRY, less a round trip for the replicas and the first wait
+        add = "A> ADDJOB q x 0 REPLICATE 9 RETRY 5\n  $job"
+        show = f'A> SHOW $job\n  {{"next-requeue-within": {remaining_ms}, ...}}'
+        note = self.compare_scenarios([cluster, add, "wait 1ms", show], [cluster, add, "wait 2ms", show])
+
+        self.assertNotIn("next-requeue-within", self.browser.probe("getRun")["log"])
+        self.assertIn("next-requeue-within", note)
+
+    def test_pipelined_reply_is_blamed_instead_of_last_one(self):
+        add = "A> ADDJOB q x 0 TTL 60\n  $job"
+        ask = "A.w.2> PING\nA.w.2> SHOW $job\n  pipelined\nA.w.2> QLEN q"
+        for read in ("", "\n  later\nA.w.2<"):
+            show = f'{ask}{read}\n  {{"ttl": 60, ...}}\nA.w.2<\n  1'
+            self.compare_scenarios(*(["cluster 1", add, f"wait {wait}", show] for wait in ("1ms", "2s")))
+
+            for row in self.marked_rows():
+                self.assertIn('A.w.2 received: ["id"', str(row))
+
+    def test_earlier_difference_keeps_mark(self):
+        self.compare_scenarios(self.show_after("1ms"), self.show_after("2s", first_step="A> QLEN q"))
+
+        self.assertEqual(self.marked_rows(), ["A.1 sent: PING", "A.1 sent: QLEN q"])
+
+    def test_timer_that_fails_both_runs_is_timing(self):
+        self.assertIn("only in timing", self.compare_scenarios(self.show_after("2s"), self.show_after("3s")))
+
+    def test_other_expectation_of_same_reply_is_no_difference(self):
+        self.compare_scenarios(self.show_after("1ms"), self.show_after("1ms", expected_ttl=1))
+
+        self.assertEqual(self.marked_rows(), ["A.1 sent: QLEN q", None])
 
 
 class FailureTest(FactsTest):
@@ -110,6 +167,20 @@ class FailureTest(FactsTest):
 
         self.assertIn("iteration 3 of 5", self.text(".failure .notes"))
 
+    def test_replay_of_failed_test_blames_no_line(self):
+        self.open_report("tests/stored/format-5/failed-tests/failed-assertion.scn", REQUEUE)
+        self.assertNotIn("line 1", self.text(".list"))
+
+        self.go_to_run(1)
+        self.assertIn("the recorded test failed", self.text(".failure"))
+        self.assertNotRegex(self.text(".run"), r"(?i)\bline \w+")
+        self.assertEqual(self.count(".scenario .failed"), 0)
+
+    def test_replay_of_failed_step_blames_its_line(self):
+        self.open_report("tests/stored/format-5/failed-tests/failed-step.scn")
+
+        self.assertIn("drain mail", self.text(".scenario .failed"))
+
     def test_list_calls_one_worker_of_several_an_example(self):
         fetches = [f"A> ADDJOB q x 0 RETRY 1\nA.{name}> GETJOB FROM q" for name in ("one", "two")]
         steps = ["cluster 1", *fetches, "wait 3s", "A> GETJOB COUNT 2 FROM q", "A> PING\n  +PANG"]
@@ -155,6 +226,50 @@ class FailureTest(FactsTest):
         self.open_scenario("cluster 1", "A> CLIENT SETNAME alice", "A.mailer> CLIENT SETNAME bob")
 
         self.assertEqual(self.texts(".client-name"), ["alice", "bob (A.mailer)"])
+
+
+class ServiceTest(FactsTest):
+    """A replay has no events of the service itself. test_web_facts.py tests those."""
+
+    def open_kill(self):
+        self.open_scenario("""
+            cluster 1
+            supervised worker started
+            A> ADDJOB mail done 0 RETRY 1
+              $done
+            A> ADDJOB mail held 0 RETRY 1
+            A.worker> GETJOB COUNT 2 FROM mail
+            A.worker> ACKJOB $done
+            A> ADDJOB sms other 0 RETRY 1
+            A.worker2> GETJOB FROM sms
+            fault worker on PING : kill
+            A.worker> PING
+              nothing
+            A.worker close
+            supervised worker ended
+            wait 2s
+            A.worker.2> GETJOB FROM mail
+            """)
+
+    def test_diagnosis_shows_end_of_service(self):
+        self.open_kill()
+
+        self.assertIn("Job 2", self.text(".why .shown"))
+        self.assertIn("Service worker ended.", self.rows())
+
+    def test_only_job_that_service_held_has_its_end_in_history(self):
+        self.open_kill()
+        self.activate(".note a", "Show everything")
+        for body, expected in (("done", False), ("held", True), ("other", False)):
+            self.select(f'"{body}"')
+
+            self.assertEqual("Service worker ended." in self.texts(".history a"), expected, body)
+
+    def test_internal_steps_are_not_shown(self):
+        self.open_kill()
+        self.activate(".note a", "Show everything")
+
+        self.assertNotIn("supervised", self.browser.probe("exportSvg"))
 
 
 class ServerTest(FactsTest):

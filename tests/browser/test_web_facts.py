@@ -10,12 +10,17 @@ import subprocess
 import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 
 from browser import TIMEOUT_S, query_all
 from live_page import FLOOD, MOCKD, NODE_A, NODE_B, StateTest
 
 LONG_PREFIX = "q" * 64
+KILL_AND_RESTART = [
+    "Service worker got SIGKILL.",
+    "Service worker died of signal 9 (Killed).",
+    "Service worker restarted.",
+]
 SERVICE = """
 import socket, sys
 client = socket.create_connection(("127.0.0.1", int(sys.argv[1])))
@@ -301,21 +306,38 @@ class FaultTest(FactsTest):
 
 
 class ServiceTest(FactsTest):
-    def test_kill_restart_and_note_are_shown(self):
+    @contextmanager
+    def kill_worker(self, fault):
+        """Gives a job to a service that `fault` kills, and waits for its restart."""
         self.start("--control", "0")
         supervise = [MOCKD, "supervise", "--control", str(self.control_port), "--name", "worker", "--"]
         command = [*supervise, sys.executable, "-c", ACKING_SERVICE, str(self.ports[0])]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL) as supervisor:
             try:
                 self.wait_for_text(".rows", "Service worker started.")
-                self.send_step("fault worker on ACKJOB : execute-then kill")
-                self.send_command("ADDJOB mail x 0 REPLICATE 1")
-
+                self.send_step(fault)
+                self.send_command("ADDJOB mail x 0 REPLICATE 1 RETRY 1")
                 self.wait_for_text(".rows", "Service worker restarted.")
-                self.assertIn("Service worker got SIGKILL.", self.text(".rows"))
-                self.wait_for_text(".why", "service worker was killed just after it acknowledged job 1")
+                yield
             finally:
                 supervisor.terminate()
+
+    def test_kill_restart_and_note_are_shown(self):
+        with self.kill_worker("fault worker on ACKJOB : execute-then kill"):
+            rows = [row for row in self.texts(".row .what") if row.startswith("Service")]
+
+            self.assertEqual(rows, ["Service worker started.", *KILL_AND_RESTART])
+            self.assertNotIn("supervised", self.text(".rows"))
+            self.wait_for_text(".why", "service worker was killed just after it acknowledged job 1")
+
+    def test_redelivery_shows_kill_and_restart(self):
+        with self.kill_worker("fault worker on ACKJOB : kill"):
+            self.wait_for_text(".why", "redelivered")
+            self.activate(".why li > a", "redelivered")
+
+            for selector in (".row .what", ".history a"):
+                rows = [row for row in self.texts(selector) if row.startswith("Service")]
+                self.assertEqual(rows, KILL_AND_RESTART, selector)
 
 
 class StatusTest(FactsTest):

@@ -186,6 +186,31 @@ class PanelTest(StateTest):
         self.assert_first_job_is_in_view()
         self.assertEqual(self.get(".story", "scrollHeight"), self.get(".story", "clientHeight"))
 
+    def open_details(self):
+        self.start_on_laptop("produce A queue=mail replicate=3", "advance 1s")
+        self.wait_for_text(NODE_A, "job 1 queued")
+        self.browser.click(".row.job .what")
+        self.wait_for_text(".details", "History of job 1")
+
+    def test_details_leave_buttons_of_last_node_in_view(self):
+        self.open_details()
+
+        self.assertLessEqual(self.browser.box(f"{NODE_C} .steps").bottom, self.browser.box(".details").top)
+
+    def test_closed_details_stay_closed(self):
+        self.open_details()
+        self.browser.click(".details .close")
+        self.complete_steps("crash B")
+        self.wait_for_text(NODE_B, "down")
+
+        self.assertFalse(self.get(".details", "checkVisibility()"))
+
+    def test_escape_closes_details(self):
+        self.open_details()
+        self.browser.press("Escape")
+
+        self.assertFalse(self.get(".details", "checkVisibility()"))
+
     def test_address_follows_announcement(self):
         self.start()
         self.complete_steps("announce A localhost:9000")

@@ -9,6 +9,7 @@ class Chart {
     constructor(root, onSelect) {
         this.root = root;
         this.onSelect = onSelect; // called with the log and the event whenever an event is selected
+        this.onClearSelection = () => {};
         this.onFollow = () => {};
         this.onUnfold = () => {}; // called with the events of a folded row when the user expands it
         this.onLayoutChange = () => {}; // must call show() again
@@ -256,6 +257,14 @@ class Chart {
         this.onSelect(pane.log, event);
     }
 
+    clearSelection() {
+        this.selected = undefined;
+        this.selectedLog = undefined;
+        this.unpinSelection();
+        this.root.focus({ preventScroll: true }); // the panel of details may have had the focus
+        this.onClearSelection();
+    }
+
     /* Lets the filter hide the selected event again. */
     unpinSelection() {
         this.isSelectionPinned = false;
@@ -336,6 +345,15 @@ class Chart {
         this.isAtEnd = true;
     }
 
+    /* Undoes one choice at a time, so that the user can see a followed job's event among all the others. */
+    onEscape() {
+        if (this.followed === undefined && this.decisive === undefined) {
+            this.clearSelection();
+        } else {
+            this.follow(undefined);
+        }
+    }
+
     onKey(press) {
         const pageRows = Math.floor(this.root.clientHeight / this.layout.rowHeight) - PAGE_OVERLAP_ROWS;
         const actions = {
@@ -349,7 +367,7 @@ class Chart {
             End: () => this.goToEnd(),
             n: () => this.stepToKeyEvent(1),
             p: () => this.stepToKeyEvent(-1),
-            Escape: () => this.follow(undefined),
+            Escape: () => this.onEscape(),
         };
 
         if (Object.hasOwn(actions, press.key) && !isBrowserShortcut(press)) {

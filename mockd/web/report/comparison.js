@@ -79,7 +79,25 @@ class Comparison {
         if (this.hasDifferentDigests(pair)) {
             return false;
         }
-        return getRole(event) === "request" ? isSameRequest(texts) : isSameReply(texts, event.request);
+        if (getRole(event) === "request") {
+            return isSameRequest(texts);
+        }
+
+        /* Timing is no excuse if it failed a run, and the log may have truncated the value that did. */
+        if (this.findFailedSide(pair) !== undefined) {
+            return !this.differsInTiming(pair) && !pair.some(isTruncated);
+        }
+        return isSameReply(texts, event.request);
+    }
+
+    /* Returns the index of the only run that this pair of replies failed, if any. */
+    findFailedSide(pair) {
+        const [left, right] = pair.map((event, i) => last(listFailedEvents(this.logs[i])) === event);
+
+        if (left === right) {
+            return undefined;
+        }
+        return left ? 0 : 1;
     }
 
     hasDifferentDigests(pair) {
@@ -221,7 +239,24 @@ class Comparison {
         if (this.hasDifferentDigests(pair)) {
             return "a job's body or queue differs";
         }
-        return `${client} ${verb} a different ${getRole(event)}`;
+        if (getRole(event) === "request") {
+            return `${client} sends a different request`;
+        }
+        return `${client} receives ${this.describeDifferentReply(pair)}`;
+    }
+
+    describeDifferentReply(pair) {
+        const side = this.findFailedSide(pair);
+        const field = findDifferentField(this.getTexts(pair), pair[0].request);
+        const fieldDetail = field === undefined ? "" : ` ("${field}" differs)`;
+
+        if (side === undefined) {
+            return `a different reply${fieldDetail}`;
+        }
+        const { difference } = this.runs[side]; // as scn describes it, having seen the whole reply
+        const detail = difference === undefined ? fieldDetail : ` (${this.logs[side].shorten(difference)})`;
+
+        return `a reply that fails only the ${SIDE_NAMES[side]} run${detail}`;
     }
 }
 

@@ -21,12 +21,16 @@ class DetailsPanel {
     }
 
     show(log, event) {
-        /* A crash involves all jobs on its node, so it has no job of its own. */
-        const ownJob = event.kind === "node" ? undefined : event.jobs[0];
+        /* A crash involves all jobs of its node or service, so it has no job of its own. */
+        const ownJob = event.kind === "node" || isServiceEvent(event) ? undefined : event.jobs[0];
         const job = this.view.chart.followedIn(log) ?? ownJob;
         const focusedKey = this.root.contains(document.activeElement) ? this.getFocusKey() : undefined;
+        const close = button("Close", () => this.view.chart.clearSelection());
 
+        close.className = "close";
+        close.dataset.key = "close";
         this.root.replaceChildren(
+            close,
             element("h3", {}, explain(log, event)),
             element("p", { className: "facts" }, `${formatClock(event.us - log.startUs)} s after the start`),
             element("pre", { className: "line" }, event.text),
@@ -118,7 +122,7 @@ class DetailsPanel {
 
 /* Returns true if the event belongs in a job's history, which omits routine messages and commands. */
 function isHistoryEvent(event) {
-    if (event.kind === "job" || keyEventType(event) !== undefined) {
+    if (event.kind === "job" || isServiceEvent(event) || keyEventType(event) !== undefined) {
         return true;
     }
     return ["held", "late"].includes(event.outcome) || ["fault", "reset", "closed"].includes(event.word);

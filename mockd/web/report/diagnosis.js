@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Selects the events to show for a diagnosis: the events that it cites and their causes. The diagram
- * collapses all other events. */
+/* Selects the events to show for a diagnosis: the events that it cites, their causes, and what happened to a
+ * service while it held the job. The diagram collapses all other events. */
 
 const NODE_ANOMALY = /^\S+ (down|frozen|skew)\b/;
 
@@ -16,8 +16,9 @@ function traceDiagnosis(log, diagnosis) {
     const decisive = cited.find(isAnomaly) ?? last(cited);
     const events = withCauses(log, cited).filter((event) => event === decisive || !isCoveredByReply(event));
     const jobs = diagnosis.job ? [diagnosis.job] : cited.flatMap((event) => event.jobs);
+    const serviceEvents = diagnosis.job ? log.history(diagnosis.job).filter(isServiceEvent) : [];
 
-    return { diagnosis, decisive, events: new Set(events), jobs: new Set(jobs) };
+    return { diagnosis, decisive, events: new Set([...events, ...serviceEvents]), jobs: new Set(jobs) };
 }
 
 /* Looks up a cited event. "1700000005.001000+2" is the third event with that timestamp. */

@@ -7,6 +7,8 @@ const fillTemplate = (template, values) => template.replace(/\{(\w+)\}/g, (_matc
 
 /* ---- Messages ---- */
 
+const MESSAGE_QUEUE = /"(?<queue>.*)"(?<dots>\.{3})?/; // a truncated name is followed by dots
+
 const MESSAGE_MEANINGS = {
     __proto__: null,
     MEET: "request to join the cluster",
@@ -44,12 +46,13 @@ const MESSAGE_EVENTS = {
 
 function explainMessage(log, { message, outcome, cause = "" }) {
     const { type, text, jobs } = message;
+    const { queue = "a queue", dots } = matchGroups(MESSAGE_QUEUE, text);
     const values = {
         type,
         from: message.from.name,
         to: message.to.name,
         jobs: jobs.length === 1 ? jobs[0].name : `${jobs.length} jobs`,
-        queue: matchGroups(/"(?<name>.*)"/, text).name ?? "a queue",
+        queue: dots === undefined ? queue : `${queue}…`,
     };
     const name = jobs.length > 0 ? `${type} for ${values.jobs}` : type;
     const meaning = type in MESSAGE_MEANINGS ? fillTemplate(MESSAGE_MEANINGS[type], values) : text;
@@ -229,6 +232,9 @@ function explainStep(log, event) {
     if (event.ended !== undefined) {
         return `Ended: ${event.ended.text}`;
     }
+    if (isServiceEvent(event)) {
+        return `Service ${event.serviceText}.`;
+    }
     if (event.text.startsWith("cluster ")) {
         const nodeCount = Number(firstWord(textAfter(event.text, "cluster ")));
         const server = log.realServer === undefined ? "" : ` on ${log.realServer}`;
@@ -239,7 +245,6 @@ function explainStep(log, event) {
         .shorten(event.text)
         .replace(/^step /, "Step: ")
         .replace(/^chaos /, "Chaos: ")
-        .replace(/^service (.*)/, "Service $1.")
         .replace(/^failed /, "Failed: ");
 }
 

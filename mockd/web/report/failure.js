@@ -11,24 +11,35 @@ const FAILED_STEP_PREFIX = "failed ";
 function isLabelOf(label, { node, name }) {
     const [labelNode, labelName] = label.split(".");
 
-    return labelNode === node && (name === undefined ? /^\d+$/.test(labelName) : labelName === name);
+    if (name === undefined) {
+        return labelNode === node && /^\d+$/.test(labelName);
+    }
+    return `${label}.`.startsWith(`${node}.${name}.`);
 }
 
 /**
- * Returns the last event of the step that failed, or undefined if that step has none.
+ * Returns the event at which a step failed, or undefined if the log has none.
  * @param {Log} log
- * @param {{source?: string, line?: number, stepSerial?: number}} run
+ * @param {{source?: string, line?: number, stepSerial?: number, replyNumber?: number}} run
  */
-function findFailedEvent(log, { source = "", line = 0, stepSerial = 0 }) {
+function findFailedEvent(log, { source = "", line = 0, stepSerial = 0, replyNumber }) {
     const connection = matchGroups(CONNECTION_STEP, source.split("\n")[line - 1] ?? "");
     const isOwnEvent = (/** @type {LogEvent} */ event) => {
         if (connection.node === undefined) {
             return event.text.startsWith(FAILED_STEP_PREFIX);
         }
-        return event.kind === "client" && isLabelOf(event.client.name, connection);
+        return event.client !== undefined && isLabelOf(event.client.name, connection);
     };
+    const events = log.events.filter(isOwnEvent);
 
-    return log.events.findLast((event) => event.serial >= stepSerial && isOwnEvent(event));
+    if (replyNumber === undefined) {
+        return events.findLast((event) => event.serial >= stepSerial && event.kind !== "connection");
+    }
+
+    /* A pipelined reply may precede its step, and need not be the last. Only a complete log can count it. */
+    const opening = events.findLastIndex((event) => event.word === "connected");
+
+    return log.omittedCount === 0 ? events.slice(opening).filter(isReply)[replyNumber - 1] : undefined;
 }
 
 /**
@@ -47,3 +58,10 @@ function createFailureMark(log, run) {
 
     return { ...mark, index: event.index + 1, text: `Line ${run.line} failed here`, events };
 }
+
+/**
+ * Returns the event at which the run failed, preceded by its request if it has one.
+ * @param {Log} log
+ * @returns {LogEvent[]}
+ */
+const listFailedEvents = (log) => log.marks.find((mark) => mark.isFailure)?.events ?? [];

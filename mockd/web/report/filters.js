@@ -193,7 +193,7 @@ function buildFilter(log, settings, { jobs, trace }) {
     function isShown(eventLog, event) {
         const isHidden = hiddenKinds.has(event.kind) && !isTraced(event);
 
-        if (isHidden || !matchesSearch(eventLog, event)) {
+        if (isHidden || event.kind === INTERNAL_KIND || !matchesSearch(eventLog, event)) {
             return false;
         }
 

@@ -12,12 +12,13 @@
  * @prop {number} [nth] position among the events with this timestamp, unless a gap hides it
  * @prop {number} serial position in the whole run, counting events that were dropped or are missing
  * @prop {string} text the line without its timestamp
- * @prop {string} kind a key of EVENT_KINDS, or "other"
+ * @prop {string} kind a key of EVENT_KINDS, INTERNAL_KIND or "other"
  * @prop {{id: string, name: string}[]} jobs the jobs involved
  * @prop {object} [node] the node on which the event happened
  *
  * Steps and queue events:
  * @prop {object} [ended] the fault that this step ended
+ * @prop {string} [serviceText] what happened to a service, e.g. "worker got SIGKILL"
  * @prop {string} [queue] the quoted name of the queue that was created or deleted
  *
  * Node events that change a queue's pause state:
@@ -45,6 +46,7 @@
  */
 
 const NOT_IN_LOG = -1; // the index of an event that was dropped or is missing from a truncated log
+const INTERNAL_KIND = "internal"; // of an event that is never shown, but counts in the citations of others
 const JOB_ID = /D-[0-9a-f]{8}-[A-Za-z0-9+/]{24}-[0-9a-f]{4}/g;
 const JOB_ID_EXCERPT = [11, 17]; // the range of an ID's first six random characters
 
@@ -57,6 +59,7 @@ function mayNameQueue(logged, queue) {
 }
 
 const isTruncatedWord = (word) => word.startsWith('"') && word.endsWith('"...');
+const isServiceEvent = (event) => event.serviceText !== undefined;
 const isActiveAt = (span, index) => span.begin <= index && index < span.end;
 const last = (list) => list[list.length - 1];
 
@@ -74,6 +77,7 @@ class Log {
         this.nextNth = undefined; // the `nth` of the next event, if idle polls are omitted before it
         this.hasGap = false; // some events were never parsed, so the spans below are incomplete
         this.missingUntilUs = -Infinity; // events up to this timestamp may be missing or dropped
+        this.hasServiceEvents = false; // a supervisor has reported on a service, which none does in a replay
         this.usesClusterNumbers = false; // jobs are numbered by the cluster, not in order of appearance
 
         this.nodes = [];
@@ -85,6 +89,7 @@ class Log {
         this.jobs = [];
         this.jobsById = new Map();
         this.jobCount = 0; // includes pruned jobs, so that their numbers are not reused
+        this.holders = new Map(); // maps each job in progress to its client's name, such as "worker"
         this.messages = new Map(); // by message number
 
         this.replicas = []; // {job, node, begin, end, states: [{state, begin}]}
@@ -305,6 +310,7 @@ class Log {
             job.eventIndices = rebaseIndices(job.eventIndices, count);
             if (job.eventIndices.length === 0 && !referenced.has(job)) {
                 this.jobsById.delete(job.id);
+                this.holders.delete(job);
             }
         }
         this.jobs = [...this.jobsById.values()];

@@ -20,7 +20,7 @@ function parseLog(run) {
 
     /* A note may have nothing to do with the failure, so it must not head the list. */
     log.diagnoses = [...log.diagnoses.filter((each) => !isNote(each)), ...log.diagnoses.filter(isNote)];
-    if (run.result === "failed" && log.events.length > 0) {
+    if (run.line !== undefined && log.events.length > 0) {
         log.marks.push(createFailureMark(log, run));
     }
     return log;
@@ -158,6 +158,11 @@ function parseStep(log, event, subject, detail) {
     event.kind = "step";
     if (subject === "fault") {
         parseFault(log, event, detail);
+    } else if (subject === "service") {
+        log.hasServiceEvents = true;
+        parseServiceEvent(log, event, detail);
+    } else if (subject === "step" && firstWord(detail) === "supervised") {
+        parseSupervisedStep(log, event, textAfter(detail, " "));
     } else if (subject === "cluster") {
         const nodeCount = Number(firstWord(detail));
 
@@ -230,6 +235,43 @@ function parseParticipants(log, step) {
         }
     }
     return [...participants];
+}
+
+/* ---- Services ---- */
+
+const HOLDING_COMMANDS = ["GETJOB", "WORKING"];
+const PROCESS_CHANGES = ["started", "restarted", "ended"];
+
+/* An event such as "worker got SIGKILL" involves the jobs that the service is working on. */
+function parseServiceEvent(log, event, detail) {
+    const [name, verb] = detail.split(" ");
+
+    event.serviceText = detail;
+    event.jobs = [...log.holders.keys()].filter((job) => log.holders.get(job) === name);
+    if (PROCESS_CHANGES.includes(verb)) {
+        for (const job of event.jobs) {
+            log.holders.delete(job);
+        }
+    }
+}
+
+/* These steps are for a replay. It runs no service, so nothing else in its log shows that one has ended. */
+function parseSupervisedStep(log, event, detail) {
+    if (detail.endsWith(" ended") && !log.hasServiceEvents) {
+        parseServiceEvent(log, event, detail);
+    } else {
+        event.kind = INTERNAL_KIND;
+    }
+}
+
+function updateHolder(log, job, { verb, client }) {
+    const [_node, name] = client.name.split("."); // a service's connections are "A.worker", "A.worker.7"
+
+    if (HOLDING_COMMANDS.includes(verb)) {
+        log.holders.set(job, name);
+    } else {
+        log.holders.delete(job);
+    }
 }
 
 /* ---- Nodes and queues ---- */
@@ -350,6 +392,7 @@ function parseJob(log, event, detail) {
     job.queue ??= queue;
     if (event.trigger.client !== undefined) {
         job.handlers.set(event.serial, event.trigger.client.name);
+        updateHolder(log, job, event.trigger);
     }
     if (event.trigger.verb === "ADDJOB" && event.request !== undefined) {
         job.retrySeconds ??= parseRetryOption(event.request);

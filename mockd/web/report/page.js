@@ -10,8 +10,9 @@
  *
  *     {path, title, source,     the scenario's file name, first comment and full text
  *      result,                  "passed", "failed", "skipped" or "replayed" (a recording); absent if unknown
- *      line, noticed,           the line that failed, and the line at which the failure was detected
+ *      line, noticed,           the line that failed, if any, and the line at which that was detected
  *      stepSerial,              the serial number of that line's first event, if it failed at once
+ *      replyNumber,             the unexpected reply's position on its connection, if that pipelines
  *      isInvalid,               that line has a syntax error, and the source ends before it
  *      why, expected, got, difference, notes,
  *      $NAME,                   the value of each scenario variable

@@ -53,12 +53,11 @@ class RunView {
 
         chart.isAtEnd = isLive || this.run.result === "failed"; // the latest events matter most
         chart.onLayoutChange = () => this.refresh();
+        chart.onClearSelection = () => this.onChoiceChange();
         chart.onFollow = () => {
             this.trace = undefined;
             this.filterBar.revealJob(chart.followed);
-            this.refresh();
-            this.drawDetails();
-            this.reportMove();
+            this.onChoiceChange();
         };
         chart.onUnfold = (events) => {
             for (const event of events) {
@@ -80,12 +79,8 @@ class RunView {
         if (diagnosis !== undefined) {
             this.showDiagnosis(diagnosis);
         } else {
-            this.select(this.log, last(this.listFailedEvents()));
+            this.select(this.log, last(listFailedEvents(this.log)));
         }
-    }
-
-    listFailedEvents() {
-        return this.log.marks.find((mark) => mark.isFailure)?.events ?? [];
     }
 
     /* Isolates first, because a link can separate a pair of quotes. */
@@ -292,7 +287,7 @@ class RunView {
     traceWithFailure(diagnosis) {
         const trace = traceDiagnosis(this.log, diagnosis);
 
-        for (const event of this.listFailedEvents()) {
+        for (const event of listFailedEvents(this.log)) {
             trace.events.add(event);
         }
         return trace;
@@ -349,6 +344,12 @@ class RunView {
             this.refresh();
             this.reportMove();
         }
+    }
+
+    onChoiceChange() {
+        this.refresh();
+        this.drawDetails();
+        this.reportMove();
     }
 
     showLog() {
