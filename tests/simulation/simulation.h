@@ -133,7 +133,7 @@ int sim_pick_node(struct simulation *sim);
 void sim_cover(struct simulation *sim, enum coverage situation);
 
 /* Prints the seed, the time and the message, and exits with status 1. */
-[[noreturn]] void sim_fail(const struct simulation *sim, const char *format, ...)
-    [[gnu::format(printf, 2, 3)]];
+[[noreturn, gnu::format(printf, 2, 3)]]
+void sim_fail(const struct simulation *sim, const char *format, ...);
 
 #endif

@@ -26,6 +26,7 @@ void turn_add(struct record record);
 void turn_yield(enum record_type type, int64_t value);
 
 /* Tells the engine why the executable cannot run in lockstep, and waits to be ended. */
-[[noreturn]] void turn_refuse(const char *format, ...) [[gnu::format(printf, 1, 2)]];
+[[noreturn, gnu::format(printf, 1, 2)]]
+void turn_refuse(const char *format, ...);
 
 #endif
