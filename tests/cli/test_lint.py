@@ -1,4 +1,4 @@
-"""Tests `scripts/lint` on a miniature source archive: the checks of new files, and the choice of Black."""
+"""Tests `scripts/lint` and `scripts/check-clang` on a miniature source archive."""
 
 import os
 import shutil
@@ -99,13 +99,15 @@ def lint(program):
         """
         cmake_minimum_required(VERSION 4.4)
         project(miniature C)
+        set(CMAKE_C_STANDARD 23)
         set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
         add_compile_definitions(FROM_CMAKE=1)
         include_directories(mockd/include)
+        add_compile_options($<$<BOOL:${MOCKD_WERROR}>:-Werror>)
         add_library(old old.c)
         """,
     )
-    for name in ("scripts/lint", ".clang-tidy", ".gitignore"):
+    for name in ("scripts/lint", "scripts/check-clang", ".clang-tidy", ".gitignore"):
         shutil.copy(ROOT / name, name)
     return program(Path("scripts/lint").absolute())
 
@@ -142,6 +144,20 @@ def test_correct_file_passes(lint, language):
     language.write(language.source, language.correct)
 
     lint.passes("--new")
+
+
+@pytest.mark.parametrize(
+    "declaration, status",
+    [
+        ("[[gnu::format(printf, 1, 2)]] void say(const char *, ...);", 0),
+        ("void say(const char *, ...) [[gnu::format(printf, 1, 2)]];", 123),  # the status of xargs
+    ],
+)
+def test_clang_checks_old_file(lint, program, declaration, status):
+    require("clang-check-22")
+    write_file("old.c", declaration)
+
+    program(Path("scripts/check-clang").absolute()).run("", status=status)
 
 
 def test_defect_in_new_file_fails(lint, language):
