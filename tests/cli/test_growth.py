@@ -48,15 +48,6 @@ def consumers(count):
     return each(count, "consume A queue=q takes=10ms\n") + f"produce A queue=q count={count}\ndrain\nsettle"
 
 
-def faults_by_queue(count):
-    faults = each(count, "fault f{i} = A on QLEN queue=q{i} : delay 1ms\n")
-    return faults + each(count, "A> QLEN q{i}\n")
-
-
-def faults_by_connection(count):
-    return each(count, "fault A.c{i} on PING : delay 1ms\n") + open_connections(count)
-
-
 def pending_after_steps(count):
     outages = each(count, "after {i}s freeze A for 100ms\n")
     return outages + f"consume A queue=q\nproduce A queue=q count={4 * count} every=300ms\ndrain"
@@ -117,8 +108,6 @@ def count_instructions(program, pytestconfig):
         (open_connections, 200),
         (blocked_connections, 200),
         (consumers, 200),
-        (faults_by_queue, 200),
-        (faults_by_connection, 200),
         (timed_faults, 200),
         (pending_after_steps, 100),
         (pending_ends_of_faults, 100),

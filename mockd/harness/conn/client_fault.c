@@ -2,7 +2,6 @@
 #include "mockd/harness/conn/client_fault.h"
 
 #include "mockd/base/arena.h"
-#include "mockd/harness/conn/fault_index.h"
 #include "mockd/harness/conn/loop.h"
 #include "mockd/harness/conn/services.h"
 #include "mockd/harness/conn/session.h"
@@ -19,7 +18,6 @@ struct client_fault {
     const char *text;              /* text of the step that created the fault */
     struct activity *entry; /* NULL once the fault has ended, though it may still affect blocked requests */
     struct list_node in_list;
-    struct fault_index_entry in_index;
     struct list_node sessions; /* sessions that reference this fault */
     struct rng rng;            /* per-fault stream, so that faults do not affect each other */
     bool has_scheduled_step;
@@ -32,8 +30,7 @@ struct client_faults {
     bool depend_on_labels;  /* see client_faults_depend_on_labels */
     bool count_connections; /* see client_faults_count_connections */
     void *ctx;
-    struct list_node list;    /* all faults, newest first */
-    struct fault_index index; /* the faults that can trigger */
+    struct list_node list; /* all faults, newest first */
 };
 
 /* Returns true unless the fault has ended or has used up its hits. */
@@ -285,7 +282,6 @@ static void end_fault(void *owner)
 
     activity_end(fault->entry);
     fault->entry = NULL;
-    fault_index_remove(&fault->in_index);
 
     LIST_FOR_EACH_SAFE (struct session, session, &fault->sessions, in_fault) {
         if (session->throttle == NULL)
@@ -320,20 +316,18 @@ static void get_client_names(const struct session *session, struct client_names 
     names->list[2] = buffer_bytes(&session->client.name);
 }
 
-static bool matches_client_name(const struct session *session, const char *name)
+static bool matches_client_name(const struct client_names *names, struct bytes name)
 {
-    struct client_names names;
-
-    get_client_names(session, &names);
-    for (size_t i = 0; i < ARRAY_LEN(names.list); i++) {
-        if (bytes_equal_text(names.list[i], name))
+    for (size_t i = 0; i < ARRAY_LEN(names->list); i++) {
+        if (bytes_equal(names->list[i], name))
             return true;
     }
     return false;
 }
 
 /* Returns true if the session matches the rule's node, connection and client. */
-static bool matches_session(const struct client_fault_rule *rule, const struct session *session)
+static bool matches_session(const struct client_fault_rule *rule, const struct session *session,
+                            const struct client_names *names)
 {
     uint64_t connection = rule->exempts_helper ? session->program_connection : session->connection;
 
@@ -347,7 +341,7 @@ static bool matches_session(const struct client_fault_rule *rule, const struct s
         return false;
     if (rule->needs_setname)
         return bytes_equal_text(buffer_bytes(&session->client.name), rule->client);
-    return rule->client[0] == '\0' || matches_client_name(session, rule->client);
+    return rule->client[0] == '\0' || matches_client_name(names, bytes_of(rule->client));
 }
 
 static bool names_job_of_queue(const struct client_fault_rule *rule, const struct session *session,
@@ -360,26 +354,49 @@ static bool names_job_of_queue(const struct client_fault_rule *rule, const struc
     return false;
 }
 
+/* What is looked up once for a request, rather than for each fault. */
+struct new_request {
+    const struct bytes *argv;
+    size_t argc;
+    const struct command *command; /* NULL if unknown */
+    const struct bytes *queues;
+    size_t queue_count;
+    struct client_names names;
+};
+
+static bool names_queue(const struct new_request *request, const char *queue)
+{
+    for (size_t i = 0; i < request->queue_count; i++) {
+        if (bytes_equal_text(request->queues[i], queue))
+            return true;
+    }
+    return false;
+}
+
 static bool matches_new_request(const struct client_fault_rule *rule, const struct session *session,
-                                const struct bytes *argv, size_t argc)
+                                const struct new_request *request)
 {
     if (rule->needs_job)
         return false;
-    if (rule->command != NULL && rule->command != command_find(argv[0]))
+    if (rule->command != NULL && rule->command != request->command)
         return false;
-    if (!matches_session(rule, session))
+    if (rule->queue != NULL && !names_queue(request, rule->queue))
         return false;
-    if (rule->job_queue != NULL)
-        return names_job_of_queue(rule, session, argv, argc);
-    return rule->queue == NULL || command_uses_queue(argv, argc, bytes_of(rule->queue));
+    if (!matches_session(rule, session, &request->names))
+        return false;
+    return rule->job_queue == NULL || names_job_of_queue(rule, session, request->argv, request->argc);
 }
 
 /* Like matches_new_request, but for the request that the client is blocked in, whose arguments are gone. */
 static bool matches_blocked_request(const struct client_fault_rule *rule, const struct session *session)
 {
+    struct client_names names;
+
     if (rule->command != NULL && rule->command != session->client.command)
         return false;
-    if (!matches_session(rule, session))
+
+    get_client_names(session, &names);
+    if (!matches_session(rule, session, &names))
         return false;
     return rule->queue == NULL || client_is_blocked_on(&session->client, bytes_of(rule->queue));
 }
@@ -387,9 +404,15 @@ static bool matches_blocked_request(const struct client_fault_rule *rule, const 
 static bool matches_found_job(const struct client_fault_rule *rule, const struct session *session,
                               struct bytes queue)
 {
-    if (!rule->needs_job || !matches_session(rule, session))
+    struct client_names names;
+
+    if (!rule->needs_job)
         return false;
-    return rule->queue == NULL || bytes_equal_text(queue, rule->queue);
+    if (rule->queue != NULL && !bytes_equal_text(queue, rule->queue))
+        return false;
+
+    get_client_names(session, &names);
+    return matches_session(rule, session, &names);
 }
 
 /* Returns true if the current request has a fault that has not ended. A request has at most one fault, so a
@@ -475,8 +498,6 @@ static void inject_fault(struct client_fault *fault, struct session *session)
     activity_record_hit(fault->entry);
     if (fault->rule.times != UINT64_MAX)
         fault->rule.times--;
-    if (fault->rule.times == 0)
-        fault_index_remove(&fault->in_index);
 
     session->client_fault = fault;
     list_append(&fault->sessions, &session->in_fault);
@@ -561,62 +582,43 @@ void client_fault_add(struct loop *loop, const struct client_fault_rule *rule, c
         fault->entry->unfinished = "no client of that name triggered it; a node's name must be uppercase";
 
     list_prepend(&faults->list, &fault->in_list);
-    fault_index_add(&faults->index, &fault->in_index, rule->queue, rule->client);
     if (rule->command != NULL && !rule->needs_job)
         inject_into_blocked_requests(loop, fault);
 }
 
-static struct fault_candidates find_candidates(const struct session *session, const struct bytes *queues,
-                                               size_t queue_count)
-{
-    struct client_names names;
-
-    get_client_names(session, &names);
-    return fault_index_find(&session->loop->client_faults->index, queues, queue_count, names.list,
-                            ARRAY_LEN(names.list));
-}
-
 void client_fault_check_request(struct session *session, const struct bytes *argv, size_t argc)
 {
-    if (fault_index_is_empty(&session->loop->client_faults->index))
+    struct list_node *faults = &session->loop->client_faults->list;
+
+    if (list_is_empty(faults))
         return;
 
-    size_t queue_count;
-    const struct bytes *queues = command_get_queue_names(argv, argc, &queue_count);
-    struct fault_candidates candidates = find_candidates(session, queues, queue_count);
+    struct new_request request = {.command = command_find(argv[0]), .argv = argv, .argc = argc};
+
+    request.queues = command_get_queue_names(argv, argc, &request.queue_count);
+    get_client_names(session, &request.names);
 
     /* The list is newest first, and only the first fault to trigger applies. The others still count the
      * request toward their `after`, so that its meaning does not depend on the order of the faults. */
-    for (size_t i = 0; i < candidates.count; i++) {
-        struct client_fault *fault = container_of(candidates.entries[i], struct client_fault, in_index);
-
-        if (!matches_new_request(&fault->rule, session, argv, argc))
+    LIST_FOR_EACH (struct client_fault, fault, faults, in_list) {
+        if (!can_trigger(fault) || !matches_new_request(&fault->rule, session, &request))
             continue;
         session_report_change(session, SESSION_MATCHED);
         if (count_match(fault, session))
             inject_fault(fault, session);
     }
-    free(candidates.entries);
 }
 
 void client_fault_check_found_job(struct session *session, struct bytes queue)
 {
-    if (fault_index_is_empty(&session->loop->client_faults->index))
-        return;
-
-    struct fault_candidates candidates = find_candidates(session, &queue, 1);
-
-    for (size_t i = 0; i < candidates.count; i++) {
-        struct client_fault *fault = container_of(candidates.entries[i], struct client_fault, in_index);
-
-        if (!matches_found_job(&fault->rule, session, queue))
+    LIST_FOR_EACH (struct client_fault, fault, &session->loop->client_faults->list, in_list) {
+        if (!can_trigger(fault) || !matches_found_job(&fault->rule, session, queue))
             continue;
         if (count_match(fault, session)) {
             client_fault_detach(session);
             inject_fault(fault, session);
         }
     }
-    free(candidates.entries);
 }
 
 bool client_faults_depend_on_labels(const struct client_faults *faults)
