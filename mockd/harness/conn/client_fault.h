@@ -24,6 +24,7 @@ enum client_fault_needs {
     NEEDS_ERROR = 16,
     ALLOWS_ZERO = 32,
     NEEDS_SERVICE = 64, /* ends the client's process; see services.h */
+    ONLY_DELAYS = 128,  /* the whole reply still arrives, unless something else destroys it */
 };
 
 /* An action that a fault performs on a reply. */
@@ -39,19 +40,19 @@ struct client_fault_action {
 /* The action table, with one X(name, argument syntax, needs, sends_reply, act) per action. It is a macro so
  * that the help texts can be generated from it as string literals. */
 /* clang-format off */
-#define CLIENT_FAULT_ACTIONS(X)                                                              \
-    X("error",    " \"-TEXT\"",      NEEDS_ERROR,                  false, inject_reply)      \
-    X("reply",    " VALUE",          NEEDS_REPLY,                  false, inject_reply)      \
-    X("close",    "",                0,                            false, inject_truncation) \
-    X("reset",    "",                0,                            false, inject_reset)      \
-    X("no-reply", "",                0,                            false, inject_reply)      \
-    X("hang",     "",                0,                            false, inject_hang)       \
-    X("truncate", " N",              NEEDS_COUNT | ALLOWS_ZERO,    true,  inject_truncation) \
-    X("dribble",  " N every D[..D]", NEEDS_COUNT | NEEDS_DURATION, true,  inject_slow_reply) \
-    X("delay",    " D[..D]",         NEEDS_DURATION,               true,  inject_delay)      \
-    X("late",     "",                0,                            true,  inject_late_reply) \
-    X("kill",     "",                NEEDS_SERVICE,                false, inject_kill)       \
-    X("term",     "",                NEEDS_SERVICE,                true,  await_signal)
+#define CLIENT_FAULT_ACTIONS(X)                                                                            \
+    X("error",    " \"-TEXT\"",      NEEDS_ERROR,                                false, inject_reply)      \
+    X("reply",    " VALUE",          NEEDS_REPLY,                                false, inject_reply)      \
+    X("close",    "",                0,                                          false, inject_truncation) \
+    X("reset",    "",                0,                                          false, inject_reset)      \
+    X("no-reply", "",                0,                                          false, inject_reply)      \
+    X("hang",     "",                0,                                          false, inject_hang)       \
+    X("truncate", " N",              NEEDS_COUNT | ALLOWS_ZERO,                  true,  inject_truncation) \
+    X("dribble",  " N every D[..D]", NEEDS_COUNT | NEEDS_DURATION | ONLY_DELAYS, true,  inject_slow_reply) \
+    X("delay",    " D[..D]",         NEEDS_DURATION | ONLY_DELAYS,               true,  inject_delay)      \
+    X("late",     "",                ONLY_DELAYS,                                true,  inject_late_reply) \
+    X("kill",     "",                NEEDS_SERVICE,                              false, inject_kill)       \
+    X("term",     "",                NEEDS_SERVICE | ONLY_DELAYS,                true,  await_signal)
 /* clang-format on */
 
 #define CLIENT_FAULT_ACTION_SYNTAX(name, syntax, needs, sends_reply, act) name syntax ", "

@@ -2,6 +2,7 @@
 #include "mockd/harness/why/history_requests.h"
 
 #include "mockd/base/lang/words.h"
+#include "mockd/harness/conn/client_fault.h"
 
 /* ---- Requests ---- */
 
@@ -141,7 +142,8 @@ void history_print_lost_reply(const struct job_history *history, const struct lo
 
     /* A fault that only slows a reply does not destroy it, so it cannot be blamed if the node went down. */
     bool went_down = outage != NULL && is_one_of(outage->word, "down");
-    bool was_only_slowed = fault != NULL && is_one_of(fault->word, "delay dribble late term");
+    const struct client_fault_action *action = fault != NULL ? client_fault_find_action(fault->word) : NULL;
+    bool was_only_slowed = action != NULL && (action->needs & ONLY_DELAYS) != 0;
 
     if (went_down && was_only_slowed)
         history_give_up(history);
