@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Implements the functions in mockd.h that create, run and inspect a cluster. Steps are run by steps/step.c.
- * mockd_free is in why/why.c, because it appends the diagnoses to the event log, and mockd_new is in
- * os/new_cluster.c, because it may start processes. */
+ * mockd_new and mockd_free are in os/new_cluster.c, because they perform I/O. */
 #include "mockd/harness/cluster/cluster.h"
 
 #include "mockd/base/duration.h"

@@ -6,7 +6,6 @@
 #include "mockd/harness/why/why_clients.h"
 
 #include <assert.h>
-#include <stdio.h>
 
 void mockd_set_diagnosis_deadline(struct mockd *cluster, int64_t (*now_us)(void), int64_t deadline_us)
 {
@@ -409,29 +408,4 @@ void mockd_end_log(struct mockd *cluster)
     if (log_is_enabled(log) && log->on_event != NULL)
         log_diagnoses(cluster);
     log->is_enabled = false;
-}
-
-int mockd_free(struct mockd *cluster)
-{
-    const char *step;
-    const char *reason;
-    int rc = 0;
-
-    if (cluster == NULL)
-        return 0;
-
-    step = mockd_unfinished(cluster, &reason);
-    if (step != NULL && !cluster->options.allow_unfinished) {
-        fprintf(stderr, "mockd: unfinished step: %s: %s\n", step, reason);
-        rc = MOCKD_FAILED;
-    }
-
-    if (mockd_crash_error(cluster) != NULL) {
-        fprintf(stderr, "mockd: %s\n", mockd_crash_error(cluster));
-        rc = MOCKD_FAILED;
-    }
-
-    mockd_end_log(cluster);
-    cluster_free(cluster);
-    return rc;
 }

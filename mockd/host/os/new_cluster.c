@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-/* Implements mockd_new and mockd_options_check, which are declared in mockd.h. They are outside the core,
- * because MOCKD_REAL makes them start processes. */
+/* Implements mockd_new, mockd_options_check and mockd_free, which are declared in mockd.h. They are outside
+ * the core, because they print errors, and MOCKD_REAL makes them start processes. */
 #include "mockd/base/printable.h"
 #include "mockd/harness/cluster/cluster.h"
 #include "mockd/real/host/selection.h"
@@ -72,4 +72,29 @@ struct mockd *mockd_new(const struct mockd_options *options)
         return NULL;
     }
     return cluster_new(&params);
+}
+
+int mockd_free(struct mockd *cluster)
+{
+    const char *step;
+    const char *reason;
+    int rc = 0;
+
+    if (cluster == NULL)
+        return 0;
+
+    step = mockd_unfinished(cluster, &reason);
+    if (step != NULL && !cluster->options.allow_unfinished) {
+        fprintf(stderr, "mockd: unfinished step: %s: %s\n", step, reason);
+        rc = MOCKD_FAILED;
+    }
+
+    if (mockd_crash_error(cluster) != NULL) {
+        fprintf(stderr, "mockd: %s\n", mockd_crash_error(cluster));
+        rc = MOCKD_FAILED;
+    }
+
+    mockd_end_log(cluster);
+    cluster_free(cluster);
+    return rc;
 }
