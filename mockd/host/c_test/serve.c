@@ -134,7 +134,7 @@ static bool start_server(struct mockd_server *server, char error[NODE_PORTS_ERRO
             return false;
         }
 
-        service_loop_start(&server->service_loop, &server->time, server->virtual_net, &server->cluster->log);
+        program_loop_start(&server->program_loop, &server->time, server->virtual_net, &server->cluster->log);
         if (!server->options.cluster.no_watchdog)
             virtual_time_watch(&server->time, server->cluster);
     }

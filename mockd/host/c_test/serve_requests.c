@@ -163,7 +163,7 @@ bool serve_is_on_thread(const struct mockd_server *server)
 
 static bool has_service_ended(const struct mockd_server *server)
 {
-    return server->virtual_net != NULL && service_loop_has_ended(&server->service_loop);
+    return server->virtual_net != NULL && program_loop_has_ended(&server->program_loop);
 }
 
 void serve_report_ended_service(struct mockd_server *server)
@@ -171,16 +171,16 @@ void serve_report_ended_service(struct mockd_server *server)
     if (server->has_reported_end || !has_service_ended(server))
         return;
     server->has_reported_end = true;
-    fputs("mockd: the service has left its event loop, so no callbacks run; " SERVICE_LOOP_ADVICE "\n",
+    fputs("mockd: the service has left its event loop, so no callbacks run; " PROGRAM_LOOP_ADVICE "\n",
           stderr);
 }
 
 /* Runs options.base once. The shared clock does that with run(..., limit_us). Returns 0, MOCKD_LIVELOCK, or
  * MOCKD_INVALID if it is already running. */
-static int run_iteration(struct mockd_server *server, bool (*run)(struct service_loop *, int64_t),
+static int run_iteration(struct mockd_server *server, bool (*run)(struct program_loop *, int64_t),
                          int64_t limit_us)
 {
-    bool has_run = server->virtual_net != NULL ? run(&server->service_loop, limit_us)
+    bool has_run = server->virtual_net != NULL ? run(&server->program_loop, limit_us)
                                                : metered_loop_iterate(server->options.base);
 
     if (!has_run)
@@ -223,7 +223,7 @@ static void run_program(struct mockd_server *server, struct request *request)
     request->task.run = supervise_program;
 
     server->program_request = request;
-    service_loop_run_program(&server->service_loop, request->program.run, request->program.ctx);
+    program_loop_run_program(&server->program_loop, request->program.run, request->program.ctx);
     server->program_request = NULL;
 }
 
@@ -278,7 +278,7 @@ static int run_request_inline(struct mockd_server *server, struct request *reque
     loop_start_task(server->loop, &request->task);
     if (request->program.run == NULL) {
         while (!request->done && rc == 0 && !fail_abandoned_drain(server, request))
-            rc = run_iteration(server, service_loop_run_until_work, INT64_MAX);
+            rc = run_iteration(server, program_loop_run_until_work, INT64_MAX);
     } else if (!request->done) {
         run_program(server, request);
     }
@@ -339,7 +339,7 @@ static void blame_ended_service(struct step_outcome *outcome)
 {
     char *actual = xmemdup(outcome->actual, sizeof(outcome->actual));
 
-    step_set_actual(outcome, "a service that has left its event loop (" SERVICE_LOOP_ADVICE ")%s%s",
+    step_set_actual(outcome, "a service that has left its event loop (" PROGRAM_LOOP_ADVICE ")%s%s",
                     actual[0] != '\0' ? ", and " : "", actual);
     free(actual);
 }
@@ -520,7 +520,7 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
         }
 
         /* `done` may be watching the cluster or the time, so it must see every timer. */
-        rc = run_iteration(server, done != NULL ? service_loop_run_once : service_loop_run_until_work,
+        rc = run_iteration(server, done != NULL ? program_loop_run_once : program_loop_run_until_work,
                            deadline_us);
         if (rc != 0)
             break;

@@ -8,7 +8,7 @@
 #include "mockd/base/lang/value.h"
 #include "mockd/harness/cluster/cluster.h"
 #include "mockd/host/net/node_ports.h"
-#include "mockd/host/shared_clock/service_loop.h"
+#include "mockd/host/shared_clock/program_loop.h"
 #include "mockd/host/shared_clock/virtual_time.h"
 #include "mockd/host/shared_clock/watchdog.h"
 #include "mockd/serve.h"
@@ -43,7 +43,7 @@ struct mockd_server {
     struct node_ports *ports;
     struct virtual_net *virtual_net;  /* NULL unless the program shares the virtual clock */
     struct virtual_time time;         /* all zeros without virtual_net */
-    struct service_loop service_loop; /* used only with virtual_net */
+    struct program_loop program_loop; /* used only with virtual_net */
     struct mockd *cluster;
     pthread_t thread; /* server thread; assigned while holding the mutex */
     bool has_thread;

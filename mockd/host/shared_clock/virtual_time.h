@@ -6,7 +6,7 @@
  * otherwise skips to the next timer.
  *
  * It moves in iterations, each of which is either busy or a skip. They come from the event loop (see
- * service_loop.h) or from a blocking call of the program (see virtual_net.h). */
+ * program_loop.h) or from a blocking call of the program (see virtual_net.h). */
 
 #include "mockd/host/net/hang_monitor.h"
 

@@ -7,7 +7,7 @@
 #include "mockd/host/net/host.h"
 #include "mockd/host/net/node_ports.h"
 #include "mockd/host/os/host_time.h"
-#include "mockd/host/shared_clock/service_loop.h"
+#include "mockd/host/shared_clock/program_loop.h"
 #include "mockd/host/shared_clock/virtual_net.h"
 #include "mockd/host/shared_clock/virtual_time.h"
 #include "mockd/host/shared_clock/watchdog.h"
@@ -48,7 +48,7 @@ struct fixture {
     struct virtual_time time;
     struct watchdog watchdog;
     struct virtual_net *net;
-    struct service_loop service;
+    struct program_loop program;
     struct buffer log;
     int sockets[SOCKETS_MAX]; /* closed after the test */
     int socket_count;
@@ -77,7 +77,7 @@ static void set_up_nodes(void **state, int nodes)
 
     f->watchdog = (struct watchdog){.cluster = f->cluster, .time = &f->time};
     f->net = virtual_net_new(f->listeners, &f->watchdog);
-    service_loop_start(&f->service, &f->time, f->net, &f->cluster->log);
+    program_loop_start(&f->program, &f->time, f->net, &f->cluster->log);
 }
 
 static void set_up_one_node(void **state)
