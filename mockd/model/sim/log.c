@@ -33,12 +33,7 @@ static void free_half(struct log_half *half)
 {
     log_store_fini(&half->events);
     buffer_fini(&half->updates);
-}
-
-static void free_archive(struct log_archive *archive)
-{
-    free_half(&archive->half);
-    buffer_fini(&archive->places);
+    buffer_fini(&half->places);
 }
 
 static void drop_index(struct log_cache *cache)
@@ -59,7 +54,7 @@ static void clear_cache(struct log_cache *cache)
 void log_fini(struct log *log)
 {
     clear_cache(&log->cache);
-    free_archive(&log->archive);
+    free_half(&log->archive.half);
     free_half(&log->older);
     free_half(&log->newer);
     free(log->first);
@@ -73,30 +68,27 @@ void log_fini(struct log *log)
 /* ---- Reading ---- */
 
 /* Reads the half's next event, without its text. The event is valid until `arguments` is reused. */
-static void read_event(const struct log *log, const struct log_half *half, struct log_progress *read,
-                       struct buffer *arguments, struct log_event *event)
+static void read_event(const struct log_half *half, struct log_progress *read, struct buffer *arguments,
+                       struct log_event *event)
 {
+    const struct log_place *places = (const void *)half->places.data;
     size_t index = read->event_count++;
 
     log_store_read(&half->events, &read->cursor, event, arguments);
-    if (half == &log->archive.half) {
-        const struct log_place *places = (const struct log_place *)(const void *)log->archive.places.data;
-
-        event->number = places[index].number;
-        event->nth = places[index].nth;
+    if (half->places.size == 0) {
+        event->number = half->earlier_count + index + 1;
         return;
     }
 
-    size_t count_from_start = half == &log->older ? log_count_recent(log) : half->events.count;
-
-    event->number = log->count - count_from_start + index + 1;
+    event->number = places[index].number;
+    event->nth = places[index].nth;
 }
 
 /* Reads the half's next event and generates its text. The event is valid until `scratch` is reused. */
 static void expand_event(const struct log *log, const struct log_half *half, struct log_progress *read,
                          struct log_scratch *scratch, struct log_event *event)
 {
-    read_event(log, half, read, &scratch->arguments, event);
+    read_event(half, read, &scratch->arguments, event);
     log_generate_text(log, event, &scratch->text);
     event->text = scratch->text.data;
     if (event->argc > 0)
@@ -230,9 +222,9 @@ struct old_events {
 static void read_old_event(const struct log *log, struct old_events *old, struct log_event *event)
 {
     if (old->archive.event_count < log->archive.half.events.count)
-        read_event(log, &log->archive.half, &old->archive, &old->arguments, event);
+        read_event(&log->archive.half, &old->archive, &old->arguments, event);
     else
-        read_event(log, &log->older, &old->older, &old->arguments, event);
+        read_event(&log->older, &old->older, &old->arguments, event);
 }
 
 /* The caller frees both arrays, which have an element for each old event. */
@@ -303,7 +295,7 @@ static struct log_archive make_archive(const struct log *log)
             discarded = event.number;
         } else if (!survey.is_idle[i]) {
             log_store_append(&archive.half.events, &event);
-            buffer_add(&archive.places, &(struct log_place){event.number, event.nth},
+            buffer_add(&archive.half.places, &(struct log_place){event.number, event.nth},
                        sizeof(struct log_place));
         }
     }
@@ -362,12 +354,12 @@ static const char *format_latest_event(struct log *log)
     clear_cache(&log->cache);
     if (!is_busy && log->older.events.count > 0)
         archive = make_archive(log);
-    free_archive(&log->archive);
+    free_half(&log->archive.half);
     log->archive = archive;
 
     free_half(&log->older);
     log->older = log->newer;
-    log->newer = (struct log_half){0};
+    log->newer = (struct log_half){.earlier_count = log->count};
     log_store_init_after(&log->newer.events, &log->older.events);
     log->formatted = (struct log_progress){0};
     log_names_prune(log, log_count_discarded(log));

@@ -103,15 +103,16 @@ enum { LOG_CAUSES_MAX = 8, LOG_HALF_SIZE_MAX = 1 << 24 };
 /* The log discards old events half at a time. */
 struct log_half {
     struct log_store events;
-    struct buffer updates; /* facts about this half's events and earlier ones, as struct log_update */
-    size_t poll_count;     /* number of replies and messages that may belong to idle polls */
+    struct buffer updates;  /* facts about this half's events and earlier ones, as struct log_update */
+    size_t poll_count;      /* number of replies and messages that may belong to idle polls */
+    uint64_t earlier_count; /* number of events that were logged before its first */
+    struct buffer places;   /* a struct log_place for each event if their numbers have gaps, or else empty */
 };
 
 /* The history that the log would have discarded to make room for idle polls. It precedes the two halves, is
  * no larger than one, and lacks the events that log_polls.h selects. */
 struct log_archive {
     struct log_half half;
-    struct buffer places; /* a struct log_place for each event */
     uint64_t
         idle_count; /* number of events that it lacks, apart from those that log_count_discarded counts */
 };
