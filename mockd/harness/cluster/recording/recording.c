@@ -29,15 +29,26 @@ void recording_free_conn_if_unused(struct recorded_conn *conn)
     free(conn);
 }
 
-void recording_drop_event(struct recording *recording, struct recorded_event *event)
+/* Removes an event that is being dropped from its connection, which may be freed as a result. */
+static void detach_from_conn(struct recorded_conn *conn, const struct recorded_event *event)
 {
-    struct recorded_conn *conn = event->conn;
-
-    if (conn != NULL && conn->last_request == event)
+    if (conn->opening == event)
+        conn->opening = NULL;
+    if (conn->last_kept == event)
+        conn->last_kept = NULL;
+    if (conn->last_request == event)
         conn->last_request = NULL;
 
+    conn->event_count--;
+    recording_free_conn_if_unused(conn);
+}
+
+void recording_drop_event(struct recording *recording, struct recorded_event *event)
+{
     if (recording->indexes_requests)
         request_index_remove(&recording->request_index, event);
+    if (event->conn != NULL)
+        detach_from_conn(event->conn, event);
 
     recording->size -= sizeof(*event) + event->size;
     if (event->is_idle_poll)
@@ -51,11 +62,6 @@ void recording_drop_event(struct recording *recording, struct recorded_event *ev
         free(event->outline);
     }
     pool_free(event);
-
-    if (conn != NULL) {
-        conn->event_count--;
-        recording_free_conn_if_unused(conn);
-    }
 }
 
 void recording_mark_idle_poll(struct recording *recording, struct recorded_event *event)
@@ -180,9 +186,16 @@ static void keep_summary(struct recording *recording, struct recorded_event *req
     request->has_summary = true;
 }
 
-static void evict_poll_request(struct recording *recording, struct recorded_event *request)
+static void evict_request_if_idle(struct recording *recording, struct recorded_event *request)
 {
     struct recorded_conn *conn = request->conn;
+
+    /* The summaries are in order, so a request that stays must get its own before later ones. */
+    keep_summary(recording, request);
+    if (!request->is_idle_poll) {
+        conn->last_kept = request;
+        return;
+    }
 
     /* The previous request would otherwise be sent together with a much later one. */
     if (conn->last_kept != NULL && !request->is_pipelined)
@@ -194,46 +207,34 @@ static void evict_poll_request(struct recording *recording, struct recorded_even
     recording_drop_event(recording, request);
 }
 
-/* Returns true if `event` closes a connection whose requests have all been evicted. */
-static bool closes_emptied_conn(const struct recorded_event *event)
-{
-    const struct recorded_conn *conn = event->conn;
-
-    if (event->kind != RECORDED_CLOSE || conn->event_count != 2)
-        return false;
-    return conn->has_requests && conn->last_kept != NULL && conn->last_kept->kind == RECORDED_OPEN;
-}
-
 /* Evicts the oldest idle polls, each with its reply, until the others take at most `size_max` bytes. */
 static void evict_idle_polls(struct recording *recording, size_t size_max)
 {
-    LIST_FOR_EACH (struct recorded_conn, conn, &recording->conns, in_list)
-        conn->last_kept = NULL;
-
     LIST_FOR_EACH_SAFE (struct recorded_event, event, &recording->events, in_list) {
-        struct recorded_conn *conn = event->conn;
         bool needs_room = recording->polls_size > size_max;
-
-        if (conn == NULL)
-            continue;
+        bool is_idle_reply = event->kind == RECORDED_REPLY && event->is_idle_poll;
 
         if (event->kind == RECORDED_REQUEST && needs_room) {
-            /* The summaries are in order, so a request that stays must get its own before later ones. */
-            keep_summary(recording, event);
-            if (event->is_idle_poll)
-                evict_poll_request(recording, event);
-            else
-                conn->last_kept = event;
-        } else if (event->kind == RECORDED_REPLY && event->is_idle_poll) {
-            if (conn->evicted_unanswered_polls > 0)
-                conn->evicted_unanswered_polls--;
-            else if (!needs_room)
-                continue;
+            evict_request_if_idle(recording, event);
+        } else if (is_idle_reply && event->conn->evicted_unanswered_polls > 0) {
+            event->conn->evicted_unanswered_polls--;
             recording_drop_event(recording, event);
-        } else if (event->kind == RECORDED_OPEN) {
-            conn->last_kept = event;
-        } else if (closes_emptied_conn(event)) {
-            recording_drop_event(recording, conn->last_kept);
+        } else if (is_idle_reply && needs_room) {
+            recording_drop_event(recording, event);
+        }
+    }
+}
+
+/* Evicts the opening and closing of each connection whose requests have all been evicted. */
+static void evict_emptied_conns(struct recording *recording)
+{
+    LIST_FOR_EACH_SAFE (struct recorded_event, event, &recording->events, in_list) {
+        const struct recorded_conn *conn = event->conn;
+
+        if (event->kind != RECORDED_CLOSE || conn->opening == NULL)
+            continue;
+        if (conn->has_requests && conn->event_count == 2) {
+            recording_drop_event(recording, conn->opening);
             recording_drop_event(recording, event);
         }
     }
@@ -261,8 +262,10 @@ static void evict_oldest_events(struct recording *recording)
 static void make_room(struct recording *recording)
 {
     /* Evicting polls visits every event. Halving their size each time keeps the cost per poll constant. */
-    if (recording->polls_size > recording->size_max / 2)
+    if (recording->polls_size > recording->size_max / 2) {
         evict_idle_polls(recording, recording->size_max / 4);
+        evict_emptied_conns(recording);
+    }
     evict_oldest_events(recording);
 }
 

@@ -110,6 +110,7 @@ struct recorded_conn {
     size_t event_count;                       /* number of retained events for this connection */
     struct buffer pending_output;             /* delayed output or an incomplete reply */
     size_t pending_reply_size;                /* size of the first reply in pending_output, or 0 if unknown */
+    struct recorded_event *opening;           /* its RECORDED_OPEN event, or NULL if that was evicted */
     struct recorded_event *placeholder;       /* the connection's RECORDED_PLACEHOLDER event, or NULL */
     struct recorded_event *last_request;      /* its most recent request, or NULL if that was evicted */
     bool needs_explicit_open;                 /* true if a replay must connect at the recorded time */
@@ -125,7 +126,7 @@ struct recorded_conn {
 
     size_t pending_idle_size; /* number of bytes at the start of pending_output that answer idle polls */
     size_t evicted_unanswered_polls;  /* number of its next idle replies whose requests have been evicted */
-    struct recorded_event *last_kept; /* scratch field for evict_idle_polls: its open or latest request */
+    struct recorded_event *last_kept; /* its latest request that evict_idle_polls has spared, or NULL */
 
     /* Activity since the session last sent its output, which a reset would discard. */
     bool has_new_output;

@@ -561,8 +561,11 @@ static void on_session_change(void *ctx, struct session *session, enum session_c
     struct recorded_conn *conn = session->observed;
 
     /* Only these two changes start the record of a connection. The others need an existing one. */
-    if (change == SESSION_OPENED)
-        recording_add_event(recording, find_or_create_conn(recording, session), RECORDED_OPEN, bytes_of(""));
+    if (change == SESSION_OPENED) {
+        struct recorded_conn *opened = find_or_create_conn(recording, session);
+
+        opened->opening = recording_add_event(recording, opened, RECORDED_OPEN, bytes_of(""));
+    }
     if (change == SESSION_DEFERRED)
         add_placeholder(recording, find_or_create_conn(recording, session));
     if (conn == NULL)
