@@ -21,8 +21,8 @@
 
 #include <stdlib.h>
 
-/* Replaces OK. The fixtures recognize the first word, and show their own way to set the option. */
-#define SLOW_REPLY "SLOW To pass sooner, set the cluster option handler_timeout=1s. " STEP_SLOW_REASON
+/* Replaces OK. The fixtures recognize the first word, and add an example in their own language. */
+#define SLOW_REPLY "SLOW " STEP_SLOW_REASON " To pass sooner, set the cluster option handler_timeout=1s."
 
 struct control {
     struct mockd *cluster;
