@@ -203,7 +203,8 @@ class TestFaults:
             control.sendall(b"supervise other register %d\r\n" % worker.pid)
             assert lines.readline() == b"+OK\r\n"
             worker.stdin.close()
-            assert lines.readline() == b"+kill\r\n"
+            order = b"*1\r\n$4\r\nkill\r\n"
+            assert lines.read(len(order)) == order
 
         worker.send_signal(signal.SIGUSR1)
         worker.finish(status=-signal.SIGUSR1)

@@ -119,7 +119,10 @@ static void send_order(struct supervised_service *service, const char *order)
 
     if (supervisor == NULL)
         return;
-    reply_status(&supervisor->out, order);
+
+    /* An order may precede the reply that the supervisor awaits, which is never an array. */
+    reply_array(&supervisor->out, 1);
+    reply_text(&supervisor->out, order);
     supervisor->on_wake(supervisor);
 }
 

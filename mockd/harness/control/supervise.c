@@ -36,7 +36,7 @@ static void on_output(struct mockd *cluster, struct supervised_service *service,
 {
     bool is_first_use = table_add_key(&cluster->services.output_files, bytes_of(text));
 
-    reply_status(&service->supervisor->out, is_first_use ? "empty" : "OK");
+    reply_integer(&service->supervisor->out, is_first_use ? 1 : 0);
 }
 
 static void on_log(struct mockd *cluster, struct supervised_service *service, const char *text)

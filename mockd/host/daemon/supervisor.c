@@ -53,7 +53,7 @@ static int empty_stale_output(struct supervisor *supervisor)
     /* Another service that starts at the same time must not write before the file is empty. */
     flock(fd, LOCK_EX);
     supervisor_report(supervisor, "output", identity);
-    if (supervisor->has_empty_order && ftruncate(fd, 0) != 0)
+    if (supervisor->is_first_to_use_output && ftruncate(fd, 0) != 0)
         error = errno;
     flock(fd, LOCK_UN);
     return error;

@@ -48,44 +48,46 @@ static void read_signals(struct supervisor *supervisor)
 
 /* ---- The control port ---- */
 
+static void handle_reply(struct supervisor *supervisor, const struct value *reply)
+{
+    if (reply->kind == VALUE_ERROR) {
+        buffer_printf(&supervisor->failure, "cannot supervise service %s: %.*s", supervisor->options.name,
+                      BYTES_ARG(reply->text));
+    } else if (reply->kind == VALUE_BULK) { /* the failure that we have reported, without passwords */
+        supervisor->failure.size = 0;
+        buffer_add_bytes(&supervisor->failure, reply->text);
+    } else if (reply->kind == VALUE_INTEGER) { /* answers the report `output` */
+        supervisor->is_first_to_use_output = reply->integer == 1;
+    }
+}
+
 /* Handles what mockd sends. Returns true after a reply, or false once nothing arrives for `timeout_ms`. */
 static bool read_control_port(struct supervisor *supervisor, int timeout_ms)
 {
     [[gnu::cleanup(arena_fini)]] struct arena arena = {0};
-    bool has_reply = false;
 
-    while (!has_reply) {
+    for (;;) {
         struct value value;
         enum resp_client_status status = resp_client_read(&supervisor->control, timeout_ms, &arena, &value);
 
         if (status == RESP_CLIENT_TIMEOUT)
-            break;
+            return false;
         if (status != RESP_CLIENT_REPLY) {
             supervisor->missing = "cluster";
-            break;
+            return false;
         }
 
-        if (value.kind == VALUE_ERROR)
-            buffer_printf(&supervisor->failure, "cannot supervise service %s: %.*s", supervisor->options.name,
-                          BYTES_ARG(value.text));
+        bool is_order = value.kind == VALUE_ARRAY && value.count == 1;
 
-        /* mockd answers the report of a failure with the same text, but without passwords. */
-        if (value.kind == VALUE_BULK) {
-            supervisor->failure.size = 0;
-            buffer_add_bytes(&supervisor->failure, value.text);
+        if (!is_order) {
+            handle_reply(supervisor, &value);
+            return true;
         }
-
-        if (bytes_equal_text(value.text, "empty"))
-            supervisor->has_empty_order = true;
-
-        if (bytes_equal_text(value.text, "kill"))
+        if (bytes_equal_text(value.items[0].text, "kill"))
             supervisor->has_kill_order = true;
-        else if (bytes_equal_text(value.text, "term"))
-            supervisor->has_term_order = true;
         else
-            has_reply = true;
+            supervisor->has_term_order = true;
     }
-    return has_reply;
 }
 
 void supervisor_report(struct supervisor *supervisor, const char *event, const char *argument)

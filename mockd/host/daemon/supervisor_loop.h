@@ -24,8 +24,9 @@ struct supervisor {
     struct guard guard;
     struct resp_client control;
     int signal_fd;
-    int pipe_fds[2]; /* carry the service's output, which we relay */
-    int stdout_fd;   /* the service's stdout: the pipe, or the file of --output */
+    int pipe_fds[2];             /* carry the service's output, which we relay */
+    int stdout_fd;               /* the service's stdout: the pipe, or the file of --output */
+    bool is_first_to_use_output; /* no other service of the cluster has used that file */
 
     pid_t child; /* 0 once it has been reaped */
     pid_t group; /* the child's process group, which can outlast it */
@@ -38,7 +39,6 @@ struct supervisor {
 
     bool has_kill_order;
     bool has_term_order;
-    bool has_empty_order;  /* no other service of the cluster has used the file of --output */
     bool is_stopping;      /* the test has ended */
     const char *missing;   /* "cluster", "test" or "supervisor" once that has gone, and otherwise NULL */
     struct buffer failure; /* empty unless the service has failed */
