@@ -547,7 +547,7 @@ class TestAttachedCmocka:
     def test_skip_lists_required_options_without_password(self, cmocka):
         output = cmocka.passes("custom_cluster true")
         assert (
-            "--cluster '3 seed=7 job_id_seed=8 jitter=no joined=no clock=wall link_delay=2ms "
+            "--cluster '3 seed=7 job_id_seed=8 jitter=no joined=no link_delay=2ms clock=wall "
             "config.requirepass=PASSWORD config.maxclients=50'"
         ) in output
         assert "opensesame" not in output

@@ -1,14 +1,13 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/harness/control/fixture_queries.h"
 
-#include "mockd/base/duration.h"
 #include "mockd/base/lang/redaction.h"
 #include "mockd/base/printable.h"
 #include "mockd/base/reply.h"
+#include "mockd/harness/report/save.h"
 #include "mockd/harness/steps/step.h"
 #include "mockd/model/node/config_file.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 /* ---- Showing a step ---- */
@@ -96,14 +95,6 @@ static struct bytes get_password(const struct mockd_options *options, struct are
     return arena_copy(arena, config_get_text(&config, CONFIG_REQUIREPASS));
 }
 
-static void print_duration_option(const char *name, int64_t duration_us, struct buffer *out)
-{
-    if (duration_us == 0)
-        return;
-    buffer_printf(out, " %s=", name);
-    duration_print(duration_us > 0 ? duration_us : 0, out);
-}
-
 static void print_config_options(const struct mockd_options *options, struct buffer *out)
 {
     [[gnu::cleanup(config_fini)]] struct config config;
@@ -128,26 +119,11 @@ static struct bytes format_options(const struct mockd_options *options, struct a
 {
     struct buffer text = {0};
 
-    buffer_printf(&text, "%d", options->nodes);
-    if (options->seed != 0)
-        buffer_printf(&text, " seed=%" PRIu64, options->seed);
-    if (options->job_id_seed != 0)
-        buffer_printf(&text, " job_id_seed=%" PRIu64, options->job_id_seed);
-    if (options->no_jitter)
-        buffer_add_text(&text, " jitter=no");
-    if (options->no_join)
-        buffer_add_text(&text, " joined=no");
+    save_print_cluster_options(options, &text);
     if (options->clock != MOCKD_CLOCK_AUTO)
         buffer_printf(&text, " clock=%s", options->clock == MOCKD_CLOCK_WALL ? "wall" : "manual");
-
-    if (options->internal_latency_clock == MOCKD_CLOCK_WALL)
-        buffer_add_text(&text, " link_delay=wall");
-    else if (options->internal_latency_clock == MOCKD_CLOCK_AUTO)
-        buffer_add_text(&text, " link_delay=auto");
-    else
-        print_duration_option("link_delay", options->link_delay_us, &text);
-    print_duration_option("handler_timeout", options->handler_timeout_us, &text);
-    print_duration_option("idle_timeout", options->idle_timeout_us, &text);
+    save_print_duration_option("handler_timeout", options->handler_timeout_us, &text);
+    save_print_duration_option("idle_timeout", options->idle_timeout_us, &text);
 
     print_config_options(options, &text);
     return arena_move_buffer(arena, &text);

@@ -482,24 +482,45 @@ static void append_elapsed_time(const struct recording *recording, int64_t at_us
     duration_print(elapsed_ms * 1000, out);
 }
 
-/* Appends the step that creates the cluster, such as "cluster 3 seed=7 link_delay=5ms". */
-static void add_cluster_step(struct writer *writer, struct buffer *out)
+void save_print_duration_option(const char *name, int64_t duration_us, struct buffer *out)
 {
-    const struct mockd_options *options = &writer->recording->options;
-    struct bytes config = bytes_of(options->config != NULL ? options->config : "");
+    if (duration_us == 0)
+        return;
+    buffer_printf(out, " %s=", name);
+    duration_print(duration_us > 0 ? duration_us : 0, out);
+}
 
-    buffer_printf(out, "cluster %d seed=%" PRIu64, options->nodes, options->seed);
+void save_print_cluster_options(const struct mockd_options *options, struct buffer *out)
+{
+    buffer_printf(out, "%d", options->nodes);
+    if (options->seed != 0)
+        buffer_printf(out, " seed=%" PRIu64, options->seed);
     if (options->job_id_seed != 0) /* a client may use an ID that no reply contains, which has no variable */
         buffer_printf(out, " job_id_seed=%" PRIu64, options->job_id_seed);
     if (options->no_jitter)
         buffer_add_text(out, " jitter=no");
     if (options->no_join)
         buffer_add_text(out, " joined=no");
-    buffer_add_text(out, " link_delay=");
-    if (options->internal_latency_clock != MOCKD_CLOCK_DEFAULT)
-        buffer_add_text(out, options->internal_latency_clock == MOCKD_CLOCK_WALL ? "wall" : "auto");
+
+    if (options->internal_latency_clock == MOCKD_CLOCK_WALL)
+        buffer_add_text(out, " link_delay=wall");
+    else if (options->internal_latency_clock == MOCKD_CLOCK_AUTO)
+        buffer_add_text(out, " link_delay=auto");
     else
-        duration_print(options->link_delay_us, out);
+        save_print_duration_option("link_delay", options->link_delay_us, out);
+}
+
+/* Appends the step that creates the cluster, such as "cluster 3 seed=7 link_delay=5ms". */
+static void add_cluster_step(struct writer *writer, struct buffer *out)
+{
+    struct mockd_options options = writer->recording->options;
+    struct bytes config = bytes_of(options.config != NULL ? options.config : "");
+
+    /* The defaults have been applied, so 0 is no delay, which the replay must ask for. */
+    if (options.link_delay_us == 0)
+        options.link_delay_us = -1;
+    buffer_add_text(out, "cluster ");
+    save_print_cluster_options(&options, out);
 
     while (config.size > 0) {
         [[gnu::cleanup(directive_fini)]] struct directive line;

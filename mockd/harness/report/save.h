@@ -5,6 +5,13 @@
 #include "mockd/base/bytes.h"
 
 struct mockd;
+struct mockd_options;
+
+/* Appends " NAME=DURATION". As in struct mockd_options, 0 means unset, and a negative duration means none. */
+void save_print_duration_option(const char *name, int64_t duration_us, struct buffer *out);
+
+/* Appends the number of nodes, and those of the seeds, jitter, joined and link_delay that are set. */
+void save_print_cluster_options(const struct mockd_options *options, struct buffer *out);
 
 /* Appends the cluster's recording to `out` as a scenario. Returns the number of requests written. */
 size_t recording_write_scenario(struct mockd *cluster, struct buffer *out);
