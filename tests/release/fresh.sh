@@ -21,5 +21,5 @@ exec unshare --mount --pid --fork --kill-child sh -euc '
     mount -t proc proc /mnt/root/proc
     mount --rbind /dev /mnt/root/dev
     exec chroot /mnt/root env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root DEBIAN_FRONTEND=noninteractive \
-        MOCKD_REPOSITORY=/project/disque-mockd.git sh -euxc "cd /project; $3"
+        MOCKD_REPOSITORY=/project/disque-mockd.git MOCKD_REVISION=pinned sh -euxc "cd /project; $3"
 ' sh "$base" "$2" "$3"
