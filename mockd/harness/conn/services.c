@@ -119,10 +119,7 @@ static void send_order(struct supervised_service *service, const char *order)
 
     if (supervisor == NULL)
         return;
-
-    /* An order may precede the reply that the supervisor awaits, which is never an array. */
-    reply_array(&supervisor->out, 1);
-    reply_text(&supervisor->out, order);
+    reply_status(&supervisor->out, order);
     supervisor->on_wake(supervisor);
 }
 
