@@ -203,8 +203,7 @@ class TestFaults:
             control.sendall(b"supervise other register %d\r\n" % worker.pid)
             assert lines.readline() == b"+OK\r\n"
             worker.stdin.close()
-            order = b"*1\r\n$4\r\nkill\r\n"
-            assert lines.read(len(order)) == order
+            assert lines.readline() == b"+kill\r\n"
 
         worker.send_signal(signal.SIGUSR1)
         worker.finish(status=-signal.SIGUSR1)
@@ -486,7 +485,7 @@ class TestControlPort:
     def test_invalid_report_is_refused_and_keeps_registration(self, control, report):
         assert control(f"supervise worker register {os.getpid()}") == "+OK"
         assert control(f"supervise worker {report}").startswith("-")
-        assert control("supervise worker ended") == "+OK"
+        assert control("supervise worker ended") == "$-1"
 
     def test_only_supervisor_may_report(self, disque, control):
         start_script(disque, "echo ready; exec sleep 600")

@@ -30,7 +30,8 @@ static bool register_supervisor(struct mockd *cluster, struct client *client, co
     return true;
 }
 
-/* Each of these functions handles a report, and replies. `text` is its argument, or NULL. */
+/* Each of these functions handles a report, and replies. `text` is its argument, or NULL. No reply may be a
+ * status, which is how a registered supervisor recognizes an order. */
 
 static void on_output(struct mockd *cluster, struct supervised_service *service, const char *text)
 {
@@ -43,7 +44,7 @@ static void on_log(struct mockd *cluster, struct supervised_service *service, co
 {
     service->was_started = true; /* that is the first event */
     service_log(&cluster->services, service, text);
-    reply_status(&service->supervisor->out, "OK");
+    reply_nil(&service->supervisor->out);
 }
 
 static void on_own_exit(struct mockd *cluster, struct supervised_service *service, const char *text)
@@ -63,13 +64,13 @@ static void on_stopping(struct mockd *cluster, struct supervised_service *servic
 static void on_signaled(struct mockd *cluster, struct supervised_service *service, const char *text)
 {
     supervision_run_event(cluster, service->name, SERVICE_SIGNALED);
-    reply_status(&service->supervisor->out, "OK");
+    reply_nil(&service->supervisor->out);
 }
 
 static void on_ended(struct mockd *cluster, struct supervised_service *service, const char *text)
 {
     supervision_run_event(cluster, service->name, SERVICE_ENDED);
-    reply_status(&service->supervisor->out, "OK");
+    reply_nil(&service->supervisor->out);
 }
 
 /* The reason quotes the service's output, so it may contain a password. The supervisor prints the reason too,
@@ -86,7 +87,7 @@ static void on_failed(struct mockd *cluster, struct supervised_service *service,
 
 static void on_stopped(struct mockd *cluster, struct supervised_service *service, const char *text)
 {
-    reply_status(&service->supervisor->out, "OK");
+    reply_nil(&service->supervisor->out);
     service_record_stop(service, cluster->loop);
 }
 

@@ -164,6 +164,7 @@ static void register_and_run(struct supervisor *supervisor)
 
     snprintf(pid, sizeof(pid), "%d", (int)getpid());
     supervisor_report(supervisor, "register", pid);
+    supervisor->is_registered = true;
     if (supervisor->missing != NULL)
         fail_with_errno(supervisor, "control port", ECONNRESET);
 

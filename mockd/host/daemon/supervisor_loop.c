@@ -77,13 +77,13 @@ static bool read_control_port(struct supervisor *supervisor, int timeout_ms)
             return false;
         }
 
-        bool is_order = value.kind == VALUE_ARRAY && value.count == 1;
+        bool is_order = supervisor->is_registered && value.kind == VALUE_STATUS;
 
         if (!is_order) {
             handle_reply(supervisor, &value);
             return true;
         }
-        if (bytes_equal_text(value.items[0].text, "kill"))
+        if (bytes_equal_text(value.text, "kill"))
             supervisor->has_kill_order = true;
         else
             supervisor->has_term_order = true;

@@ -37,6 +37,7 @@ struct supervisor {
     struct process_list before_sigterm; /* our descendants at that time */
     int descendant_status;              /* of the first orphan that has ended badly since then, or 0 */
 
+    bool is_registered; /* from then on, mockd sends a status only as an order */
     bool has_kill_order;
     bool has_term_order;
     bool is_stopping;      /* the test has ended */
