@@ -250,12 +250,13 @@ step_run_fn step_run_supervised;
 step_parse_fn step_parse_chaos;
 step_run_fn step_run_chaos;
 
-/* The `wait`, `settle` and `check converged` steps (settle.c). */
-step_parse_fn step_parse_wait, step_parse_settle;
-step_run_fn step_run_wait, step_run_settle, step_run_check_converged;
+/* The `settle` and `check converged` steps (settle.c). */
+step_parse_fn step_parse_settle;
+step_run_fn step_run_settle, step_run_check_converged;
 
-/* The `advance` step (live_clients.c), which is parsed like `wait`. */
-step_run_fn step_run_advance;
+/* The `wait` step (wait.c), and `advance`, which skips the same time on a live cluster (live_clients.c). */
+step_parse_fn step_parse_wait;
+step_run_fn step_run_wait, step_run_advance;
 
 /* The `after` step (deferred_steps.c). */
 step_parse_fn step_parse_after;

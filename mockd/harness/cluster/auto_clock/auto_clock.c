@@ -51,11 +51,6 @@ bool auto_clock_skips_on_silence(const struct auto_clock *auto_clock)
 
 /* ---- Held jobs ---- */
 
-const struct hold *auto_clock_find_hold(const struct auto_clock *auto_clock, const struct job_id *id)
-{
-    return holds_find(&auto_clock->holds, id);
-}
-
 /* A job with RETRY 0 is never redelivered, so it is not outstanding once a client has received it. */
 static bool awaits_acknowledgment(const struct auto_clock *auto_clock, const struct job_id *id)
 {

@@ -55,9 +55,6 @@ void auto_clock_add_outage(struct auto_clock *auto_clock, int64_t duration_us);
 /* Returns true if the user has set an idle timeout. */
 bool auto_clock_skips_on_silence(const struct auto_clock *auto_clock);
 
-/* Returns the hold of a live client on a job, or NULL. */
-const struct hold *auto_clock_find_hold(const struct auto_clock *auto_clock, const struct job_id *id);
-
 /* Returns how far the clock may skip. The result is valid only until the next timer fires. The caller checks
  * for timed faults, which this layer cannot see. The clock may not skip at all while:
  *

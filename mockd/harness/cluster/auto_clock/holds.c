@@ -21,13 +21,6 @@ void holds_fini(struct holds *holds)
         free(hold);
 }
 
-struct hold *holds_find(const struct holds *holds, const struct job_id *id)
-{
-    const struct ledger_job *job = ledger_find_open_job(holds->ledger, id);
-
-    return job != NULL ? job->hold : NULL;
-}
-
 const struct hold *holds_find_latest(const struct holds *holds)
 {
     if (list_is_empty(&holds->by_start))

@@ -50,9 +50,6 @@ void holds_init(struct holds *holds, struct ledger *ledger);
 /* Frees the holds without updating their records, so call it only when the ledger is freed too. */
 void holds_fini(struct holds *holds);
 
-/* Returns the hold on a job, or NULL. */
-struct hold *holds_find(const struct holds *holds, const struct job_id *id);
-
 /* Returns the hold whose handler may have started last, or NULL if there are no holds. */
 const struct hold *holds_find_latest(const struct holds *holds);
 

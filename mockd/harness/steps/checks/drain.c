@@ -41,13 +41,16 @@ const struct job *drain_find_unsettled_replica(const struct mockd *cluster, cons
     return NULL;
 }
 
-bool drain_has_held_job(const struct mockd *cluster, const struct mockd_step *step)
+bool drain_is_fetched(const struct job *replica)
+{
+    return replica->client != 0 && replica->state == JOB_ACTIVE;
+}
+
+bool drain_has_fetched_job(const struct mockd *cluster, const struct mockd_step *step)
 {
     FOR_EACH_NODE_UP (node, cluster) {
         AGE_LIST_FOR_EACH (const struct job, replica, &node->jobs_by_age, by_age) {
-            bool is_fetched = replica->client != 0 && replica->state == JOB_ACTIVE;
-
-            if (!is_fetched || !step_selects_queue(step, job_queue_name(replica)))
+            if (!drain_is_fetched(replica) || !step_selects_queue(step, job_queue_name(replica)))
                 continue;
 
             const struct ledger_job *job = ledger_find_open_job(cluster->ledger, &replica->id);

@@ -14,8 +14,12 @@ struct ledger_job;
  * replicated or garbage collected, or may still be delivered. */
 const struct job *drain_find_unsettled_replica(const struct mockd *cluster, const struct mockd_step *step);
 
-/* Returns true if a client has fetched an outstanding job of the step's queues from a running node. */
-bool drain_has_held_job(const struct mockd *cluster, const struct mockd_step *step);
+/* Returns true if a client has fetched the replica since it was last queued. Unlike a hold (holds.h), this is
+ * known on every clock, but only while the node runs. */
+bool drain_is_fetched(const struct job *replica);
+
+/* Returns true if that applies to an outstanding job of the step's queues. */
+bool drain_has_fetched_job(const struct mockd *cluster, const struct mockd_step *step);
 
 /* Returns true if an unfinished job keeps the step from succeeding. For `drain`, any job in the step's queues
  * does, whereas `settle` fails only if the job is lost, has an unsettled replica, or is in the append-only

@@ -63,14 +63,12 @@ static int64_t get_recent_period_us(const struct mockd *cluster)
     return MAX(RECENT_US, 2 * cluster->options.handler_timeout_us);
 }
 
-/* Only the automatic clock keeps track of holds. On the others, the replica knows who fetched it. */
+/* Only the automatic clock keeps track of holds. On the others, a fetched replica stands in for one. */
 static bool is_held(const struct mockd *cluster, const struct ledger_job *job, const struct job *replica)
 {
     if (cluster->auto_clock != NULL)
-        return auto_clock_find_hold(cluster->auto_clock, &job->id) != NULL;
-    if (replica == NULL || !job->has_reached_client)
-        return false;
-    return replica->client != 0 && replica->state == JOB_ACTIVE;
+        return job->hold != NULL;
+    return replica != NULL && job->has_reached_client && drain_is_fetched(replica);
 }
 
 static void add_suspect(const struct mockd *cluster, const struct ledger_job *job, struct suspects *suspects)
@@ -253,7 +251,7 @@ static void print_other_queues(const struct mockd *cluster, const struct mockd_s
 static const char *describe_holder(const struct mockd *cluster, const struct ledger_job *job)
 {
     if (cluster->auto_clock != NULL)
-        return auto_clock_find_hold(cluster->auto_clock, &job->id)->holder;
+        return job->hold->holder;
 
     const struct client *worker = client_find_worker(find_replica(cluster, job));
 

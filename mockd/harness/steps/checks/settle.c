@@ -387,7 +387,7 @@ static bool awaits_live_workers(const struct mockd *cluster, const struct mockd_
 
     /* The nodes need the manual clock to advance, unless a worker has yet to fetch or finish a job. */
     if (step->time_mode == TIME_MANUAL)
-        return step->needs_program || drain_has_held_job(cluster, step);
+        return step->needs_program || drain_has_fetched_job(cluster, step);
     return true;
 }
 
@@ -498,19 +498,4 @@ int step_run_settle(struct mockd *cluster, struct mockd_step *step, struct step_
     if (rc == MOCKD_FAILED)
         progress_explain_limit(cluster, step, outcome);
     return rc != 0 ? rc : finish_load(cluster, step, outcome);
-}
-
-/* ---- The `wait` step ---- */
-
-bool step_parse_wait(struct args *args, struct mockd_step *step)
-{
-    return args_parse_duration(args, &step->within_us);
-}
-
-int step_run_wait(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
-{
-    cluster->waited_until_us = mockd_now_us(cluster);
-
-    /* This step has no condition, so it succeeds where others would time out. */
-    return step_wait(cluster, step, outcome) == MOCKD_AGAIN ? MOCKD_AGAIN : 0;
 }
