@@ -201,11 +201,11 @@ static void index_state_change(struct job_events *events, const struct log_event
     if (log_event_matches(event, &ANY_DELIVERY)) {
         job->deliveries++;
         job->delivered_at_us = event->at_us;
-        job->hold = event;
-        job->hold_request = cause;
-        job->hold_connection = map_get(&events->connections, bytes_of(event->from));
+        job->delivery = event;
+        job->delivery_request = cause;
+        job->delivery_connection = map_get(&events->connections, bytes_of(event->from));
     } else if (is_one_of(event->word, "queued") || is_one_of(event->by, "DELJOB")) {
-        job->hold = NULL;
+        job->delivery = NULL;
     }
 
     if (strcmp(event->by, "TTL") == 0)

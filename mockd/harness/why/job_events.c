@@ -13,11 +13,11 @@
 
 /* ---- Facts that depend on the ledger's current state ---- */
 
-/* Returns the reply to the job's `hold` if it has reached the worker, or else NULL. */
+/* Returns the reply to the job's `delivery` if it has reached the worker, or else NULL. */
 static const struct log_event *find_received_reply(const struct job_event_group *job)
 {
-    for (size_t i = 0; i < job->hold_request->event_count; i++) {
-        const struct log_event *event = job->hold_request->events[i];
+    for (size_t i = 0; i < job->delivery_request->event_count; i++) {
+        const struct log_event *event = job->delivery_request->events[i];
 
         if (event->delivery == DELIVERY_DONE)
             return event;
@@ -25,68 +25,69 @@ static const struct log_event *find_received_reply(const struct job_event_group 
     return NULL;
 }
 
-/* Both jobs must be held. Of two that were received at the same time, the one that was fetched first wins. */
-static bool is_held_longer(const struct job_event_group *job, const struct job_event_group *other)
+/* Both jobs must be unacked. Of two that were received together, the one that was fetched first wins. */
+static bool was_received_earlier(const struct job_event_group *job, const struct job_event_group *other)
 {
     int64_t received_at_us = find_received_reply(job)->delivered_at_us;
     int64_t other_received_at_us = find_received_reply(other)->delivered_at_us;
 
     if (received_at_us != other_received_at_us)
         return received_at_us < other_received_at_us;
-    return job->hold < other->hold;
+    return job->delivery < other->delivery;
 }
 
-/* If a worker holds the job, returns the group of its queue, or else NULL. */
-static struct job_event_group *find_queue_of_held_job(const struct job_events *events,
-                                                      const struct job_event_group *job)
+/* If the job is unacked, returns the group of its queue, or else NULL. */
+static struct job_event_group *find_queue_of_unacked_job(const struct job_events *events,
+                                                         const struct job_event_group *job)
 {
     const struct ledger_job *record = job->record;
 
     if (record == NULL || record->state != LEDGER_OUTSTANDING)
         return NULL;
-    if (job->hold == NULL || find_received_reply(job) == NULL)
+    if (job->delivery == NULL || find_received_reply(job) == NULL)
         return NULL;
     return table_find(&events->queues, buffer_bytes(&record->queue->name));
 }
 
 /* Ignores redelivered jobs, which have diagnoses of their own. */
-static void find_longest_holds(struct job_events *events)
+static void find_oldest_unacked(struct job_events *events)
 {
     LIST_FOR_EACH (const struct job_event_group, job, &events->jobs, in_list) {
-        struct job_event_group *queue = find_queue_of_held_job(events, job);
+        struct job_event_group *queue = find_queue_of_unacked_job(events, job);
 
         if (queue == NULL || job->record->deliveries > 1)
             continue;
-        if (queue->held_longest == NULL || is_held_longer(job, queue->held_longest))
-            queue->held_longest = job;
+        if (queue->oldest_unacked == NULL || was_received_earlier(job, queue->oldest_unacked))
+            queue->oldest_unacked = job;
     }
 }
 
-static void count_other_holds(struct job_events *events)
+static void count_other_unacked(struct job_events *events)
 {
     LIST_FOR_EACH (const struct job_event_group, job, &events->jobs, in_list) {
-        struct job_event_group *queue = find_queue_of_held_job(events, job);
+        struct job_event_group *queue = find_queue_of_unacked_job(events, job);
 
-        if (queue == NULL || queue->held_longest == NULL || queue->held_longest == job)
+        if (queue == NULL || queue->oldest_unacked == NULL || queue->oldest_unacked == job)
             continue;
 
-        /* A connection that predates the log may also hold jobs whose deliveries are no longer in it. */
-        if (job->hold_connection != NULL && job->hold_connection == queue->held_longest->hold_connection)
-            queue->other_hold_count++;
+        /* A connection that predates the log may also have jobs whose deliveries are no longer in it. */
+        if (job->delivery_connection != NULL &&
+            job->delivery_connection == queue->oldest_unacked->delivery_connection)
+            queue->other_unacked_count++;
     }
 }
 
-bool job_events_is_held_longest(const struct job_events *events, const struct job_event_group *job)
+bool job_events_is_oldest_unacked(const struct job_events *events, const struct job_event_group *job)
 {
-    const struct job_event_group *queue = find_queue_of_held_job(events, job);
+    const struct job_event_group *queue = find_queue_of_unacked_job(events, job);
 
-    return queue != NULL && queue->held_longest == job;
+    return queue != NULL && queue->oldest_unacked == job;
 }
 
-size_t job_events_count_other_holds(const struct job_events *events, const struct job_event_group *job)
+size_t job_events_count_other_unacked(const struct job_events *events, const struct job_event_group *job)
 {
-    assert(job_events_is_held_longest(events, job));
-    return find_queue_of_held_job(events, job)->other_hold_count;
+    assert(job_events_is_oldest_unacked(events, job));
+    return find_queue_of_unacked_job(events, job)->other_unacked_count;
 }
 
 static void attach_ledger_records(struct job_events *events, const struct ledger *ledger)
@@ -154,14 +155,14 @@ static void update_ledger_facts(struct job_events *events)
     for (size_t i = 0; i < events->queues.count; i++) {
         struct job_event_group *queue = events->queues.values[i];
 
-        queue->held_longest = NULL;
-        queue->other_hold_count = 0;
+        queue->oldest_unacked = NULL;
+        queue->other_unacked_count = 0;
     }
 
     attach_ledger_records(events, events->cluster->ledger);
     link_unfinished_jobs(events);
-    find_longest_holds(events);
-    count_other_holds(events);
+    find_oldest_unacked(events);
+    count_other_unacked(events);
     list_requested_queues(events, events->cluster->ledger);
 }
 
@@ -260,9 +261,9 @@ const struct job_events *job_events_get_for_job(const struct mockd *cluster, str
     if (!is_unfinished(group->record))
         return events;
 
-    /* The rules compare a job with others only if a worker holds it, or to see what a failed GETJOB missed.
+    /* The rules compare a job with others only if it is unacked, or to see what a failed GETJOB missed.
      */
-    if (group->hold != NULL || events->has_failed_getjob)
+    if (group->delivery != NULL || events->has_failed_getjob)
         update_ledger_facts(events);
     else
         list_requested_queues(events, cluster->ledger);

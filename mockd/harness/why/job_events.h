@@ -24,14 +24,14 @@ struct job_event_group {
 
     /* For a job, its last delivery, or NULL if the job has been queued or deleted since. The next two fields
      * describe that delivery. */
-    const struct log_event *hold;
-    const struct job_event_group *hold_request;
-    const struct job_event_group *hold_connection; /* NULL if the connection predates the log */
+    const struct log_event *delivery;
+    const struct job_event_group *delivery_request;
+    const struct job_event_group *delivery_connection; /* NULL if the connection predates the log */
 
-    /* For a queue, the job that a worker has held longest, or NULL, and the number of the queue's other jobs
-     * that the same connection holds. */
-    const struct job_event_group *held_longest;
-    size_t other_hold_count;
+    /* For a queue, its oldest unacked job, or NULL, and the number of its others on the same connection. An
+     * outstanding job is unacked if the log shows that its last delivery reached a worker. */
+    const struct job_event_group *oldest_unacked;
+    size_t other_unacked_count;
 
     /* For a queue, a group for each node that has executed a GETJOB for it. Its key is the node's name, and
      * its events are those requests. */
@@ -85,12 +85,12 @@ const struct job_events *job_events_get_for_job(const struct mockd *cluster, str
 /* Returns false if the job's first events may have been dropped from the log. */
 bool job_events_has_start(const struct job_events *events, const struct job_event_group *job);
 
-/* Returns true if a worker holds the job, and has held it longer than any other job of the same queue. */
-bool job_events_is_held_longest(const struct job_events *events, const struct job_event_group *job);
+/* Returns true if the job is unacked, and was received before any other such job of the same queue. */
+bool job_events_is_oldest_unacked(const struct job_events *events, const struct job_event_group *job);
 
-/* Returns the number of other jobs of the same queue that are held by the connection that holds `job`, or 0
- * if the log cannot tell. job_events_is_held_longest must be true. */
-size_t job_events_count_other_holds(const struct job_events *events, const struct job_event_group *job);
+/* Returns the number of other unacked jobs of the same queue on the connection that received `job`, or 0
+ * if the log cannot tell. job_events_is_oldest_unacked must be true. */
+size_t job_events_count_other_unacked(const struct job_events *events, const struct job_event_group *job);
 
 /* Returns the name of the service to which the client of `event` belongs, or "" if there is none. */
 struct bytes job_events_find_service(const struct job_events *events, const struct log_event *event);

@@ -35,12 +35,12 @@ static bool has_executed_ack(const struct job_history *history, const struct log
     return ack != NULL && request_was_executed(ack);
 }
 
-/* Says how long ago the worker received `delivery`, and how many other jobs it holds. The job must be the one
- * that has been held longest in its queue, which stands in for the held jobs that `why` does not list. */
-static void print_longest_hold(const struct job_history *history, const struct log_event *delivery)
+/* Says how long ago the worker received `delivery`, and how many other jobs it holds. The job must be its
+ * queue's oldest unacked one, which stands in for those that `why` does not list. */
+static void print_oldest_unacked(const struct job_history *history, const struct log_event *delivery)
 {
     const struct log_event *reply = history_find_result(history, delivery, EVENT_REPLY);
-    size_t others = job_events_count_other_holds(history->log, history->group);
+    size_t others = job_events_count_other_unacked(history->log, history->group);
 
     history_printf(history, " for %.*f s", SECONDS(history->end->at_us - reply->delivered_at_us));
     if (others > 0)
@@ -62,8 +62,8 @@ static void print_missing_ack(const struct job_history *history, const struct lo
 
     if (ack == NULL) {
         history_report(history, delivery, "%s received the job but has not acknowledged it", delivery->from);
-        if (job_events_is_held_longest(history->log, history->group))
-            print_longest_hold(history, delivery);
+        if (job_events_is_oldest_unacked(history->log, history->group))
+            print_oldest_unacked(history, delivery);
         history_printf(history, "; ");
         return;
     }
@@ -477,7 +477,7 @@ static bool was_reloaded_after_ack(const struct job_history *history, const stru
                           FILTER(EVENT_JOB, .by = "appendonly", .node = replica->node)) != NULL;
 }
 
-void explain_leftover_job(const struct job_history *history, bool include_held)
+void explain_leftover_job(const struct job_history *history, bool include_unacked)
 {
     const struct log_event *begin = history->events;
     const struct log_event *received = find_received_delivery(history);
@@ -515,7 +515,7 @@ void explain_leftover_job(const struct job_history *history, bool include_held)
     }
 
     /* By default, report a received job only if it was requeued and has not been acknowledged. */
-    if (received != NULL && !include_held) {
+    if (received != NULL && !include_unacked) {
         if (requeue == NULL || has_executed_ack(history, received))
             return;
     }
@@ -550,7 +550,7 @@ static bool has_worker_finished(const struct job_history *history, const struct 
     return false;
 }
 
-void explain_held_redelivery(const struct job_history *history)
+void explain_unacked_redelivery(const struct job_history *history)
 {
     const struct log_event *delivery = history_find_last_delivery(history, history->end);
     const struct log_event *queued = history_find_surviving_replica(history, history->events, "queued");
@@ -566,5 +566,5 @@ void explain_held_redelivery(const struct job_history *history)
     if (was_queued_earlier || was_deleted_earlier)
         history_give_up(history);
     else
-        explain_leftover_job(history, true /* include_held */);
+        explain_leftover_job(history, true /* include_unacked */);
 }

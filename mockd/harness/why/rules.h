@@ -48,13 +48,13 @@ void explain_deliveries(const struct job_history *history);
 void explain_stored_job(const struct job_history *history);
 
 /* Explains why an outstanding job is not complete. Writes nothing if ADDJOB is still blocked. Unless
- * `include_held` is set, also writes nothing if a worker may be processing the job. */
-void explain_leftover_job(const struct job_history *history, bool include_held);
+ * `include_unacked` is set, also writes nothing if a worker may be processing the job. */
+void explain_leftover_job(const struct job_history *history, bool include_unacked);
 
 /* Like explain_leftover_job, for a job that was redelivered. Writes nothing unless a worker may still be
  * holding the job, which means that it received the last delivery, and has neither acknowledged nor NACKed
  * it. */
-void explain_held_redelivery(const struct job_history *history);
+void explain_unacked_redelivery(const struct job_history *history);
 
 /* ---- leftover_queued.c ---- */
 

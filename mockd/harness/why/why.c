@@ -164,8 +164,9 @@ static void explain_removal(const struct job_history *history)
 }
 
 /* Writes the diagnosis to history->out, or nothing if the job turns out not to need a diagnosis. See
- * explain_leftover_job for `include_held`. */
-static void explain_outcome(const struct job_history *history, enum diagnosis_kind outcome, bool include_held)
+ * explain_leftover_job for `include_unacked`. */
+static void explain_outcome(const struct job_history *history, enum diagnosis_kind outcome,
+                            bool include_unacked)
 {
     switch (outcome) {
     case DIAGNOSIS_DUPLICATE:
@@ -180,9 +181,9 @@ static void explain_outcome(const struct job_history *history, enum diagnosis_ki
         break;
     case DIAGNOSIS_LEFTOVER:
         if (history->deliveries > 1)
-            explain_held_redelivery(history);
+            explain_unacked_redelivery(history);
         else
-            explain_leftover_job(history, include_held);
+            explain_leftover_job(history, include_unacked);
         break;
     case DIAGNOSIS_REMOVED:
         explain_removal(history);
@@ -271,7 +272,7 @@ static void append_result(const struct job_history *history, enum diagnosis_kind
 
 /* Collects a job's history and appends the diagnosis for `outcome`, if any, to `out`. */
 static void append_diagnosis(const struct job_events *events, const struct job_event_group *job,
-                             enum diagnosis_kind outcome, bool include_held, struct diagnosis_list *out)
+                             enum diagnosis_kind outcome, bool include_unacked, struct diagnosis_list *out)
 {
     [[gnu::cleanup(buffer_fini)]] struct buffer collected = {0};
     [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
@@ -292,7 +293,7 @@ static void append_diagnosis(const struct job_events *events, const struct job_e
     };
 
     history.events = job_events_collect(events, job, &collected, &history.end);
-    explain_outcome(&history, outcome, include_held);
+    explain_outcome(&history, outcome, include_unacked);
     apply_fallback(&history, outcome);
     append_result(&history, outcome, out);
 }
@@ -309,9 +310,9 @@ static void explain_jobs_with_outcome(const struct job_events *events, enum diag
             return;
 
         /* The log cannot tell a stuck worker from a busy one, but a stuck one soon has the oldest job. */
-        bool include_held = job_events_is_held_longest(events, job);
+        bool include_unacked = job_events_is_oldest_unacked(events, job);
 
-        append_diagnosis(events, job, outcome, include_held, out);
+        append_diagnosis(events, job, outcome, include_unacked, out);
     }
 
     LIST_FOR_EACH (const struct ledger_job, record, &events->cluster->ledger->jobs, in_list)
@@ -358,7 +359,7 @@ bool why_explain_job(const struct mockd *cluster, struct bytes id, struct diagno
 
     for (enum diagnosis_kind outcome = 0; outcome <= DIAGNOSIS_REMOVED; outcome++) {
         if (job != NULL && has_outcome(events, job, outcome))
-            append_diagnosis(events, job, outcome, true /* include_held */, out);
+            append_diagnosis(events, job, outcome, true /* include_unacked */, out);
         if (record != NULL)
             explain_evicted_job(events, record, outcome, out);
     }
