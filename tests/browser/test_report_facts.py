@@ -106,6 +106,20 @@ class FailedReplyTest(FactsTest):
             for row in self.marked_rows():
                 self.assertIn('A.w.2 received: ["id"', str(row))
 
+    def test_failed_run_does_not_diverge_from_its_own_log(self):
+        self.open_scenario("cluster 1", 'A> INFO\n  "nope"')
+        log = self.directory / "own.log"
+        log.write_text(self.browser.probe("getRun")["log"])
+        self.compare_with_log(log)
+
+        self.assertNotIn("diverge", self.text(".note"))
+
+    def test_replies_of_connection_with_longer_name_are_not_counted(self):
+        ping = "A.w> PING\n  later\nA.w<\n  +PONG"
+        self.open_scenario("cluster 1", ping, "A.w.2> PING", "A.w> QLEN q\n  1")
+
+        self.assertIn("A.w received", self.text(".details h3"))
+
     def test_earlier_difference_keeps_mark(self):
         self.compare_scenarios(self.show_after("1ms"), self.show_after("2s", first_step="A> QLEN q"))
 

@@ -94,7 +94,8 @@ class Comparison {
     findFailedSide(pair) {
         const [left, right] = pair.map((event, i) => last(listFailedEvents(this.logs[i])) === event);
 
-        if (left === right) {
+        /* A bare log has no verdict, so it cannot be said to have passed. */
+        if (left === right || this.runs.some((run) => run.result === undefined)) {
             return undefined;
         }
         return left ? 0 : 1;

@@ -37,9 +37,11 @@ function findFailedEvent(log, { source = "", line = 0, stepSerial = 0, replyNumb
     }
 
     /* A pipelined reply may precede its step, and need not be the last. Only a complete log can count it. */
-    const opening = events.findLastIndex((event) => event.word === "connected");
+    const { node, name } = connection;
+    const own = events.filter((event) => name === undefined || event.client.name === `${node}.${name}`);
+    const opening = own.findLastIndex((event) => event.word === "connected");
 
-    return log.omittedCount === 0 ? events.slice(opening).filter(isReply)[replyNumber - 1] : undefined;
+    return log.omittedCount === 0 ? own.slice(opening).filter(isReply)[replyNumber - 1] : undefined;
 }
 
 /**
