@@ -269,6 +269,7 @@ class TestNotes:
         [
             (["A.worker> ADDJOB receipts x 0"], True),
             (["A.worker> GETJOB FROM mail"], False),
+            (["fault worker on FASTACK : kill", "A.worker> FASTACK $job"], False),
             (["A.worker> PING", "A.worker> ADDJOB receipts x 0"], False),
             (["A.worker close", "A.worker> ADDJOB receipts x 0"], False),
         ],

@@ -273,8 +273,8 @@ static struct duplicate_diagnosis diagnose_retry(const struct job_history *histo
     if (history_is_reply_lost(history, prev, redelivery->reply_deadline))
         return (struct duplicate_diagnosis){CAUSE_REPLY_LOST, NULL, !redelivery->was_queued_twice};
 
-    /* A kill ended the hold only if it preceded both the requeue and any acknowledgment. */
-    const struct log_event *kill = history_find_kill(history, prev, redelivery->first_requeue);
+    /* A kill ended the hold only if it preceded any acknowledgment. */
+    const struct log_event *kill = history_find_kill(history, prev);
 
     if (kill != NULL && (redelivery->ack == NULL || is_logged_after(redelivery->ack, kill)))
         return (struct duplicate_diagnosis){CAUSE_KILL, kill, true};
@@ -603,6 +603,5 @@ void explain_duplicate(const struct job_history *history, const struct log_event
         history_printf(history, ", so %s requeued %s", requeuer, was_job_mentioned ? "it" : "the job");
     }
 
-    history_cite_restart(history, prev, cur);
     history_cite(history, redelivery.requeue);
 }

@@ -239,20 +239,18 @@ static void add_service_event(struct job_events *events, struct bytes name, cons
     event_list_add(list, event, &events->arena);
 }
 
-/* Attaches "service NAME TEXT" and the step `supervised NAME ended` to their service. */
+/* Attaches the step `supervised NAME ended` to its service. */
 static void index_note(struct job_events *events, const struct log_event *note)
 {
     struct bytes text = bytes_of(note->text);
-    struct bytes first = bytes_next_word(&text);
 
-    if (is_one_of(note->word, "service")) {
-        add_service_event(events, first, note);
-    } else if (is_one_of(note->word, "step") && bytes_equal_text_nocase(first, "supervised")) {
-        struct bytes name = bytes_next_word(&text);
+    if (!is_one_of(note->word, "step") || !bytes_equal_text_nocase(bytes_next_word(&text), "supervised"))
+        return;
 
-        if (bytes_equal_text_nocase(bytes_next_word(&text), "ended"))
-            add_service_event(events, name, note);
-    }
+    struct bytes name = bytes_next_word(&text);
+
+    if (bytes_equal_text_nocase(bytes_next_word(&text), "ended"))
+        add_service_event(events, name, note);
 }
 
 void event_index_add(struct job_events *events, const struct log_event *event)

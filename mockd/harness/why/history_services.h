@@ -8,17 +8,12 @@
  * it can hit any request on any connection, and these events are not part of the job's history. */
 
 /* Returns the EVENT_HIT that killed the process that received `delivery`, or NULL if there is none. The
- * process must have ended before the event `before`, because `execute-then kill` waits for a blocked command.
- */
-const struct log_event *history_find_kill(const struct job_history *history, const struct log_event *delivery,
-                                          const struct log_event *before);
+ * process must have ended before the job was queued again. */
+const struct log_event *history_find_kill(const struct job_history *history,
+                                          const struct log_event *delivery);
 
 /* Writes, for example, "service worker was killed before A.worker acknowledged the job". */
 void history_print_kill(const struct job_history *history, const struct log_event *delivery,
                         const struct log_event *kill);
-
-/* Cites the end of the process that received `delivery` and its restart, as far as they precede `before`. */
-void history_cite_restart(const struct job_history *history, const struct log_event *delivery,
-                          const struct log_event *before);
 
 #endif

@@ -51,7 +51,7 @@ static void print_oldest_unacked(const struct job_history *history, const struct
 static void print_missing_ack(const struct job_history *history, const struct log_event *delivery)
 {
     const struct log_event *ack = find_last_ack(history, delivery);
-    const struct log_event *kill = history_find_kill(history, delivery, history->end);
+    const struct log_event *kill = history_find_kill(history, delivery);
 
     if (ack == NULL && kill != NULL) {
         history_cite(history, delivery);

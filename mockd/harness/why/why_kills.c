@@ -16,11 +16,12 @@ static const struct log_event *find_ack_before_kill(const struct job_history *hi
 {
     const struct log_event *request = history_find_request(history, hit, NULL);
 
-    /* A worker that asks for another job has finished the last one. */
-    if (request == NULL || is_one_of(request->word, "GETJOB"))
-        return NULL;
-    if (is_executed_ack(request))
+    if (request == NULL || is_executed_ack(request))
         return request;
+
+    /* A worker that has turned to another job has finished the last one. */
+    if (is_one_of(request->word, "GETJOB ACKJOB FASTACK"))
+        return NULL;
 
     const struct log_event *previous = history_find_request(history, request, NULL);
 

@@ -301,27 +301,6 @@ TEST_WITH(diagnosis_lists_supporting_events, set_up_duplicate, TEAR_DOWN, struct
                     formatted("%s advice=no-ack\n", take_text(&requeue_citation)));
 }
 
-TEST(redelivery_cites_restart_of_service, struct mockd *cluster)
-{
-    struct diagnosis_list out = {0};
-    struct buffer restart_citation = {0};
-    const struct job_history history = {.citations = &restart_citation};
-    const struct supervised_service *service = services_add(&cluster->services, "worker");
-
-    send_command(cluster, connect_client(cluster, "A.producer"), "ADDJOB q body 0 REPLICATE 1 RETRY 2");
-    send_command(cluster, connect_client(cluster, "A.worker"), "GETJOB FROM q");
-    run_passing_steps(cluster, "supervised worker ended");
-    service_log(&cluster->services, service, "restarted");
-    send_command(cluster, connect_client(cluster, "A.other"), "GETJOB FROM q");
-    advance(cluster, 3 * SECONDS);
-
-    history_cite(&history, find_event(cluster, FILTER(EVENT_NOTE, "service")));
-    why_explain_jobs(cluster, &out);
-
-    assert_contains(take_diagnoses(&out, DIAGNOSIS_FORMAT_LOG),
-                    formatted("%s ", take_text(&restart_citation)));
-}
-
 TEST_WITH(diagnosis_check_requires_exact_match, set_up_duplicate, TEAR_DOWN, struct mockd *cluster)
 {
     static const char *const near_misses[] = {
