@@ -1,6 +1,6 @@
 """Sums gcov's counts once, and derives every report and the minimum from that sum.
 
-usage: report.py BUILD_DIR [--settings FILE] [--check-settings], in the project's root directory
+usage: report.py BUILD_DIR [--settings FILE], in the project's root directory
 """
 
 import argparse
@@ -16,29 +16,28 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cache
 from pathlib import Path
-from typing import Any, Collection, Iterator, NamedTuple, Optional
+from typing import Any, Collection, Iterator, NamedTuple
 from xml.etree.ElementTree import Element, ElementTree, SubElement
 
 from counters import write_gcda
+from settings import read_settings
 
 PARSER = argparse.ArgumentParser()
 PARSER.add_argument("build", type=Path)
 PARSER.add_argument("--settings", type=Path, default="gcovr.cfg")
-PARSER.add_argument("--check-settings", action="store_true")
 ARGS = PARSER.parse_args()
 
 OUT: Path = ARGS.build
 EXCLUDED_DIRECTORIES = [Path(name).absolute() for name in ("build", "test", "tests", str(OUT))]
 EXCLUDED_DIRECTORIES += [path.resolve() for path in EXCLUDED_DIRECTORIES]
-SETTING_NAMES = ["exclude", "filter", "exclude-throw-branches", "fail-under-line", "fail-under-branch"]
-PERCENTAGE = re.compile(r"(100(\.0*)?|\d?\d(\.\d*)?|\.\d+)%?")
 
 COMMENT_OR_LITERAL = re.compile(r"""//.*|/\*.*?(\*/|$)|"(\\.|[^"\\])*"|'(\\.|[^'\\])'""")
 ASSERTION = re.compile(r"(?<![\w.>:])assert\s*\([^;]*")
 FUNCTION_HEADER = re.compile(r"^(?!else\b)\w[\w\s*]*[\s*]\w+\([^()]*\)\s*\{")
 MAY_BRANCH = re.compile(r"[()?]|&&|\|\|")  # parentheses cover conditions, loops and macros
 BLOCK_COMMENT_OR_LITERAL = re.compile(rf"/\*[\s\S]*?\*/|{COMMENT_OR_LITERAL.pattern}")
-DECLARATION = re.compile(r"[^;{}]*[;{}]")
+# The lookbehind keeps the search from starting again at each character of the text after the last one.
+DECLARATION = re.compile(r"(?<![^;{}])[^;{}]*[;{}]")
 # A function that is constexpr (perhaps through a macro), defaulted, or implicit and thus without parameters.
 MAY_BE_CONSTANT = re.compile(r"(?i:constexpr|consteval)|=\s*default\b|^[^(]*$")
 
@@ -88,34 +87,6 @@ def get_totals(sources: Collection[Source]) -> dict[str, Total]:
         "functions": Total([source.calls for source in sources]),
         "branches": Total([line for source in sources for line in source.branches.values()]),
     }
-
-
-def get_setting_error(name: str, value: str) -> Optional[str]:
-    if name not in SETTING_NAMES or not value:
-        return f"expected a value for one of {', '.join(SETTING_NAMES)}"
-    if name == "exclude-throw-branches":
-        return None if value in ("yes", "no") else "expected yes or no"
-    if name.startswith("fail-under-"):
-        return None if PERCENTAGE.fullmatch(value) else "expected a number from 0 to 100"
-    try:
-        re.compile(value)
-    except re.error as error:
-        return f"expected a regular expression ({error})"
-    return None
-
-
-def read_settings(config: Path) -> dict[str, list[str]]:
-    settings: dict[str, list[str]] = {name: [] for name in SETTING_NAMES}
-    text = config.read_text("utf-8-sig", "replace") if config.exists() else ""
-    for number, line in enumerate(text.split("\n"), 1):
-        name, _, value = map(str.strip, line.partition("#")[0].partition("="))
-        if not name and not value:
-            continue
-        error = get_setting_error(name, value)
-        if error:
-            sys.exit(f'{config}:{number}: {error}, got "{line}"')
-        settings[name].append(value)
-    return settings
 
 
 def read_lines(path: Path) -> list[str]:
@@ -334,9 +305,6 @@ def meets_minimum(kind: str, total: Total, values: list[str]) -> bool:
 
 def main() -> int:
     settings = read_settings(ARGS.settings)
-    if ARGS.check_settings:
-        return 0
-
     sources = read_counts(settings)
     for path, source in sources.items():
         remove_excluded_lines(path, source)

@@ -201,8 +201,22 @@ def test_external_project_in_source_tree_counts(program):
 
 
 @pytest.mark.skipif(not shutil.which("ccache"), reason="ccache is not installed")
-def test_project_with_own_compiler_and_ccache_counts(program):
-    write_project(PRICE, before_project="set(CMAKE_C_COMPILER gcc)\nset(CMAKE_C_COMPILER_LAUNCHER ccache)")
+@pytest.mark.parametrize(
+    "settings",
+    [
+        "set(CMAKE_C_COMPILER gcc)\nset(CMAKE_C_COMPILER_LAUNCHER ccache)",
+        "set_property(GLOBAL PROPERTY RULE_LAUNCH_COMPILE ccache)",
+    ],
+    ids=["launcher", "rule"],
+)
+def test_project_with_ccache_counts(program, settings):
+    write_project(PRICE, before_project=settings)
+
+    assert_total(program(SCRIPT).passes(""), "lines", 4, 5)
+
+
+def test_objects_of_cmake_check_need_no_coverage(program):
+    write_project(PRICE, before_target="include(CheckIPOSupported)\ncheck_ipo_supported()")
 
     assert_total(program(SCRIPT).passes(""), "lines", 4, 5)
 
@@ -520,11 +534,12 @@ def test_branches_for_exceptions_can_be_excluded(program, setting, branches):
 @pytest.mark.parametrize(
     "setting",
     [
-        "fail-under-lines = 90",
+        "fail-under-line =",
         "fail-under-line = 90 percent",
         "fail-under-branch = 101",
         "exclude-throw-branches = true",
         "exclude = vendor(",
+        "root = src",
     ],
 )
 def test_invalid_setting_fails_before_build(program, setting):
@@ -533,6 +548,60 @@ def test_invalid_setting_fails_before_build(program, setting):
 
     program(SCRIPT).fails("").assert_lines(f'gcovr.cfg:2: expected *"{setting}"')
     assert not Path("build/coverage/CMakeCache.txt").exists()
+
+
+@pytest.mark.parametrize(
+    "name", ["fail-under-lines", "html-detail", "json-add-tracefile", "exclude-unreachable-branches"]
+)
+def test_unknown_or_unimplemented_setting_is_refused(program, name):
+    write("gcovr.cfg", f"{name} = yes\n")
+
+    program(SCRIPT).fails("").assert_lines(f'gcovr.cfg:1: unsupported setting "{name}"; *')
+
+
+def test_settings_for_output_of_gcovr_are_ignored(program):
+    settings = """root = .
+    print-summary = yes
+    output = report.html
+    html-details = yes
+    xml = report.xml
+    gcov-parallel = 4
+    fail-under-line = 81
+    """
+    write_project(PRICE)
+    write("gcovr.cfg", settings)
+
+    assert_total(program(SCRIPT).run("", status=2), "lines", 4, 5)
+    assert not list(Path().glob("report.*"))
+
+
+def test_second_run_is_refused_and_leaves_first_intact(program):
+    write_project(RUN, after_target="enable_testing()\nadd_test(NAME second COMMAND sh ../../second.sh)")
+    write("second.sh", f"cd ../.. && mkdir once && ! '{SCRIPT}' 2>second.log")
+
+    assert_total(program(SCRIPT).passes(""), "lines", 1, 1)
+    assert "another run" in Path("second.log").read_text()
+
+
+def test_leftover_processes_do_not_block_next_run(program):
+    daemons = """execute_process(COMMAND sh ${PROJECT_SOURCE_DIR}/daemon.sh)
+    add_custom_target(daemon ALL sh ${PROJECT_SOURCE_DIR}/daemon.sh)
+    enable_testing()
+    add_test(NAME daemon COMMAND sh ${PROJECT_SOURCE_DIR}/daemon.sh)
+    """
+    write_project(RUN, after_target=daemons)
+    write("daemon.sh", "setsid sleep 600 >/dev/null 2>&1 &")
+
+    program(SCRIPT).passes("")
+    assert_total(program(SCRIPT).passes(""), "lines", 1, 1)
+
+
+def test_long_text_after_last_declaration_does_not_stall_report(program):
+    # A quadratic search would take many times the test's timeout.
+    defines = "".join(f"#define REGISTER_{number} {'0' * 1000}\n" for number in range(1000))
+    write_project(RUN + defines)
+
+    assert_total(program(SCRIPT).passes(""), "lines", 1, 1)
 
 
 def test_branch_minimum_has_own_status(program):
