@@ -33,6 +33,7 @@ IGNORED = """
     trace-exclude trace-include warn-excluded-lines-with-hits
     delete-gcov-files delete-input-files keep-gcov-files keep-intermediate-files
     gcov-ignore-errors gcov-ignore-parse-errors gcov-parallel gcov-suspicious-hits-threshold
+    gcov-executable gcov-object-directory object-directory
 """.split()
 
 PERCENTAGE = re.compile(r"(100(\.0*)?|\d?\d(\.\d*)?|\.\d+)%?")
@@ -42,7 +43,7 @@ def get_value_error(name: str, value: str) -> Optional[str]:
     if not value:
         return "expected a value"
     if name == "root":
-        return None if Path(value).resolve() == Path.cwd() else "expected the current directory"
+        return None if Path(value).resolve() == Path.cwd() else "expected the directory of this command"
     if name == "exclude-throw-branches":
         return None if value in ("yes", "no") else "expected yes or no"
     if name.startswith("fail-under-"):
