@@ -296,38 +296,18 @@ static void end_fault(void *owner)
     free_fault_if_done(fault);
 }
 
-/* The names by which a rule can identify a client: its service or else the session name, NAME.NUMBER (just
- * NUMBER for an unnamed session), and the name set with CLIENT SETNAME. */
-struct client_names {
-    struct bytes list[3];
-    char numbered[SESSION_NAME_SIZE + 24];
-};
-
-static void get_client_names(const struct session *session, struct client_names *names)
+/* A rule can identify a client by its service, its name with or without its number, or CLIENT SETNAME. */
+static bool has_client_name(const struct session *session, const char *name)
 {
-    const char *separator = session->name[0] != '\0' ? "." : "";
-
-    snprintf(names->numbered, sizeof(names->numbered), "%s%s%" PRIu64, session->name, separator,
-             session->client.number);
-    names->list[0] = bytes_of(session->service != NULL ? session->service->name : session->name);
-
-    /* In a replay, the name of a service's connection may already have the number that it had. */
-    names->list[1] = bytes_of(strchr(session->name, '.') != NULL ? session->name : names->numbered);
-    names->list[2] = buffer_bytes(&session->client.name);
-}
-
-static bool matches_client_name(const struct client_names *names, struct bytes name)
-{
-    for (size_t i = 0; i < ARRAY_LEN(names->list); i++) {
-        if (bytes_equal(names->list[i], name))
-            return true;
-    }
-    return false;
+    if (session->service != NULL && strcmp(name, session->service->name) == 0)
+        return true;
+    if (strcmp(name, session->name) == 0 || strcmp(name, session->numbered_name) == 0)
+        return true;
+    return bytes_equal_text(buffer_bytes(&session->client.name), name);
 }
 
 /* Returns true if the session matches the rule's node, connection and client. */
-static bool matches_session(const struct client_fault_rule *rule, const struct session *session,
-                            const struct client_names *names)
+static bool matches_session(const struct client_fault_rule *rule, const struct session *session)
 {
     uint64_t connection = rule->exempts_helper ? session->program_connection : session->connection;
 
@@ -341,7 +321,7 @@ static bool matches_session(const struct client_fault_rule *rule, const struct s
         return false;
     if (rule->needs_setname)
         return bytes_equal_text(buffer_bytes(&session->client.name), rule->client);
-    return rule->client[0] == '\0' || matches_client_name(names, bytes_of(rule->client));
+    return rule->client[0] == '\0' || has_client_name(session, rule->client);
 }
 
 static bool names_job_of_queue(const struct client_fault_rule *rule, const struct session *session,
@@ -361,7 +341,6 @@ struct new_request {
     const struct command *command; /* NULL if unknown */
     const struct bytes *queues;
     size_t queue_count;
-    struct client_names names;
 };
 
 static bool names_queue(const struct new_request *request, const char *queue)
@@ -382,7 +361,7 @@ static bool matches_new_request(const struct client_fault_rule *rule, const stru
         return false;
     if (rule->queue != NULL && !names_queue(request, rule->queue))
         return false;
-    if (!matches_session(rule, session, &request->names))
+    if (!matches_session(rule, session))
         return false;
     return rule->job_queue == NULL || names_job_of_queue(rule, session, request->argv, request->argc);
 }
@@ -390,13 +369,9 @@ static bool matches_new_request(const struct client_fault_rule *rule, const stru
 /* Like matches_new_request, but for the request that the client is blocked in, whose arguments are gone. */
 static bool matches_blocked_request(const struct client_fault_rule *rule, const struct session *session)
 {
-    struct client_names names;
-
     if (rule->command != NULL && rule->command != session->client.command)
         return false;
-
-    get_client_names(session, &names);
-    if (!matches_session(rule, session, &names))
+    if (!matches_session(rule, session))
         return false;
     return rule->queue == NULL || client_is_blocked_on(&session->client, bytes_of(rule->queue));
 }
@@ -404,15 +379,11 @@ static bool matches_blocked_request(const struct client_fault_rule *rule, const 
 static bool matches_found_job(const struct client_fault_rule *rule, const struct session *session,
                               struct bytes queue)
 {
-    struct client_names names;
-
     if (!rule->needs_job)
         return false;
     if (rule->queue != NULL && !bytes_equal_text(queue, rule->queue))
         return false;
-
-    get_client_names(session, &names);
-    return matches_session(rule, session, &names);
+    return matches_session(rule, session);
 }
 
 /* Returns true if the current request has a fault that has not ended. A request has at most one fault, so a
@@ -596,7 +567,6 @@ void client_fault_check_request(struct session *session, const struct bytes *arg
     struct new_request request = {.command = command_find(argv[0]), .argv = argv, .argc = argc};
 
     request.queues = command_get_queue_names(argv, argc, &request.queue_count);
-    get_client_names(session, &request.names);
 
     /* The list is newest first, and only the first fault to trigger applies. The others still count the
      * request toward their `after`, so that its meaning does not depend on the order of the faults. */

@@ -262,6 +262,8 @@ void session_init(struct session *session, struct loop *loop, struct node *node,
     if (node == NULL)
         return;
 
+    snprintf(session->numbered_name, sizeof(session->numbered_name), "%s%s%" PRIu64, session->name,
+             name[0] != '\0' ? "." : "", session->client.number);
     session->observer = loop->observer;
     session->service = services_find(loop->services, name);
     session->connection = ++loop->connections;
