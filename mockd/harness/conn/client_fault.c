@@ -23,16 +23,6 @@ struct client_fault {
     bool has_scheduled_step;
 };
 
-struct client_faults {
-    struct activity_list *activity;
-    uint64_t seed;
-    uint64_t count;         /* total number of faults added */
-    bool depend_on_labels;  /* see client_faults_depend_on_labels */
-    bool count_connections; /* see client_faults_count_connections */
-    void *ctx;
-    struct list_node list; /* all faults, newest first */
-};
-
 /* Returns true unless the fault has ended or has used up its hits. */
 static bool can_trigger(const struct client_fault *fault)
 {
@@ -589,16 +579,6 @@ void client_fault_check_found_job(struct session *session, struct bytes queue)
             inject_fault(fault, session);
         }
     }
-}
-
-bool client_faults_depend_on_labels(const struct client_faults *faults)
-{
-    return faults->depend_on_labels;
-}
-
-bool client_faults_count_connections(const struct client_faults *faults)
-{
-    return faults->count_connections;
 }
 
 const char *client_faults_find_ongoing(const struct client_faults *faults)

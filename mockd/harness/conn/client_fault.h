@@ -14,7 +14,18 @@ struct session;
  * is freed once it has ended and no session references it. */
 struct client_fault;
 
-struct client_faults;
+struct client_faults {
+    struct activity_list *activity;
+    uint64_t seed;
+    uint64_t count; /* total number of faults added */
+    void *ctx;
+    struct list_node list; /* all faults, newest first */
+
+    /* True if any fault so far, even one that has ended, would match other requests in a replay that labeled
+     * each connection with its CLIENT SETNAME name instead of its number. */
+    bool depend_on_labels;
+    bool count_connections; /* likewise, if any has the option conn=N */
+};
 
 enum client_fault_needs {
     NEEDS_REPLY = 1,
@@ -103,13 +114,6 @@ struct client_fault_rule {
 /* Creates an empty fault set. `activity` is borrowed and must outlive the set. `ctx` is passed to callbacks.
  * Release the set with free() after all its faults have ended and all sessions have been freed. */
 struct client_faults *client_faults_new(uint64_t seed, struct activity_list *activity, void *ctx);
-
-/* Returns true if any fault so far, even one that has ended, would match other requests in a replay that
- * labeled each connection with its CLIENT SETNAME name instead of its number. */
-bool client_faults_depend_on_labels(const struct client_faults *faults);
-
-/* Returns true if any fault so far, even one that has ended, has the option conn=N. */
-bool client_faults_count_connections(const struct client_faults *faults);
 
 /* Sets exempts_helper in the rules of all existing faults. */
 void client_faults_exempt_helper(struct client_faults *faults);

@@ -452,7 +452,7 @@ static bool assign_label(struct writer *writer, struct recorded_conn *conn, cons
  * replayed fault matches labels, so numbered connections keep their numbers if a fault depends on that. */
 static void assign_connection_labels(struct writer *writer)
 {
-    bool keeps_numbers = client_faults_depend_on_labels(writer->cluster->client_faults);
+    bool keeps_numbers = writer->cluster->client_faults->depend_on_labels;
 
     LIST_FOR_EACH (struct recorded_conn, conn, &writer->recording->conns, in_list) {
         bool has_valid_name = conn->name != NULL && args_is_name(conn->name);
@@ -572,7 +572,7 @@ static void add_header(const struct writer *writer, struct bytes cluster_step, s
 static void select_events(struct mockd *cluster)
 {
     recording_add_pending_input(cluster->recording);
-    save_filter_events(cluster->recording, client_faults_count_connections(cluster->client_faults));
+    save_filter_events(cluster->recording, cluster->client_faults->count_connections);
 }
 
 /* Appends the events that select_events has marked, and to `job_ids`, unless that is NULL, the values of the

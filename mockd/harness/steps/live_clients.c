@@ -67,7 +67,7 @@ static bool may_request_skip(const struct mockd *cluster, const struct mockd_ste
     if (!progress_allows_skip(cluster, step))
         return false;
 
-    if (auto_clock_skips_on_silence(cluster->auto_clock))
+    if (cluster->options.idle_timeout_us != 0)
         return true;
 
     /* A program that slept through an outage has not shown that it can survive one. */

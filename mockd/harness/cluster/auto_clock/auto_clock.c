@@ -44,11 +44,6 @@ struct auto_clock {
     int64_t rescan_at_real_us;
 };
 
-bool auto_clock_skips_on_silence(const struct auto_clock *auto_clock)
-{
-    return auto_clock->cluster->options.idle_timeout_us != 0;
-}
-
 /* ---- Held jobs ---- */
 
 /* A job with RETRY 0 is never redelivered, so it is not outstanding once a client has received it. */
@@ -165,7 +160,7 @@ static const struct hold *find_blocking_hold(const struct auto_clock *auto_clock
 
     if (latest == NULL || is_past_handler_timeout(cluster, latest))
         return NULL;
-    if (!auto_clock_skips_on_silence(auto_clock) || !do_workers_seem_idle(auto_clock))
+    if (cluster->options.idle_timeout_us == 0 || !do_workers_seem_idle(auto_clock))
         return latest;
 
     LIST_FOR_EACH (const struct hold, hold, &auto_clock->holds.by_receipt, by_receipt) {
@@ -462,7 +457,7 @@ struct auto_clock *auto_clock_new(struct mockd *cluster)
     list_init(&auto_clock->task.in_loop);
     holds_init(&auto_clock->holds, cluster->ledger);
     loop_follow_real_time(cluster->loop);
-    if (auto_clock_skips_on_silence(auto_clock))
+    if (cluster->options.idle_timeout_us != 0)
         loop_start_task(cluster->loop, &auto_clock->task);
     return auto_clock;
 }

@@ -52,9 +52,6 @@ void auto_clock_record_service_end(struct auto_clock *auto_clock, const struct s
  * with an idle timeout. */
 void auto_clock_add_outage(struct auto_clock *auto_clock, int64_t duration_us);
 
-/* Returns true if the user has set an idle timeout. */
-bool auto_clock_skips_on_silence(const struct auto_clock *auto_clock);
-
 /* Returns how far the clock may skip. The result is valid only until the next timer fires. The caller checks
  * for timed faults, which this layer cannot see. The clock may not skip at all while:
  *

@@ -299,11 +299,6 @@ void recording_index_requests(struct recording *recording)
         index_event(recording, event);
 }
 
-uint64_t *recording_get_checked_count(struct recording *recording, struct bytes key)
-{
-    return table_find_or_add(&recording->checked_counts, key, sizeof(uint64_t));
-}
-
 struct recorded_event *recording_add_event(struct recording *recording, struct recorded_conn *conn,
                                            enum recorded_kind kind, struct bytes data)
 {

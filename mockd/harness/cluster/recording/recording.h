@@ -63,7 +63,7 @@ struct recording {
     struct expect_state *expect_states; /* see recording_get_expect_state */
     struct request_index request_index; /* empty until recording_index_requests is called */
     bool indexes_requests;
-    struct table checked_counts; /* see recording_get_checked_count */
+    struct table checked_counts; /* by `expect ... x0` step, how many events it has found free of matches */
     uint64_t consumption_count;  /* number of `expect` steps that have consumed requests */
     uint64_t first_waiting_at;   /* sequence number of the first RECORDED_WAITING event, or UINT64_MAX */
 
@@ -207,10 +207,6 @@ struct request_summary recording_summarize_request(const struct recording *recor
 
 struct expect_state *recording_get_expect_state(const struct recording *recording, int node,
                                                 const struct command *command);
-
-/* Returns the variable in which the `expect ... x0` steps with this key store how many events they have found
- * free of matches. It is initially 0. */
-uint64_t *recording_get_checked_count(struct recording *recording, struct bytes key);
 
 /* Returns true if any `expect` step has consumed `request`, whose command must be `command`. */
 bool recording_is_consumed(const struct recording *recording, const struct recorded_event *request,

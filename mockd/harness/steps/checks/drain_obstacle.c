@@ -339,7 +339,7 @@ void drain_explain_faults(const struct mockd *cluster, struct buffer *out, struc
     struct timed_fault timed = {0};
     const char *previous = "";
 
-    if (cluster->auto_clock != NULL && !auto_clock_skips_on_silence(cluster->auto_clock))
+    if (cluster->auto_clock != NULL && cluster->options.idle_timeout_us == 0)
         timed = timed_faults_find_longest(cluster, CLOCK_NEVER);
     if (timed.text != NULL) {
         buffer_printf(out, "; `%s` lasts another %" PRId64 " s, which the clock does not skip", timed.text,

@@ -194,7 +194,8 @@ static uint64_t count_forbidden_requests(struct mockd *cluster, const struct exp
 
     add_step_key(expected, &key);
 
-    uint64_t *checked_count = recording_get_checked_count(recording, buffer_bytes(&key));
+    uint64_t *checked_count =
+        table_find_or_add(&recording->checked_counts, buffer_bytes(&key), sizeof(uint64_t));
     struct request_list matches = find_matches(cluster, expected, *checked_count);
 
     if (matches.count == 0)
