@@ -29,7 +29,7 @@ static struct multimap_group *add_group(struct multimap *map, struct bytes key)
     if (key.size > 0)
         memcpy(group->key, key.data, key.size);
 
-    if (multimap_is_empty(map))
+    if (map->groups.count == 0)
         map_init(&map->groups, get_key, offsetof(struct multimap_group, by_key));
     map_add(&map->groups, group);
     return group;
@@ -59,7 +59,7 @@ void multimap_remove(struct multimap *map, struct multimap_link *link)
 
     map_remove(&map->groups, group);
     free(group);
-    if (multimap_is_empty(map))
+    if (map->groups.count == 0)
         map_fini(&map->groups);
 }
 

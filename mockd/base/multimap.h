@@ -29,9 +29,4 @@ struct list_node *multimap_find(const struct multimap *map, struct bytes key);
 /* Returns the number of entries that have `key`. */
 size_t multimap_count(const struct multimap *map, struct bytes key);
 
-static inline bool multimap_is_empty(const struct multimap *map)
-{
-    return map->groups.count == 0;
-}
-
 #endif
