@@ -340,7 +340,7 @@ void drain_explain_faults(const struct mockd *cluster, struct buffer *out, struc
     const char *previous = "";
 
     if (cluster->auto_clock != NULL && cluster->options.idle_timeout_us == 0)
-        timed = timed_faults_find_longest(cluster, CLOCK_NEVER);
+        timed = timed_faults_find_longest(cluster);
     if (timed.text != NULL) {
         buffer_printf(out, "; `%s` lasts another %" PRId64 " s, which the clock does not skip", timed.text,
                       to_seconds(timed.ends_at_us - mockd_now_us(cluster)));

@@ -126,7 +126,7 @@ static void sample_waits(const struct mockd *cluster, struct mockd_step *step)
     if (!tracks_waits(step) || now_us < stall->sample_at_us)
         return;
 
-    int64_t fault_ends_at_us = timed_faults_find_longest(cluster, CLOCK_NEVER).ends_at_us;
+    int64_t fault_ends_at_us = timed_faults_find_longest(cluster).ends_at_us;
     int64_t jobs_wait_until_us = job_wait_find(cluster, step).ends_at_us;
     int64_t ends_at_us = MAX(fault_ends_at_us, jobs_wait_until_us);
 

@@ -130,9 +130,9 @@ static struct timed_fault run_search(const struct mockd *cluster, struct search 
     return found;
 }
 
-struct timed_fault timed_faults_find_longest(const struct mockd *cluster, int64_t latest_us)
+struct timed_fault timed_faults_find_longest(const struct mockd *cluster)
 {
-    return run_search(cluster, (struct search){find_any_fault, .latest_us = latest_us});
+    return run_search(cluster, (struct search){find_any_fault, .latest_us = CLOCK_NEVER});
 }
 
 struct timed_fault timed_faults_find_longest_in_cluster(const struct mockd *cluster)
