@@ -54,7 +54,7 @@ static void clear_cache(struct log_cache *cache)
 void log_fini(struct log *log)
 {
     clear_cache(&log->cache);
-    free_half(&log->archive.half);
+    free_half(&log->archive);
     free_half(&log->older);
     free_half(&log->newer);
     free(log->first);
@@ -169,10 +169,10 @@ const struct log_event *log_events(const struct log *log, size_t *count)
 
     size_t known_count = cache->events.size / sizeof(struct log_event);
 
-    cache_new_events(log, &log->archive.half, &cache->archive);
+    cache_new_events(log, &log->archive, &cache->archive);
     cache_new_events(log, &log->older, &cache->older);
     cache_new_events(log, &log->newer, &cache->newer);
-    apply_new_updates(log, &log->archive.half.updates, &cache->archive, known_count);
+    apply_new_updates(log, &log->archive.updates, &cache->archive, known_count);
     apply_new_updates(log, &log->older.updates, &cache->older, known_count);
     apply_new_updates(log, &log->newer.updates, &cache->newer, known_count);
 
@@ -221,8 +221,8 @@ struct old_events {
 
 static void read_old_event(const struct log *log, struct old_events *old, struct log_event *event)
 {
-    if (old->archive.event_count < log->archive.half.events.count)
-        read_event(&log->archive.half, &old->archive, &old->arguments, event);
+    if (old->archive.event_count < log->archive.events.count)
+        read_event(&log->archive, &old->archive, &old->arguments, event);
     else
         read_event(&log->older, &old->older, &old->arguments, event);
 }
@@ -236,7 +236,7 @@ struct old_event_survey {
 
 static struct old_event_survey survey_old_events(const struct log *log)
 {
-    size_t count = log->archive.half.events.count + log->older.events.count;
+    size_t count = log->archive.events.count + log->older.events.count;
     struct old_event_survey survey = {count, xcalloc(count, sizeof(bool)), xcalloc(count, sizeof(size_t))};
     [[gnu::cleanup(log_polls_fini)]] struct log_polls polls = {.is_idle = survey.is_idle};
     struct old_events old = {0};
@@ -279,12 +279,12 @@ static void copy_updates(const struct buffer *updates, uint64_t discarded, struc
 
 /* Returns the archive that replaces the current one and the older half. This reads at most two halves' worth
  * of events for each half that has been logged, so the cost per event is constant. */
-static struct log_archive make_archive(const struct log *log)
+static struct log_half make_archive(const struct log *log)
 {
     struct old_event_survey survey = survey_old_events(log);
     size_t first = find_first_fitting(&survey, log->half_size_max);
     uint64_t discarded = log_count_discarded(log);
-    struct log_archive archive = {0};
+    struct log_half archive = {0};
     struct old_events old = {0};
 
     for (size_t i = 0; i < survey.count; i++) {
@@ -294,15 +294,15 @@ static struct log_archive make_archive(const struct log *log)
         if (i < first) {
             discarded = event.number;
         } else if (!survey.is_idle[i]) {
-            log_store_append(&archive.half.events, &event);
-            buffer_add(&archive.half.places, &(struct log_place){event.number, event.nth},
+            log_store_append(&archive.events, &event);
+            buffer_add(&archive.places, &(struct log_place){event.number, event.nth},
                        sizeof(struct log_place));
         }
     }
 
-    archive.idle_count = log->count - log->newer.events.count - discarded - archive.half.events.count;
-    copy_updates(&log->archive.half.updates, discarded, &archive.half.updates);
-    copy_updates(&log->older.updates, discarded, &archive.half.updates);
+    archive.earlier_count = discarded;
+    copy_updates(&log->archive.updates, discarded, &archive.updates);
+    copy_updates(&log->older.updates, discarded, &archive.updates);
 
     buffer_fini(&old.arguments);
     free(survey.is_idle);
@@ -349,12 +349,12 @@ static const char *format_latest_event(struct log *log)
 {
     /* A busy half leaves no room for earlier history, so a busy cluster never pays for archiving. */
     bool is_busy = log->newer.events.count > log->newer.poll_count * BUSY_EVENTS_PER_POLL;
-    struct log_archive archive = {0};
+    struct log_half archive = {.earlier_count = log->newer.earlier_count};
 
     clear_cache(&log->cache);
     if (!is_busy && log->older.events.count > 0)
         archive = make_archive(log);
-    free_half(&log->archive.half);
+    free_half(&log->archive);
     log->archive = archive;
 
     free_half(&log->older);

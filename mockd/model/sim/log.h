@@ -105,16 +105,8 @@ struct log_half {
     struct log_store events;
     struct buffer updates;  /* facts about this half's events and earlier ones, as struct log_update */
     size_t poll_count;      /* number of replies and messages that may belong to idle polls */
-    uint64_t earlier_count; /* number of events that were logged before its first */
+    uint64_t earlier_count; /* number of events that precede the period that it covers */
     struct buffer places;   /* a struct log_place for each event if their numbers have gaps, or else empty */
-};
-
-/* The history that the log would have discarded to make room for idle polls. It precedes the two halves, is
- * no larger than one, and lacks the events that log_polls.h selects. */
-struct log_archive {
-    struct log_half half;
-    uint64_t
-        idle_count; /* number of events that it lacks, apart from those that log_count_discarded counts */
 };
 
 /* How much of a half has been read. */
@@ -154,7 +146,11 @@ struct log {
     uint64_t messages; /* number of the most recently logged message */
     uint64_t count;    /* total number of events logged */
     char *first;       /* formatted line of the first event */
-    struct log_archive archive;
+
+    /* The history that the log would have discarded to make room for idle polls. It precedes the two halves,
+     * is no larger than one, and lacks the events that log_polls.h selects. */
+    struct log_half archive;
+
     struct log_half older;
     struct log_half newer;
     size_t half_size_max;                    /* limit for a half's estimated size; see log_events */
@@ -191,7 +187,7 @@ static inline size_t log_count_recent(const struct log *log)
  * can be missing. */
 static inline uint64_t log_count_discarded(const struct log *log)
 {
-    return log->count - log_count_recent(log) - log->archive.half.events.count - log->archive.idle_count;
+    return log->archive.earlier_count;
 }
 
 /* Returns true if the oldest events have been discarded. */

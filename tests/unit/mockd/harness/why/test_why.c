@@ -54,7 +54,7 @@ static const char *explain_from(const struct mockd *cluster, const struct log_ev
     cache->events.size -= dropped_bytes;
     cache->events.capacity -= dropped_bytes;
     cache->index = NULL;
-    view.log.count += dropped_bytes / sizeof(*first_kept);
+    view.log.archive.earlier_count += dropped_bytes / sizeof(*first_kept);
 
     const char *diagnosis = explain(&view, id);
 
