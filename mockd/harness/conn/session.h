@@ -119,7 +119,8 @@ struct session {
 
     char name[SESSION_NAME_SIZE];               /* client name used by faults and the event log; may be "" */
     char numbered_name[SESSION_NAME_SIZE + 24]; /* NAME.NUMBER, or just NUMBER without a name */
-    uint64_t connection;                        /* 1-based connection number across the whole cluster */
+
+    uint64_t connection;               /* 1-based connection number across the whole cluster */
     uint64_t program_connection;       /* like `connection`, but not counting the helper's; 0 for those */
     uint64_t opened_after;             /* number of the program's requests observed before it opened */
     uint64_t input_count;              /* number of times that input has arrived */

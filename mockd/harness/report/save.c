@@ -17,10 +17,8 @@
 #include "mockd/harness/steps/args.h"
 #include "mockd/model/node/config_file.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #define TIMEOUT_US MINUTE_US /* scn's default reply timeout */
 

@@ -4,7 +4,6 @@
 #include "mockd/model/node/job_id.h"
 #include "mockd/model/node/node.h"
 
-#include <assert.h>
 #include <stdio.h>
 
 enum { ID_SIZE = JOB_ID_SIZE };

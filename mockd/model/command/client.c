@@ -9,7 +9,6 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum { FIRST_PORT = 40000, PORT_COUNT = 20000 };
 

@@ -65,7 +65,8 @@ static void take_snapshot(struct node *node)
     }
 }
 
-void aof_cancel_rewrite(struct node *node)
+/* Abandons the rewrite that is in progress, if any. */
+static void cancel_rewrite(struct node *node)
 {
     clock_disarm(node->clock, &node->aof.rewrite.timer);
     buffer_fini(&node->aof.rewrite.file);
@@ -79,7 +80,7 @@ static bool install_new_file(struct node *node)
     struct bytes file = buffer_bytes(&node->aof.rewrite.file);
 
     if (!disk_lock(node->disk, DISK_JOBS) || disk_replace_file(node->disk, DISK_JOBS, file) != 0) {
-        aof_cancel_rewrite(node);
+        cancel_rewrite(node);
         return false;
     }
 
@@ -94,7 +95,7 @@ static bool install_new_file(struct node *node)
     if (node->aof.state == AOF_WAIT_REWRITE)
         node->aof.state = AOF_ON;
 
-    aof_cancel_rewrite(node);
+    cancel_rewrite(node);
     return true;
 }
 
@@ -259,7 +260,7 @@ bool aof_apply_config(struct node *node)
         return true;
 
     if (is_enabled) {
-        aof_cancel_rewrite(node);
+        cancel_rewrite(node);
         if (node->aof.unwritten.size > 0)
             write_commands(node);
         node->aof.state = AOF_OFF;
@@ -442,7 +443,7 @@ void aof_discard_postponed_writes(struct node *node)
 
 void aof_fini(struct node *node)
 {
-    aof_cancel_rewrite(node);
+    cancel_rewrite(node);
     clock_disarm(node->clock, &node->aof.fsync_timer);
     clock_disarm(node->clock, &node->aof.loading_timer);
     buffer_fini(&node->aof.unwritten);

@@ -81,9 +81,6 @@ void aof_start_rewrite(struct node *node);
  * completes that rewrite. */
 void aof_prepare_stop(struct node *node);
 
-/* Abandons the rewrite that is in progress, if any. */
-void aof_cancel_rewrite(struct node *node);
-
 /* Replays the AOF at startup if appendonly is enabled, restoring the jobs as replicas. A truncated final
  * command is discarded. Returns NULL on success, or an error message if the node cannot start. */
 const char *aof_start(struct node *node);

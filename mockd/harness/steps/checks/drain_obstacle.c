@@ -38,11 +38,6 @@ struct suspects {
     bool has_queued_job;
 };
 
-static bool is_in_step_queues(const struct mockd_step *step, const struct ledger_job *job)
-{
-    return step_selects_queue(step, buffer_bytes(&job->queue->name));
-}
-
 /* Returns the replica on the node that last queued or delivered the job, or NULL if it is gone. */
 static const struct job *find_replica(const struct mockd *cluster, const struct ledger_job *job)
 {
@@ -112,9 +107,8 @@ static struct suspects find_suspects(const struct mockd *cluster, const struct m
 static int64_t get_progress_window_us(const struct mockd *cluster, const struct mockd_step *step)
 {
     int64_t half_of_wait_us = (cluster->loop->real_us - step->started_real_us) / 2;
-    int64_t recent_us = get_recent_period_us(cluster);
 
-    return half_of_wait_us < recent_us ? half_of_wait_us : recent_us;
+    return MIN(half_of_wait_us, get_recent_period_us(cluster));
 }
 
 /* Returns a queue in which a job was delivered and completed during the last `window_us`, or NULL. Prefers
@@ -132,7 +126,7 @@ static const struct ledger_queue *find_progressing_queue(const struct mockd *clu
         /* Without a backlog, completing newer jobs does not bring the outstanding ones any closer. */
         if (job == suspects->first && !suspects->has_queued_job)
             break;
-        if (job->state != LEDGER_COMPLETED || !is_in_step_queues(step, job))
+        if (job->state != LEDGER_COMPLETED || !step_selects_queue(step, buffer_bytes(&job->queue->name)))
             continue;
         if (get_real_time_since_delivery_us(cluster, job) >= window_us)
             continue;

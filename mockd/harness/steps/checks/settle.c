@@ -460,7 +460,7 @@ static int wait_until_quiescent(struct mockd *cluster, struct mockd_step *step, 
 }
 
 /* Checks that the load of a quiescent cluster has tested something, and stops its background clients. */
-static int finish_load(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
+static int finish_load(struct mockd *cluster, struct step_outcome *outcome)
 {
     struct activity *chaos;
 
@@ -497,5 +497,5 @@ int step_run_settle(struct mockd *cluster, struct mockd_step *step, struct step_
     }
     if (rc == MOCKD_FAILED)
         progress_explain_limit(cluster, step, outcome);
-    return rc != 0 ? rc : finish_load(cluster, step, outcome);
+    return rc != 0 ? rc : finish_load(cluster, outcome);
 }
