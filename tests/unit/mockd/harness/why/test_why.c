@@ -50,6 +50,7 @@ static const char *explain_from(const struct mockd *cluster, const struct log_ev
     struct log_cache *cache = &view.log.cache; /* up to date, because first_kept points into it */
     size_t dropped_bytes = (size_t)((const char *)first_kept - cache->events.data);
 
+    list_init(&view.services.list); /* the copied list would end at the original's head */
     cache->events.data += dropped_bytes;
     cache->events.size -= dropped_bytes;
     cache->events.capacity -= dropped_bytes;
