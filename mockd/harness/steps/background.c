@@ -478,8 +478,8 @@ void background_describe_wait(const struct background_client *client, struct ste
     step_set_actual(outcome, "still waiting for %s, which is down; it has %s",
                     mockd_node_name(client->cluster, config->node), progress.data);
     if (!config->is_consumer)
-        step_add_remedy(outcome,
-                        "End the outage in time with `for`, or add the jobs before the fault triggers.");
+        step_add_remedy(outcome, "End the outage in time with `for`, or add the jobs before the fault, and "
+                                 "start any worker after that.");
 }
 
 bool background_has_consumer(const struct mockd *cluster, struct bytes queue)
