@@ -21,5 +21,6 @@ int main(void)
 
     mockd_recv(consumer, reply, sizeof(reply) - 1);
     puts(reply);
-    return mockd_free(cluster) != 0;
+    cluster_free(cluster);
+    return 0;
 }
