@@ -200,12 +200,9 @@ static bool import_job(struct node *node, struct peer *sender, struct job *repli
         /* Keep this node's own record. */
         job_free(replica);
 
-        /* A dummy ACK has no queue, so Disque crashes if its uninitialized fields let it be queued. They do
-         * once it reuses the memory of a deleted job (S-40). */
-        if (job->is_dummy && node->has_deleted_job)
-            return false;
+        /* A dummy ACK has no queue, so Disque crashes if its uninitialized fields let it be queued (S-40). */
         if (job->is_dummy)
-            return true;
+            return false;
 
         /* A replica was queued and exported while the job's ADDJOB was still blocked here (S-30). */
         if (job->state == JOB_WAIT_REPL)

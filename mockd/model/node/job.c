@@ -277,6 +277,5 @@ void node_drop_job(struct job *job, enum node_event reason)
     crash_if_waiter_is_stranded(job);
     clock_disarm(node->clock, &job->timer);
     memory_adjust_usage(node, -job_memory_usage(job));
-    node->has_deleted_job = true;
     job_free(job);
 }

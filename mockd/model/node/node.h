@@ -109,7 +109,6 @@ struct node {
     struct map jobs;
     struct age_list jobs_by_age;
     int64_t last_ctime_ns;
-    bool has_deleted_job;
     int64_t time_cached_at_us;         /* node_cached_time_us when the node last deleted a job */
     int64_t time_stale_until_us;       /* see node_cached_time_us */
     struct list_node stranded_waiters; /* list of struct replication_waiter */
