@@ -126,17 +126,22 @@ static void print_missing_notification(const struct job_history *history, const 
     }
     history_print_missing_messages(history, "", notification, ack, deadline);
 
-    const struct log_event *down = find_end_of_resends(history, deadline);
-
-    if (down == NULL || !is_one_of(ack->word, "ACKJOB"))
-        return;
-
     /* The first resend is due after about a second, so it could not have prevented an earlier requeue. */
-    if (deadline->at_us - ack->at_us <= SECOND_US)
+    if (!is_one_of(ack->word, "ACKJOB") || deadline->at_us - ack->at_us <= SECOND_US)
         return;
 
     /* A resend would not have helped while the fault that stopped the earlier ones lasted. */
-    if (history_skip_ended_faults(history, notification, ack, deadline) == deadline) {
+    if (history_skip_ended_faults(history, notification, ack, deadline) != deadline)
+        return;
+
+    const struct log_event *fastack = log_find_first(ack, deadline, FILTER(EVENT_JOB, .by = "FASTACK"));
+    const struct log_event *down = find_end_of_resends(history, deadline);
+
+    if (fastack != NULL) {
+        history_set_advice(history, "ack-deleted");
+        history_report(history, fastack,
+                       " and was not resent after FASTACK, which disq sends for a job that keeps returning");
+    } else if (down != NULL) {
         history_set_advice(history, "ack-forgotten");
         history_report(history, down, " and was not resent after %s %s", down->node,
                        history_describe_outage(down));
@@ -263,8 +268,12 @@ void explain_requeue_after_ack(const struct job_history *history, const struct l
                                const struct log_event *requeue)
 {
     const struct log_filter notification = FILTER(EVENT_SENT, "SETACK DELJOB", .node = requeue->node);
+    bool is_on_peer_after_ack = requeue > ack && !is_same_node(ack, requeue);
+    bool was_never_notified = log_find_first(history->events, requeue, notification) == NULL;
+    bool was_disrupted = history_has_disrupted_message(history, notification, ack, requeue);
 
-    if (!history_has_disrupted_message(history, notification, ack, requeue)) {
+    /* A notification that arrived, or was merely in flight, does not explain the requeue. */
+    if (!is_on_peer_after_ack || !(was_never_notified || was_disrupted)) {
         history_give_up(history);
         return;
     }

@@ -46,8 +46,22 @@ static bool is_blocked_in_getjob(const struct job_history *history, const struct
     return log_find_first(getjob, event, FILTER(EVENT_CLIENT, DISCONNECTS, .from = event->from)) == NULL;
 }
 
+/* Returns true for a FASTACK that follows an executed ACKJOB of the same delivery. */
+static bool is_cleanup(const struct job_history *history, const struct log_event *event)
+{
+    if (!is_one_of(event->word, "FASTACK"))
+        return false;
+
+    const struct log_event *delivery = history_find_last_delivery(history, event);
+    const struct log_event *ack = delivery != NULL ? log_find_executed_ack(delivery, event) : NULL;
+
+    return ack != NULL && is_one_of(ack->word, "ACKJOB");
+}
+
 bool history_event_is_ack(const struct job_history *history, const struct log_event *event)
 {
+    if (is_cleanup(history, event)) /* disq sends it without being asked */
+        return false;
     if (event->kind == EVENT_REQUEST)
         return is_one_of(event->word, ACKS);
     if (event->kind == EVENT_UNREAD)
