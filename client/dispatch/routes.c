@@ -53,25 +53,12 @@ static struct disq_node *filter_writable_node(struct disq_node *node)
     return node != NULL && node->cannot_write ? NULL : node;
 }
 
-/* Returns a healthy node other than `deliverer` and `creator`, or `creator` if there is none. */
-static struct disq_node *pick_alternate_node(const struct disq *client, const struct disq_node *deliverer,
-                                             struct disq_node *creator)
-{
-    for (struct disq_node *node = client->nodes; node != NULL; node = node->next) {
-        if (node == deliverer || node == creator)
-            continue;
-        if (disq_node_is_healthy(node) && !node->cannot_write)
-            return node;
-    }
-    return creator;
-}
-
 /* Returns the request that should carry this job ID, or NULL if out of memory. */
 static struct disq_request *route_job_id(struct disq_call *call, const char *id)
 {
     const struct disq *client = call->client;
     bool is_ack = (call->command->flags & DISQ_ACKS) != 0;
-    struct disq_node *node = disq_deliveries_find(&client->deliveries, disq_job_id_hash(id));
+    struct disq_node *node = disq_deliveries_find(&client->deliveries, disq_job_id_hash(id)).node;
     struct disq_node *creator = disq_pool_find(client, id + DISQ_ID_PREFIX_AT, DISQ_PREFIX_LEN);
 
     if (creator != NULL && !creator->is_listed)
@@ -94,8 +81,6 @@ static struct disq_request *route_job_id(struct disq_call *call, const char *id)
     if (creator == node)
         creator = NULL;
 
-    if (call->command->flags & DISQ_REACKS)
-        return get_request(call, node, pick_alternate_node(client, node, creator));
     if (is_ack && client->settings.options.no_ack_origin)
         creator = NULL;
     return get_request(call, node, creator);

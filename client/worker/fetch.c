@@ -113,7 +113,6 @@ static void start_visit(struct disq_worker *worker, const struct visit_lead *lea
         .queue_count = 1,
         .count = disq_min(get_room(worker), disq_min(lead->length, lead->limit.count)),
         .nohang = true,
-        .withcounters = true,
     };
 
     if (!start_getjob(worker, &getjob))
@@ -139,7 +138,6 @@ void disq_fetch_start(struct disq_worker *worker)
         .queues = &worker->queues[worker->first_queue],
         .queue_count = worker->queue_count,
         .count = disq_min(get_room(worker), worker->batch_limit.count),
-        .withcounters = true,
     };
 
     if (lead == NULL) {
@@ -203,7 +201,7 @@ static void renew_job(struct disq_worker *worker, struct held *held, struct disq
     held->heartbeat = NULL; /* its reply would undo the renewal */
 
     /* The heartbeats have not been reaching this node, whose retry timer started when it queued the job. */
-    disq_deliveries_move(disq_job_get_delivery(held->job), disq_job_get_delivery(redelivery)->node);
+    disq_job_get_delivery(held->job)->receipt = disq_job_get_delivery(redelivery)->receipt;
     held->search = SEARCH_NOT_STARTED;
     held->asked_serial = 0;
     if (held->heartbeat_at_us != DISQ_NEVER)
@@ -300,7 +298,7 @@ static void on_read_result(struct disq_worker *worker, const struct disq_call *c
 
     /* Only its progress kept the batch from timing out, and another node may be faster. */
     if (call->timeout_ms != DISQ_NO_TIMEOUT && disq_call_get_download_us(call) > call->timeout_ms * 1000)
-        disq_pool_avoid_node(worker->client, disq_job_get_delivery(call->jobs)->node, DISQ_TIMEOUT);
+        disq_pool_avoid_node(worker->client, disq_job_get_delivery(call->jobs)->receipt.node, DISQ_TIMEOUT);
 }
 
 void disq_fetch_finish(struct disq_worker *worker)

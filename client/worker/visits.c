@@ -210,7 +210,8 @@ static void update_visited_lead(struct visits *visits, const struct disq_call *g
 static bool has_own_job(struct disq_job *jobs)
 {
     for (struct disq_job *job = jobs; job != NULL; job = job->next) {
-        if (memcmp(job->id + DISQ_ID_PREFIX_AT, disq_job_get_delivery(job)->node->id, DISQ_PREFIX_LEN) == 0)
+        if (memcmp(job->id + DISQ_ID_PREFIX_AT, disq_job_get_delivery(job)->receipt.node->id,
+                   DISQ_PREFIX_LEN) == 0)
             return true;
     }
     return false;
