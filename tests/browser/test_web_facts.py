@@ -328,7 +328,7 @@ class ServiceTest(FactsTest):
 
             self.assertEqual(rows, ["Service worker started.", *KILL_AND_RESTART])
             self.assertNotIn("supervised", self.text(".rows"))
-            self.wait_for_text(".why", "service worker was killed just after it acknowledged job 1")
+            self.wait_for_text(".why", "service worker was killed after it acknowledged job 1")
 
     def test_redelivery_shows_kill_and_restart(self):
         with self.kill_worker("fault worker on ACKJOB : kill"):

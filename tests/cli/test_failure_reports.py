@@ -281,7 +281,7 @@ class TestNotes:
 
         output = flatten(scn.passes("run --steps test.scn"))
 
-        assert ("killed just after it acknowledged $job" in output) == has_note
+        assert ("killed after it acknowledged $job" in output) == has_note
 
     def test_lost_input_heads_later_failure(self, scn):
         write_scenario("cluster 1", r'A>> "PING\nPING\n"', "wait 1s", "A.other> QLEN mail", "  1")

@@ -556,7 +556,7 @@ class TestCmocka:
     def test_only_early_acknowledgment_fails(self, cmocka, scn, monkeypatch):
         monkeypatch.setenv("FAULT", "fault worker on ACKJOB : execute-then kill")
         cmocka.passes("sends_mail", *WORKER, "correct")
-        assert "killed just after it acknowledged" in cmocka.fails("sends_mail", *WORKER, "ack-first")
+        assert "killed after it acknowledged" in cmocka.fails("sends_mail", *WORKER, "ack-first")
         assert "the recorded test failed" in scn.fails("run mockd-failures")
 
     def test_end_of_test_checks_service(self, cmocka):
@@ -580,7 +580,7 @@ class TestSweep:
     def test_early_acknowledgment_fails_only_when_killed_after(self, scn, cmocka):
         output = self.sweep(scn, cmocka, "ack-first", status=1)
         output.assert_lines(
-            "killed-after * ok * 1 failed", "*killed just after*", "6 runs *: 5 passed, 1 failed"
+            "killed-after * ok * 1 failed", "*killed after*", "6 runs *: 5 passed, 1 failed"
         )
 
     def test_stage_of_pipeline_may_add_its_output_twice(self, scn, cmocka):

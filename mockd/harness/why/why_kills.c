@@ -46,7 +46,7 @@ static void note_kill(const struct mockd *cluster, const struct job_history *his
 
     history_clear(history);
     history_cite(history, request);
-    history_report(history, hit, "service %s was killed just after it acknowledged %.*s%s, ", service->name,
+    history_report(history, hit, "service %s was killed after it acknowledged %.*s%s, ", service->name,
                    BYTES_ARG(request->argv[1]), request->argc > 2 ? " and other jobs" : "");
     history_printf(history, "so any work that it had left for after the acknowledgment is lost");
     diagnosis_list_add_note(out, hit->from, history->out, history->citations);
