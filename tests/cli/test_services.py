@@ -400,6 +400,30 @@ class TestExits:
         assert list_events(disque) == ["started", "got SIGKILL", "died of signal 9 (Killed)", "restarted"]
         assert "no fault ordered" not in disque.report()
 
+    @pytest.mark.parametrize(
+        "trap, action, end",
+        [
+            ("-", "exit 3", "exited with status 3"),
+            ("-", "wait", "died of signal 15 (Terminated)"),
+            ("'exit 0'", "wait", "exited with status 0"),
+            ("''", "wait", "died of signal 9 (Killed)"),
+        ],
+    )
+    def test_diagnosis_names_end_of_holder(self, disque, supervise, scn, trap, action, end):
+        disque.command("A", "ADDJOB", "mail", "hello", 0)
+        fetch = f"exec 3<>/dev/tcp/127.0.0.1/{disque.ports['A']}; echo GETJOB FROM mail >&3; read <&3"
+        script = f"trap {trap} TERM; {fetch}; sleep 600 & echo ready; {action}"
+        supervisor = supervise(f"exec bash -c {shlex.quote(script)}", "--grace-period 1s")
+        if action != "wait":
+            wait_until(lambda: end in list_events(disque))
+        supervisor.terminate()
+        supervisor.wait()
+
+        rest = "before A.script acknowledged the job, which it had held for"
+        assert f"service script {end} {rest}" in disque.report()
+        disque.step("report failed")
+        assert f"service script ended {rest}" in scn.fails("run", disque.step("save run.scn"))
+
     def test_failures_count_exits_of_restarted_service(self, disque):
         script = "echo ran; [ $(wc -l <script) -gt 3 ] && exec sleep 600; exit $(wc -l <script)"
         start_script(disque, script, restart=True)

@@ -104,7 +104,8 @@ void service_record_signal(struct supervised_service *service, struct loop *loop
 void service_record_end(struct supervised_service *service, struct loop *loop);
 void service_record_stop(struct supervised_service *service, struct loop *loop);
 
-/* Logs "service NAME TEXT". */
-void service_log(const struct services *services, const struct supervised_service *service, const char *text);
+/* Logs "service NAME TEXT". The text of an exit is also stored in the event's `by`, for `why`. */
+void service_log(const struct services *services, const struct supervised_service *service, const char *text,
+                 bool is_exit);
 
 #endif

@@ -43,7 +43,13 @@ static void on_output(struct mockd *cluster, struct supervised_service *service,
 static void on_log(struct mockd *cluster, struct supervised_service *service, const char *text)
 {
     service->was_started = true; /* that is the first event */
-    service_log(&cluster->services, service, text);
+    service_log(&cluster->services, service, text, false /* is_exit */);
+    reply_nil(&service->supervisor->out);
+}
+
+static void on_exit_status(struct mockd *cluster, struct supervised_service *service, const char *text)
+{
+    service_log(&cluster->services, service, text, true /* is_exit */);
     reply_nil(&service->supervisor->out);
 }
 
@@ -52,7 +58,7 @@ static void on_own_exit(struct mockd *cluster, struct supervised_service *servic
     service->own_exit_count++;
     service->last_own_exit.size = 0;
     buffer_add_text(&service->last_own_exit, text);
-    on_log(cluster, service, text);
+    on_exit_status(cluster, service, text);
 }
 
 static void on_stopping(struct mockd *cluster, struct supervised_service *service, const char *text)
@@ -99,6 +105,7 @@ static const struct report_kind {
     {"output", "the identity of a file", on_output},
     {"log", "an event", on_log},
     {"exited", "how the service exited", on_own_exit},
+    {"status", "how the service exited after a signal", on_exit_status},
     {"stopping", "the signal that the service got", on_stopping},
     {"signaled", NULL, on_signaled},
     {"ended", NULL, on_ended},

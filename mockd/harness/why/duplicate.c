@@ -39,7 +39,7 @@ enum duplicate_cause {
     CAUSE_ACK_DELETED,        /* DELJOB removed the only acknowledgment before any holder had returned */
     CAUSE_ACK_NOT_EXECUTED,
     CAUSE_REPLY_LOST,  /* the worker never received the first delivery */
-    CAUSE_KILL,        /* a fault killed the worker's process */
+    CAUSE_SERVICE_END, /* the worker's process ended */
     CAUSE_ABANDONED,   /* the automatic clock stopped waiting for a job that nobody touched */
     CAUSE_OUTAGE,      /* the worker's node went down or froze */
     CAUSE_SLOW_WORKER, /* `culprit` is the worker's late acknowledgment, or NULL if none is known */
@@ -273,11 +273,11 @@ static struct duplicate_diagnosis diagnose_retry(const struct job_history *histo
     if (history_is_reply_lost(history, prev, redelivery->reply_deadline))
         return (struct duplicate_diagnosis){CAUSE_REPLY_LOST, NULL, !redelivery->was_queued_twice};
 
-    /* A kill ended the hold only if it preceded any acknowledgment. */
-    const struct log_event *kill = history_find_kill(history, prev);
+    /* The end of a service ended the hold only if it preceded any acknowledgment. */
+    const struct log_event *end = history_find_service_end(history, prev);
 
-    if (kill != NULL && (redelivery->ack == NULL || is_logged_after(redelivery->ack, kill)))
-        return (struct duplicate_diagnosis){CAUSE_KILL, kill, true};
+    if (end != NULL && (redelivery->ack == NULL || is_logged_after(redelivery->ack, end)))
+        return (struct duplicate_diagnosis){CAUSE_SERVICE_END, end, true};
 
     /* The clock also gives up on a job whose worker was cut off, but then the outage is the cause. */
     outage = find_decisive_outage(history, redelivery);
@@ -565,9 +565,9 @@ static void print_cause(const struct job_history *history, const struct redelive
     case CAUSE_REPLY_LOST:
         history_print_lost_reply(history, prev, redelivery->reply_deadline);
         break;
-    case CAUSE_KILL:
+    case CAUSE_SERVICE_END:
         history_set_advice(history, "killed-before-ack");
-        history_print_kill(history, prev, culprit);
+        history_print_service_end(history, prev, culprit);
         break;
     case CAUSE_ABANDONED:
         print_abandonment(history, redelivery, culprit);

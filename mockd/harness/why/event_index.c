@@ -239,11 +239,13 @@ static void add_service_event(struct job_events *events, struct bytes name, cons
     event_list_add(list, event, &events->arena);
 }
 
-/* Attaches the step `supervised NAME ended` to its service. */
+/* Attaches an exit, which is the only note with `by`, or the step `supervised NAME ended` to its service. */
 static void index_note(struct job_events *events, const struct log_event *note)
 {
     struct bytes text = bytes_of(note->text);
 
+    if (note->by[0] != '\0')
+        add_service_event(events, bytes_of(note->from), note);
     if (!is_one_of(note->word, "step") || !bytes_equal_text_nocase(bytes_next_word(&text), "supervised"))
         return;
 

@@ -61,7 +61,7 @@ struct job_events {
     struct list_node jobs;  /* job groups, in order of first appearance */
     struct table queues;    /* queue groups, in the order in which a GETJOB first named them */
     struct table pauses;    /* by queue name, a group of the EVENT_PAUSE events */
-    struct table services;  /* by service name, an event_list of its kills and the ends of its processes */
+    struct table services;  /* by service name, an event_list of its kills, exits and ends */
     struct table backlogs;  /* by queue name, a group whose `previous_unfinished` is the last such job */
 
     /* The names of some of the queues, and one more if there are too many to list. */

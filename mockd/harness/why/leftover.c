@@ -51,11 +51,11 @@ static void print_oldest_unacked(const struct job_history *history, const struct
 static void print_missing_ack(const struct job_history *history, const struct log_event *delivery)
 {
     const struct log_event *ack = find_last_ack(history, delivery);
-    const struct log_event *kill = history_find_kill(history, delivery);
+    const struct log_event *service_end = history_find_service_end(history, delivery);
 
-    if (ack == NULL && kill != NULL) {
+    if (ack == NULL && service_end != NULL) {
         history_cite(history, delivery);
-        history_print_kill(history, delivery, kill);
+        history_print_service_end(history, delivery, service_end);
         history_printf(history, "; ");
         return;
     }

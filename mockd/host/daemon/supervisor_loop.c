@@ -153,7 +153,7 @@ static void record_child_exit(struct supervisor *supervisor, int status)
 {
     supervisor->child = 0;
     supervisor->child_status = status;
-    supervisor_report(supervisor, supervisor->has_signaled_child ? "log" : "exited",
+    supervisor_report(supervisor, supervisor->has_signaled_child ? "status" : "exited",
                       describe_status(status).text);
 }
 
@@ -363,7 +363,7 @@ static void kill_service(struct supervisor *supervisor)
 
     log_text(supervisor, "got SIGKILL");
     if (has_reaped_child)
-        log_text(supervisor, "%s", describe_status(status).text);
+        supervisor_report(supervisor, "status", describe_status(status).text);
 }
 
 /* Kills whatever is left of the service, and reports its end. */
