@@ -56,6 +56,16 @@ static void ignores_sigterm(void **state)
         mockd_assert_step(f, "wait 10ms");
 }
 
+static void fails_beside_hung_service(void **state)
+{
+    struct mockd_fixture *f = *state;
+
+    mockd_start_service(f, "worker", "sh", "-c", "trap '' TERM; touch ready; sleep 600");
+    while (access("ready", F_OK) != 0)
+        mockd_assert_step(f, "wait 10ms");
+    fail();
+}
+
 static void prints_report(void **state)
 {
     struct mockd_fixture *f = *state;
@@ -78,6 +88,7 @@ int main(int argc, char **argv)
         mockd_unit_test(sends_mail, .name = "virtual_clock"),
         mockd_unit_test(leaves_service_running, .server_thread = true),
         mockd_unit_test(ignores_sigterm, .server_thread = true),
+        mockd_unit_test(fails_beside_hung_service, .server_thread = true),
         mockd_unit_test(prints_report, .server_thread = true),
     };
 

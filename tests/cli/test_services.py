@@ -340,6 +340,19 @@ class TestEnd:
         assert re.search("200ms after SIGTERM, and needed SIGKILL.*--grace-period", read_result(supervisor))
         assert not is_running(read_words("script")[0])
 
+    @pytest.mark.parametrize("grace_period", ["1h", "200ms"])
+    def test_failed_test_kills_hung_service_without_blaming_it(self, disque, supervise, grace_period):
+        supervisor = supervise(f"trap '' TERM; {IDLE}", f"--grace-period {grace_period}")
+        supervisor.send_signal(signal.SIGQUIT)
+        assert read_result(supervisor) == "stopped\n"
+        assert list_events(disque)[1:3] == ["got SIGTERM", "got SIGKILL"]
+
+    def test_failed_test_lets_quick_service_shut_down(self, disque, supervise):
+        supervisor = supervise(f"trap 'sleep 0.2; exit 0' TERM; {IDLE}")
+        supervisor.send_signal(signal.SIGQUIT)
+        supervisor.wait()
+        assert list_events(disque)[1:] == ["got SIGTERM", "exited with status 0"]
+
     def test_service_ends_with_killed_parent(self, disque, mockd, program):
         supervise = f"{mockd.path} supervise --control {disque.control} --name worker --output pid"
         parent = program("sh").start("-c", f"{supervise} sh -c 'setsid sleep 600 & echo $!; wait'; exit")
@@ -589,6 +602,9 @@ class TestCmocka:
     def test_grace_period_is_an_option(self, cmocka):
         assert "still running 200ms after SIGTERM" in cmocka.fails("ignores_sigterm")
 
+    def test_failed_test_does_not_wait_for_hung_service(self, cmocka):
+        assert "killing service worker" in cmocka.fails("fails_beside_hung_service")
+
     def test_missing_mockd_is_explained(self, cmocka, monkeypatch):
         monkeypatch.setenv("MOCKD", "./no-mockd")
         assert "set MOCKD" in cmocka.fails("sends_mail true")
@@ -603,9 +619,7 @@ class TestSweep:
 
     def test_early_acknowledgment_fails_only_when_killed_after(self, scn, cmocka):
         output = self.sweep(scn, cmocka, "ack-first", status=1)
-        output.assert_lines(
-            "killed-after * ok * 1 failed", "*killed after*", "6 runs *: 5 passed, 1 failed"
-        )
+        output.assert_lines("killed-after * ok * 1 failed", "*killed after*", "6 runs *: 5 passed, 1 failed")
 
     def test_stage_of_pipeline_may_add_its_output_twice(self, scn, cmocka):
         output = self.sweep(scn, cmocka, "forward", status=0)

@@ -181,13 +181,14 @@ int mockd_server_start_service(struct mockd_server *server, const struct mockd_s
     return return_failures(&failure, error, error_size);
 }
 
-int mockd_internal_stop_services(struct mockd_server *server, char *error, size_t error_size)
+int mockd_internal_stop_services(struct mockd_server *server, bool has_test_failed, char *error,
+                                 size_t error_size)
 {
     struct buffer failures = {0};
 
     server->teardown_limit.is_paused = true;
     for (size_t i = 0; i < server->supervisor_count; i++)
-        kill(server->supervisors[i].pid, SIGTERM);
+        kill(server->supervisors[i].pid, has_test_failed ? SIGQUIT : SIGTERM);
 
     for (size_t i = 0; i < server->supervisor_count; i++) {
         [[gnu::cleanup(buffer_fini)]] struct buffer result = {0};
@@ -207,7 +208,7 @@ int mockd_internal_stop_services(struct mockd_server *server, char *error, size_
 int mockd_server_stop_services(struct mockd_server *server)
 {
     char error[4096];
-    int rc = mockd_internal_stop_services(server, error, sizeof(error));
+    int rc = mockd_internal_stop_services(server, false /* has_test_failed */, error, sizeof(error));
 
     if (rc != 0)
         text_printf(stderr, "mockd: %s\n", error);

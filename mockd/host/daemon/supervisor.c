@@ -114,7 +114,7 @@ static bool open_descriptors(struct supervisor *supervisor)
 /* Returns only in the supervisor, and not in its guard. */
 static bool take_over_signals(struct supervisor *supervisor, pid_t test)
 {
-    static const int handled[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, GUARD_ABANDON_SIGNAL};
+    static const int handled[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, GUARD_ABANDON_SIGNAL};
     sigset_t signals;
 
     signal(SIGCHLD, SIG_DFL); /* if it was inherited as ignored, the kernel would discard exit statuses */

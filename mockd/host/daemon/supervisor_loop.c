@@ -11,6 +11,7 @@
 #include <poll.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -21,6 +22,7 @@ enum {
     RESTART_DELAY_MS = 100, /* pause before restarting a service that has exited by itself */
     POLL_MS = 50,           /* interval between checks of the parent and of deadlines */
     READ_SIZE = 65536,
+    FAILED_GRACE_US = 2000000, /* limits the grace period once the test has failed */
     TAIL_SIZE = 500,           /* output quoted in a failure, which has to fit in the message of a step */
     SHELL_SIGNAL_STATUS = 128, /* a shell adds this to the number of the signal that ended its command */
 };
@@ -39,6 +41,8 @@ static void read_signals(struct supervisor *supervisor)
             supervisor->missing = "test";
         else if (info.ssi_signo != SIGCHLD)
             supervisor->is_stopping = true;
+        if (info.ssi_signo == SIGQUIT)
+            supervisor->has_test_failed = true;
     }
 
     /* To the test, the guard is the supervisor. */
@@ -318,6 +322,12 @@ static void terminate_service(struct supervisor *supervisor)
 
         if (must_kill(supervisor))
             return;
+
+        /* This is no failure of the service, which may have been about to shut down correctly. */
+        if (supervisor->has_test_failed && elapsed_us >= MIN(FAILED_GRACE_US, supervisor->grace_period_us)) {
+            print_error("killing service %s, because its test has failed", supervisor->options.name);
+            return;
+        }
         if (elapsed_us >= supervisor->grace_period_us) {
             buffer_printf(&supervisor->failure, "service %s was still running ", supervisor->options.name);
             duration_print(supervisor->grace_period_us, &supervisor->failure);

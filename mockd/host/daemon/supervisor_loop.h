@@ -41,6 +41,7 @@ struct supervisor {
     bool has_kill_order;
     bool has_term_order;
     bool is_stopping;      /* the test has ended */
+    bool has_test_failed;  /* its fixture has said so with SIGQUIT */
     const char *missing;   /* "cluster", "test" or "supervisor" once that has gone, and otherwise NULL */
     struct buffer failure; /* empty unless the service has failed */
 };

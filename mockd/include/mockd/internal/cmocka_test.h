@@ -46,7 +46,7 @@ static inline void mockd_internal_assert_services_stop(const struct mockd_fixtur
 {
     char error[MOCKD_INTERNAL_MESSAGE_SIZE];
 
-    if (mockd_internal_stop_services(f->server, error, sizeof(error)) != 0)
+    if (mockd_internal_stop_services(f->server, false /* has_test_failed */, error, sizeof(error)) != 0)
         mockd_internal_fail(f->file, f->line, "%s", error);
 }
 
@@ -102,7 +102,7 @@ static inline int mockd_internal_teardown(void **state)
 
     if (!f->has_passed)
         mockd_server_print_failure(f->server, f->name);
-    mockd_internal_stop_services(f->server, NULL, 0); /* the test already has its verdict */
+    mockd_internal_stop_services(f->server, !f->has_passed, NULL, 0); /* the test already has its verdict */
 
     if (f->needs_teardown) {
         if (mockd_internal_current.short_reason[0] != '\0')
