@@ -4,8 +4,10 @@
 
 #include "mockd/model/sim/clock.h"
 
+struct buffer;
 struct bus;
 struct client_faults;
+struct mockd;
 struct node;
 struct observer;
 struct services;
@@ -56,6 +58,9 @@ struct loop {
     /* Called when a timer keeps firing without letting the clock advance. The loop then postpones that timer
      * by one second. May be NULL. */
     void (*on_livelock)(void);
+
+    /* Called with the lines that say what a stalled step is waiting for (see progress.h). May be NULL. */
+    void (*on_stall)(const struct mockd *cluster, struct buffer *notice);
 
     /* Called when all work at the current instant is complete. May be NULL. */
     void (*on_instant)(void *ctx);

@@ -248,6 +248,10 @@ int step_run_with_clients(struct mockd *cluster, struct mockd_step *step, struct
     }
 
     int rc = mockd_step_run(cluster, step, outcome);
+    bool has_described_wait = rc == MOCKD_AGAIN && outcome->message[0] != '\0';
+
+    if (has_described_wait && progress_is_notice_due(step))
+        progress_give_notice(cluster, step, outcome);
 
     step->timer_at_us = outcome->again_at_us;
     step->polled_from_us = mockd_now_us(cluster);

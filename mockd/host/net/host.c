@@ -7,6 +7,7 @@
 #include "mockd/host/net/meter.h"
 #include "mockd/host/net/precise_timer.h"
 #include "mockd/host/net/recent_sockets.h"
+#include "mockd/host/os/failed_test.h"
 #include "mockd/host/os/host_time.h"
 
 #include <assert.h>
@@ -196,6 +197,7 @@ void host_run_loop(struct loop *loop)
 {
     struct host *host = get_or_create_host(loop);
 
+    loop->on_stall = failed_test_print_stall;
     host_start(loop);
     host->wakeup = precise_timer_new(host->work);
     host->runs_loop = true;

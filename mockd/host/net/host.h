@@ -27,7 +27,7 @@ void host_start(struct loop *loop);
  * must make that timer fire in every iteration of the event loop. */
 struct event *host_delegate(struct loop *loop, event_callback_fn serve, void *ctx);
 
-/* Calls host_start, and runs the event base until host_stop is called. */
+/* Calls host_start, and runs the event base until host_stop is called. SIGPIPE must be ignored or blocked. */
 void host_run_loop(struct loop *loop);
 void host_stop(struct loop *loop);
 

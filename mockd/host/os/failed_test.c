@@ -1,22 +1,25 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/host/os/failed_test.h"
 
+#include "mockd/base/lang/redaction.h"
 #include "mockd/base/printable.h"
 #include "mockd/base/utf8.h"
 #include "mockd/harness/cluster/cluster.h"
 #include "mockd/harness/cluster/recording/recording.h"
 #include "mockd/harness/report/failure_report.h"
 #include "mockd/harness/report/save.h"
+#include "mockd/host/os/kernel_io.h"
 #include "mockd/host/os/output_file.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define DIRECTORY "mockd-failures"
 
-enum { NAME_PART_SIZE_MAX = 110 };
+enum { NAME_PART_SIZE_MAX = 110, NOTICE_SIZE_MAX = 4000 /* fits in any pipe that is writable */ };
 
 void failed_test_add_name_part(struct bytes part, struct buffer *name)
 {
@@ -160,4 +163,24 @@ void failed_test_save(struct mockd *cluster, const char *name, struct buffer *ou
         save_and_summarize(cluster, name, &text);
     }
     text_add_printable(out, buffer_bytes(&text));
+}
+
+void failed_test_print_stall(const struct mockd *cluster, struct buffer *notice)
+{
+    if (cluster->recording->keeps_summaries) /* as in a sweep, which prints its own report */
+        return;
+
+    [[gnu::cleanup(buffer_fini)]] struct buffer text = {0};
+    [[gnu::cleanup(redaction_fini)]] struct redaction redaction;
+
+    if (log_is_enabled(&cluster->log))
+        failure_summary_write(cluster, notice);
+    redaction_init(&redaction, &cluster->log.passwords);
+    text_add_printable(&text, redaction_apply(&redaction, buffer_bytes(notice), &redaction.arena));
+
+    struct bytes shown = bytes_trim(utf8_head(buffer_bytes(&text), NOTICE_SIZE_MAX));
+
+    /* A test runner may be in the middle of a line, and Jest and node:test erase the last one. */
+    if (kernel_poll(STDERR_FILENO, POLLOUT) == POLLOUT)
+        dprintf(STDERR_FILENO, "\nmockd: %.*s\n\n", BYTES_ARG(shown));
 }

@@ -520,6 +520,8 @@ static int wait_for_jobs(struct mockd *cluster, struct mockd_step *step, struct 
         report_failure(cluster, step, &counts, outcome);
         return MOCKD_FAILED;
     }
+    if (progress_is_notice_due(step))
+        report_failure(cluster, step, &counts, outcome);
 
     step->needs_cluster_time = background_may_finish_job(cluster, step);
     if (counts.outstanding == 0 && !step->needs_cluster_time)

@@ -17,6 +17,7 @@
 #define IDLE_MAX_US       (20 * MINUTE_US) /* four times the default RETRY */
 #define FAULT_REAL_MAX_US (5 * MINUTE_US)
 #define LONG_HOLD_US      (10 * SECOND_US)
+#define NOTICE_AFTER_US   (10 * SECOND_US)
 
 /* Each heartbeat starts another wait for RETRY, so short waits would use up the count during one backoff. */
 #define WAIT_MIN_US (5 * MINUTE_US)
@@ -177,9 +178,10 @@ static void spend_real_time(const struct mockd *cluster, struct mockd_step *step
 {
     struct progress *progress = &step->progress;
     int64_t elapsed_us = cluster->loop->real_us - progress->updated_real_us;
+    bool waits_in_real_time = counts_real_time(step) || step->time_mode == TIME_WALL;
 
     progress->updated_real_us = cluster->loop->real_us;
-    if (!counts_real_time(step) || step->is_skipping)
+    if (!waits_in_real_time || step->is_skipping)
         return;
 
     if (progress->is_in_fault)
@@ -256,6 +258,39 @@ void progress_update(const struct mockd *cluster, struct mockd_step *step, struc
         step->deadline_us = now_us;
     else if (tracks_waits(step) && progress->stall.sample_at_us > now_us)
         step->deadline_us = MIN(step->deadline_us, progress->stall.sample_at_us);
+}
+
+/* ---- The notice ---- */
+
+bool progress_is_notice_due(const struct mockd_step *step)
+{
+    return step->progress.stall.spent_real_us >= NOTICE_AFTER_US && !step->progress.has_given_notice;
+}
+
+static int64_t get_real_time_left_us(const struct mockd *cluster, const struct mockd_step *step)
+{
+    /* The extra minute of a long hold does not count, because any progress takes it away. */
+    if (!step->has_within)
+        return MINUTE_US - step->progress.stall.spent_real_us;
+    if (step->time_mode == TIME_WALL)
+        return (int64_t)((double)(step->deadline_us - mockd_now_us(cluster)) / cluster->clock->speed);
+    return step->real_deadline_us - cluster->loop->real_us;
+}
+
+void progress_give_notice(const struct mockd *cluster, struct mockd_step *step,
+                          const struct step_outcome *outcome)
+{
+    [[gnu::cleanup(buffer_fini)]] struct buffer notice = {0};
+
+    step->progress.has_given_notice = true;
+    if (cluster->loop->on_stall == NULL)
+        return;
+
+    /* Another limit may end the step sooner, so this promises nothing about the step itself. */
+    buffer_printf(&notice, "`%s` is still waiting; its real-time limit is at least %d s away. %s\n",
+                  step->text, (int)(get_real_time_left_us(cluster, step) / SECOND_US), outcome->remedy);
+    buffer_printf(&notice, "expected: %s\nso far: %s\n", outcome->message, outcome->actual);
+    cluster->loop->on_stall(cluster, &notice);
 }
 
 /* ---- Failures ---- */

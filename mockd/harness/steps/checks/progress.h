@@ -54,6 +54,7 @@ struct progress {
     int64_t cluster_time_counts_from_us; /* when the step last waited in real time alone */
     int64_t updated_real_us;
     bool is_in_fault; /* true if a timed fault suspended the limits at the latest update */
+    bool has_given_notice;
 };
 
 /* Moves the step's deadlines, so that step_wait fails once its limit is reached. Call this at the start of
@@ -70,6 +71,14 @@ bool progress_allows_skip(const struct mockd *cluster, const struct mockd_step *
 /* Returns the real time after which the automatic clock should now give up on a hold, or CLOCK_NEVER. A slow
  * handler looks like a failed one, so a step guesses only when the alternative is to fail. */
 int64_t progress_get_hold_limit_us(const struct mockd *cluster, const struct mockd_step *step);
+
+/* Returns true after ten real seconds without progress, until the step has given its one notice. An attempt
+ * must then describe what it is waiting for in its outcome, as if it had failed. */
+bool progress_is_notice_due(const struct mockd_step *step);
+
+/* Passes that description to loop->on_stall. Call this only if the attempt has returned MOCKD_AGAIN. */
+void progress_give_notice(const struct mockd *cluster, struct mockd_step *step,
+                          const struct step_outcome *outcome);
 
 /* If the step has reached a limit, adds that to its failure. */
 void progress_explain_limit(const struct mockd *cluster, const struct mockd_step *step,

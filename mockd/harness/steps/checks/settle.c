@@ -317,8 +317,9 @@ bool step_parse_settle(struct args *args, struct mockd_step *step)
 static int wait_for_fault(struct mockd *cluster, struct mockd_step *step, struct step_outcome *outcome)
 {
     [[gnu::cleanup(buffer_fini)]] struct buffer remaining = {0};
+    int rc = step_wait(cluster, step, outcome);
 
-    if (step_wait(cluster, step, outcome) == MOCKD_AGAIN)
+    if (rc == MOCKD_AGAIN && !progress_is_notice_due(step))
         return MOCKD_AGAIN;
 
     struct timed_fault fault = timed_faults_find_longest_in_cluster(cluster);
@@ -338,7 +339,7 @@ static int wait_for_fault(struct mockd *cluster, struct mockd_step *step, struct
         step_add_remedy(outcome,
                         "Shorten the fault, clear it before `settle`, or allow more time with `within`.");
     }
-    return MOCKD_FAILED;
+    return rc;
 }
 
 /* Waits until the timed faults have ended, and then clears the others. Returns 0 once that is done. */
@@ -374,9 +375,11 @@ static int wait_for_losses(struct mockd *cluster, struct mockd_step *step, struc
         return 0;
 
     /* A worker that received a job before it was lost can still complete it. */
-    if (lost > settle->expected_lost.max && wait_for_program(cluster, step, outcome) == MOCKD_AGAIN)
-        return MOCKD_AGAIN;
-    return drain_fail_losses(cluster, step, &settle->expected_lost, outcome);
+    int rc = lost > settle->expected_lost.max ? wait_for_program(cluster, step, outcome) : MOCKD_FAILED;
+
+    if (rc == MOCKD_FAILED || progress_is_notice_due(step))
+        drain_fail_losses(cluster, step, &settle->expected_lost, outcome);
+    return rc;
 }
 
 /* Returns true if the remaining jobs are waiting for live workers, rather than for the cluster's clock. */
@@ -405,6 +408,8 @@ static int wait_for_jobs(struct mockd *cluster, struct mockd_step *step, struct 
     if (has_time) {
         step->flags |= IGNORES_TICKS;
         step->needs_cluster_time = !awaits_live_workers(cluster, step);
+        if (progress_is_notice_due(step) && !check_drained(cluster, step, outcome))
+            drain_explain_unsettled_jobs(cluster, step, outcome);
         return MOCKD_AGAIN;
     }
     drain_explain_unsettled_jobs(cluster, step, outcome);

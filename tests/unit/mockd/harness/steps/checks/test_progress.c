@@ -704,4 +704,136 @@ TEST(hold_is_kept_if_skip_is_impossible, struct fixture *f)
     assert_not_contains(query(f->control, "log"), "time stops waiting");
 }
 
+/* ---- The notice ---- */
+
+#define NOTICE_AFTER_US (10 * SECONDS)
+
+static const char *notices; /* all since watch_notices */
+
+static void keep_notice(const struct mockd *cluster, struct buffer *notice)
+{
+    notices = formatted("%s%s", notices, notice->data);
+}
+
+static void watch_notices(struct fixture *f)
+{
+    notices = "";
+    f->loop->on_stall = keep_notice;
+}
+
+/* Asserts that the pending step gives a notice after `duration_us` of real time, and returns it. */
+static const char *await_notice_after(struct fixture *f, int64_t duration_us)
+{
+    watch_notices(f);
+    assert_step_blocks_for(f, duration_us - MARGIN_US);
+    assert_string_equal(notices, "");
+    assert_step_blocks_for(f, 2 * MARGIN_US);
+    return notices;
+}
+
+TEST_NO_FIXTURE(notice_names_step_time_and_obstacle_on_every_live_clock)
+{
+    static const struct {
+        const char *step;
+        const char *notice;
+        int left_s;
+    } rows[] = {
+        {"drain mail", "`drain mail` is still waiting**1 outstanding*A.w**", 50},
+        {"settle", "`settle` is still waiting**1 outstanding*A.w**", 50},
+        {"settle mail within 100s", "*still waiting**1 outstanding*A.w**", 90},
+        {"drain mail added=2", "*still waiting**2 added**1 added**", 50},
+    };
+
+    FOR_EACH_ROW (clock, live_clocks) {
+        FOR_EACH_ROW (row, rows) {
+            live_clocks[clock](state);
+
+            struct fixture *f = *state;
+
+            hold_job(new_client(f, "A.w"), "mail");
+            send_line(f->control, rows[row].step);
+
+            const char *notice = await_notice_after(f, NOTICE_AFTER_US);
+
+            assert_matches(notice, rows[row].notice);
+
+            /* The time is rounded down, and the step may poll slightly late. */
+            long left_s = strtol(strstr(notice, "at least") + strlen("at least"), NULL, 10);
+
+            assert_in_range(left_s, rows[row].left_s - 1, rows[row].left_s);
+            tear_down(state);
+        }
+    }
+}
+
+TEST(slow_handler_gets_one_calm_notice_and_passes, struct fixture *f)
+{
+    struct conn *worker = new_client(f, "A.w");
+
+    add_jobs(worker, 2);
+    const char *id = fetch_job(worker, "mail");
+
+    send_line(f->control, "drain mail");
+    const char *notice = await_notice_after(f, NOTICE_AFTER_US);
+
+    assert_contains(notice, "handler_timeout");
+    assert_not_contains(notice, "fail");
+    assert_not_contains(notice, "error");
+
+    apply_to_job(worker, "ACKJOB", id);
+    finish_jobs(worker, 1, 15 * SECONDS);
+    assert_passes_now(f);
+    assert_string_equal(notices, notice);
+}
+
+TEST(progress_postpones_notice, struct fixture *f)
+{
+    struct conn *worker = new_client(f, "A.w");
+
+    watch_notices(f);
+    add_jobs(worker, 3);
+    send_line(f->control, "drain mail");
+    finish_jobs(worker, 2, 9 * SECONDS);
+    assert_string_equal(notices, "");
+    assert_contains(await_notice_after(f, NOTICE_AFTER_US), "1 outstanding");
+}
+
+TEST(timed_fault_postpones_notice, struct fixture *f)
+{
+    add_jobs(new_client(f, "A.w"), 1);
+    assert_ok(f->control, "freeze B for 30s");
+    send_line(f->control, "drain mail");
+    assert_contains(await_notice_after(f, 30 * SECONDS + NOTICE_AFTER_US), "1 outstanding");
+}
+
+TEST(notice_of_settle_names_long_fault_and_leaves_it, struct fixture *f)
+{
+    assert_ok(f->control, "crash B for 1h");
+    send_line(f->control, "settle");
+    assert_contains(await_notice_after(f, NOTICE_AFTER_US), "`crash B for 1h` to end");
+    assert_false(mockd_node_is_up(f->cluster, 1));
+}
+
+TEST(notice_of_settle_names_job_that_awaits_late_acknowledgment, struct fixture *f)
+{
+    struct conn *worker = new_client(f, "A.w");
+    const char *id = hold_job_with(worker, "mail", NEVER_RETRIED);
+
+    assert_ok(worker, "DEBUG FLUSHALL");
+    send_line(f->control, "settle mail");
+    assert_contains(await_notice_after(f, NOTICE_AFTER_US), id);
+
+    assert_query(worker, formatted("ACKJOB %s", id), "0");
+    assert_passes_now(f);
+}
+
+TEST(virtual_time_has_no_notice, struct fixture *f)
+{
+    struct mockd_outcome outcome;
+
+    watch_notices(f);
+    assert_int_equal(mockd_step(f->cluster, "drain added=1", &outcome), MOCKD_FAILED);
+    assert_string_equal(notices, "");
+}
+
 RUN_TESTS
