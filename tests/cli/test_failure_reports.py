@@ -77,6 +77,16 @@ class TestSaveFailure:
         assert re.fullmatch(rf"test_mail{part}\.[0-9a-f]{{8}}", recording.stem)
         assert f"scenario: {recording.resolve()}\n" in reply
 
+    def test_details_are_utf8_despite_echoed_byte(self, control):
+        port = int(re.search(r"port\n:(\d+)", control("nodes"))[1])
+        with socket.create_connection(("127.0.0.1", port), timeout=30) as client:
+            client.sendall(b"*1\r\n\xc3\r\n")
+            assert b"\xc3" in client.recv(100)
+        control("save-failure test_mail.py test 1")
+
+        [details] = Path("mockd-failures").glob("*.txt")
+        assert r"\xc3" in details.read_text("utf-8")
+
     def test_whole_report_and_reason_are_returned_if_saving_fails(self, save):
         Path("mockd-failures").touch()
 

@@ -82,7 +82,11 @@ static const char *save_files(struct mockd *cluster, const char *name, struct fa
 
     recording_write_scenario(cluster, &scenario);
     failure_summary_write(cluster, &failure->summary);
-    buffer_printf(&details, "%s\n%s", failure->summary.data, failure->report.data);
+
+    /* pytest collects test_*.txt as doctests, and one byte that is not UTF-8 would abort every later run. */
+    text_add_printable(&details, buffer_bytes(&failure->summary));
+    buffer_add_char(&details, '\n');
+    text_add_printable(&details, buffer_bytes(&failure->report));
 
     error = output_replace(failure->scenario_path.data, buffer_bytes(&scenario));
     if (error == NULL)
