@@ -13,7 +13,7 @@
 
 #include <sys/param.h>
 
-#define STALL_MAX_US      (30 * DAY_US)
+#define STALL_MAX_US      (32 * DAY_US)    /* a monthly job fits */
 #define IDLE_MAX_US       (20 * MINUTE_US) /* four times the default RETRY */
 #define FAULT_REAL_MAX_US (5 * MINUTE_US)
 #define LONG_HOLD_US      (10 * SECOND_US)
@@ -316,7 +316,7 @@ static void report_limit(const struct progress *progress, struct step_outcome *o
         [PROGRESS_OUT_OF_REAL_TIME] = "a minute",
         [PROGRESS_OUT_OF_CLUSTER_TIME] = "20 virtual minutes",
         [PROGRESS_OUT_OF_WAITS] = "200 waits for a DELAY, RETRY or timed fault",
-        [PROGRESS_OUT_OF_DAYS] = "30 virtual days",
+        [PROGRESS_OUT_OF_DAYS] = "32 virtual days",
         [PROGRESS_OUT_OF_JOBS] = "10,000 finished or redelivered jobs",
     };
     int real_minutes = (int)((progress->stall.spent_real_us + progress->stall.fault_real_us) / MINUTE_US);

@@ -6,7 +6,7 @@
  * (timed_faults.h), or every job awaiting its DELAY or RETRY (job_wait.h). `within` limits the whole step.
  * Without it, the step fails after this much without progress:
  *
- * - 200 waits, 30 days, or 10,000 jobs handled outside timed faults;
+ * - 200 waits, 32 days, or 10,000 jobs handled outside timed faults;
  * - in virtual time, 20 minutes since a wait;
  * - live, a real minute outside skips, plus up to five for timed faults, and one for a long hold. */
 

@@ -440,15 +440,15 @@ TEST(endless_rounds_fail_because_jobs_keep_coming, struct fixture *f)
                    "-FAILED *jobs keep coming in queue mail*200 waits*");
 }
 
-TEST_WITH(step_fails_after_30_days, set_up_manual_clock, tear_down, struct fixture *f)
+TEST_WITH(step_fails_after_32_days, set_up_manual_clock, tear_down, struct fixture *f)
 {
     int64_t start_us = mockd_now_us(f->cluster);
     struct mockd_outcome outcome;
 
     /* Nodes that are down make the days cheap. */
-    assert_int_equal(mockd_step(f->cluster, "crash A B for 31d\ndrain added=1", &outcome), MOCKD_FAILED);
-    assert_contains(outcome.actual, "no progress in 30 virtual days");
-    assert_int_equal(mockd_now_us(f->cluster) - start_us, 30 * 24 * HOURS);
+    assert_int_equal(mockd_step(f->cluster, "crash A B for 33d\ndrain added=1", &outcome), MOCKD_FAILED);
+    assert_contains(outcome.actual, "no progress in 32 virtual days");
+    assert_int_equal(mockd_now_us(f->cluster) - start_us, 32 * 24 * HOURS);
 }
 
 TEST(clock_stops_skipping_after_20_idle_minutes, struct fixture *f)
