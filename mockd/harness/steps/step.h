@@ -58,7 +58,7 @@ struct step_kind {
 
 struct mockd_step {
     const struct step_kind *kind;
-    unsigned flags;      /* those of its kind, and any that the step's creator has added */
+    unsigned flags;      /* its kind's and its creator's; `settle` sets IGNORES_TICKS for each attempt */
     struct arena arena;  /* owns the step's strings and `data` */
     const char *text;    /* the complete step in scenario syntax */
     const char *name;    /* name of the fault to start, cancel or query, or NULL */
@@ -70,7 +70,7 @@ struct mockd_step {
     int64_t within_us;        /* maximum time to wait */
     bool has_within;          /* false if within_us is only a default */
     int64_t deadline_us;      /* cluster time at which the wait expires; 0 until the wait starts */
-    int64_t real_deadline_us; /* real time at which the clients' grace period ends; 0 until it starts */
+    int64_t real_deadline_us; /* real time at which its limit or grace period ends; 0 until it starts */
     int64_t again_at_us;      /* cluster time at which step_run_with_clients retries the step */
     int64_t timer_at_us;      /* cluster time at which it would retry the step if there were no clients */
     int64_t polled_from_us;   /* cluster time from which the intervals between those retries are counted */

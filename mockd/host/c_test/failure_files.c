@@ -65,6 +65,6 @@ int mockd_server_print_failure(struct mockd_server *server, const char *test_nam
         return 0;
 
     fflush(stdout); /* keep the summary below the test's own output if both go to the same file */
-    serve_report_ended_service(server);
+    serve_report_ended_program(server);
     return mockd_server_call(server, print_failure, &test_name);
 }

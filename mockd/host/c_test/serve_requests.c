@@ -161,17 +161,17 @@ bool serve_is_on_thread(const struct mockd_server *server)
     return has_own_thread && pthread_equal(pthread_self(), server->thread);
 }
 
-static bool has_service_ended(const struct mockd_server *server)
+static bool has_program_ended(const struct mockd_server *server)
 {
     return server->virtual_net != NULL && program_loop_has_ended(&server->program_loop);
 }
 
-void serve_report_ended_service(struct mockd_server *server)
+void serve_report_ended_program(struct mockd_server *server)
 {
-    if (server->has_reported_end || !has_service_ended(server))
+    if (server->has_reported_end || !has_program_ended(server))
         return;
     server->has_reported_end = true;
-    fputs("mockd: the service has left its event loop, so no callbacks run; " PROGRAM_LOOP_ADVICE "\n",
+    fputs("mockd: the program has left its event loop, so no callbacks run; " PROGRAM_LOOP_ADVICE "\n",
           stderr);
 }
 
@@ -227,15 +227,15 @@ static void run_program(struct mockd_server *server, struct request *request)
     server->program_request = NULL;
 }
 
-/* Fails a `drain` if the service has ended, even with no work left, because it would miss the next job. */
+/* Fails a `drain` if the program has ended, even with no work left, because it would miss the next job. */
 static bool fail_abandoned_drain(const struct mockd_server *server, struct request *request)
 {
     const struct mockd_step *step = request->step;
 
-    if (step == NULL || step->kind->run != step_run_drain || !has_service_ended(server))
+    if (step == NULL || step->kind->run != step_run_drain || !has_program_ended(server))
         return false;
 
-    /* A `consume` can stand in for the service. If it has a count, it may end just before the step does. */
+    /* A `consume` can stand in for the program. If it has a count, it may end just before the step does. */
     if (background_consumes_for_step(server->cluster, step))
         request->consumed_drain = step;
     if (request->consumed_drain == step)
@@ -247,7 +247,7 @@ static bool fail_abandoned_drain(const struct mockd_server *server, struct reque
         step_set_expected(&request->outcome, "all jobs to be done");
         step_set_actual(&request->outcome, "%" PRIu64 " outstanding", outstanding);
     } else {
-        step_set_expected(&request->outcome, "the service to keep running");
+        step_set_expected(&request->outcome, "the program to keep running");
         request->outcome.actual[0] = '\0';
     }
     request->rc = MOCKD_FAILED;
@@ -335,11 +335,11 @@ int serve_run_task(struct mockd_server *server, int64_t (*resume)(void *ctx), vo
 }
 
 /* A diagnosis sees only a client that has gone quiet, so put the reason first. */
-static void blame_ended_service(struct step_outcome *outcome)
+static void blame_ended_program(struct step_outcome *outcome)
 {
     char *actual = xmemdup(outcome->actual, sizeof(outcome->actual));
 
-    step_set_actual(outcome, "a service that has left its event loop (" PROGRAM_LOOP_ADVICE ")%s%s",
+    step_set_actual(outcome, "a program that has left its event loop (" PROGRAM_LOOP_ADVICE ")%s%s",
                     actual[0] != '\0' ? ", and " : "", actual);
     free(actual);
 }
@@ -374,8 +374,8 @@ static int run_steps(struct mockd_server *server, struct request *request)
     bool has_failed_waiting = request->rc == MOCKD_FAILED && step_may_take_time(request->step);
 
     /* A program ends only after its steps, so it cannot be their reason to fail. */
-    if (has_failed_waiting && request->program.run == NULL && has_service_ended(server)) {
-        blame_ended_service(outcome);
+    if (has_failed_waiting && request->program.run == NULL && has_program_ended(server)) {
+        blame_ended_program(outcome);
         server->has_reported_end = true;
     }
     return request->rc;
@@ -510,8 +510,8 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
 
     server->run_depth++;
     while (!is_done(done, ctx)) {
-        /* The timer cannot fire once the service has ended. */
-        bool is_overdue = has_service_ended(server) && host_monotonic_us() >= deadline_us;
+        /* The timer cannot fire once the program has ended. */
+        bool is_overdue = has_program_ended(server) && host_monotonic_us() >= deadline_us;
 
         if (is_overdue || !evtimer_pending(timer, NULL)) {
             /* Without a condition, running until the limit is what the caller asked for. */
@@ -535,7 +535,7 @@ int mockd_server_run(struct mockd_server *server, int64_t limit_us, bool (*done)
     if (rc == MOCKD_LIVELOCK)
         fputs("mockd: the event loop was stopped early, because " MOCKD_INTERNAL_BUSY_LOOP "\n", stderr);
     if (rc == MOCKD_TIMEOUT)
-        serve_report_ended_service(server);
+        serve_report_ended_program(server);
 
     event_free(timer);
     return rc;

@@ -53,7 +53,7 @@ struct mockd_server {
     struct arena replies; /* owns the results of mockd_server_command */
 
     struct request *program_request; /* the request whose program has started and not returned, or NULL */
-    bool has_reported_end;           /* a failure has said that the service has left its event loop */
+    bool has_reported_end;           /* a failure has said that the program has left its event loop */
     struct watchdog watchdog;
     void (*fail_test)(const char *reason); /* see mockd_internal_on_stuck; may be NULL */
     struct teardown_limit teardown_limit;
@@ -81,9 +81,9 @@ int serve_start_thread(struct mockd_server *server);
 /* Returns true if there is a server thread, and the caller is that thread. */
 bool serve_is_on_thread(const struct mockd_server *server);
 
-/* Prints how to resume a service on the shared clock if it has left its event loop, unless the user has been
+/* Prints how to resume a program on the shared clock if it has left its event loop, unless the user has been
  * told. */
-void serve_report_ended_service(struct mockd_server *server);
+void serve_report_ended_program(struct mockd_server *server);
 
 /* Like mockd_server_call, but repeats `resume` until it returns TASK_DONE; see struct task in conn/loop.h. */
 int serve_run_task(struct mockd_server *server, int64_t (*resume)(void *ctx), void *ctx);

@@ -2,9 +2,9 @@
 #ifndef MOCKD_HARNESS_STEPS_CHECKS_PROGRESS_H
 #define MOCKD_HARNESS_STEPS_CHECKS_PROGRESS_H
 
-/* The time limit of `drain` and `settle`. Progress is a new low in the jobs left, and a wait is a timed fault
- * (timed_faults.h), or every job awaiting its DELAY or RETRY (job_wait.h). `within` limits the whole step.
- * Without it, the step fails after this much without progress:
+/* The time limit of `drain` and `settle`. Progress is a new low in the jobs left, or any decrease in the
+ * first minute. A wait is a timed fault (timed_faults.h), or every job awaiting its DELAY or RETRY
+ * (job_wait.h). `within` limits the whole step. Without it, the step fails after this much without progress:
  *
  * - 200 waits, 32 days, or 10,000 jobs handled outside timed faults;
  * - in virtual time, 20 minutes since a wait;

@@ -482,8 +482,6 @@ static int wait_for_next_event(struct mockd *cluster, struct mockd_step *step, s
     const struct chaos *chaos = step->data;
 
     outcome->again_at_us = get_next_event_us(chaos);
-    step->needs_program = !chaos->has_seen_job;
-    step->needs_cluster_time = true; /* a manual clock must not stop to wait for the program */
     if (chaos->has_seen_job)
         return MOCKD_AGAIN;
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Tests that a service that has left its event loop does no more work, just as in production. */
+/* Tests that a program that has left its event loop does no more work, just as in production. */
 #include "disq/libevent.h"
 #include "mockd/clock.h"
 #include "tests/support/capture.h"
