@@ -17,8 +17,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DIRECTORY "mockd-failures"
-
 enum { NAME_PART_SIZE_MAX = 110, NOTICE_SIZE_MAX = 4000 /* fits in any pipe that is writable */ };
 
 void failed_test_add_name_part(struct bytes part, struct buffer *name)
@@ -54,9 +52,9 @@ static const char *prepare_paths(struct failure *failure, const char *name)
 {
     char *directory;
 
-    if (mkdir(DIRECTORY, 0777) != 0 && errno != EEXIST)
+    if (mkdir(FAILED_TEST_DIRECTORY, 0777) != 0 && errno != EEXIST)
         return strerror(errno);
-    directory = realpath(DIRECTORY, NULL);
+    directory = realpath(FAILED_TEST_DIRECTORY, NULL);
     if (directory == NULL)
         return strerror(errno);
 
@@ -115,8 +113,8 @@ static void save_and_summarize(struct mockd *cluster, const char *name, struct b
     if (error == NULL)
         append_summary(&failure, out);
     else
-        buffer_printf(out, "%smockd: cannot save the report in " DIRECTORY ": %s\n", failure.report.data,
-                      error);
+        buffer_printf(out, "%smockd: cannot save the report in " FAILED_TEST_DIRECTORY ": %s\n",
+                      failure.report.data, error);
 
     buffer_fini(&failure.summary);
     buffer_fini(&failure.report);

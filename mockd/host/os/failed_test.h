@@ -6,6 +6,8 @@
 
 #include "mockd/base/bytes.h"
 
+#define FAILED_TEST_DIRECTORY "mockd-failures"
+
 struct mockd;
 
 /* Appends the users' text, which may be any bytes, to a file name. A dot precedes it unless it is the first
