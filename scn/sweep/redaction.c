@@ -25,6 +25,40 @@ static void keep_existing_path(struct redaction *redaction, const char *word)
         redaction_keep(redaction, path);
 }
 
+/* Returns true for an option such as the -c of `sh -c`. */
+static bool is_script_flag(struct bytes word)
+{
+    return word.size > 0 && word.data[0] == '-' && word.data[word.size - 1] == 'c';
+}
+
+/* Marks an argument that is a known password, and likewise each word of a script. */
+static void mark_known_passwords(struct redaction *redaction, struct bytes previous,
+                                 struct plain_word argument)
+{
+    /* A password such as "disque" may equal a path by chance. */
+    if (vars_find(&redaction->passwords, argument.value) != NULL && access(argument.value.data, F_OK) != 0)
+        redaction_mark(redaction, argument.source, argument.value);
+    if (!is_script_flag(previous))
+        return;
+
+    struct plain_word word = {0};
+
+    for (struct bytes script = argument.source; script.size > 0;) {
+        struct bytes word_before = word.value;
+
+        word = plain_word_next(&script, &redaction->arena);
+
+        /* The shell also ends a word at an operator, as in "PASSWORD; next". */
+        size_t size = strcspn(word.source.data, ";&|<>)`");
+
+        if (!word.is_quoted && size < word.source.size) {
+            word.source.size = size;
+            word.value = arena_copy(&redaction->arena, word.source);
+        }
+        mark_known_passwords(redaction, word_before, word);
+    }
+}
+
 void sweep_find_passwords(struct sweep *sweep)
 {
     static const char *const variables[] = {"DISQUE_PASSWORD", "REDISCLI_AUTH"};
@@ -39,12 +73,11 @@ void sweep_find_passwords(struct sweep *sweep)
 
     for (char *const *arg = sweep->argv; *arg != NULL; arg++) {
         struct bytes word = bytes_of(*arg);
-        bool is_script = bytes_has_prefix(previous, "-") && previous.data[previous.size - 1] == 'c';
 
         /* In the argument of `sh -c`, a space ends the value of a variable. */
         if (is_password_flag(previous, &is_redis_cli))
             redaction_mark(redaction, word, word);
-        else if (is_script || !redaction_mark_option(redaction, word, word))
+        else if (is_script_flag(previous) || !redaction_mark_option(redaction, word, word))
             redaction_mark_options(redaction, word);
         previous = word;
     }
@@ -56,12 +89,12 @@ void sweep_find_passwords(struct sweep *sweep)
             password_add(&redaction->passwords, bytes_of(password));
     }
 
-    /* A password such as "disque" may equal the program or a path by chance. */
+    /* The program may equal a password by chance. */
     for (char *const *arg = sweep->argv + 1; *arg != NULL; arg++) {
         struct bytes word = bytes_of(*arg);
 
-        if (vars_find(&redaction->passwords, word) != NULL && access(*arg, F_OK) != 0)
-            redaction_mark(redaction, word, word);
+        mark_known_passwords(redaction, bytes_of(arg[-1]),
+                             (struct plain_word){.source = word, .value = word});
     }
 
     /* The test's output repeats the paths in its command line. Any other argument may hold a password. */

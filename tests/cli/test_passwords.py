@@ -219,6 +219,26 @@ class TestSweep:
         assert_redacted(output, f'client.sh {option}"${{DISQUE_PASSWORD:?}}"')
         assert_reports_redacted(output, "s.html", "s.md")
 
+    @pytest.mark.parametrize(
+        "script",
+        ["t --auth {}", "t {};u {} | v", 't "{}"&& u $(v {})', "t\n\tu {}>log", 'sh -ec "t --auth {}"'],
+    )
+    def test_word_of_script_that_equals_known_password(self, scn, script):
+        options = f"{self.REPORTS} --cluster '1 config.requirepass={PASSWORD}'"
+        output = scn.fails(f"sweep {options} -- bash client.sh -c", script.replace("{}", PASSWORD))
+
+        assert_redacted(output, script.split()[-1].format("password1"))
+        assert_reports_redacted(output, "s.html", "s.md")
+
+    def test_script_keeps_paths_and_parts_of_words(self, scn, monkeypatch):
+        monkeypatch.setenv("DISQUE_PASSWORD", "disque")
+        monkeypatch.setenv("REDISCLI_AUTH", "client.sh")
+        script = 'bash client.sh -p pytest_disque_mockd -k "disque or x" disque.conf'
+
+        output = scn.fails("sweep --only ADDJOB,closed --cluster 1 -- sh -c", f"{script} disque")
+
+        assert f"""-- sh -c '{script} '"${{DISQUE_PASSWORD:?}}"\n""" in output
+
     def test_program_that_equals_known_password_is_kept(self, scn, monkeypatch):
         monkeypatch.setenv("DISQUE_PASSWORD", "bash")
         output = scn.fails("sweep --only ADDJOB,closed --cluster 1 -- bash client.sh bash")
