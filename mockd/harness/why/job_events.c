@@ -3,13 +3,14 @@
 
 #include "mockd/harness/cluster/cluster.h"
 #include "mockd/harness/why/event_index.h"
-#include "mockd/model/command/command.h"
+#include "mockd/model/command/getjob.h"
 #include "mockd/model/node/node.h"
 #include "mockd/model/sim/bus.h"
 #include "mockd/model/sim/clock.h"
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 /* ---- Facts that depend on the ledger's current state ---- */
 
@@ -379,25 +380,30 @@ static int64_t count_jobs_ahead(const struct job_event_group *group, const char 
 bool job_events_is_beyond_count(const struct job_events *events, const struct job_event_group *job,
                                 const char *node, const struct log_event *getjob)
 {
-    size_t queue_count;
-    const struct bytes *queues = command_get_queue_names(getjob->argv, getjob->argc, &queue_count);
-    int64_t room = 1;
+    [[gnu::cleanup(table_fini)]] struct table seen = {0};
+    struct getjob get;
 
-    for (const struct bytes *word = getjob->argv; word + 1 < queues; word++) {
-        if (bytes_equal_text_nocase(*word, "COUNT") && !bytes_to_integer(word[1], &room))
-            return false;
-    }
-    if (room <= 0)
+    if (getjob_parse(&get, getjob->argv, getjob->argc) != NULL)
         return false;
 
-    /* GETJOB empties each of its queues before it tries the next. */
-    for (size_t i = 0; i < queue_count && !bytes_equal(queues[i], job->events[0]->queue); i++) {
-        const struct job_event_group *backlog = table_find(&events->backlogs, queues[i]);
+    /* GETJOB takes one job from each queue in turn (S-14). Each queue has a turn for every job ahead of this
+     * one, and those that are listed before its queue have one more. */
+    int64_t ahead = count_jobs_ahead(job, node, getjob, get.count);
+    int64_t room = get.count - ahead;
+    int64_t turns = ahead + 1;
 
-        if (backlog != NULL)
-            room -= count_jobs_ahead(backlog, getjob->node, getjob, room);
+    for (size_t i = 0; i < get.queue_count; i++) {
+        const struct job_event_group *backlog = table_find(&events->backlogs, get.queues[i]);
+
+        if (!table_add_key(&seen, get.queues[i]))
+            return false; /* a queue that is listed twice has more turns */
+
+        if (bytes_equal(get.queues[i], job->events[0]->queue))
+            turns = ahead;
+        else if (backlog != NULL)
+            room -= count_jobs_ahead(backlog, getjob->node, getjob, MIN(turns, room));
     }
-    return count_jobs_ahead(job, node, getjob, room) == room;
+    return room == 0;
 }
 
 /* ---- Membership ---- */

@@ -132,7 +132,7 @@ static void print_getjob_destination(const struct job_history *history, const st
 {
     history_report(history, getjob, "but %s GETJOB (from %s%s) went to %s",
                    describe_position(history, getjob), getjob->from,
-                   has_option(getjob, "NOHANG") ? ", with NOHANG" : "", getjob->node);
+                   has_nohang(getjob) ? ", with NOHANG" : "", getjob->node);
 }
 
 /* Explains why `getjob` did not receive the job, which `enqueue` had put in a queue on another node. */
@@ -148,7 +148,7 @@ static void explain_remote_getjob(const struct job_history *history, const struc
     const struct log_event *later_down = history_find_next_down_event(history, getjob);
     const struct log_event *disconnect = history_find_disconnect(history, getjob);
     bool was_needjobs_stopped = history_has_disrupted_message(history, needjobs, transfer_start, end);
-    bool is_nohang = has_option(getjob, "NOHANG");
+    bool is_nohang = has_nohang(getjob);
 
     /* An outage does not matter to a client that had already left. */
     if (disconnect != NULL && history_find_outage(history, getjob->node, disconnect) == NULL) {
@@ -216,7 +216,7 @@ static bool is_getjob_complete(const struct job_history *history, const struct l
 {
     const struct log_event *read;
 
-    if (getjob < before && has_option(getjob, "NOHANG"))
+    if (getjob < before && has_nohang(getjob))
         return true;
 
     /* `getjob` may be an EVENT_UNREAD, but the reply is paired with the later EVENT_REQUEST. */
@@ -366,7 +366,7 @@ static bool is_single_poll(const struct job_history *history, const struct log_e
 {
     struct bytes queue = history_find_creation_event(history)->queue;
 
-    if (!has_option(getjob, "NOHANG"))
+    if (!has_nohang(getjob))
         return false;
 
     /* A client that is stuck might have polled again, and the history omits earlier polls that failed. */

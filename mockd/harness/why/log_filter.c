@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "mockd/harness/why/log_filter.h"
 
-#include "mockd/model/command/command.h"
+#include "mockd/model/command/getjob.h"
 
 void event_list_add(struct event_list *list, const struct log_event *event, struct arena *arena)
 {
@@ -14,19 +14,11 @@ bool is_one_of(const char *word, const char *words)
     return bytes_list_contains(bytes_of(words), ' ', word);
 }
 
-bool has_option(const struct log_event *request, const char *option)
+bool has_nohang(const struct log_event *getjob)
 {
-    size_t queue_count;
-    const struct bytes *queues = command_get_queue_names(request->argv, request->argc, &queue_count);
+    struct getjob get;
 
-    for (size_t i = 1; i < request->argc; i++) {
-        const struct bytes *word = &request->argv[i];
-        bool is_queue_name = word >= queues && word < queues + queue_count;
-
-        if (!is_queue_name && bytes_equal_text_nocase(*word, option))
-            return true;
-    }
-    return false;
+    return getjob_parse(&get, getjob->argv, getjob->argc) == NULL && get.is_nohang;
 }
 
 bool log_event_is_caused_by_fault(const struct log_event *event)

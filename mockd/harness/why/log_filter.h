@@ -22,8 +22,8 @@ void event_list_add(struct event_list *list, const struct log_event *event, stru
 /* Returns true if `word` appears in the space-separated list `words`, ignoring case. */
 bool is_one_of(const char *word, const char *words);
 
-/* Returns true if `option` is among the request's arguments, not counting its queue names. */
-bool has_option(const struct log_event *request, const char *option);
+/* Returns true if the GETJOB request is valid and has the option NOHANG. */
+bool has_nohang(const struct log_event *getjob);
 
 static inline bool is_same_node(const struct log_event *a, const struct log_event *b)
 {
