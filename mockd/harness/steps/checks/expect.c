@@ -428,53 +428,15 @@ static bool check_no_unusual_characters(struct args args)
     return true;
 }
 
-static bool is_keyword(const struct argument_pattern *pattern, const char *keyword)
-{
-    return bytes_equal_text_nocase(pattern->text, keyword);
-}
-
-/* Returns false for a wildcard or a quoted string. The checks below let both stand for any argument, so that
- * a test can still forbid an invalid argument by quoting it. */
-static bool is_bare_word(const struct argument_pattern *pattern)
-{
-    return pattern->kind == ARGUMENT_BARE;
-}
-
-/* Returns true if the patterns can match GETJOB's options, up to any FROM (§5.2). */
-static bool can_match_getjob(const struct expect_step *expected)
-{
-    bool needs_number = false;
-
-    for (size_t i = 0; i < expected->pattern.count; i++) {
-        const struct argument_pattern *pattern = &expected->pattern.arguments[i];
-        int64_t number;
-
-        if (pattern->kind == ARGUMENT_ELLIPSIS)
-            return true;
-
-        if (needs_number) {
-            if (is_bare_word(pattern) && !bytes_to_integer(pattern->text, &number))
-                return false;
-            needs_number = false;
-        } else if (is_keyword(pattern, "from") || !is_bare_word(pattern)) {
-            return true; /* any further pattern can match a queue */
-        } else if (is_keyword(pattern, "timeout") || is_keyword(pattern, "count")) {
-            needs_number = true;
-        } else if (!is_keyword(pattern, "nohang") && !is_keyword(pattern, "withcounters")) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Rejects a bare word that is not a job ID among the first `count` patterns. */
+/* Rejects a bare word that is not a job ID among the first `count` patterns. A test can still forbid an
+ * invalid argument by quoting it. */
 static bool check_job_ids(const struct args *args, const struct expect_step *expected, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         const struct argument_pattern *pattern = &expected->pattern.arguments[i];
         struct job_id id;
 
-        if (is_bare_word(pattern) && !job_id_parse(pattern->text, &id))
+        if (pattern->kind == ARGUMENT_BARE && !job_id_parse(pattern->text, &id))
             return args_fail(args, "%s takes a job ID, got \"%s\"; use ... to match any job",
                              expected->command->name, pattern->text.data);
     }
@@ -489,7 +451,7 @@ static bool check_patterns_can_match(const struct args *args, const struct expec
     if (!has_arguments(expected))
         return true;
 
-    if (command->run == cmd_getjob && !can_match_getjob(expected))
+    if (command->run == cmd_getjob && !request_pattern_can_match_getjob(&expected->pattern))
         return args_fail(args, "no valid GETJOB has these arguments; write GETJOB ... FROM QUEUE");
     if (command->run == cmd_for_each_job)
         return check_job_ids(args, expected, expected->pattern.count);

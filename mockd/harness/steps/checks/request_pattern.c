@@ -368,6 +368,23 @@ bool request_pattern_matches_subset(const struct request_pattern *pattern, struc
 
 /* ---- Mistakes ---- */
 
+bool request_pattern_can_match_getjob(const struct request_pattern *pattern)
+{
+    const struct syntax *syntax = find_syntax(bytes_of("getjob"));
+
+    for (size_t i = 0; i < pattern->count; i++) {
+        const struct argument_pattern *argument = &pattern->arguments[i];
+
+        if (argument->kind != ARGUMENT_BARE || is_one_of(argument->text, syntax->list))
+            return true; /* any further pattern can match a queue */
+        if (!is_keyword(syntax, argument->text))
+            return false;
+        if (is_one_of(argument->text, syntax->options) && !is_ellipsis(pattern, i + 1))
+            i++; /* request_pattern_find_mistake checks the value */
+    }
+    return true;
+}
+
 static bool can_be_number(const struct argument_pattern *argument)
 {
     int64_t number;

@@ -41,6 +41,9 @@ bool request_pattern_matches_exactly(const struct request_pattern *pattern, stru
  * may have them in another order. */
 bool request_pattern_matches_subset(const struct request_pattern *pattern, struct request_words request);
 
+/* Returns false if a bare word that is no option of GETJOB precedes FROM (§5.2). */
+bool request_pattern_can_match_getjob(const struct request_pattern *pattern);
+
 /* Returns a bare word that keeps request_pattern_matches_subset from matching a valid request with the
  * lowercase name `command`, such as a misspelled option, or NULL if there is none. */
 const struct argument_pattern *request_pattern_find_mistake(const struct request_pattern *pattern,
