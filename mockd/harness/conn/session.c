@@ -587,11 +587,16 @@ bool session_has_runnable_input(const struct session *session)
     return resp_unread_size(&session->reader) > 0 && can_run_requests(session);
 }
 
-static void warn_of_skipped_byte(struct session *session)
+static void warn_of_skipped_byte(struct session *session, enum resp_result result)
 {
     const struct node *node = session->client.node;
+    bool is_command = result == RESP_REQUEST && command_find(session->reader.argv[0]) != NULL;
 
     session->reader.has_skipped_byte = false;
+
+    /* Other protocols, such as TLS, also contain LFs, but have no command on that line or the one before. */
+    if (!is_command && session->client.command == NULL)
+        return;
     log_warning(node->log, node->name,
                 .text = "a request lost its first byte, because the line before it ended in a bare LF: end "
                         "inline commands with CRLF");
@@ -629,7 +634,7 @@ static bool run_buffered_requests(struct session *session)
             return false;
         result = resp_next_request(&session->reader, &argv, &argc);
         if (session->reader.has_skipped_byte)
-            warn_of_skipped_byte(session);
+            warn_of_skipped_byte(session, result);
         if (result == RESP_MORE)
             return false;
 

@@ -827,6 +827,21 @@ TEST(bare_lf_gets_note, struct mockd *cluster)
     assert_matches(get_notes(cluster), "note A: a request lost its first byte*CRLF*\n");
 }
 
+TEST(bare_lf_after_request_gets_note, struct mockd *cluster)
+{
+    run_client(cluster, "A.w", "*1\r\n$4\r\nPING\r\n\nPING\r\n");
+
+    assert_matches(get_notes(cluster), "*note A: a request lost its first byte*CRLF*\n");
+}
+
+/* A handshake starts with these two bytes, and random ones can follow an LF (RFC 8446, section 5.1). */
+TEST(tls_handshake_gets_no_note_about_bare_lf, struct mockd *cluster)
+{
+    run_client(cluster, "A.w", "\x16\x03\x01\nxy\nz\n\n\x17");
+
+    assert_null(strstr(get_notes(cluster), "CRLF"));
+}
+
 /* Two reads of 16 KB hold 1,638 whole requests of 20 bytes. */
 TEST(thawed_node_drops_pipeline_of_closed_client_after_32_kb, struct mockd *cluster)
 {
