@@ -58,7 +58,7 @@ struct scenario {
     struct bytes title;  /* text of the first comment, or empty */
     bool is_recording;   /* the file has the comment that mockd puts in a recording */
     int format;          /* format version of a recording; see migration.h */
-    bool is_incomplete;  /* a recording that lacks its first requests */
+    bool is_incomplete;  /* a recording that lacks its first requests or idle polls */
     bool is_from_real;   /* a recording that was made on real Disque */
     struct recorded_failure recorded_failure;
     struct mockd_options cluster; /* cluster options; the seed is 0 if unspecified */
