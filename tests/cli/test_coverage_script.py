@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import subprocess
 import tempfile
 from pathlib import Path
@@ -211,6 +212,25 @@ def test_external_project_in_source_tree_counts(program):
 )
 def test_project_with_ccache_counts(program, settings):
     write_project(PRICE, before_project=settings)
+
+    assert_total(program(SCRIPT).passes(""), "lines", 4, 5)
+
+
+@pytest.fixture
+def sccache_server(monkeypatch, tmp_path_factory):
+    """Keeps the test away from the user's own cache and server."""
+    with socket.create_server(("127.0.0.1", 0)) as reserved:
+        monkeypatch.setenv("SCCACHE_SERVER_PORT", str(reserved.getsockname()[1]))
+    monkeypatch.delenv("SCCACHE_SERVER_UDS", raising=False)
+    monkeypatch.setenv("SCCACHE_DIR", str(tmp_path_factory.mktemp("sccache")))
+    yield
+    subprocess.run(["sccache", "--stop-server"], timeout=60)
+
+
+@pytest.mark.skipif(not shutil.which("sccache"), reason="sccache is not installed")
+def test_project_with_sccache_counts_in_second_run(program, sccache_server):
+    write_project(PRICE, before_project="set(CMAKE_C_COMPILER_LAUNCHER sccache)")
+    program(SCRIPT).passes("")
 
     assert_total(program(SCRIPT).passes(""), "lines", 4, 5)
 
