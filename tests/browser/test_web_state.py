@@ -211,6 +211,31 @@ class PanelTest(StateTest):
 
         self.assertFalse(self.get(".details", "checkVisibility()"))
 
+    def test_open_history_gains_events(self):
+        self.open_details()
+        self.send_step("crash B")
+        self.wait_for_text(".rows", "B went down")
+
+        self.assertIn("B went down", self.text(".history"))
+
+    def test_unrelated_events_leave_details_in_place(self):
+        """Replacing a button between the press and the release would lose the click."""
+        self.open_details()
+        self.browser.run("window.closeButton = document.querySelector('.details .close'); undefined")
+        self.send_command("PING")
+        self.wait_for_text(".rows", "PONG")
+
+        self.assertTrue(self.browser.run("closeButton.isConnected"))
+
+    def test_selected_job_id_survives_update(self):
+        self.open_details()
+        self.select_text(".details .id")
+        self.send_step("crash B")
+        self.browser.wait_for_probe("hasReceived", "B down")
+        self.browser.probe("flush")
+
+        self.assertRegex(self.browser.run("getSelection().toString()"), "^D-")
+
     def test_address_follows_announcement(self):
         self.start()
         self.complete_steps("announce A localhost:9000")

@@ -14,6 +14,7 @@ class DetailsPanel {
     constructor(root, view) {
         this.root = root;
         this.view = view;
+        this.event = undefined; // the event that was described last
     }
 
     showHint() {
@@ -29,25 +30,35 @@ class DetailsPanel {
 
         close.className = "close";
         close.dataset.key = "close";
-        this.root.replaceChildren(
+
+        const panel = element(
+            "div",
+            {},
             close,
             element("h3", {}, explain(log, event)),
             element("p", { className: "facts" }, `${formatClock(event.us - log.startUs)} s after the start`),
             element("pre", { className: "line" }, event.text),
         );
         if (job !== undefined) {
-            this.root.append(
+            panel.append(
                 this.drawJobButtons(job),
                 element("h3", {}, `History of ${job.name}${inQueue(job.queue)}`),
                 element("p", { className: "facts id" }, job.id),
                 this.drawHistory(log, job, event),
             );
         }
-        this.root.append(element("h3", {}, "Cluster state at this event"));
+        panel.append(element("h3", {}, "Cluster state at this event"));
         if (log.hasGap) {
-            this.root.append(element("p", { className: "facts" }, INCOMPLETE_STATE_NOTE));
+            panel.append(element("p", { className: "facts" }, INCOMPLETE_STATE_NOTE));
         }
-        this.root.append(this.drawState(log, event));
+        panel.append(this.drawState(log, event));
+
+        /* Skip needless redraws, which could replace a button mid-click. */
+        if (event === this.event && panel.innerHTML === this.root.innerHTML) {
+            return;
+        }
+        this.event = event;
+        this.root.replaceChildren(...panel.children);
         if (focusedKey !== undefined) {
             this.restoreFocus(focusedKey);
         }

@@ -6,7 +6,7 @@ const PENDING_CHARS_MAX = 30e6; // a buffer of this size is flushed even if that
 const FLUSH_DELAY_FACTOR = 3;
 const FLUSH_DELAY_MAX_MS = 1000;
 const FLUSH_RETRY_MS = 100;
-const REDRAWN_PARTS = ".chart, .why, .note, .node-state"; // new events clear any text selection in these
+const REDRAWN_PARTS = ".chart, .why, .note, .node-state, .details"; // new events clear selected text in these
 
 function containsSelectedText(root) {
     const selection = document.getSelection();

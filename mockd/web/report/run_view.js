@@ -73,7 +73,6 @@ class RunView {
 
         drawRunSummary(this.find(".about"), this.run, this.log, (text) => this.drawLinkedText(text));
         this.showLog();
-        this.details.showHint();
         this.diagnosisList.draw();
         this.find(".why").classList.toggle("passed", ["passed", "replayed"].includes(this.run.result));
         if (diagnosis !== undefined) {
@@ -356,6 +355,7 @@ class RunView {
         this.comparison?.update();
         this.filterBar.updateOptions(this.shownLogs());
         this.refresh();
+        this.drawDetails();
     }
 
     /* Recomputes the layout using the current filters and redraws the chart. */
