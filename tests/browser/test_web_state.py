@@ -264,6 +264,36 @@ class PanelTest(StateTest):
         self.assert_first_job_is_in_view()
 
 
+class DiagnosisTest(StateTest):
+    def setUp(self):
+        super().setUp()
+        self.start("--clock", "manual")
+        self.send_step("produce B queue=mail replicate=1 then advance 1s then crash B")
+        self.send_step("produce A queue=other count=20 replicate=1 then advance 1s")  # fills the screen
+        self.wait_for_text(".rows", "Ended: produce A")
+        self.wait_for_text(".why", "was lost")
+
+    def open_diagnosis(self):
+        self.browser.click(".why li > a")
+        self.wait_for_element(".why .shown")
+
+    def test_escape_closes_diagnosis_and_then_details(self):
+        self.open_diagnosis()
+        self.browser.press("Escape")
+        self.assertEqual(self.count(".why .shown"), 0)
+        self.assertTrue(self.get(".details", "checkVisibility()"))
+
+        self.browser.press("Escape")
+        self.assertFalse(self.get(".details", "checkVisibility()"))
+
+    def test_escape_in_input_field_leaves_diagnosis_open(self):
+        self.open_diagnosis()
+        self.focus(".picture .find")
+        self.browser.press("Escape")
+
+        self.assertEqual(self.count(".why .shown"), 1)
+
+
 class ButtonTest(StateTest):
     def test_add_job_shows_error_reply(self):
         self.start("--clock", "manual")

@@ -347,10 +347,10 @@ class Chart {
 
     /* Undoes one choice at a time, so that the user can see a followed job's event among all the others. */
     onEscape() {
-        if (this.followed === undefined && this.decisive === undefined) {
-            this.clearSelection();
-        } else {
+        if (this.followed !== undefined || this.decisive !== undefined) {
             this.follow(undefined);
+        } else if (this.selected !== undefined) {
+            this.clearSelection();
         }
     }
 
@@ -367,7 +367,6 @@ class Chart {
             End: () => this.goToEnd(),
             n: () => this.stepToKeyEvent(1),
             p: () => this.stepToKeyEvent(-1),
-            Escape: () => this.onEscape(),
         };
 
         if (Object.hasOwn(actions, press.key) && !isBrowserShortcut(press)) {

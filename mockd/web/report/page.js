@@ -44,7 +44,7 @@ class Page {
         this.fileInput.onchange = () => this.openFile(this.fileInput.files[0]);
         document.ondragover = (event) => event.preventDefault(); // allows dropping
         document.ondrop = (event) => this.onDrop(event);
-        document.addEventListener("keydown", (event) => this.onKey(event), { capture: true });
+        document.addEventListener("keydown", (event) => this.onKey(event));
         window.onpopstate = () => this.applyUrl(); // also when only the fragment changes
         window.onbeforeprint = () => this.view?.chart.drawForPrint();
         window.onafterprint = () => this.view?.chart.draw();
@@ -64,8 +64,12 @@ class Page {
         if (event.key === "/" && !isTyping && search !== null) {
             event.preventDefault();
             search.focus();
-        } else if (event.key === "Escape" && this.view?.filterBar.closeMenu()) {
-            event.stopPropagation(); // the chart would stop following its job
+        } else if (event.key === "Escape") {
+            const hasClosedMenu = this.view?.filterBar.closeMenu();
+
+            if (!hasClosedMenu && !isTyping) {
+                this.view?.chart.onEscape();
+            }
         }
     }
 
