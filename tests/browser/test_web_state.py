@@ -4,7 +4,7 @@
 import json
 import unittest
 
-from browser import TIMEOUT_S
+from browser import TIMEOUT_S, query
 from live_page import FLOOD, NODE_A, NODE_B, NODE_C, StateTest
 
 # Adds a few rows to the diagram, below those of the previous step.
@@ -292,6 +292,32 @@ class DiagnosisTest(StateTest):
         self.browser.press("Escape")
 
         self.assertEqual(self.count(".why .shown"), 1)
+
+    def shows_next_event(self):
+        self.send_step("crash C")
+        self.browser.wait_for_probe("hasEvent", "C down")
+        self.browser.wait_for_redraw()
+        return self.browser.probe("isLastRowVisible")
+
+    def test_diagram_follows_new_events_after_diagnosis_is_closed(self):
+        self.open_diagnosis()
+        self.activate(".note a", "Show everything")
+
+        self.assertTrue(self.shows_next_event())
+
+    def test_diagram_follows_new_events_after_details_are_closed(self):
+        self.browser.probe("selectEvent", "B down")
+        self.activate(".details .close")
+
+        self.assertTrue(self.shows_next_event())
+
+    def test_closing_details_keeps_place_of_reader_who_scrolled_up(self):
+        chart = query(".chart")
+        self.browser.run(f"{chart}.scrollTop = 0; {chart}.dispatchEvent(new Event('scroll'))")
+        self.browser.probe("selectEvent", "B down")
+        self.activate(".details .close")
+
+        self.assertFalse(self.shows_next_event())
 
 
 class ButtonTest(StateTest):

@@ -17,6 +17,7 @@ class RunView {
         this.run = run;
         this.runs = runs;
         this.log = parseLog(run);
+        this.isLive = run.log === "";
         this.trace = undefined; // of the open diagnosis (see traceDiagnosis)
         this.comparison = undefined; // set while a second run is shown
         this.isLinkBroken = false; // the URL refers to an event that is not in the log
@@ -49,9 +50,8 @@ class RunView {
 
     createChart() {
         const chart = new Chart(this.find(".chart"), (log, event) => this.showEvent(log, event));
-        const isLive = this.run.log === "";
 
-        chart.isAtEnd = isLive || this.run.result === "failed"; // the latest events matter most
+        chart.isAtEnd = this.isLive || this.run.result === "failed"; // the latest events matter most
         chart.onLayoutChange = () => this.refresh();
         chart.onClearSelection = () => this.onChoiceChange();
         chart.onFollow = () => {
@@ -346,6 +346,11 @@ class RunView {
     }
 
     onChoiceChange() {
+        const showsEverything = this.trace === undefined && this.chart.followed === undefined;
+
+        if (this.isLive && showsEverything) {
+            this.chart.returnToEnd();
+        }
         this.refresh();
         this.drawDetails();
         this.reportMove();
