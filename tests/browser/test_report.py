@@ -621,13 +621,7 @@ class CompareTest(FileTest):
 
         for field in ("len", "import-rate"):
             left, right = ([request, f"A.1 < *4 $3 age :{n} ${len(field)} {field} :{n}"] for n in (1, 2))
-            self.assertIn(f'a different reply ("{field}" differs)', self.compare_instants(left, right))
-
-    def test_differing_line_of_info_is_named(self):
-        reply = r"A.1 < $44 # Server\x0d\x0auptime_in_seconds:{0}\x0d\x0ahz:{0}0\x0d\x0a"
-        left, right = (['A.1 > "INFO"', reply.format(n)] for n in (1, 2))
-
-        self.assertIn('"hz" differs', self.compare_instants(left, right))
+            self.assertIn("receives a different reply.", self.compare_instants(left, right))
 
     def test_divergence_is_found_despite_timing(self):
         self.compare_logs(

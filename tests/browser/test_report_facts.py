@@ -96,6 +96,14 @@ class FailedReplyTest(FactsTest):
         self.assertNotIn("next-requeue-within", self.browser.probe("getRun")["log"])
         self.assertIn("next-requeue-within", note)
 
+    def test_field_that_scenario_never_checks_is_not_named(self):
+        info = "A> INFO server\n  /uptime_in_seconds:0/"
+        note = self.compare_scenarios(
+            ["cluster 1 config.hz=10", "wait 1ms", info], ["cluster 1 config.hz=20", "wait 2s", info]
+        )
+
+        self.assertIn("a reply that fails only the right run.", note)
+
     def test_pipelined_reply_is_blamed_instead_of_last_one(self):
         add = "A> ADDJOB q x 0 TTL 60\n  $job"
         ask = "A.w.2> PING\nA.w.2> SHOW $job\n  pipelined\nA.w.2> QLEN q"

@@ -15,14 +15,6 @@ const CLOCK_VALUES = new Map([
     ["TIME", /\$\d+ \d+/g],
 ]);
 
-/* For each command whose reply has named fields, matches one of them in a result of getText. */
-const ARRAY_FIELD = /\$\d+ (?<name>[a-z-]+) (?:\*\d+(?: \$40 \S+)*|\$\d+ \S*|\S+)/g;
-const FIELDS = new Map([
-    ["SHOW", ARRAY_FIELD],
-    ["JSCAN", ARRAY_FIELD],
-    ["QSTAT", ARRAY_FIELD],
-    ["INFO", /(?<=\\x0a)(?<name>\w+):[^\\]*/g],
-]);
 const COMMAND_NAME = / > "(?<name>\w+)"/;
 const PROCESS_ID = /(?<=\\x0aprocess_id:)\d+/;
 const TRUNCATED_END = /(?:D-[\w+/-]*)?\.{3}$/; // a partial job ID, which has no name, and the dots
@@ -216,26 +208,4 @@ function isSameReply(texts, request) {
 
     /* Longer numbers make the log truncate a reply sooner. */
     return a === b || isTruncatedReplyOf(a, b) || isTruncatedReplyOf(b, a);
-}
-
-/**
- * Returns the name of the first field in which two replies differ, apart from the values that depend on the
- * clock, or undefined if they have no such field.
- * @param {string[]} texts
- * @param {LogEvent | undefined} request
- */
-function findDifferentField(texts, request) {
-    const command = findCommand(request);
-
-    if (!FIELDS.has(command)) {
-        return undefined;
-    }
-    const timeless = texts.map((text) => text.replace(CLOCK_VALUES.get(command), ""));
-    const [a, b] = timeless.map((text) => [...text.matchAll(FIELDS.get(command))]);
-
-    /* After a field that only one reply has, the others no longer correspond. */
-    const position = a.findIndex((field, i) => field[0] !== b[i]?.[0]);
-    const name = a[position]?.groups.name;
-
-    return name === b[position]?.groups.name ? name : undefined;
 }

@@ -248,14 +248,12 @@ class Comparison {
 
     describeDifferentReply(pair) {
         const side = this.findFailedSide(pair);
-        const field = findDifferentField(this.getTexts(pair), pair[0].request);
-        const fieldDetail = field === undefined ? "" : ` ("${field}" differs)`;
 
         if (side === undefined) {
-            return `a different reply${fieldDetail}`;
+            return "a different reply";
         }
         const { difference } = this.runs[side]; // as scn describes it, having seen the whole reply
-        const detail = difference === undefined ? fieldDetail : ` (${this.logs[side].shorten(difference)})`;
+        const detail = difference === undefined ? "" : ` (${this.logs[side].shorten(difference)})`;
 
         return `a reply that fails only the ${SIDE_NAMES[side]} run${detail}`;
     }
