@@ -512,8 +512,16 @@ class CompareTest(FileTest):
         self.assertIn("A.1 receives a reply only in the right run", note)
         self.assertEqual(self.marked_rows(), [None, "A.1 received: PONG"])
 
-    def test_reset_differs_from_silence(self):
-        self.assertIn("diverge", self.compare_instants(self.EVENTS[:2], [*self.EVENTS[:2], "A.1 reset"]))
+    def test_connection_event_is_not_called_request_or_reply(self):
+        ping, pong = 'A.1 > "PING"', "A.1 < +PONG"
+        refused = 'A.1 refused with "PING"'
+        for left, right, expected in (
+            ([ping, pong], [refused], "fails to connect only in the right run"),
+            ([refused], [ping, pong], "fails to connect only in the left run"),
+            ([ping], [ping, "A.1 reset"], "has its connection reset only in the right run"),
+            ([ping, pong], [ping, "A.1 closed"], "is disconnected only in the right run"),
+        ):
+            self.assertIn(f"A.1 {expected}", self.compare_instants(left, right))
 
     def test_list_names_real_server(self):
         self.open_report(REQUEUE)

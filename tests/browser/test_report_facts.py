@@ -128,6 +128,12 @@ class FailedReplyTest(FactsTest):
 
         self.assertIn("A.w received", self.text(".details h3"))
 
+    def test_reset_that_fails_one_run_differs_from_reply_at_same_time(self):
+        ping = "A> PING\n  +PONG"
+        note = self.compare_scenarios(["cluster 1", "fault A on PING : reset", ping], ["cluster 1", ping])
+
+        self.assertIn("has its connection reset only in the left run", note)
+
     def test_earlier_difference_keeps_mark(self):
         self.compare_scenarios(self.show_after("1ms"), self.show_after("2s", first_step="A> QLEN q"))
 

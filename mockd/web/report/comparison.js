@@ -7,6 +7,15 @@
 
 const SIDE_NAMES = ["left", "right"];
 
+/* Keyed by the event's word. If two runs have different words, the earlier entry explains the difference. */
+const CLIENT_ACTIONS = new Map([
+    ["refused", "fails to connect"],
+    ["reset", "has its connection reset"],
+    ["closed", "is disconnected"],
+    [">", "sends a request"],
+    ["<", "receives a reply"],
+]);
+
 class Comparison {
     constructor(run, log, otherRun) {
         this.runs = [run, otherRun];
@@ -73,10 +82,10 @@ class Comparison {
     }
 
     isSame(pair) {
-        const [event] = pair;
+        const [event, other] = pair;
         const texts = this.getTexts(pair);
 
-        if (this.hasDifferentDigests(pair)) {
+        if (event.word !== other.word || this.hasDifferentDigests(pair)) {
             return false;
         }
         if (getRole(event) === "request") {
@@ -229,13 +238,14 @@ class Comparison {
 
     describeDivergence() {
         const { pair } = this.divergence;
-        const side = pair.findIndex(Boolean);
+        const words = pair.map((each) => each?.word);
+        const word = [...CLIENT_ACTIONS.keys()].find((each) => words.includes(each));
+        const side = words.indexOf(word);
         const event = pair[side];
         const client = this.logs[side].names.describe(event.client.name, event.serial);
-        const verb = getRole(event) === "request" ? "sends" : "receives";
 
-        if (pair.includes(undefined)) {
-            return `${client} ${verb} a ${getRole(event)} only in the ${SIDE_NAMES[side]} run`;
+        if (words[0] !== words[1]) {
+            return `${client} ${CLIENT_ACTIONS.get(word)} only in the ${SIDE_NAMES[side]} run`;
         }
         if (this.hasDifferentDigests(pair)) {
             return "a job's body or queue differs";
