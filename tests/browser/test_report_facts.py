@@ -148,6 +148,15 @@ class FailedReplyTest(FactsTest):
         self.assertEqual(self.marked_rows(), ["A.1 sent: QLEN q", None])
 
 
+class ComparedFailureTest(FactsTest):
+    def test_divergence_does_not_cover_failure_at_end_of_log(self):
+        self.show_log("cluster 1", result="failed", line=2)
+        self.compare_with_log(self.write_log("longer", "cluster 1", 'A.1 > "PING"'))
+        failure, divergence = self.boxes(".pane:first-child .mark span")
+
+        self.assertLessEqual(failure.bottom, divergence.top)
+
+
 class FailureTest(FactsTest):
     WRONG_LENGTH = ["cluster 2", "A> ADDJOB mail x 0", "A> QLEN mail\n  2"]
 

@@ -83,7 +83,7 @@ function exportColumnHead({ isNode, name, x }) {
 }
 
 function exportMark({ placement, width }, mark) {
-    const top = placement.markTop(mark);
+    const top = placement.markTops.get(mark);
     const line = drawPath(mark.className, `M0,${top}H${width + DESCRIPTION.width}`);
     const label = drawText(`label ${mark.className}`, width, top + ROW / 2 + LABEL.baseline, mark.text);
 

@@ -117,6 +117,7 @@ function isEquivalentMessage(a, b) {
 
 /* A marker that refers to earlier events stays with them, above any idle period that follows. */
 const followsEvent = (mark) => mark.events !== undefined;
+const precedesEvent = (mark) => !followsEvent(mark);
 
 /* The vertical positions of one log's events. `timesUs` (see alignTimes), `isRow` and `tops` are indexed by
  * event, and the extra entry in `tops` is the bottom of the diagram. */
@@ -130,6 +131,7 @@ class Placement {
         this.repeatPrefix = (event) => rows.repeatPrefix(event);
         this.isRow = new Uint8Array(log.events.length);
         this.tops = new Float64Array(log.events.length + 1);
+        this.markTops = new Map();
         this.idlePeriods = []; // {top, us}
         this.next = 0; // index of the first event that has not been placed
         this.lastRow = undefined; // the last event that was placed in a row
@@ -173,16 +175,25 @@ class Placement {
         let y = top;
 
         while (this.nextUs() === us) {
-            if (this.log.marks.some((mark) => mark.index === this.next && !followsEvent(mark))) {
-                y += ROW;
-            }
+            y = this.placeMarks(y, precedesEvent);
             this.tops[this.next] = y;
             if (this.isRow[this.next]) {
                 this.lastRow = this.log.events[this.next];
                 y += this.rowHeight;
             }
             this.next++;
-            if (this.log.marks.some((mark) => mark.index === this.next && followsEvent(mark))) {
+            y = this.placeMarks(y, followsEvent);
+        }
+        return y;
+    }
+
+    /* Gives a row to each chosen marker before the next event, from `top` down. Returns their bottom edge. */
+    placeMarks(top, isChosen) {
+        let y = top;
+
+        for (const mark of this.log.marks) {
+            if (mark.index === this.next && isChosen(mark)) {
+                this.markTops.set(mark, y);
                 y += ROW;
             }
         }
@@ -208,16 +219,6 @@ class Placement {
 
     rowsBetween(top, bottom) {
         return this.rows.slice(this.rowAt(top), this.rowAt(bottom) + 1);
-    }
-
-    /* A marker has its own row, unless it only marks the end of the log. */
-    markTop(mark) {
-        const { index } = mark;
-
-        if (followsEvent(mark)) {
-            return this.tops[index - 1] + this.rowHeight;
-        }
-        return index < this.log.events.length ? this.tops[index] - ROW : this.tops[index];
     }
 }
 
@@ -274,5 +275,6 @@ function layOut(logs, { isShown, isFolded }, pinned, levelIndices) {
     for (const { log, tops } of placements) {
         tops[log.events.length] = height;
     }
+    height = Math.max(...placements.map((placement) => placement.placeMarks(height, precedesEvent)));
     return { height, rowHeight, placements };
 }

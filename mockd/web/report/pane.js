@@ -37,7 +37,7 @@ class Pane {
         this.body = element("div", { className: "body" }, this.drawing, this.rows);
         this.root = element("div", { className: "pane" }, this.heads, this.body);
 
-        this.height = layout.height + ROW; // leaves room for a marker after the last event
+        this.height = layout.height + ROW; // leaves a margin below the last row
         this.body.style.height = `${this.height}px`;
         this.drawing.style.transformOrigin = `${TIME_WIDTH}px 0`;
         this.drawing.style.scale = `${scale} 1`;
@@ -145,7 +145,7 @@ class Pane {
     drawMark(mark) {
         const line = element("div", { className: `mark ${mark.className}` }, element("span", {}, mark.text));
 
-        line.style.top = `${this.placement.markTop(mark)}px`;
+        line.style.top = `${this.placement.markTops.get(mark)}px`;
         return line;
     }
 

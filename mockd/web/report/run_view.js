@@ -323,7 +323,7 @@ class RunView {
         const marks = this.comparison?.marks ?? [];
 
         if (marks.length > 0) {
-            const tops = this.chart.panes.map(({ placement }, i) => placement.markTop(marks[i]));
+            const tops = this.chart.panes.map(({ placement }, i) => placement.markTops.get(marks[i]));
 
             this.chart.isAtEnd = false;
             this.chart.scrollTo(Math.min(...tops) - MARK_CONTEXT_PX);
