@@ -156,6 +156,15 @@ class ComparedFailureTest(FactsTest):
 
         self.assertLessEqual(failure.bottom, divergence.top)
 
+    def test_diagnosis_names_its_run_only_in_comparison(self):
+        get_label = "getComputedStyle(document.querySelector('.why li'), '::before').content"
+        added = ["cluster 1 allow_unfinished=yes", "A> ADDJOB q x 0"]
+        self.compare_scenarios([*added, "crash A"], added)
+        self.assertIn("left run", self.browser.run(get_label))
+
+        self.set_value(".compare", "")
+        self.assertEqual(self.browser.run(get_label), "none")
+
 
 class FailureTest(FactsTest):
     WRONG_LENGTH = ["cluster 2", "A> ADDJOB mail x 0", "A> QLEN mail\n  2"]
