@@ -138,9 +138,11 @@ static void print_missing_notification(const struct job_history *history, const 
     const struct log_event *down = find_end_of_resends(history, deadline);
 
     if (fastack != NULL) {
-        history_set_advice(history, "ack-deleted");
-        history_report(history, fastack,
-                       " and was not resent after FASTACK, which disq sends for a job that keeps returning");
+        history_set_advice(history, "ack-erased-by-fastack");
+        history_report(
+            history, fastack,
+            " and was not resent after %s sent FASTACK, as disq does for a job that keeps returning",
+            fastack->from);
     } else if (down != NULL) {
         history_set_advice(history, "ack-forgotten");
         history_report(history, down, " and was not resent after %s %s", down->node,

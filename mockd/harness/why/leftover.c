@@ -550,13 +550,16 @@ static bool has_worker_finished(const struct job_history *history, const struct 
     return false;
 }
 
-void explain_unacked_redelivery(const struct job_history *history)
+void explain_leftover_redelivery(const struct job_history *history)
 {
     const struct log_event *delivery = history_find_last_delivery(history, history->end);
     const struct log_event *queued = history_find_surviving_replica(history, history->events, "queued");
     const struct log_event *deljob = find_final_deljob(history);
+    bool has_outlived_ack = queued != NULL && has_executed_ack(history, delivery);
 
-    if (history_is_reply_lost(history, delivery, history->end) || has_worker_finished(history, delivery))
+    if (history_is_reply_lost(history, delivery, history->end))
+        return;
+    if (has_worker_finished(history, delivery) && !has_outlived_ack)
         return;
 
     /* The rules would overlook a replica that was queued before this delivery, or blame an earlier DELJOB. */

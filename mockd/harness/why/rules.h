@@ -52,9 +52,8 @@ void explain_stored_job(const struct job_history *history);
 void explain_leftover_job(const struct job_history *history, bool include_unacked);
 
 /* Like explain_leftover_job, for a job that was redelivered. Writes nothing unless a worker may still be
- * holding the job, which means that it received the last delivery, and has neither acknowledged nor NACKed
- * it. */
-void explain_unacked_redelivery(const struct job_history *history);
+ * holding the last delivery, or a node has queued the job despite its acknowledgment. */
+void explain_leftover_redelivery(const struct job_history *history);
 
 /* ---- leftover_queued.c ---- */
 

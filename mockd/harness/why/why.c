@@ -181,7 +181,7 @@ static void explain_outcome(const struct job_history *history, enum diagnosis_ki
         break;
     case DIAGNOSIS_LEFTOVER:
         if (history->deliveries > 1)
-            explain_unacked_redelivery(history);
+            explain_leftover_redelivery(history);
         else
             explain_leftover_job(history, include_unacked);
         break;
