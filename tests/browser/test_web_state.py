@@ -305,19 +305,38 @@ class DiagnosisTest(StateTest):
 
         self.assertTrue(self.shows_next_event())
 
-    def test_diagram_follows_new_events_after_details_are_closed(self):
-        self.browser.probe("selectEvent", "B down")
-        self.activate(".details .close")
+    def test_diagram_follows_new_events_after_second_diagnosis_is_closed(self):
+        self.open_diagnosis()
+        self.open_diagnosis()
+        self.browser.press("Escape")
 
         self.assertTrue(self.shows_next_event())
 
-    def test_closing_details_keeps_place_of_reader_who_scrolled_up(self):
+    def scroll_to_top(self):
         chart = query(".chart")
         self.browser.run(f"{chart}.scrollTop = 0; {chart}.dispatchEvent(new Event('scroll'))")
+
+    def test_closing_diagnosis_keeps_place_of_reader_who_scrolled_up(self):
+        self.scroll_to_top()
+        self.open_diagnosis()
+        self.browser.press("Escape")
+
+        self.assertFalse(self.shows_next_event())
+
+    def test_closing_details_keeps_place_of_reader_who_scrolled_up(self):
+        self.browser.probe("selectEvent", "count=20")
+        self.scroll_to_top()
         self.browser.probe("selectEvent", "B down")
         self.activate(".details .close")
 
         self.assertFalse(self.shows_next_event())
+
+    def test_selected_event_stays_in_view_when_job_is_no_longer_followed(self):
+        self.browser.probe("selectEvent", "ADDJOB")
+        self.activate(".details button", "Follow")
+        self.browser.press("Escape")
+
+        self.assertTrue(self.browser.probe("isSelectionVisible"))
 
 
 class ButtonTest(StateTest):

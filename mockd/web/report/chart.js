@@ -27,7 +27,6 @@ class Chart {
         this.isSelectionPinned = false; // gives the selected event a row, although the filter would not
 
         this.isAtEnd = true; // keeps the chart at the bottom until the user scrolls or selects an event
-        this.wasAtEnd = false; // it was a selection that cleared isAtEnd
         this.expectedTop = 0; // the position that scrollTo set or onScroll saw last
         this.drawn = { top: 0, bottom: 0 }; // the range that is in the DOM
         this.frame = undefined; // the animation frame of a scheduled redraw
@@ -172,12 +171,6 @@ class Chart {
         this.expectedTop = this.root.scrollTop;
     }
 
-    /* Keeps the chart at the bottom again, if it was there until an event was selected. */
-    returnToEnd() {
-        this.isAtEnd ||= this.wasAtEnd;
-        this.wasAtEnd = false;
-    }
-
     onScroll() {
         const { scrollTop, scrollHeight, clientHeight } = this.root;
         const bottom = Math.min(scrollTop + clientHeight, this.layout.height);
@@ -254,7 +247,6 @@ class Chart {
         this.isSelectionPinned = needsRow || (this.isSelectionPinned && event === this.selected);
         this.selected = event;
         this.selectedLog = pane.log;
-        this.wasAtEnd ||= this.isAtEnd;
         this.isAtEnd = false;
 
         if (needsRow) {

@@ -19,6 +19,7 @@ class RunView {
         this.log = parseLog(run);
         this.isLive = run.log === "";
         this.trace = undefined; // of the open diagnosis (see traceDiagnosis)
+        this.wasAtEnd = false; // the chart's isAtEnd when that diagnosis was opened
         this.comparison = undefined; // set while a second run is shown
         this.isLinkBroken = false; // the URL refers to an event that is not in the log
         this.onMove = () => {}; // called with the new Place whenever that changes
@@ -55,6 +56,9 @@ class RunView {
         chart.onLayoutChange = () => this.refresh();
         chart.onClearSelection = () => this.onChoiceChange();
         chart.onFollow = () => {
+            if (this.isLive && this.trace !== undefined && chart.followed === undefined) {
+                chart.isAtEnd = this.wasAtEnd;
+            }
             this.trace = undefined;
             this.filterBar.revealJob(chart.followed);
             this.onChoiceChange();
@@ -298,6 +302,9 @@ class RunView {
         const trace = this.traceWithFailure(diagnosis);
 
         if (trace.decisive !== undefined && this.comparison === undefined) {
+            if (this.trace === undefined) {
+                this.wasAtEnd = this.chart.isAtEnd;
+            }
             this.trace = trace;
             this.chart.followed = diagnosis.job; // chart.follow would close the trace
             this.filterBar.revealJob(diagnosis.job);
@@ -346,11 +353,6 @@ class RunView {
     }
 
     onChoiceChange() {
-        const showsEverything = this.trace === undefined && this.chart.followed === undefined;
-
-        if (this.isLive && showsEverything) {
-            this.chart.returnToEnd();
-        }
         this.refresh();
         this.drawDetails();
         this.reportMove();
