@@ -26,36 +26,68 @@ static void keep_existing_path(struct redaction *redaction, const char *word)
 }
 
 /* Returns true for an option such as the -c of `sh -c`. */
-static bool is_script_flag(struct bytes word)
+static bool is_script_flag(const char *word)
 {
-    return word.size > 0 && word.data[0] == '-' && word.data[word.size - 1] == 'c';
+    return word != NULL && word[0] == '-' && word[strlen(word) - 1] == 'c';
 }
 
-/* Marks an argument that is a known password, and likewise each word of a script. */
-static void mark_known_passwords(struct redaction *redaction, struct bytes previous,
-                                 struct plain_word argument)
+static bool is_at_separator(struct bytes script)
 {
-    /* A password such as "disque" may equal a path by chance. */
-    if (vars_find(&redaction->passwords, argument.value) != NULL && access(argument.value.data, F_OK) != 0)
-        redaction_mark(redaction, argument.source, argument.value);
-    if (!is_script_flag(previous))
-        return;
+    return is_char_in_set(script.data[0], " \t\n;&|<>()`") || bytes_has_prefix(script, "\\\n");
+}
 
-    struct plain_word word = {0};
+/* Consumes the next word of a script, which ends at a separator or at its closing quote. */
+static struct plain_word next_script_word(struct bytes *script, struct arena *arena)
+{
+    while (script->size > 0 && is_at_separator(*script))
+        *script = bytes_skip_prefix(*script, 1);
 
-    for (struct bytes script = argument.source; script.size > 0;) {
-        struct bytes word_before = word.value;
+    struct bytes rest = *script;
 
-        word = plain_word_next(&script, &redaction->arena);
+    while (rest.size > 0 && !is_at_separator(rest)) {
+        if (is_char_in_set(rest.data[0], "\"'"))
+            return plain_word_next(script, arena);
+        rest = bytes_skip_prefix(rest, rest.data[0] == '\\' && rest.size > 1 ? 2 : 1);
+    }
+    struct bytes word = {script->data, script->size - rest.size};
 
-        /* The shell also ends a word at an operator, as in "PASSWORD; next". */
-        size_t size = strcspn(word.source.data, ";&|<>)`");
+    *script = rest;
+    return plain_word_next(&word, arena);
+}
 
-        if (!word.is_quoted && size < word.source.size) {
-            word.source.size = size;
-            word.value = arena_copy(&redaction->arena, word.source);
+/* Marks the passwords in a word of a command or script. Only the program has no `previous` word. */
+static void mark_word(struct redaction *redaction, const char *previous, struct plain_word word,
+                      bool *is_redis_cli)
+{
+    bool follows_flag = previous != NULL && is_password_flag(bytes_of(previous), is_redis_cli);
+    bool is_known = vars_find(&redaction->passwords, word.value) != NULL;
+
+    /* A password such as "disque" may equal the program or a path by chance. */
+    if (is_known && previous != NULL && access(word.value.data, F_OK) != 0)
+        redaction_mark(redaction, word.source, word.value);
+
+    if (follows_flag && !word.is_variable) {
+        redaction_mark(redaction, word.source, word.value);
+    } else if (is_script_flag(previous)) {
+        for (const char *before = NULL; word.source.size > 0;) {
+            struct plain_word next = next_script_word(&word.source, &redaction->arena);
+
+            mark_word(redaction, before, next, is_redis_cli);
+            before = next.value.data;
         }
-        mark_known_passwords(redaction, word_before, word);
+    } else if (!word.is_quoted || !redaction_mark_option(redaction, word.source, word.value)) {
+        redaction_mark_options(redaction, word.source);
+    }
+}
+
+static void mark_command(struct redaction *redaction, char *const *argv)
+{
+    bool is_redis_cli = false;
+
+    for (size_t i = 0; argv[i] != NULL; i++) {
+        struct plain_word word = {.source = bytes_of(argv[i]), .value = bytes_of(argv[i]), .is_quoted = true};
+
+        mark_word(redaction, i > 0 ? argv[i - 1] : NULL, word, &is_redis_cli);
     }
 }
 
@@ -63,24 +95,11 @@ void sweep_find_passwords(struct sweep *sweep)
 {
     static const char *const variables[] = {"DISQUE_PASSWORD", "REDISCLI_AUTH"};
     struct redaction *redaction = &sweep->redaction;
-    struct bytes previous = bytes_of("");
-    bool is_redis_cli = false;
 
     /* The cluster's password comes first, so that it has the same placeholder as in the transcripts. */
     redaction_init(redaction, &(struct vars){0});
     redaction_mark_options(redaction, bytes_of(sweep->options.cluster));
-    struct bytes program = bytes_of(sweep->argv[0]);
-
-    for (char *const *arg = sweep->argv; *arg != NULL; arg++) {
-        struct bytes word = bytes_of(*arg);
-
-        /* In the argument of `sh -c`, a space ends the value of a variable. */
-        if (is_password_flag(previous, &is_redis_cli))
-            redaction_mark(redaction, word, word);
-        else if (is_script_flag(previous) || !redaction_mark_option(redaction, word, word))
-            redaction_mark_options(redaction, word);
-        previous = word;
-    }
+    mark_command(redaction, sweep->argv);
 
     for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
         const char *password = getenv(variables[i]);
@@ -88,14 +107,7 @@ void sweep_find_passwords(struct sweep *sweep)
         if (password != NULL)
             password_add(&redaction->passwords, bytes_of(password));
     }
-
-    /* The program may equal a password by chance. */
-    for (char *const *arg = sweep->argv + 1; *arg != NULL; arg++) {
-        struct bytes word = bytes_of(*arg);
-
-        mark_known_passwords(redaction, bytes_of(arg[-1]),
-                             (struct plain_word){.source = word, .value = word});
-    }
+    mark_command(redaction, sweep->argv); /* again, now that every password is known */
 
     /* The test's output repeats the paths in its command line. Any other argument may hold a password. */
     for (char *const *arg = sweep->argv; *arg != NULL; arg++) {
@@ -107,7 +119,7 @@ void sweep_find_passwords(struct sweep *sweep)
         else
             keep_existing_path(redaction, *arg);
     }
-    sweep->program = redaction_apply(redaction, program, &redaction->arena).data;
+    sweep->program = redaction_apply(redaction, bytes_of(sweep->argv[0]), &redaction->arena).data;
 }
 
 void sweep_redact(const struct sweep *sweep, struct buffer *text)
@@ -139,11 +151,12 @@ static struct bytes find_variable(const struct vars *names, struct bytes placeho
     return bytes_of("");
 }
 
-void sweep_add_shell_word(const struct sweep *sweep, const char *word, struct buffer *out)
+void sweep_add_shell_word(const struct sweep *sweep, const char *word, bool is_script, struct buffer *out)
 {
     [[gnu::cleanup(buffer_fini)]] struct buffer literal = {0}; /* the text since the last variable */
 
     for (struct bytes rest = bytes_of(word); rest.size > 0;) {
+        const char *start = rest.data;
         const char *placeholder = redaction_consume_mark(&sweep->redaction, &rest);
 
         if (placeholder == NULL) {
@@ -153,17 +166,24 @@ void sweep_add_shell_word(const struct sweep *sweep, const char *word, struct bu
         }
 
         struct bytes variable = find_variable(&sweep->redaction.passwords, bytes_of(placeholder));
+        struct bytes source = {start, (size_t)(rest.data - start)};
+        bool is_escaped = memchr(start, '\\', source.size) && !vars_find(&sweep->redaction.passwords, source);
 
         if (variable.size == 0) {
             buffer_add_text(&literal, placeholder);
-            continue;
-        }
-        if (literal.size > 0)
-            buffer_add_shell_word(out, literal.data);
-        literal.size = 0;
+        } else if (is_script && is_escaped) {
+            /* The script would parse the value again, so it must expand the variable itself. */
+            const char *quote = bytes_has_prefix(rest, "\"") ? "" : "\"";
 
-        /* With :? the shell names the variable if it is not set where the command is pasted. */
-        buffer_printf(out, "\"${%.*s:?}\"", BYTES_ARG(variable));
+            buffer_printf(&literal, "%s${%.*s:?}%s", quote, BYTES_ARG(variable), quote);
+        } else {
+            if (literal.size > 0)
+                buffer_add_shell_word(out, literal.data);
+            literal.size = 0;
+
+            /* With :? the shell names the variable if it is not set where the command is pasted. */
+            buffer_printf(out, "\"${%.*s:?}\"", BYTES_ARG(variable));
+        }
     }
 
     if (literal.size > 0 || word[0] == '\0')
@@ -175,6 +195,6 @@ void sweep_add_test_command(const struct sweep *sweep, struct buffer *out)
     for (size_t i = 0; sweep->argv[i] != NULL; i++) {
         if (i > 0)
             buffer_add_char(out, ' ');
-        sweep_add_shell_word(sweep, sweep->argv[i], out);
+        sweep_add_shell_word(sweep, sweep->argv[i], i > 0 && is_script_flag(sweep->argv[i - 1]), out);
     }
 }

@@ -13,8 +13,8 @@ void sweep_redact(const struct sweep *sweep, struct buffer *text);
 
 /* These functions append an argument or the test's command line, quoted for the shell. They replace a
  * password only where it was parsed or is a whole argument or word of a script, and refer to any environment
- * variable that holds it, so that the command runs as printed. */
-void sweep_add_shell_word(const struct sweep *sweep, const char *word, struct buffer *out);
+ * variable that holds it, so that the command runs as printed. `is_script` is for the argument of `sh -c`. */
+void sweep_add_shell_word(const struct sweep *sweep, const char *word, bool is_script, struct buffer *out);
 void sweep_add_test_command(const struct sweep *sweep, struct buffer *out);
 
 #endif

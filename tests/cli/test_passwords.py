@@ -2,6 +2,7 @@
 
 import json
 import socket
+import sys
 import urllib.request
 from pathlib import Path
 
@@ -229,6 +230,59 @@ class TestSweep:
 
         assert_redacted(output, script.split()[-1].format("password1"))
         assert_reports_redacted(output, "s.html", "s.md")
+
+    @pytest.mark.parametrize(
+        "script",
+        [
+            "{}",
+            "export DB_PASSWORD={}; t --auth {}",
+            "t --auth={}; u",
+            "t --password {}; u",
+            "(redis-cli -a {})|u",
+            "t --auth {}\\\n  -v",
+            "t --password \\\n  {}\\\n  -v",
+        ],
+    )
+    def test_password_in_script_ends_where_its_word_does(self, scn, script):
+        options = "--only ADDJOB,closed --cluster 1"
+        known = "" if "DB_PASSWORD" in script else f"--password={PASSWORD}"
+        output = scn.fails(f"sweep {options} -- bash client.sh {known} -c", script.replace("{}", PASSWORD))
+
+        assert_redacted(output, script.replace("{}", "password1"))
+
+    @pytest.mark.parametrize(
+        "interpreter, script, password",
+        [
+            ("sh", r'bash client.sh --auth "pa\$ss12"', "pa$ss12"),
+            ("sh", r"bash client.sh --auth pa\$ss12;", "pa$ss12"),
+            ("sh", r'bash client.sh --password "pa\$s  \"s12"', 'pa$s  "s12'),
+            ("sh", "bash client.sh --auth 'pa$ss12'", "pa$ss12"),
+            ("sh", r"""sh -c 'bash client.sh --auth "pa\$ss12"'""", "pa$ss12"),
+            ("sh", r"bash client.sh --auth 'pa\ss12'", r"pa\ss12"),
+            ("sh", "true --auth=pass12; bash client.sh --password pass12;", "pass12"),
+            (sys.executable, 'import os; os.execlp("bash", "bash", "client.sh", "-p", "pass12")', "pass12"),
+        ],
+    )
+    def test_printed_script_passes_same_password(
+        self, scn, program, monkeypatch, interpreter, script, password
+    ):
+        monkeypatch.setenv("DISQUE_PASSWORD", password)
+        monkeypatch.setenv("PATH", str(scn.path.parent), prepend=":")
+        Path("client.sh").write_text(f'[[ $2 == "$DISQUE_PASSWORD" ]] && {self.CLIENT.lstrip()}')
+
+        output = scn.fails("sweep --only ADDJOB,closed --cluster 1 --", interpreter, "-c", script)
+        command = next(line for line in output.splitlines() if "scn sweep --cluster" in line)
+
+        assert "s12" not in output
+        assert "connecting to" in program(Path("/bin/bash")).fails("-c", command)
+
+    def test_program_of_script_that_equals_known_password_is_kept(self, scn, monkeypatch):
+        monkeypatch.setenv("DISQUE_PASSWORD", "test")
+        script = "test -f client.sh && bash client.sh"
+
+        output = scn.fails("sweep --only ADDJOB,closed --cluster 1 -- sh -c", f"{script} test")
+
+        assert f"""-- sh -c '{script} '"${{DISQUE_PASSWORD:?}}"\n""" in output
 
     def test_script_keeps_paths_and_parts_of_words(self, scn, monkeypatch):
         monkeypatch.setenv("DISQUE_PASSWORD", "disque")
