@@ -368,28 +368,31 @@ bool request_pattern_matches_subset(const struct request_pattern *pattern, struc
 
 /* ---- Mistakes ---- */
 
+static bool can_be_number(const struct argument_pattern *argument)
+{
+    int64_t number;
+
+    return argument->kind != ARGUMENT_BARE || bytes_to_integer(argument->text, &number);
+}
+
 bool request_pattern_can_match_getjob(const struct request_pattern *pattern)
 {
     const struct syntax *syntax = find_syntax(bytes_of("getjob"));
 
     for (size_t i = 0; i < pattern->count; i++) {
         const struct argument_pattern *argument = &pattern->arguments[i];
+        bool has_value = i + 1 < pattern->count && is_one_of(argument->text, syntax->options);
 
         if (argument->kind != ARGUMENT_BARE || is_one_of(argument->text, syntax->list))
             return true; /* any further pattern can match a queue */
         if (!is_keyword(syntax, argument->text))
             return false;
-        if (is_one_of(argument->text, syntax->options) && !is_ellipsis(pattern, i + 1))
-            i++; /* request_pattern_find_mistake checks the value */
+        if (has_value && !can_be_number(argument + 1))
+            return false;
+        if (has_value && !is_ellipsis(pattern, i + 1))
+            i++;
     }
     return true;
-}
-
-static bool can_be_number(const struct argument_pattern *argument)
-{
-    int64_t number;
-
-    return argument->kind != ARGUMENT_BARE || bytes_to_integer(argument->text, &number);
 }
 
 /* Returns the pattern that keeps the item from matching any valid option, or NULL. */

@@ -41,7 +41,7 @@ bool request_pattern_matches_exactly(const struct request_pattern *pattern, stru
  * may have them in another order. */
 bool request_pattern_matches_subset(const struct request_pattern *pattern, struct request_words request);
 
-/* Returns false if a bare word that is no option of GETJOB precedes FROM (§5.2). */
+/* Returns false if a bare word that is no valid option or value of GETJOB precedes FROM (§5.2). */
 bool request_pattern_can_match_getjob(const struct request_pattern *pattern);
 
 /* Returns a bare word that keeps request_pattern_matches_subset from matching a valid request with the
