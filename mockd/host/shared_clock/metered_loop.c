@@ -102,7 +102,7 @@ bool metered_loop_run_once(struct virtual_time *time, struct virtual_net *net, i
     if (!meter_is_enabled())
         return metered_loop_iterate(base);
 
-    /* Only an iteration clears these flags, which would otherwise look like the end of the service. */
+    /* Only an iteration clears these flags, which would otherwise look like the end of the program. */
     bool must_iterate = event_base_got_break(base) || event_base_got_exit(base) || !is_predictable(base);
     bool ok = true;
 
