@@ -95,6 +95,7 @@ void sweep_find_passwords(struct sweep *sweep)
 {
     static const char *const variables[] = {"DISQUE_PASSWORD", "REDISCLI_AUTH"};
     struct redaction *redaction = &sweep->redaction;
+    struct bytes program = bytes_of(sweep->argv[0]);
 
     /* The cluster's password comes first, so that it has the same placeholder as in the transcripts. */
     redaction_init(redaction, &(struct vars){0});
@@ -119,7 +120,7 @@ void sweep_find_passwords(struct sweep *sweep)
         else
             keep_existing_path(redaction, *arg);
     }
-    sweep->program = redaction_apply(redaction, bytes_of(sweep->argv[0]), &redaction->arena).data;
+    sweep->program = redaction_apply(redaction, program, &redaction->arena).data;
 }
 
 void sweep_redact(const struct sweep *sweep, struct buffer *text)
