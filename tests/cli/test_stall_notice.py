@@ -18,6 +18,7 @@ import pytest
 ROOT = Path(__file__).parents[2]
 PASSWORD = "opensesame"
 NOTICE = "is still waiting"
+NOTICE_TIMEOUT_S = 30
 
 PYTEST_FILE = """
 def test_stalls(disque):
@@ -66,8 +67,10 @@ def open_full_pipe():
 
 def await_notice(process):
     """Returns the output of a process that is still running."""
+    deadline = time.monotonic() + NOTICE_TIMEOUT_S
     while NOTICE not in process.read_output():
         assert process.poll() is None
+        assert time.monotonic() < deadline
         time.sleep(0.05)
     assert process.poll() is None
     return process.read_output()
@@ -84,7 +87,7 @@ def test_notice_reaches_reader_at_once_and_needs_none(
 
     in_pytest = program(sys.executable).start("-B -m pytest -p pytest_disque_mockd test_stalls.py")
     in_cmocka = program(pytestconfig.getoption("cmocka_service")).start("sends_mail true")
-    in_bats = program("bats").start("stalls.bats") if shutil.which("bats") else None
+    in_bats = program("bats").start("--formatter tap13 stalls.bats") if shutil.which("bats") else None
     daemon, replies = start_stalled_daemon()
     swept, swept_replies = start_stalled_daemon("keep-requests")
     reader, writer = open_full_pipe()
