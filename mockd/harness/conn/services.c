@@ -177,14 +177,12 @@ void service_record_stop(struct supervised_service *service, struct loop *loop)
     buffer_fini(&service->failure); /* the fixture hears of it from the supervisor */
 }
 
-void service_log(const struct services *services, const struct supervised_service *service, const char *text,
-                 bool is_exit)
+void service_log(struct log *log, const char *name, const char *text, const char *exit_status)
 {
     [[gnu::cleanup(buffer_fini)]] struct buffer line = {0};
 
-    buffer_printf(&line, "%s %s", service->name, text);
-    log_event(services->log, EVENT_NOTE, .word = "service", .text = line.data, .from = service->name,
-              .by = is_exit ? text : "");
+    buffer_printf(&line, "%s %s", name, text);
+    log_event(log, EVENT_NOTE, .word = "service", .text = line.data, .from = name, .by = exit_status);
 }
 
 void services_detach_supervisor(struct loop *loop, const struct client *client)
@@ -194,7 +192,7 @@ void services_detach_supervisor(struct loop *loop, const struct client *client)
             continue;
 
         if (service->was_started)
-            service_log(loop->services, service, "lost its supervisor", false /* is_exit */);
+            service_log(loop->services->log, service->name, "lost its supervisor", "" /* exit_status */);
         if (service->was_started && service->failure.size == 0)
             buffer_printf(&service->failure, "service %s lost its supervisor", service->name);
         forget_supervisor(service, loop);

@@ -104,8 +104,7 @@ void service_record_signal(struct supervised_service *service, struct loop *loop
 void service_record_end(struct supervised_service *service, struct loop *loop);
 void service_record_stop(struct supervised_service *service, struct loop *loop);
 
-/* Logs "service NAME TEXT". The text of an exit is also stored in the event's `by`, for `why`. */
-void service_log(const struct services *services, const struct supervised_service *service, const char *text,
-                 bool is_exit);
+/* Logs "service NAME TEXT". `exit_status` becomes the event's `by`, for `why`. Only an exit has one. */
+void service_log(struct log *log, const char *name, const char *text, const char *exit_status);
 
 #endif

@@ -43,13 +43,13 @@ static void on_output(struct mockd *cluster, struct supervised_service *service,
 static void on_log(struct mockd *cluster, struct supervised_service *service, const char *text)
 {
     service->was_started = true; /* that is the first event */
-    service_log(&cluster->services, service, text, false /* is_exit */);
+    service_log(&cluster->log, service->name, text, "" /* exit_status */);
     reply_nil(&service->supervisor->out);
 }
 
 static void on_exit_status(struct mockd *cluster, struct supervised_service *service, const char *text)
 {
-    service_log(&cluster->services, service, text, true /* is_exit */);
+    service_log(&cluster->log, service->name, text, text /* exit_status */);
     reply_nil(&service->supervisor->out);
 }
 
