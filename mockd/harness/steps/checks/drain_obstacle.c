@@ -290,7 +290,7 @@ static void add_hold_remedy(const struct mockd *cluster, const struct ledger_job
 {
     /* Redelivering the job cannot help until a worker asks another node for it. */
     if (awaits_failover(cluster, job)) {
-        step_add_remedy(outcome, "Check that the worker fails over to another node.");
+        step_add_remedy(outcome, "Check that the worker switches to another node.");
     } else if (cluster->auto_clock != NULL) {
         step_add_remedy(outcome, "If the job was abandoned, %s the cluster option handler_timeout.",
                         cluster->options.handler_timeout_us == 0 ? "set" : "lower");
@@ -442,7 +442,7 @@ static const struct ledger_queue *explain_clock(const struct mockd *cluster, con
 
     print_unrequested_job(unrequested, out);
     step_add_remedy(outcome, "Check that every queue's worker %s, or %s only the other queues.",
-                    has_partial_outage(cluster) ? "fails over to another node" : "is running",
+                    has_partial_outage(cluster) ? "switches to another node" : "is running",
                     step->kind->name);
     return unrequested->queue;
 }

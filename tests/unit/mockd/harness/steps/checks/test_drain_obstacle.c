@@ -111,7 +111,7 @@ TEST_WITH(drain_recommends_failover_if_holder_has_not_returned, set_up_auto_cloc
 
     const char *failure = run_failing_step(f, "drain mail", YOUNG_HOLD_US);
 
-    assert_matches(failure, "-FAILED Check that the worker fails over*A.w has not acknowledged*");
+    assert_matches(failure, "-FAILED Check that the worker switches*A.w has not acknowledged*");
     assert_not_contains(failure, "handler_timeout");
 }
 
@@ -548,7 +548,7 @@ TEST_WITH(drain_recommends_failover_for_queue_without_worker, set_up_auto_clock,
     assert_ok(f->control, "crash A");
 
     assert_matches(run_failing_step(f, "drain", 1 * SECONDS),
-                   "*worker fails over*GETJOB for D-* in queue sms;*");
+                   "*worker switches*GETJOB for D-* in queue sms;*");
 }
 
 /* The older of the two queued jobs has a worker, which a partition keeps from it. */
