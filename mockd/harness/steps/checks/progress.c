@@ -281,15 +281,18 @@ void progress_give_notice(const struct mockd *cluster, struct mockd_step *step,
                           const struct step_outcome *outcome)
 {
     [[gnu::cleanup(buffer_fini)]] struct buffer notice = {0};
+    int64_t left_tenths = get_real_time_left_us(cluster, step) / (SECOND_US / 10); /* rounded down */
 
     step->progress.has_given_notice = true;
     if (cluster->loop->on_stall == NULL)
         return;
 
     /* Another limit may end the step sooner, so this promises nothing about the step itself. */
-    buffer_printf(&notice, "`%s` is still waiting; its real-time limit is at least %d s away. %s\n",
-                  step->text, (int)(get_real_time_left_us(cluster, step) / SECOND_US), outcome->remedy);
+    buffer_printf(&notice, "`%s` is still waiting, with at least %.1f s left until its real-time limit\n",
+                  step->text, (double)left_tenths / 10);
     buffer_printf(&notice, "expected: %s\nso far: %s\n", outcome->message, outcome->actual);
+    if (outcome->remedy[0] != '\0')
+        buffer_printf(&notice, "%s\n", outcome->remedy);
     cluster->loop->on_stall(cluster, &notice);
 }
 

@@ -786,6 +786,45 @@ TEST(slow_handler_gets_one_calm_notice_and_passes, struct fixture *f)
     assert_string_equal(notices, notice);
 }
 
+TEST(notice_puts_remedy_after_facts, struct fixture *f)
+{
+    hold_job(new_client(f, "A.w"), "mail");
+    send_line(f->control, "drain mail");
+
+    const char *notice = await_notice_after(f, NOTICE_AFTER_US);
+
+    assert_matches(notice, "*still waiting**1 outstanding**handler_timeout**");
+}
+
+TEST(notice_without_remedy_has_no_stray_whitespace, struct fixture *f)
+{
+    send_line(f->control, "drain mail added=1");
+
+    const char *notice = await_notice_after(f, NOTICE_AFTER_US);
+
+    assert_contains(notice, "still waiting");
+    assert_not_contains(notice, " \n");
+    assert_not_contains(notice, "\n\n");
+}
+
+TEST(notice_gives_fraction_of_last_second, struct fixture *f)
+{
+    send_line(f->control, "drain mail added=1 within 10950ms");
+    assert_contains(await_notice_after(f, NOTICE_AFTER_US), "at least 0.9 s");
+}
+
+TEST(notice_of_outage_is_calm, struct fixture *f)
+{
+    hold_job(new_client(f, "A.w"), "mail");
+    assert_ok(f->control, "crash A");
+    send_line(f->control, "drain mail");
+
+    const char *notice = await_notice_after(f, NOTICE_AFTER_US);
+
+    assert_contains(notice, "another node");
+    assert_not_contains(notice, "fail");
+}
+
 TEST(progress_postpones_notice, struct fixture *f)
 {
     struct conn *worker = new_client(f, "A.w");
