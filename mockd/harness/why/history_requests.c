@@ -46,16 +46,19 @@ static bool is_blocked_in_getjob(const struct job_history *history, const struct
     return log_find_first(getjob, event, FILTER(EVENT_CLIENT, DISCONNECTS, .from = event->from)) == NULL;
 }
 
-/* Returns true for a FASTACK that follows an executed ACKJOB of the same delivery. */
+/* Returns true for a FASTACK to a node that has executed an ACKJOB since the job's last delivery. */
 static bool is_cleanup(const struct job_history *history, const struct log_event *event)
 {
     if (!is_one_of(event->word, "FASTACK"))
         return false;
 
     const struct log_event *delivery = history_find_last_delivery(history, event);
-    const struct log_event *ack = delivery != NULL ? log_find_executed_ack(delivery, event) : NULL;
+    const struct log_event *ack =
+        log_find_last(history->events, event, FILTER(EVENT_REQUEST, "ACKJOB", .node = event->node));
 
-    return ack != NULL && is_one_of(ack->word, "ACKJOB");
+    if (delivery == NULL || ack == NULL)
+        return false;
+    return ack > delivery && request_was_executed(ack);
 }
 
 bool history_event_is_ack(const struct job_history *history, const struct log_event *event)
