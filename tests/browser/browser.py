@@ -198,6 +198,7 @@ class Browser:
 
     def click(self, selector):
         """Clicks the center of the element, even if another covers it. Returns that point."""
+        self.wait(f"Boolean({query(selector)})")  # the live page draws its parts at different times
         self.run(f"{query(selector)}.scrollIntoView({{block: 'center'}})")
 
         # Loading or scrolling can make the page redraw in a later frame. If that replaced the element between
